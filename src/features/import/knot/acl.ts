@@ -28,9 +28,11 @@ export type AccessLists = readonly (string | DraftAccess)[];
 /** The blocks that zones refer to, by id, and caches of their conversion. */
 export interface KnotNames {
   readonly draft: Draft;
+  /** Knot's remote servers. `groups` are the named lists of them, from the section `remotes`. */
   readonly remotes: ReadonlyMap<string, Block>;
   readonly groups: ReadonlyMap<string, Block>;
   readonly acls: ReadonlyMap<string, Block>;
+  /** The server's certificate, key and authorities, for connections to remotes. */
   readonly tls?: KnotTls;
   /** The converted rules, by action and id. Zones share them, so each gets its notes once. */
   readonly cachedRules: Map<string, Rule>;
@@ -38,7 +40,10 @@ export interface KnotNames {
   readonly ids: Map<string, readonly string[]>;
 }
 
-/** The access rules that an acl grants, or null if it is a deny rule. */
+/**
+ * The access rules that an acl grants for one action, or null if it denies that action. An acl that
+ * does not concern the action, or is left out, gives an empty list.
+ */
 type Rule = AccessLists | null;
 
 export const listKnotValues = (block: Block, key: string): readonly string[] =>
@@ -76,6 +81,7 @@ export function convertKnotServers(names: KnotNames, item: Item | undefined): re
 function addRemote({ draft, tls: files }: KnotNames, id: string, block: Block): readonly string[] {
   const isSecure = isOn(readLastValue(block, "tls"));
   const [hostname] = listKnotValues(block, "cert-hostname");
+  // Azimuth verifies a server by its name, not by a pinned key (`cert-key`).
   const canVerify = hostname !== undefined && !block.items.has("cert-key");
   if (isOn(readLastValue(block, "quic")) || (isSecure && !canVerify)) {
     const text = `server ${id} is left out: add tls by hand, with the name in its certificate`;
@@ -96,6 +102,7 @@ function addRemote({ draft, tls: files }: KnotNames, id: string, block: Block): 
   });
 
   const key = readLastValue(block, "key") || null;
+  // `via` lists the local addresses from which the remote is contacted.
   const via = listKnotValues(block, "via");
   const bySource = Map.groupBy(addresses, ({ host }) =>
     chooseSourceAddress(draft, block.at, host, via),
@@ -121,6 +128,8 @@ export function convertRemoteToAccess(
   block: Block,
   action: KnotAction,
 ): AccessLists {
+  // Find a condition of the remote that Azimuth cannot require for this action. `quic` counts only
+  // if it is on.
   const unsupported = PEER_CONDITIONS.filter((key) => !isTransferCondition(key, action)).find(
     (key) => (key === "quic" ? isOn(readLastValue(block, key)) : block.items.has(key)),
   );
@@ -134,6 +143,7 @@ export function convertRemoteToAccess(
   }
 
   const hosts = listKnotValues(block, "address").map((text) => text.split("@")[0]!);
+  // The last key, as a list of at most one.
   const keys = listKnotValues(block, "key").slice(-1);
   return buildAccessRules(draft, block, hosts, keys, isOn(readLastValue(block, "tls")));
 }
@@ -154,6 +164,7 @@ export function convertKnotAccess(
   const denying = rules.find(([, rule]) => rule === null);
   const rows = rules.flatMap(([, rule]) => rule ?? []);
 
+  // If nothing is granted, a deny rule changes nothing and needs no note.
   if (denying === undefined || rows.length === 0) return rows;
   const text = `zone ${apex}: all rules for ${action === "forward" ? "update" : action} are left out: the acl ${denying[0]} is a deny rule, and access lists of Azimuth have no exceptions`;
   note(names.draft, acl!.at, text);
@@ -173,6 +184,7 @@ export function convertKnotAcl(names: KnotNames, acl: Item, id: string, action: 
   return rule;
 }
 
+/** The items of an acl that limit which records an update may change. */
 const RESTRICTIONS = ["update-type", "update-owner", "update-owner-match", "update-owner-name"];
 const ACL_KEYS = new Set([
   "id",
@@ -186,6 +198,10 @@ const ACL_KEYS = new Set([
   ...RESTRICTIONS,
 ]);
 
+/**
+ * Converts the block of one acl for one action. Its clients are the remotes that it names, or else
+ * its own addresses and keys.
+ */
 function readRule(names: KnotNames, id: string, block: Block, action: KnotAction): Rule {
   const { draft } = names;
   const actions = listKnotValues(block, "action").map((word) => word.toLowerCase());
@@ -202,6 +218,7 @@ function readRule(names: KnotNames, id: string, block: Block, action: KnotAction
     (ACL_KEYS.has(key) && !(action === "forward" && RESTRICTIONS.includes(key)));
   const unsupported = [...block.items.keys()].find((key) => !isSupported(key));
   const protocols = listKnotValues(block, "protocol").map((word) => word.toLowerCase());
+  // Three cases can be expressed: no `protocol`, both UDP and TCP, or TLS without either of them.
   const isPlain = protocols.includes("udp") && protocols.includes("tcp");
   const isSecure =
     protocols.includes("tls") && !protocols.some((protocol) => /^(?:udp|tcp)$/.test(protocol));

@@ -63,13 +63,18 @@ const MAPPED_SECTIONS = new Set([
   QUERY_MODULE,
 ]);
 
+/** What the conversion of zones needs from the whole knot.conf. Maps of blocks are keyed by id. */
 interface Knot extends KnotNames {
   readonly templates: ReadonlyMap<string, Block>;
   /** `automatic-acl` of the server. */
   readonly automatic: boolean;
+  /** Returns how Knot signs a zone or template; null if it does not. */
   readonly signerOf: ReturnType<typeof createSigners>;
+  /** Adds the steered names of mod-geoip to a zone. */
   readonly steer: SteerZone;
+  /** The blocks of mod-dnsproxy. */
   readonly proxies: ReadonlyMap<string, Block>;
+  /** The blocks of mod-queryacl, which limits who may query a zone. */
   readonly queryAcls: ReadonlyMap<string, Block>;
   /** The zones with `catalog-role: generate`, by apex. */
   readonly generated: Map<string, { readonly at: Place; readonly row: DraftZone }>;
@@ -138,8 +143,10 @@ function fillDraft(draft: Draft, sections: readonly Section[], read: ReadText): 
   addGeneratedCatalogs(knot);
 }
 
+/** Writes the catalogs that Knot generates. It runs last, when all their members are known. */
 function addGeneratedCatalogs({ draft, generated, members }: Knot): void {
   for (const [apex, { at, row }] of generated) {
+    // The members are written as patterns, so a literal asterisk is escaped.
     const zones = [...(members.get(apex) ?? [])].map((name) => name.replaceAll("*", "\\*"));
     if (zones.length === 0) {
       note(draft, at, `catalog ${apex} is left out: it has no members`);
@@ -152,6 +159,7 @@ function addGeneratedCatalogs({ draft, generated, members }: Knot): void {
   }
 }
 
+/** Converts `listen`, and notes the items of `server` that no other file converts. */
 function fillServer(draft: Draft, servers: readonly Block[]): void {
   for (const { at, key, values } of servers.flatMap(({ items }) => [...items.values()])) {
     if (key === "listen") {
@@ -170,6 +178,7 @@ function fillServer(draft: Draft, servers: readonly Block[]): void {
   }
 }
 
+/** Items of a zone or template that get no "not mapped" note. */
 const ZONE_KEYS = new Set([
   "id",
   "domain",
@@ -207,6 +216,10 @@ function noteUnmappedItems(draft: Draft, what: string, { items }: Block): void {
 
 type Items = ReadonlyMap<string, Item>;
 
+/**
+ * Converts one zone with the items of its template: first who may query it, then its source and
+ * signing, then steering.
+ */
 function addZone(knot: Knot, zone: Block): void {
   const { draft, templates } = knot;
   const apex = normalizeImportedName(readLastValue(zone, "domain"));
@@ -224,6 +237,7 @@ function addZone(knot: Knot, zone: Block): void {
   }
 
   const items: Items = new Map([...(template?.items ?? []), ...zone.items]);
+  // Its `allowQuery`, or a string with the reason why the restriction cannot be converted.
   const clients = convertClients(knot, items);
   if (typeof clients === "string") {
     noteZoneLeftOut(draft, zone.at, apex, clients);
@@ -246,7 +260,10 @@ interface ZoneSource {
   readonly apex: string;
   /** The zone's own items, and those that it inherits. */
   readonly items: Items;
-  /** Its `catalog-role`. */
+  /**
+   * Its `catalog-role`: `generate` for a catalog that Knot produces, `member` for a zone in such a
+   * catalog, `interpret` for a catalog that Knot consumes, or `none`.
+   */
   readonly role: string;
 }
 
@@ -293,7 +310,7 @@ function putByRole(knot: Knot, { zone, apex, items, role }: ZoneSource, row: Dra
 
 /**
  * Converts the `mod-queryacl` of a zone, including global modules, which are written in the default
- * template.
+ * template. Returns the `allowQuery`, or a string with the reason why it cannot be converted.
  */
 function convertClients({ draft, templates, queryAcls }: Knot, items: Items) {
   const globalModules = templates.get("default")?.items.get("global-module")?.values ?? [];
@@ -332,6 +349,7 @@ function convertZone(knot: Knot, apex: string, items: Items): DraftZone | null {
     ...convertZonemd(draft, apex, items),
   };
 
+  // Without `master`, it is a primary zone.
   if ((items.get("master")?.values.length ?? 0) === 0) {
     const { allowUpdate, rules: updateRules } = convertKnotUpdateAcls(knot, apex, acl);
     const file = resolve(
@@ -339,6 +357,7 @@ function convertZone(knot: Knot, apex: string, items: Items): DraftZone | null {
       expandFileName(items, apex),
     );
     draft.updateRules.set(apex, updateRules);
+    // Only with `zonefile-sync: 0`, the default, does Knot write each update to the file at once.
     if (allowUpdate.length > 0 && (readLastValue({ items }, "zonefile-sync") || "0") !== "0") {
       const text = `zone ${apex}: its file may lack updates that the journal has: run knotc -f zone-flush first`;
       note(draft, items.get("zonefile-sync")!.at, text);
@@ -348,6 +367,7 @@ function convertZone(knot: Knot, apex: string, items: Items): DraftZone | null {
 
   const primaries = convertKnotServers(knot, items.get("master"));
   if (primaries.length === 0) return null;
+  // `convertForwarding` returns `primaries` too, with the rules for forwarded updates.
   return {
     ...convertForwarding(knot, apex, items, primaries),
     ...rules,
@@ -366,8 +386,9 @@ function listAutomaticTransferRules(knot: Knot, notify: Item | undefined) {
 }
 
 /**
- * Members get the settings of `catalog-template`: the first of the templates, or that which has the name of
- * the member's group. A catalog whose templates have no primaries is served as any other zone.
+ * Converts the settings for the members of a consumed catalog. A member gets the template of
+ * `catalog-template` that is named like its group, or else the first one. If any template cannot be
+ * converted, the result is empty, and the catalog is served as an ordinary zone without members.
  */
 function convertCatalogMembers(knot: Knot, apex: string, zone: Block, items: Items): CatalogField {
   const leaveOutMembers = (why: string): CatalogField => {
@@ -388,6 +409,7 @@ function convertCatalogMembers(knot: Knot, apex: string, zone: Block, items: Ite
     if (typeof clients === "string") return leaveOutMembers(`in the template ${id}, ${clients}`);
     const { primaries, ...rules } = convertZone(knot, apex, template.items) ?? {};
     if (primaries === undefined) return leaveOutMembers(`the template ${id} has no primaries`);
+    // Empty lists are written out, so that members do not inherit those of the catalog zone.
     const { notify = [], allowTransfer = [], allowNotify = [], ...others } = rules;
 
     const signer = knot.signerOf(template);
@@ -417,7 +439,8 @@ function convertCatalogMembers(knot: Knot, apex: string, zone: Block, items: Ite
 
 /**
  * Expands the pattern of a zone's `file`. `%s` is the zone's name, `%c[0]` and `%c[0-1]` its
- * characters, `%l[0]` its labels from the last.
+ * characters, `%l[0]` its labels from the last, and `%%` a percent sign. For example.com,
+ * `%l[0]/%c[0-1]/%s` gives `com/ex/example.com`.
  */
 function expandFileName(items: Items, apex: string): string {
   const labels = apex.split(".").reverse();

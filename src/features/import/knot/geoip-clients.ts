@@ -4,9 +4,10 @@
  * numbers of an Azimuth map. A view is one entry of a name: a condition on the client, and its
  * records.
  *
- * In the mode `geodb` a view may test any field of the database, such as a GeoNames id or a
- * provider. So each place is looked up as Knot would do it. A network whose view differs from that
- * of its place is listed explicitly, as the database has it at the time of the import.
+ * In the mode `geodb`, `geodb-key` lists the fields of the database that views test. A view's
+ * `clients` has a value or `*` for each, as in `CZ;Prague`. A field may be any, such as a GeoNames
+ * id or a provider. So each place is looked up as Knot would do it. A network whose view differs
+ * from that of its place is listed explicitly, as the database has it at the time of the import.
  */
 import { Reader, type Response } from "maxmind";
 import { addressText } from "../../../base/common/address.ts";
@@ -30,6 +31,7 @@ import type { View } from "./geoip-text.ts";
 export interface Clients {
   /** By location, or `default`. */
   readonly places: ReadonlyMap<string, View | null>;
+  /** The networks of each view. They take precedence over places. */
   readonly networks: ReadonlyMap<View | null, readonly string[]>;
   readonly asns?: ReadonlyMap<View, number>;
 }
@@ -45,6 +47,7 @@ export function findSubnetClients(views: readonly View[]): Clients {
   if (v4 === undefined || v6 === undefined) return { places: new Map(), networks };
 
   networks.delete(v4);
+  // The IPv6 view needs its own row only if its records differ from the default.
   if (JSON.stringify([...v4.records]) === JSON.stringify([...v6.records])) networks.delete(v6);
   return { places: new Map([["default", v4]]), networks };
 }
@@ -57,9 +60,11 @@ function parseViewNetwork({ at, clients }: View): Prefix {
   return truncateToPrefix(address, Math.min(Number(length || 128), address.octets.length * 8));
 }
 
+/** One value for each `geodb-key`, in their order; undefined if there is none. */
 type Values = readonly (string | undefined)[];
 
 export interface GeoDatabase {
+  /** All networks and records of the database. */
   readonly walked: WalkedDatabase;
   /** For each record, its value for each `geodb-key`. */
   readonly values: readonly Values[];
@@ -68,6 +73,7 @@ export interface GeoDatabase {
    * cities); Infinity if it is not about places.
    */
   readonly depths: readonly number[];
+  /** Whether the only key is the AS number. */
   readonly isByAsn: boolean;
 }
 
@@ -86,8 +92,11 @@ export function readKnotGeoDatabase(at: Place, file: string, keys: readonly stri
   if (walked === null) throw new ImportError(at, `${file}: ${faults[0]!.detail}`);
 
   const reader = new Reader<Response>(Buffer.from(octets.buffer, octets.byteOffset, octets.length));
+  // A key is a path such as `country/iso_code`. A prefix `(id)` means that the value is a number.
   const paths = keys.map((key) => key.replace(/^\(.*?\)/, ""));
   const values: Values[] = [];
+  // `walked` lacks the other fields of a record. So read them once for each record, through one of
+  // its networks.
   forEachNetwork(walked, (record, network) => {
     if (values[record] !== undefined) return;
     const data = reader.get(addressText(network().octets));
@@ -99,6 +108,7 @@ export function readKnotGeoDatabase(at: Place, file: string, keys: readonly stri
     });
   });
 
+  // The index of the matching pattern gives the depth 1 to 4; no match gives 0, and so Infinity.
   const depths = paths.map(
     (path) => KEY_PATTERN_BY_DEPTH.findIndex((pattern) => pattern.test(path)) + 1 || Infinity,
   );
@@ -139,7 +149,11 @@ export const hasWildcardBeforeValue = (view: View): boolean => {
 
 type ViewMatcher = (values: Values) => View | null;
 
-/** Creates a function that returns the most specific view that matches a client's values. */
+/**
+ * Creates a function that returns the most specific view that matches a client's values. That is
+ * the view whose last required value is furthest right: `CZ;Prague` wins over `CZ;*`. In a tie, the
+ * later view wins.
+ */
 function createViewMatcher(views: readonly View[]): ViewMatcher {
   const depthOf = (wanted: Values): number => wanted.findLastIndex((part) => part !== undefined);
   const bySpecificity = views.map((view) => ({ view, wanted: listRequiredValues(view) }));
@@ -150,6 +164,7 @@ function createViewMatcher(views: readonly View[]): ViewMatcher {
     )?.view ?? null;
 }
 
+/** The levels of places. The depth of each is its index plus 1. */
 const GRAINS = ["continent", "country", "subdivision", "city"] as const;
 type Grain = (typeof GRAINS)[number];
 
@@ -159,6 +174,7 @@ export function findGeodbClients(database: GeoDatabase, views: readonly View[]):
   if (database.isByAsn) {
     const numbered = views.filter(({ clients }) => /^\d+$/.test(clients));
     const asns = new Map(numbered.map((view) => [view, Number(view.clients)]));
+    // The default row gets the view that matches a client without an AS number, if there is one.
     return { places: new Map([["default", matchView([undefined])]]), networks: new Map(), asns };
   }
 
@@ -173,6 +189,7 @@ function chooseGrains({ walked, depths }: GeoDatabase): readonly Grain[] {
   const cities = new Set(walked.records.map((record) => pathOfRecord(record, "city")));
   // Countries are needed for continents too, since databases differ in where they put some.
   const finest = Math.max(0, ...depths.filter(Number.isFinite).map((depth) => Math.max(depth, 2)));
+  // Stop at subdivisions (3) if the database has too many cities for a map.
   return GRAINS.slice(0, Math.min(finest, cities.size > CITIES_MAX ? 3 : 4));
 }
 
@@ -184,6 +201,8 @@ function matchPlaces(
   matchView: ViewMatcher,
 ): Clients["places"] {
   const places = new Map<string, View | null>();
+  // Matches a place by the values of its own level and the wider ones only: a country's row ignores
+  // the city of the record. The first record of a place decides.
   const addPlace = (path: string, placeValues: Values): void => {
     const depth = path.split("/").length;
     if (path === "" || places.has(path)) return;
@@ -204,7 +223,8 @@ function matchPlaces(
     });
   }
 
-  // Add the places that the database does not have yet.
+  // Add the places that the database does not have yet: all continents, and the countries that a
+  // view names. Their values are their codes; depth 2 is the country's key.
   const valuesFromCodes = (...codes: string[]): Values => depths.map((depth) => codes[depth - 1]);
   for (const code of grains.length > 0 ? continents.keys() : [])
     addPlace(code, valuesFromCodes(code));

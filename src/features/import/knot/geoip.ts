@@ -47,17 +47,24 @@ export type SteerZone = (apex: string, modules: Item | undefined, row: DraftZone
 
 interface Module {
   readonly ttlSecs: number;
+  /** The views of each owner name. */
   readonly names: ReadonlyMap<string, readonly View[]>;
   /** Its names, indexed by each of their suffixes. */
   readonly below: ReadonlyMap<string, readonly { readonly owner: string }[]>;
-  /** Null in the mode `weighted`. */
+  /**
+   * Finds the clients that each view applies to. Null in the mode `weighted`, where views have
+   * weights instead.
+   */
   readonly clientsOf: ((views: readonly View[]) => Clients) | null;
+  /** The database that locates clients, in the mode `geodb`. */
   readonly geography: Geography;
 }
 
+/** Creates the function that steers one zone. Each module is read when a zone first uses it. */
 export function createGeoip(draft: Draft, sections: readonly Section[], read: ReadText): SteerZone {
   const listBlocks = (name: string) =>
     sections.flatMap((section) => (section.name === name ? section.blocks : []));
+  // Without `edns-client-subnet`, Knot locates the resolver and not its client.
   const byResolver = !listBlocks("server").some((server) =>
     isOn(readLastValue(server, "edns-client-subnet")),
   );
@@ -66,7 +73,7 @@ export function createGeoip(draft: Draft, sections: readonly Section[], read: Re
   );
   const parsedModules = new Map<string, Module>();
 
-  return (apex, item, row) => {
+  return (apex, item, draftZone) => {
     const modules = (item?.values ?? []).filter(isGeoip).map((id) => {
       if (!moduleBlocks.has(id)) throw new ImportError(item!.at, `the module ${id} does not exist`);
       if (!parsedModules.has(id)) parsedModules.set(id, readModule(moduleBlocks.get(id)!, read));
@@ -77,9 +84,10 @@ export function createGeoip(draft: Draft, sections: readonly Section[], read: Re
     const owners = new Set(
       modules.flatMap(({ below }) => below.get(absoluteApex) ?? []).map(({ owner }) => owner),
     );
-    if (owners.size === 0) return row;
+    if (owners.size === 0) return draftZone;
 
-    const zone = readGeoipZone(draft, absoluteApex, row.file);
+    // The zone's own records, or a string with the reason why they are not available.
+    const zone = readGeoipZone(draft, absoluteApex, draftZone.file);
     const names = [...owners].flatMap((owner) => {
       const ownerModules = modules.filter(({ names }) => names.has(owner));
       const { at } = ownerModules[0]!.names.get(owner)![0]!;
@@ -92,9 +100,9 @@ export function createGeoip(draft: Draft, sections: readonly Section[], read: Re
       }
       if (typeof zone === "string" || zone.isDelegated(owner)) return [];
 
-      const differs = (text: string) =>
+      const noteDifference = (text: string) =>
         note(draft, at, `${subject.name}: ${text}`, { kind: "approximated", ...subject });
-      return convertOwner({ owner, zone, differs }, ownerModules).map((name) => ({
+      return convertOwner({ owner, zone, differs: noteDifference }, ownerModules).map((name) => ({
         ...name,
         at,
         owner,
@@ -102,11 +110,16 @@ export function createGeoip(draft: Draft, sections: readonly Section[], read: Re
       }));
     });
 
-    if (typeof zone === "string" || names.length === 0) return row;
-    return { ...row, file: zone.fileWithout(names), steer: writeSteering(draft, apex, names) };
+    if (typeof zone === "string" || names.length === 0) return draftZone;
+    return {
+      ...draftZone,
+      file: zone.fileWithout(names),
+      steer: writeSteering(draft, apex, names),
+    };
   };
 }
 
+/** For each mode, the key that begins a view in the module's file. */
 const VIEW_KEYS = new Map([
   ["subnet", "net"],
   ["geodb", "geo"],
@@ -120,6 +133,7 @@ function readModule(block: Block, read: ReadText): Module {
   if (!VIEW_KEYS.has(mode)) throw new ImportError(at, `mod-geoip has no mode ${mode}`);
 
   const file = readPath("config-file");
+  // 0 is the depth of includes.
   const names = parseGeoipViews(file, readIncluded(file, read, 0, at), VIEW_KEYS.get(mode)!);
   const suffixes = [...names.keys()].flatMap((owner) =>
     suffixesOf(owner).map((end) => ({ owner, end })),
@@ -136,6 +150,7 @@ function readModule(block: Block, read: ReadText): Module {
     path,
     items.get("geodb-key")?.values ?? ["country/iso_code"],
   );
+  // The depths 3 and 4 are subdivisions and cities.
   const hasRegionsOrCities = database.depths.some((depth) => depth === 3 || depth === 4);
   const geography = { [database.isByAsn ? "asn" : hasRegionsOrCities ? "city" : "country"]: path };
   return { ...common, clientsOf: (views) => findGeodbClients(database, views), geography };
@@ -148,7 +163,10 @@ interface NameContext {
   readonly differs: (text: string) => void;
 }
 
-/** Converts one owner name to a steered name for each type that a view has. */
+/**
+ * Converts one owner name to a steered name for each type that a view has. `modules` are those with
+ * views for the name, in the order in which Knot asks them.
+ */
 function convertOwner(
   context: NameContext,
   modules: readonly Module[],
@@ -160,8 +178,10 @@ function convertOwner(
 
   if (views.some(hasWildcardBeforeValue))
     differs("a view has * before a value, which Knot matches for some clients only");
+  // `isCovering`: the owner is a wildcard, and the zone has other names that it matches.
   if (zone.isCovering(owner))
     differs("Knot also uses its views for the names below it, Azimuth does not");
+  // An earlier module matches by location, and the last one by network.
   if (
     clients.slice(0, -1).some((moduleClients) => moduleClients?.places.size) &&
     clients.at(-1)?.networks.size
@@ -170,6 +190,7 @@ function convertOwner(
       "one module matches networks and another locations: all clients of such a network count as one location",
     );
   }
+  // The zone lacks the name, and no module answers all clients, by weights or by a default view.
   if (
     zoneRecords.size === 0 &&
     clients.every((moduleClients) => moduleClients !== null && !moduleClients.places.get("default"))
@@ -178,10 +199,13 @@ function convertOwner(
   }
 
   return listSteeredTypes(context, views, zoneRecords).map((type) => {
+    // Collects the networks and AS numbers that the rows of all modules refer to.
     const groups = {
       networks: new Map<string, readonly string[]>(),
       asns: new Map<string, readonly number[]>(),
     };
+    // The answer if no module gives one: the zone's records of this type, or else those behind its
+    // CNAME.
     const fallback = zoneRecords.get(type) ?? zoneRecords.get("CNAME");
     const fallbackSet =
       fallback &&
@@ -190,7 +214,9 @@ function convertOwner(
         type,
         new Map([[zoneRecords.has(type) ? type : "CNAME", fallback.data]]),
       );
-    // Build from the zone's records outwards: each module falls back on the later ones.
+    // Build from the zone's records outwards, the last module first. Each module becomes one tier.
+    // Its clients get the records of their view, or else `laterTiers`: the result for the later
+    // modules and the zone.
     const tiers = modules.reduceRight<readonly Tier[]>(
       (laterTiers, { names, ttlSecs }, i) => {
         const tiersOf = (view: View | null): readonly Tier[] => {
@@ -211,6 +237,7 @@ function convertOwner(
       networks: Object.fromEntries(groups.networks),
       asns: Object.fromEntries(groups.asns),
     });
+    // A weighted tier has no rows, so it is wrapped in a route for all clients.
     const route = "rows" in tiers[0]! ? tiers[0] : routeFromTiers(tiers);
     return { types: [type], route, geography, ttlSecs: modules[0]!.ttlSecs };
   });
@@ -243,6 +270,8 @@ function buildAnswer({ zone }: NameContext, type: string, records: View["records
   if (target === undefined) return null;
   const targetRecords = zone.recordsOf(target);
   if (targetRecords.has(type)) return recordSetFromData(type, targetRecords.get(type)!.data);
+  // If the zone does not have the target's own records, its addresses are resolved at run time, as
+  // a host.
   const isHost =
     (type === "A" || type === "AAAA") && (targetRecords.size === 0 || targetRecords.has("CNAME"));
   return isHost
@@ -250,8 +279,12 @@ function buildAnswer({ zone }: NameContext, type: string, records: View["records
     : null;
 }
 
+/**
+ * Returns the tiers that answer the clients of a view; for null, the clients that no view matches.
+ */
 type TiersOf = (view: View | null) => readonly Tier[];
 
+/** Builds the tier of a module in the mode `weighted`, where `view.clients` holds the weight. */
 function buildWeightedTier(
   { differs }: NameContext,
   type: string,
@@ -284,10 +317,13 @@ function buildRoute({ places, networks, asns }: Clients, groups: Groups, tiersOf
   const rows = new Map([["default", tiersOf(null)]]);
   for (const [location, view] of places) rows.set(location, tiersOf(view));
 
+  // The key "" collects the networks that fall through to the later modules.
   const byAnswer = Map.groupBy(networks, ([view]) =>
     tiersOf(view) === tiersOf(null) ? "" : JSON.stringify(tiersOf(view)),
   );
   for (const group of byAnswer.values()) {
+    // The group is named after the condition of its first view, or without a view after its first
+    // network.
     const [view, [first]] = group[0]!;
     const id = chooseFreeId(view?.clients.replace(/^\*$/, "others") ?? first!, groups.networks);
     groups.networks.set(

@@ -17,6 +17,9 @@ import {
 } from "../settings.ts";
 import { type Block, type Item, isOn, readLastValue, type Section } from "./text.ts";
 
+/**
+ * Converts the value of one item. `origin` has the draft, and the item's place and name for notes.
+ */
 type Convert = (origin: Origin, value: string) => void;
 
 const SERVER_ITEMS: ReadonlyMap<string, Convert> = new Map<string, Convert>([
@@ -63,6 +66,7 @@ export function fillSettings(draft: Draft, sections: readonly Section[]): void {
   const payload = PAYLOAD_KEYS.map((key) => items.get(key)).find((item) => item !== undefined);
   if (payload !== undefined) {
     const [both, v4, v6] = PAYLOAD_KEYS.map((key) => readLastValue({ items }, key));
+    // A family's own size has priority over the common one. Knot's default is 1232.
     const parseSize = (familySize = ""): number =>
       parseWithUnit(familySize || both || "1232", SIZES);
     setUdpSize(origin(payload), parseSize(v4), parseSize(v6));
@@ -76,8 +80,9 @@ export function fillSettings(draft: Draft, sections: readonly Section[]): void {
 }
 
 /**
- * Converts the first instance of a module that is used, and notes the others. `uses` are the items
- * that name modules, the global ones first.
+ * Converts the first instance of a module that is used, and notes the others. An instance is named
+ * like `mod-rrl/default`. `uses` are the items that name modules, the global ones first. `blocks`
+ * are the instances that the module's section defines.
  */
 function fillModule(
   draft: Draft,
@@ -97,8 +102,10 @@ function fillModule(
     note(draft, other.at, `${other.what} is not mapped: ${what} applies to all zones`);
   }
 
+  // A module that is named without an id has no block, and so uses its defaults.
   const block = blocks.find((candidate) => `${name}/${readLastValue(candidate, "id")}` === what);
   const items = block?.items ?? new Map<string, Item>();
+  // The converter adds each key that it reads. The remaining items get a note.
   const readKeys = new Set(["id", "comment"]);
   MODULES.get(name)!({
     origin: (item) => ({ draft, at: items.get(item)?.at ?? at, what: `${name}: ${item}` }),
@@ -113,13 +120,17 @@ function fillModule(
   }
 }
 
+/** The items of one instance, as its converter sees them. */
 interface Module {
   origin(key: string): Origin;
   /** Returns the values of an item, and marks it as handled so that it gets no note. */
   values(key: string): readonly string[];
 }
 
-/** The limits of rrl for UDP and for connections. Each pair is Knot's item and our option. */
+/**
+ * The limits of rrl for UDP and for connections. `mode` is our option that turns the limit on. Each
+ * pair is Knot's item and our option below `rateLimit`.
+ */
 const RATES = [
   {
     mode: "mode",
@@ -144,7 +155,8 @@ function fillRateLimit({ origin, values }: Module): void {
   const limitMode = isOn(last("dry-run") ?? "") ? "dry-run" : "on";
   for (const { mode, rate, burst } of RATES) {
     const written = last(rate[0]);
-    // Knot before 3.4 has no time limit for connections, so ours is set only if it is written.
+    // A rate of 0 turns the limit off. Knot before 3.4 has no time limit for connections, so ours
+    // is set only if it is written.
     if (written === "0" || (mode === "streamMode" && written === undefined)) continue;
     setOption(origin(rate[0]), `rateLimit.${mode}`, limitMode);
     copy(rate[0], rate[1]);
@@ -160,6 +172,7 @@ function fillRateLimit({ origin, values }: Module): void {
 /** Knot's module answers BADCOOKIE to an invalid cookie, which is our `cookies.demand`. */
 function fillCookies({ origin, values }: Module): void {
   setOption(origin("secret"), "cookies.demand", true);
+  // Our secrets are hexadecimal. Knot's are hexadecimal after `0x`, and otherwise text.
   const secrets = values("secret").map((secret) =>
     secret.startsWith("0x") ? secret.slice(2) : Buffer.from(secret).toString("hex"),
   );

@@ -46,6 +46,7 @@ export const readLastValue = ({ items }: Pick<Block, "items">, key: string): str
 
 export const isOn = (value: string): boolean => /^(?:on|true)$/i.test(value);
 
+/** A block while it is parsed. It and `DraftSection` are unrelated to the draft of the import. */
 interface DraftBlock {
   readonly at: Place;
   readonly items: Map<string, Item>;
@@ -64,6 +65,9 @@ export function parseKnotFile(file: string, read: ReadText): readonly Section[] 
   return sections;
 }
 
+/**
+ * The groups are: the indent, the dash that begins a block, the key, and the text of its values.
+ */
 const LINE = /^([ \t]*)(?:(-)[ \t]+)?([a-z][a-z0-9-]*)[ \t]*:(?:[ \t]+(.*))?$/is;
 
 /** Appends the sections of one file to `sections`, which has those of all files read so far. */
@@ -90,6 +94,8 @@ function readSections(
       continue;
     }
 
+    // Later items belong to the last section, if this line has changed it: by beginning one, by
+    // including a file, or by `clear`.
     const lastSection = sections.at(-1);
     readTopLevelLine(item, read, depth, sections);
     if (sections.at(-1) !== lastSection) currentSection = sections.at(-1);
@@ -125,6 +131,7 @@ function readTopLevelLine(
   } else sections.push({ at, name: key, blocks: [] });
 }
 
+/** Adds an item to the section's last block, or to a new block if its line has a dash. */
 function putItem(section: DraftSection | undefined, item: Item, beginsBlock: boolean): void {
   if (section === undefined) throw new ImportError(item.at, `${item.key} is outside any section`);
   if (beginsBlock || section.blocks.length === 0)
@@ -136,7 +143,10 @@ function putItem(section: DraftSection | undefined, item: Item, beginsBlock: boo
   items.set(item.key, { ...item, values });
 }
 
-/** Quoted text, or the sign that begins a comment. */
+/**
+ * Matches a quoted text (which is skipped), a quote that is not closed, or a `#` at the start of a
+ * word, which begins a comment.
+ */
 const MARKS = /"(?:\\.|[^"\\])*"|"|(?<=^|[\s[\],])#/g;
 
 export function withoutComment(line: string, at: Place): string {

@@ -18,21 +18,28 @@ export interface Updaters {
   readonly rules: ReadonlyMap<string, readonly ZoneRule[]>;
 }
 
-/** One rule of the list, as it applies to one key. */
+/** One acl of the zone, as it applies to one key. */
 interface KeyAcl {
+  /** The id of the acl. */
   readonly acl: string;
   readonly block: Block;
+  /** The names and types that it grants or denies. */
   readonly rule: ZoneRule;
   /** The addresses from which the acl admits the key. Empty for a deny rule. */
   readonly rows: readonly DraftAccess[];
 }
 
+/**
+ * Converts the zone's item `acl`. For each key that an acl admits, it collects the acls that apply
+ * to the key, in order, and combines them.
+ */
 export function convertKnotUpdateAcls(
   names: KnotNames,
   apex: string,
   acl: Item | undefined,
 ): Updaters {
   const { draft } = names;
+  // `rows` are the pairs of address and key that an acl admits; null if it denies updates.
   const zoneAcls = (acl?.values ?? []).map((id) => {
     return { id, rows: convertKnotAcl(names, acl!, id, "update") as readonly DraftAccess[] | null };
   });
@@ -40,9 +47,10 @@ export function convertKnotUpdateAcls(
 
   const allowUpdate: DraftAccess[] = [];
   const rules = new Map<string, readonly ZoneRule[]>();
+  // `keyName` is the key's name in knot.conf, and `key` its id in the draft.
   for (const [keyName, { id: key }] of admittedKeys.size === 0 ? [] : draft.keys) {
     if (!admittedKeys.has(key)) continue;
-    const steps = zoneAcls.flatMap(({ id, rows }): readonly KeyAcl[] => {
+    const keyAcls = zoneAcls.flatMap(({ id, rows }): readonly KeyAcl[] => {
       const block = names.acls.get(id);
       if (!block) return [];
 
@@ -55,7 +63,7 @@ export function convertKnotUpdateAcls(
       return rule === null ? [] : [{ acl: id, block, rule, rows: keyRows }];
     });
 
-    const { rows, kept } = combineAcls(draft, apex, key, steps);
+    const { rows, kept } = combineAcls(draft, apex, key, keyAcls);
     if (rows.length === 0) continue;
     allowUpdate.push(...rows);
     rules.set(key, kept);
@@ -63,7 +71,10 @@ export function convertKnotUpdateAcls(
   return { allowUpdate, rules };
 }
 
-/** Whether a rule that denies may apply to a key, from any address. */
+/**
+ * Whether a deny rule may apply to a key: it names the key, or names none. Its other conditions,
+ * such as addresses, cannot be kept, so this adds a note if it has any.
+ */
 function deniesKey(names: KnotNames, id: string, block: Block, keyName: string): boolean {
   const remotes = listKnotRemotes(names, block.items.get("remote")).map(([, remote]) => remote);
   const appliesToKey = (remotes.length > 0 ? remotes : [block]).some((source) => {
@@ -85,30 +96,34 @@ const isUnlimited = (rule: ZoneRule): boolean =>
   rule.names === undefined && rule.types === undefined;
 
 /**
- * Combines the acls of one key. Returns the addresses from which it is admitted, and the rules that
- * apply from all of them.
+ * Combines the acls of one key. Returns the addresses from which it is admitted (`rows`), and the
+ * rules that apply from all of them (`kept`). If all grants have the same limits, their addresses
+ * are joined. Otherwise only the addresses of the first grant are admitted, and a later grant is
+ * kept only if it covers all of these.
  */
-function combineAcls(draft: Draft, apex: string, key: string, allSteps: readonly KeyAcl[]) {
-  const end = allSteps.findIndex((step) => isDenial(step) && isUnlimited(step.rule));
-  const steps = end < 0 ? allSteps : allSteps.slice(0, end);
-  const grants = steps.filter((step) => !isDenial(step));
+function combineAcls(draft: Draft, apex: string, key: string, allAcls: readonly KeyAcl[]) {
+  // The first matching acl decides, so nothing after a denial of everything counts.
+  const end = allAcls.findIndex((acl) => isDenial(acl) && isUnlimited(acl.rule));
+  const acls = end < 0 ? allAcls : allAcls.slice(0, end);
+  const grants = acls.filter((acl) => !isDenial(acl));
   if (grants.length === 0) return { rows: [], kept: [] };
 
   const haveSameLimits = new Set(grants.map(({ rule }) => JSON.stringify(rule))).size === 1;
-  const rows = haveSameLimits ? grants.flatMap((step) => step.rows) : grants[0]!.rows;
-  const kept = steps.filter((step) => {
-    if (haveSameLimits || isDenial(step)) return true;
-    const coversAllAddresses = covers(step.rows, rows);
-    if (coversAllAddresses && covers(rows, step.rows)) return true;
+  const rows = haveSameLimits ? grants.flatMap((acl) => acl.rows) : grants[0]!.rows;
+  const kept = acls.filter((acl) => {
+    if (haveSameLimits || isDenial(acl)) return true;
+    const coversAllAddresses = covers(acl.rows, rows);
+    if (coversAllAddresses && covers(rows, acl.rows)) return true;
     const result = coversAllAddresses
       ? "is limited to the addresses"
       : "is left out: it lacks some addresses";
-    const text = `acl ${step.acl} ${result} of acl ${grants[0]!.acl}, which has the key ${key} too, and Azimuth gives a key the same rights from all addresses`;
-    note(draft, step.block.at, `zone ${apex}: ${text}`);
+    const text = `acl ${acl.acl} ${result} of acl ${grants[0]!.acl}, which has the key ${key} too, and Azimuth gives a key the same rights from all addresses`;
+    note(draft, acl.block.at, `zone ${apex}: ${text}`);
     return coversAllAddresses;
   });
 
   const unique = [...new Map(kept.map(({ rule }) => [JSON.stringify(rule), rule])).values()];
+  // Likewise, no rule is reached after one that matches all names and types.
   const firstUnlimited = unique.findIndex(isUnlimited);
   if (firstUnlimited >= 0) return { rows, kept: unique.slice(0, firstUnlimited + 1) };
 
@@ -119,6 +134,7 @@ function combineAcls(draft: Draft, apex: string, key: string, allSteps: readonly
 
 /**
  * Whether each address rule of `narrow` is also in `wide`, or `wide` has a rule for any address.
+ * Prefixes are compared as text. A rule that requires TLS covers only rules that require it too.
  */
 function covers(wide: readonly DraftAccess[], narrow: readonly DraftAccess[]): boolean {
   return narrow.every((row) =>
@@ -157,6 +173,7 @@ function convertLimits(draft: Draft, source: RuleSource): ZoneRule | null {
   };
 
   const words = listKnotValues(block, "update-type");
+  // A deny rule may also name the type ANY.
   const isValid = (type: number): boolean => type > 0 && !isMetaType(type);
   const invalidType = words.find((word) => {
     const type = typeNumber(word);
@@ -175,6 +192,7 @@ function convertLimits(draft: Draft, source: RuleSource): ZoneRule | null {
 /** Returns the name patterns of an acl, or a string that names the unsupported setting. */
 function convertOwnerPatterns({ block, apex, keyName }: RuleSource): readonly string[] | string {
   const owner = readLastValue(block, "update-owner").toLowerCase() || "none";
+  // `**` matches every name of the zone.
   if (owner === "none") return ["**"];
 
   const match = readLastValue(block, "update-owner-match").toLowerCase() || "sub-or-equal";
@@ -194,6 +212,8 @@ function convertOwnerPatterns({ block, apex, keyName }: RuleSource): readonly st
   const reach = REACH.get(match);
   if (reach === undefined) return `update-owner-match ${match}`;
   if (!["name", "key", "zone"].includes(owner)) return `update-owner ${owner}`;
+  // `update-owner` says which names the match starts from: the listed ones, the key's name, or the
+  // apex.
   const bases = owner === "name" ? listed : [owner === "key" ? keyName : apex];
   return bases.flatMap((name) => buildNamePatterns(name, reach, apex));
 }
