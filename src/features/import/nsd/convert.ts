@@ -2,9 +2,10 @@
 /**
  * `azimuth import nsd`: converts an nsd.conf to azimuth.yaml (nsd.conf(5) of NSD 4).
  *
- * The text is a sequence of attributes, independent of line breaks, and a section begins with its
- * name. As in NSD, patterns are inserted where a zone includes them: lists are appended, and for
- * single values the last one applies.
+ * The text is a sequence of attributes (`key: values`), independent of line breaks, and a section
+ * begins with its name. A pattern is a named set of zone attributes. As in NSD, patterns are
+ * inserted where a zone includes them: lists are appended, and for single values the last one
+ * applies.
  */
 import { homedir } from "node:os";
 import { resolve } from "node:path";
@@ -77,6 +78,8 @@ function parseAttributes(file: string, read: ReadText, depth: number, from: Plac
     if (match === null) throw new ImportError({ file, line }, "a quote is not closed");
     const [whole, , quoted, word] = match;
     const value = quoted ?? word;
+    // An unquoted word that ends in a colon begins an attribute. Any other word is a value of the
+    // last one.
     if (word !== undefined && /^[a-z][a-z0-9_-]*:$/i.test(word)) {
       attributes.push({ at: { file, line }, key: word.slice(0, -1).toLowerCase(), values: [] });
     } else if (value !== undefined) {
@@ -145,7 +148,8 @@ function fillDraft(draft: Draft, sections: readonly Section[], read: ReadText): 
 
   const resolveAttributes = (attributes: readonly Attribute[]): readonly Attribute[] => {
     const expanded = expandPatterns(draft, attributes, patterns, 0);
-    // With `tls-auth-xfr-only`, NSD ignores a `provide-xfr` that names no `tls-auth`.
+    // With `tls-auth-xfr-only`, NSD ignores a `provide-xfr` that names no `tls-auth`. Its values
+    // are the address, the key (or NOKEY or BLOCKED), and then the `tls-auth`.
     const isIgnored = ({ key, values }: Attribute): boolean =>
       needsCertificate && key === "provide-xfr" && values.length < 3 && values[1] !== "BLOCKED";
     for (const { at } of expanded.filter(isIgnored))
@@ -173,11 +177,13 @@ function findSpecialPorts(server: readonly Attribute[]): ReadonlyMap<string, str
   for (const { key, values } of server) {
     if (key === "proxy-protocol-port") ports.set(values[0] ?? "", "PROXY");
   }
+  // Without a key, NSD has no TLS service.
   if (readLastValue(server, "tls-service-key") === "") return ports;
   ports.set(readLastValue(server, "tls-port") || "853", "TLS");
   return ports.set(readLastValue(server, "tls-auth-port"), "TLS");
 }
 
+/** Attributes of `server` that are handled, and so get no "not mapped" note. */
 const SERVER_KEYS: ReadonlySet<string> = new Set([
   "port",
   "zonesdir",
@@ -283,7 +289,9 @@ function expandPatterns(
 
 /** The settings that zones refer to. The patterns are already expanded. */
 interface ZoneContext {
+  /** `zonesdir`, where relative paths begin. */
   readonly folder: string;
+  /** The `tls-auth` sections, by name. */
   readonly auths: TlsAuths;
   readonly patterns: ReadonlyMap<string, readonly Attribute[]>;
 }
@@ -321,6 +329,7 @@ function addZone(
   const catalog = convertCatalog(draft, apex, attributes, { patterns, auths });
 
   const file = readLastValue(attributes, "zonefile");
+  // A zone with `request-xfr` is a secondary. Any other needs a file.
   if (attributes.some(({ key }) => key === "request-xfr")) {
     if (primaries.length > 0) putZone(draft, at, apex, { primaries, ...rules, ...catalog });
     else noteZoneLeftOut(draft, at, apex, "none of its primaries could be converted");
@@ -345,6 +354,8 @@ function convertQueryList(
   const rules = attributes.filter(({ key }) => key === "allow-query");
   if (rules.some(({ values }) => values[1] === "BLOCKED")) return null;
 
+  // A rule is an address and then a key, NOKEY or BLOCKED. Rules without a key that cover all
+  // addresses restrict nothing.
   const keylessSpecs = rules.flatMap(({ values: [spec = "", key] }) =>
     key === "NOKEY" ? spec : [],
   );
@@ -362,6 +373,7 @@ function convertTransferSettings(
   auths: TlsAuths,
 ) {
   const listAttributes = (key: string) => attributes.filter((attribute) => attribute.key === key);
+  // The local addresses from which these servers are contacted.
   const sources = listAttributes("outgoing-interface");
   return {
     primaries: listAttributes("request-xfr").flatMap(
@@ -466,6 +478,7 @@ function convertServer(
 ): string | null {
   const words = /^(?:AXFR|UDP)$/i.test(values[0] ?? "") ? values.slice(1) : values;
   const [spec = "", key = "NOKEY", auth] = words;
+  // Undefined means plain DNS, and null a `tls-auth` that cannot be used.
   const tls = auth === undefined ? undefined : (auths.get(auth) ?? null);
   if (tls === null) {
     note(
@@ -489,8 +502,8 @@ function convertServer(
 }
 
 /**
- * Converts access rules. A list with BLOCKED becomes empty, because our lists cannot express
- * exceptions.
+ * Converts access rules, each written as `address key [tls-auth]`. A list with BLOCKED in place of
+ * a key becomes empty, because our lists cannot express exceptions.
  */
 function convertAccessList(
   draft: Draft,
@@ -515,12 +528,13 @@ function convertAccessList(
       return [];
     }
 
-    const name = tls === undefined ? undefined : auths.get(tls)?.hostname;
-    if (tls !== undefined && name === undefined) {
+    const certificateName = tls === undefined ? undefined : auths.get(tls)?.hostname;
+    if (tls !== undefined && certificateName === undefined) {
       note(draft, at, `zone ${apex}: ${what} ${spec} is left out: its tls-auth is not usable`);
       return [];
     }
 
+    // NSD also allows a mask (`&`), a port (`@`) and a range (`-`), which we cannot express.
     if (/[&@]|-(?=[\d:])/.test(spec)) {
       note(
         draft,
@@ -532,9 +546,9 @@ function convertAccessList(
 
     const prefix = spec.replace(/^::0\//, "::/");
     const row = buildAccessRule(draft, at, { prefix, key: key === "NOKEY" ? null : key });
-    if (row === null || name === undefined) return row ?? [];
+    if (row === null || certificateName === undefined) return row ?? [];
 
     noteMissingClientCa(draft, at);
-    return requireCertificate(row, name);
+    return requireCertificate(row, certificateName);
   });
 }

@@ -38,6 +38,7 @@ export const SETTING_KEYS: ReadonlySet<string> = new Set([
   "rrl-size",
 ]);
 
+/** The first value of an attribute, with the draft and its place and name for notes. */
 interface Setting extends Origin {
   readonly value: string;
 }
@@ -63,6 +64,8 @@ export function fillSettings(draft: Draft, server: readonly Attribute[]): void {
 }
 
 function fillIdentity(findSetting: FindSetting): void {
+  // With `hide-identity` or `hide-version`, the value is "", for which `setIdentity` hides the
+  // field.
   const findUnlessHidden = (key: string): Setting | undefined => {
     const hidden = findSetting(`hide-${key}`);
     return hidden?.value === "yes" ? { ...hidden, value: "" } : findSetting(key);
@@ -76,6 +79,7 @@ function fillIdentity(findSetting: FindSetting): void {
   if (identity) setIdentity(identity, "serverId", identity.value);
   if (version) setIdentity(version, "version", version.value);
 
+  // An NSID is hexadecimal, or text after the six characters `ascii_`.
   if (nsid === undefined) {
     // NSD then sends no NSID. Our default would reveal the machine's name, which `identity` hides.
     if (identity) setIdentity(identity, "nsid", "");
@@ -83,6 +87,10 @@ function fillIdentity(findSetting: FindSetting): void {
   else setHexNsid(nsid, nsid.value);
 }
 
+/**
+ * An existing `cookie-secret-file` has priority. Otherwise `cookie-secret` is used, followed by the
+ * staging secret.
+ */
 function fillCookies(findSetting: FindSetting): void {
   const [answerCookie, file, secret] = ["answer-cookie", "cookie-secret-file", "cookie-secret"].map(
     findSetting,
@@ -108,6 +116,7 @@ function fillCookies(findSetting: FindSetting): void {
 }
 
 function fillLimits(findSetting: FindSetting): void {
+  // The defaults that are passed in are NSD's.
   const readCount = (key: string, defaultCount: number): number =>
     parseImportedCount(findSetting(key)?.value ?? `${defaultCount}`);
   const [connections, idle] = [findSetting("tcp-count"), findSetting("tcp-timeout")];
@@ -121,6 +130,7 @@ function fillLimits(findSetting: FindSetting): void {
   const size = findSetting("ipv4-edns-size") ?? findSetting("ipv6-edns-size");
   if (size) setUdpSize(size, readCount("ipv4-edns-size", 1232), readCount("ipv6-edns-size", 1232));
 
+  // The rate limit is set only if some `rrl-` attribute is written. A rate of 0 turns it off.
   const limit = findSetting("rrl-ratelimit") ?? findSetting("rrl-slip") ?? findSetting("rrl-size");
   const rate = readCount("rrl-ratelimit", 200);
   if (limit === undefined || rate === 0) return;
