@@ -25,6 +25,7 @@ export interface ZoneSource {
   readonly settings: Settings;
   /** Without its final dot. */
   readonly name: string;
+  /** The zone's own settings, by kind, such as ALSO-NOTIFY. */
   readonly metadata: ReadonlyMap<string, readonly string[]>;
 }
 
@@ -62,6 +63,10 @@ export const isOn = (settings: Settings, ...names: readonly string[]): boolean =
 const listMetadata = ({ metadata }: ZoneSource, kind: string): readonly string[] =>
   (metadata.get(kind) ?? []).flatMap((value) => splitPdnsList(value));
 
+/**
+ * Adds servers to the draft, and returns their ids. `source` is the local address to contact them
+ * from.
+ */
 function addRemotes(zone: ZoneSource, addresses: readonly string[], key?: string, source?: string) {
   const { draft, at } = zone;
   return addresses.flatMap((text) => {
@@ -81,8 +86,9 @@ export function convertPdnsPrimaries(
 }
 
 /**
- * Converts the rules for transfers, updates and NOTIFY. `kind` is PowerDNS's kind of zone, such as
- * Native or Slave.
+ * Converts the rules for transfers, updates and NOTIFY. `kind` is PowerDNS's kind of zone: Master
+ * and Slave are primary and secondary, Producer and Consumer the same for catalogs. A Native zone
+ * sends no NOTIFY.
  */
 export function convertPdnsZoneRules(zone: ZoneSource, kind: string): DraftZone {
   const { settings } = zone;
@@ -99,6 +105,7 @@ export function convertPdnsZoneRules(zone: ZoneSource, kind: string): DraftZone 
   };
 }
 
+/** A client may transfer the zone if it has one of the addresses, or one of the keys. */
 function convertTransferAccess(zone: ZoneSource) {
   const { draft, at, settings, name } = zone;
   if (isOn(settings, "disable-axfr")) return [];
@@ -107,6 +114,7 @@ function convertTransferAccess(zone: ZoneSource) {
     ...splitPdnsList(settings.get("allow-axfr-ips")),
     ...listMetadata(zone, "ALLOW-AXFR-FROM"),
   ];
+  // AUTO-NS stands for the servers of the zone's NS records.
   const isAuto = (text: string): boolean => text.toUpperCase() === "AUTO-NS";
   if (prefixes.some(isAuto)) {
     note(draft, at, `zone ${name}: AUTO-NS is left out: write these servers in allowTransfer`);
@@ -147,8 +155,11 @@ function convertNotify(zone: ZoneSource): DraftZone {
     ...splitPdnsList(settings.get("also-notify")),
     ...listMetadata(zone, "ALSO-NOTIFY"),
   ];
+  // PowerDNS signs NOTIFY with the first key that may transfer the zone.
   const [key] = isOn(settings, "send-signed-notify") ? listMetadata(zone, "TSIG-ALLOW-AXFR") : [];
 
+  // PowerDNS notifies those servers of the NS records that are inside `only-notify`. We can express
+  // only all or none.
   const onlyNotify = splitPdnsList(settings.get("only-notify"));
   const notifiesAllNs = coversEverybody(onlyNotify);
   if (!notifiesAllNs && onlyNotify.length > 0) {
@@ -159,6 +170,7 @@ function convertNotify(zone: ZoneSource): DraftZone {
   return { ...omitEmptyZoneLists({ notify }), ...(notifiesAllNs ? { notifyNs: true } : {}) };
 }
 
+/** Whether the zone was signed elsewhere, so that PowerDNS only serves its signatures. */
 export const isPresigned = ({ metadata }: ZoneSource): boolean =>
   metadata.get("PRESIGNED")?.[0] === "1";
 
@@ -166,9 +178,14 @@ export function withSigning(source: ZoneSource, row: DraftZone): DraftZone {
   return convertSignedZone(source.draft, source.at, source.name, readPdnsSigner(source), row);
 }
 
+/**
+ * Returns how PowerDNS signs the zone. If the place of the keys is not known, it adds a note on how
+ * to get them.
+ */
 export function readPdnsSigner(source: ZoneSource): FormerSigner {
   const { draft, at, name, settings, metadata } = source;
   const database = settings.get("gsqlite3-database") || settings.get("bind-dnssec-db");
+  // `keys` is the SQLite database with the private keys. PowerDNS has none for a presigned zone.
   const keys = isPresigned(source) ? null : database || null;
   const hasNsec3 = metadata.get("NSEC3PARAM")?.some(Boolean) === true;
 

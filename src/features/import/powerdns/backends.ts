@@ -54,13 +54,14 @@ export function listPdnsBackends(settings: Settings, folder: string): readonly B
   return splitPdnsList(settings.get("launch")).map((word) => ({
     kind: word.split(":")[0]!,
     pathOf(setting) {
+      // For `geoip:second`, the setting `zones-file` is called `geoip-second-zones-file`.
       const value = settings.get(`${word.replace(":", "-")}-${setting}`);
       return value ? resolve(folder, value) : null;
     },
   }));
 }
 
-/** Throws an ImportError. */
+/** Adds the zones of the backend geoip. A zone with key files is signed. Throws an ImportError. */
 export async function addGeoZones(converter: Converter, backend: Backend): Promise<void> {
   const { draft, settings, folder } = converter;
   const [file, keyFolder] = [backend.pathOf("zones-file"), backend.pathOf("dnssec-keydir")];
@@ -68,6 +69,7 @@ export async function addGeoZones(converter: Converter, backend: Backend): Promi
   if (file === null) return;
 
   const keyFiles = keyFolder === null ? [] : listPdnsFiles(keyFolder, /\.key$/);
+  // A key file is named after its zone, followed by three numbers and `.key`.
   const zoneOfKey = (path: string) =>
     normalizeImportedName(basename(path).replace(/(?:\.\d+){3}\.key$/, ""));
   const keyFilesByZone = Map.groupBy(keyFiles, zoneOfKey);
@@ -145,6 +147,7 @@ export async function addBindZones(converter: Converter, backend: Backend): Prom
     const name = normalizeImportedName(wordOf(zone.parts[1]));
     const readValue = (key: string): string => wordOf(findStatement([zoneBlock], key)?.parts[1]);
 
+    // The servers of `also-notify` in named.conf are treated like those of the zone's metadata.
     const metadata = new Map(stored.metadata.get(name));
     const notified = [options, zoneBlock].flatMap((scope) => listServers(scope, "also-notify"));
     metadata.set("ALSO-NOTIFY", [...notified, ...(metadata.get("ALSO-NOTIFY") ?? [])]);
@@ -158,16 +161,17 @@ export async function addBindZones(converter: Converter, backend: Backend): Prom
 
     draft.progress?.(`converting ${name}`);
     noteMetadata(source);
-    const data =
+    const zoneOrReason =
       kind === "Slave"
         ? convertSecondary(source, listServers(zoneBlock, "primaries", "masters"))
         : await convertPrimary(converter, source, resolve(directory, readValue("file")), directory);
-    if (typeof data === "string") {
-      noteZoneLeftOut(draft, at, name, data);
+    if (typeof zoneOrReason === "string") {
+      noteZoneLeftOut(draft, at, name, zoneOrReason);
       continue;
     }
 
-    const row = { ...data, ...convertPdnsZoneRules(source, kind), allowUpdate: undefined };
+    // Zones of this backend take no updates.
+    const row = { ...zoneOrReason, ...convertPdnsZoneRules(source, kind), allowUpdate: undefined };
     // The signatures of a presigned zone are in its file, or come with its transfers.
     const signs = stored.signed.has(name) && !isPresigned(source);
     putZone(draft, at, name, signs ? withSigning(source, row) : row);
@@ -195,6 +199,8 @@ async function convertPrimary(
     const { records, needsCopy, textWithout } = readZoneText(file, source.name, directory);
     if (!needsCopy) return { file };
 
+    // `replaces` is true for the LUA records and the records joined with them. `lines` and `steer`
+    // take their place.
     const { lines, steer, replaces } = await convertLuaNames(
       converter,
       source,
@@ -225,6 +231,7 @@ function readKeyDatabase({ draft }: Converter, file: string | null) {
   if (file === null) return { metadata, signed: new Set<string>() };
 
   const at = { file, line: 0 };
+  // Returns the rows of a query, each as a list of texts. It waits up to 5 seconds for a lock.
   const runQuery = (query: string): string[][] => {
     try {
       const database = new (loadSqlite().DatabaseSync)(file, { readOnly: true, timeout: 5000 });

@@ -12,9 +12,10 @@ import { type Draft, ImportError, note } from "../draft.ts";
 
 export interface PowerDnsSource {
   readonly url: string;
-  /** Used without `keyFile`. */
+  /** The API key. It is used only if `keyFile` is null. */
   readonly key: string;
   readonly keyFile: string | null;
+  /** A PEM file with the trusted authorities; null for those of the system. */
   readonly ca: string | null;
 }
 
@@ -51,6 +52,7 @@ export const shapes = {
       }),
     ),
   }),
+  /** A zone that is fetched without its records. */
   membership: z.object({ catalog: z.string().nullish(), dnssec: z.boolean().default(false) }),
   metadata: z.array(z.object({ kind: z.string(), metadata: texts })),
   keys: z.array(z.object({ id: z.string() })),
@@ -99,6 +101,7 @@ export function openClient(source: PowerDnsSource): Client {
   const context = source.ca === null ? undefined : loadAuthorities(source.ca);
   if (typeof context === "string") throw failure(context);
   const isSecure = base.startsWith("https:");
+  // Trust the given authorities, or else for https those of the system.
   const trust = context ? { secureContext: context } : isSecure ? systemAuthorities() : {};
 
   const pool = createConnectionPool();
@@ -161,6 +164,7 @@ export async function fetchZoneMetadata(client: Client, zonePath: string) {
 function parseBaseUrl(text: string): string {
   const url = URL.parse(text);
   if (url !== null && /^https?:$/.test(url.protocol)) {
+    // Removes final slashes, and `/api`, `/api/v1` and so on up to `/api/v1/servers/localhost`.
     const path = url.pathname.replace(/(?:\/api(?:\/v1(?:\/servers(?:\/localhost)?)?)?)?\/*$/, "");
     if (url.username + url.password + url.search === "") return url.origin + path;
   }
@@ -174,6 +178,7 @@ function readApiKey({ key, keyFile }: PowerDnsSource, base: string): string {
   if (typeof octets === "string") throw new ImportError(at, octets);
 
   const text = Buffer.from(octets).toString().trim();
+  // Only printable ASCII is accepted, since the key goes into a header.
   if (/^[ -~]+$/.test(text)) return text;
   throw new ImportError(at, "the API key is needed, on one line: use --key-file or PDNS_API_KEY");
 }

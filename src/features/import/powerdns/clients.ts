@@ -5,8 +5,9 @@
  * properties it tests. So countries are tried only if the record tests the country, and networks
  * only if it names them.
  *
- * Each named network represents its addresses outside any longer named one. All of these pass the
- * same tests, so the first match of a script becomes the longest match of a map.
+ * Each named network stands for its addresses outside any longer named one, since all of these pass
+ * the same tests. If a record names 10.0.0.0/8 and 10.1.0.0/16, it is evaluated once for each. A
+ * map then finds the right result by the longest match, in whatever order the script tests them.
  */
 import { addressText } from "../../../base/common/address.ts";
 import {
@@ -58,6 +59,7 @@ export interface Classes<T> {
 export function parsePdnsNetmask(text: string): Prefix {
   const [, host = "", length] = /^([^/]*)(?:\/(\d+))?$/.exec(text.trim()) ?? [];
   const address = parseAddress(host);
+  // Without a length, the comparison below is false, and the address is a network of its own.
   const bits = (address?.octets.length ?? 0) * 8;
   if (address === null || Number(length) > bits)
     throw new Unconvertible(`${text} is not a network`);
@@ -69,7 +71,10 @@ const ALL_V4 = parsePdnsNetmask("0.0.0.0/0");
 export const ALL_V6 = parsePdnsNetmask("::/0");
 const PRIVATE = privatePrefixes.map(parsePdnsNetmask);
 
-/** The properties of a synthetic client. `codes` are its continent, country and region. */
+/**
+ * The properties of a synthetic client. `codes` are its continent, country and region. The
+ * functions are called only if the record asks, since they may read a database.
+ */
 interface Traits {
   readonly codes?: () => readonly string[];
   readonly network?: Prefix;
@@ -85,6 +90,7 @@ export function classifyClients<T>(
   evaluate: (client: Client) => T,
   keyOf: (result: T) => unknown,
 ): Classes<T> {
+  // Grows during the evaluations, and so tells which clients to try next.
   const tested: Tested = { networks: new Map(), asns: new Set(), questions: new WeakSet() };
   const evaluateFor = (key: string, traits: Traits): Run<T> => {
     const { ask, asked } = createAsker(tested, traits);
@@ -129,7 +135,10 @@ interface Tested {
 /** The evaluation of the record for one client. */
 interface Run<T> {
   readonly result: T;
-  /** The finest level of place that the record tested; 0 for none. */
+  /**
+   * The finest level of place that the record tested: 0 for none, 1 for the continent, 2 for the
+   * country, 3 for the region.
+   */
   readonly depth: number;
   readonly asksAsn: boolean;
   /** Equal for equal results. */
@@ -163,6 +172,8 @@ function createAsker(tested: Tested, { codes, network = ALL_V4, asn }: Traits) {
       return question.asns.includes(asn?.() ?? 0);
     }
 
+    // Remember the networks, once for each question. A test for all of one family (length 0) makes
+    // IPv6 clients a class, since the default client already stands for IPv4.
     for (const prefix of tested.questions.has(question) ? [] : question.networks) {
       const named = prefix.length === 0 ? ALL_V6 : prefix;
       tested.networks.set(printPrefix(named), named);
@@ -176,6 +187,8 @@ function createAsker(tested: Tested, { codes, network = ALL_V4, asn }: Traits) {
 /** Adds a row for each place below `parent` whose result differs from that of the place around it. */
 function addPlaces<T>(search: Search<T>, parent: Location, parentRun: Run<T>): void {
   for (const place of parent.parts) {
+    // Skip a place if the run for its parent tested nothing that fine. A country that the database
+    // has on another continent is always tried, since even a test of the continent may differ.
     const isOnOtherContinent = place.codes[0] !== parent.codes[0];
     if (parentRun.depth < place.codes.length && !isOnOtherContinent) continue;
     const placeRun = search.evaluateFor(place.path, { codes: () => place.codes });
@@ -203,12 +216,17 @@ function addAsn<T>(search: Search<T>, number: number): void {
   search.asnGroups.add(number, `as${number}`, asnRun);
 }
 
+/**
+ * Evaluates the record for a client at the first address of a network, and adds its row. The row
+ * applies to the whole network, so a test of place or AS is only approximated.
+ */
 function addNetwork<T>(search: Search<T>, text: string, network: Prefix): void {
   const { databases, differences } = search;
   const networkRun = search.evaluateFor(text, lookUpTraits(databases, network));
   const usesAsn = networkRun.asksAsn && databases().files.asn !== undefined;
   if (network === ALL_V6 && networkRun.key === search.defaultRun.key) {
-    // A row for IPv6 would hide the rows of places and of AS numbers.
+    // All of IPv6 gives the default result, so it gets no row: that would hide the rows of places
+    // and of AS numbers. Only report if the families differ for some place or AS.
     const differsForIpv6 =
       (networkRun.depth > 0 &&
         hasIpv6PlaceDifference(search, databases().world, networkRun.depth)) ||
@@ -225,6 +243,10 @@ function addNetwork<T>(search: Search<T>, text: string, network: Prefix): void {
   search.networkGroups.add(text, network === ALL_V6 ? "ipv6" : text, networkRun);
 }
 
+/**
+ * Whether IPv4 and IPv6 clients get different results in some place below `parent`, down to the
+ * depth that the record tests.
+ */
 function hasIpv6PlaceDifference<T>(
   search: Search<T>,
   parent: Location,
@@ -257,6 +279,7 @@ function findDatabaseFiles<T>(
   const hasAsns = tested.asns.size > 0;
   if (!hasPlaces && !hasAsns) return {};
 
+  // `problem` says why a database of PowerDNS cannot be used; it is null if none is missing.
   const { files, problem } = databases();
   if (problem && hasPlaces && !("database" in files)) {
     differences.add(`its clients are located with the built-in database, since ${problem}`);
@@ -285,7 +308,10 @@ function lookUpTraits(databases: () => Databases, network: Prefix): Traits {
   };
 }
 
-/** Networks or AS numbers with the same result share a row, which has the name of the first. */
+/**
+ * Creates the groups of networks or of AS numbers (`kind` is `net` or `asn`). Those with the same
+ * result share a row, which has the name of the first. `add` also writes that row to `rows`.
+ */
 function createGroups<Member, T>(kind: string, rows: Map<string, T>) {
   const members: Record<string, Member[]> = {};
   const ids = new Map<unknown, string>();

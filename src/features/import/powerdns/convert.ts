@@ -5,8 +5,9 @@
  * access rules and steering.
  *
  * Invariant
- *   P1  If a request fails, there is no result: a missing zone or rule could go unnoticed. Only keys
- *       and metadata may be missing, since some backends have none. That only grants fewer rights.
+ *   P1  If a request fails, there is no result: a missing zone or rule could go unnoticed. Only
+ *       keys and metadata may be missing, since some backends have none. Their absence can only
+ *       grant fewer rights.
  */
 import { lowerName, nameFromText } from "../../../dns/protocol/names.ts";
 import { parseServer, printServer } from "../../../steering/resource/server-address.ts";
@@ -51,6 +52,7 @@ import { type Converter, createConverter, toSteerField } from "./names.ts";
 import { convertRecords } from "./zone-file.ts";
 import { addZoneFile } from "./zone-text.ts";
 
+/** A running PowerDNS. `at` is its URL, as the place of all notes. */
 interface Server extends Converter {
   readonly at: Place;
   readonly client: Client;
@@ -136,6 +138,11 @@ async function addGeoFiles(server: Server): Promise<void> {
   }
 }
 
+/**
+ * Converts keys, then the zones of the backend geoip, then all others. Catalogs that PowerDNS
+ * consumes (kind Consumer) come before ordinary zones, so that their members can be skipped. Those
+ * that it produces (Producer) come last, when their members are known.
+ */
 async function convertFromApi(draft: Draft, client: Client): Promise<void> {
   const at = { file: client.name, line: 0 };
   const config = await client.get("/config", shapes.config);
@@ -155,7 +162,8 @@ async function convertFromApi(draft: Draft, client: Client): Promise<void> {
 
   const isConsumer = ({ kind }: ZoneEntry): boolean => kind === "Consumer";
   const isProducer = ({ kind }: ZoneEntry): boolean => kind === "Producer";
-  // With an SQL backend the list does not have the catalog of a zone.
+  // With an SQL backend the list does not have the catalog of a zone. So if there is any catalog,
+  // fetch that for each zone.
   for (const zone of zones.some((entry) => isConsumer(entry) || isProducer(entry)) ? zones : []) {
     const path = `/zones/${encodePdnsId(zone.id)}?rrsets=false`;
     zone.catalog = (await client.get(path, shapes.membership)).catalog;
@@ -200,7 +208,10 @@ export function addListeners({
   draft.listen.push("127.0.0.1:53");
 }
 
-/** `members` is given for a catalog that this server produces. */
+/**
+ * Converts one zone by its kind: a produced catalog, a secondary (Slave or Consumer), or a primary,
+ * whose records are fetched. `members` is given for a produced catalog.
+ */
 async function addZone(
   server: Server,
   entry: ZoneEntry,
@@ -263,6 +274,7 @@ function addCatalog(source: ZoneSource, members: readonly string[]): void {
 
   addNote("its members get new ids, so secondaries fetch them again; their groups are not mapped");
   const { notify, allowTransfer } = convertPdnsZoneRules(source, "Producer");
+  // The members are written as patterns, so a literal asterisk is escaped.
   const zones = members.map((member) => member.replaceAll("*", "\\*"));
   draft.catalogs.set(name, { zones, notify, allowTransfer });
 }

@@ -54,6 +54,7 @@ export interface CopyReport {
   /** The number of zones that were created. `failed` counts those that could not be. */
   copied: number;
   failed: number;
+  /** Whether an error ended the copy early. */
   isAborted: boolean;
   readonly notes: readonly ImportNote[];
 }
@@ -64,8 +65,9 @@ interface CopyContext extends Omit<ZoneSource, "name" | "metadata"> {
 }
 
 /**
- * Global lists of PowerDNS, and our options for them. They are not copied into each zone's lists,
- * because API clients would take the entries for their own, and remove them.
+ * Global lists of PowerDNS, and our options for them. The operator is told to add them to
+ * `zoneDefaults`. They are not copied into each zone's lists, because API clients would take the
+ * entries for their own, and remove them.
  */
 const GLOBAL_LISTS = { "allow-axfr-ips": "allowTransfer", "also-notify": "notify" };
 
@@ -78,6 +80,7 @@ const ATTRIBUTES = new Map([
 ]);
 
 export async function copyPowerDns(source: PowerDnsSource, send: Send): Promise<CopyReport> {
+  // No YAML is written. The draft collects notes, keys and remotes for the shared converters.
   const draft = createDraft();
   const report = { copied: 0, failed: 0, isAborted: false, notes: draft.notes };
   let client: Client | null = null;
@@ -86,6 +89,7 @@ export async function copyPowerDns(source: PowerDnsSource, send: Send): Promise<
     const config = await client.get("/config", shapes.config);
     const settings = new Map(config.map(({ name, value }) => [name, value]));
     const context = { draft, at: { file: client.name, line: 0 }, settings, client, send };
+    // The listen address is needed for the command that imports DNSSEC keys.
     addListeners(context);
 
     for (const [name, list] of Object.entries(GLOBAL_LISTS)) {
@@ -107,7 +111,10 @@ export async function copyPowerDns(source: PowerDnsSource, send: Send): Promise<
   return report;
 }
 
-/** Sends a request to Azimuth. Returns its problem reply, or null on success. */
+/**
+ * Sends a request to Azimuth. Returns its problem reply, or null on success. `SERVER` is the path
+ * of its PowerDNS-compatible API.
+ */
 async function sendForRefusal({ send }: CopyContext, path: string, body?: object) {
   const reply = await send(SERVER + path, body);
   if (reply.kind === "unreachable") throw createServerError(`no server answers: ${reply.reason}`);
@@ -118,7 +125,7 @@ const createServerError = (text: string) => new ImportError({ file: "azimuth", l
 
 async function copyKeys(context: CopyContext): Promise<void> {
   const { client, draft, at } = context;
-  // A version without this route would also ignore the settings of the zones.
+  // An older Azimuth without this route would also ignore the settings of the zones, so stop here.
   const routeRefusal = await sendForRefusal(context, "/tsigkeys");
   if (routeRefusal !== null)
     throw createServerError(`the server cannot take an import: ${routeRefusal.detail}`);
@@ -130,6 +137,7 @@ async function copyKeys(context: CopyContext): Promise<void> {
     const draftKey = draft.keys.get(name);
     if (draftKey === undefined) continue;
 
+    // Zones must refer to the key by the id that the running server gives it.
     draft.keys.set(name, { ...draftKey, id: storedKeyId(`${name}.`) });
     const refusal = await sendForRefusal(context, "/tsigkeys", key);
     if (refusal !== null) note(draft, at, `key ${name} is not copied: ${refusal.detail}`);
@@ -144,6 +152,7 @@ async function copyZones(context: CopyContext, report: CopyReport): Promise<void
   for (const entry of entries) {
     const addNote = (text: string): void => noteZone(context, entry, text);
     const path = `/zones/${encodePdnsId(entry.id)}`;
+    // Asks Azimuth, not PowerDNS.
     const exists = async () => (await sendForRefusal(context, `${path}?rrsets=false`)) === null;
     const existedBefore = await exists();
 
@@ -165,11 +174,13 @@ async function copyZones(context: CopyContext, report: CopyReport): Promise<void
     }
 
     const body = buildZoneRequest({ ...source, say: addNote }, entry, zone);
+    // The reason why the zone cannot be copied, or why Azimuth refused it; undefined on success.
     const why =
       typeof body === "string"
         ? body
         : (await sendForRefusal(context, "/zones?rrsets=false", body))?.detail;
-    // A zone that waits for its keys is saved, but not served.
+    // A signed zone is saved although its request gives a problem: it waits for its keys. So ask
+    // again whether it exists.
     const isCreated = why === undefined || (await exists());
     if (!isCreated) noteNotCopied(context, entry, why);
     else if (why !== undefined) addNote(why);
@@ -207,6 +218,7 @@ async function compareSerials(
   note(context.draft, context.at, text, { kind: "approximated", zone: name });
 }
 
+/** `say` adds a note about this zone. */
 type Source = ZoneSource & { readonly say: (text: string) => void };
 
 /** Builds the request body that creates the zone, or returns the reason why it cannot be copied. */
@@ -262,10 +274,12 @@ function buildSettings(source: Source, kind: string, primaries: readonly string[
   const { notify = [], allowTransfer, ...rest } = convertPdnsZoneRules(source, kind);
   const findRemote = (id: string) =>
     source.draft.remotes.values().find((remote) => remote.id === id)!.fields;
+  // A zone has one key here: that of its first primary, or else of its first notified server.
   const [first] = [...primaries, ...notify].map(findRemote);
   if (first?.source !== undefined) source.say("metadata AXFR-SOURCE is not mapped");
 
   const addresses = notify.flatMap((id) => findRemote(id).addresses);
+  // DEFAULTS in a list stands for the entries of `zoneDefaults`, so that these apply too.
   return {
     ...rest,
     key: first?.key,
@@ -274,6 +288,10 @@ function buildSettings(source: Source, kind: string, primaries: readonly string[
   };
 }
 
+/**
+ * Converts metadata to the attributes that API clients read back. Kinds that begin with `X-` are
+ * the operator's own, and are kept as JSON.
+ */
 function metadataToAttributes({ metadata, say }: Source): Record<string, string> {
   const attributes: Record<string, string> = {};
   for (const [kind, values] of metadata) {

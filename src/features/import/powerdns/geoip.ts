@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Converts the YAML zones file of PowerDNS's geoip backend. A zone there has records, and services:
- * names whose templates, such as `%cc.example.com`, choose another name's records for each client.
+ * Converts the YAML zones file of PowerDNS's geoip backend. A zone there (a domain) has records and
+ * services. A service is a name with templates, such as `%cc.example.com`. Expanded for a client
+ * (`%cc` is its country), a template names the records that the client gets.
  */
 import { resolve } from "node:path";
 import { parseDocument } from "yaml";
@@ -29,7 +30,10 @@ import { expandPlaceholders, type Mapping } from "./placeholders.ts";
 import { parseLuaRecord, type SourceRecord } from "./record.ts";
 import { toAbsolutePdnsName } from "./zone-text.ts";
 
-/** All scalars are read as text, so that `no` is Norway and `1.10` keeps its zero. */
+/**
+ * Reads a YAML null as `empty`. A null arrives as "", `~` or `null`, because all scalars are read
+ * as text, so that `no` is Norway and `1.10` keeps its zero.
+ */
 const orEmpty = <T>(shape: z.ZodType<T>, empty: unknown) =>
   z.preprocess((value) => (!value || value === "~" || value === "null" ? empty : value), shape);
 const mapOf = <T>(value: z.ZodType<T>) => orEmpty(z.record(z.string(), value), {});
@@ -38,6 +42,7 @@ const templates = z.union([
   z.string().transform((template) => [template]),
   z.array(z.string()).min(1),
 ]);
+/** A record is its content alone, or an object with content, TTL and weight. */
 const content = z.union([
   orEmpty(z.string(), "").transform((text) => ({
     content: text,
@@ -54,6 +59,7 @@ const domainShape = mappingShape.extend({
   domain: z.string(),
   ttl: number,
   records: mapOf(orEmpty(z.array(mapOf(content)), [])),
+  /** A service has one list of templates, or one for each network and for `default`. */
   services: mapOf(z.union([templates.transform((all) => ({ default: all })), mapOf(templates)])),
 });
 const fileShape = mappingShape.extend({
@@ -95,6 +101,7 @@ export function readGeoDomains(file: string, folder: string): readonly GeoDomain
   const others =
     zonesFolder === undefined ? [] : listPdnsFiles(resolve(folder, zonesFolder), /\.ya?ml$/);
   const zoneShape = z.object({ zone: domainShape });
+  // The file's mapping settings apply to each domain that has none of its own.
   return [
     ...domains.map((domain) => ({ ...domain, at: { file, line: 0 } })),
     ...others.map((path) => ({ ...readYaml(path, zoneShape).zone, at: { file: path, line: 0 } })),
@@ -109,7 +116,9 @@ interface Domain {
    * ends the search too.
    */
   readonly records: ReadonlyMap<string, readonly SourceRecord[]>;
+  /** For each service, a function that returns the templates for a client. */
   readonly services: ReadonlyMap<string, (client: Client) => readonly string[] | undefined>;
+  /** The tables for expanding placeholders. */
   readonly mapping: Mapping;
 }
 
@@ -136,12 +145,15 @@ export async function convertGeoDomain(
     if (!isInZone(owner, apex)) continue;
     const differs = (text: string) =>
       notePdnsName(converter, zone, { at, owner }, "approximated", text);
+    // `convertName` calls these for synthetic clients. It uses `flatFor` if the name is a CNAME for
+    // some clients only.
     const recordsFor = (client: Client) => lookUp(domain, owner, client, differs);
     const flatFor = (client: Client) => lookUpFlattened(domain, owner, client, differs);
     names.push(await convertName(converter, zone, { at, owner, recordsFor, flatFor }));
   }
 
   const lines = names.flatMap((name) => name.lines);
+  // A line is `owner ttl IN type data`.
   const soaLine = lines.find((line) => line.split(" ")[3] === "SOA");
   if (soaLine === undefined) {
     noteZoneLeftOut(converter.draft, at, zone.name, "it has no SOA that can be read");
@@ -155,12 +167,14 @@ export async function convertGeoDomain(
 
 const isInZone = (name: string, apex: string): boolean =>
   apex === "." || `.${name}`.endsWith(`.${apex}`);
+/** Removes the first label, which may have escaped dots. */
 const parentOf = (name: string): string => name.replace(/^(?:\\.|[^.\\])*\.?/, "") || ".";
 
 function readDomain({ settings }: Converter, source: GeoDomain): Domain {
   const apex = toAbsolutePdnsName(source.domain, ".");
   const records = new Map<string, readonly SourceRecord[]>();
   for (const [name, rows] of Object.entries(source.records)) {
+    // Each row is one record, `type: content`. Further keys in a row are ignored.
     const entries = rows.flatMap((row) => Object.entries(row).slice(0, 1));
     const isWeighted = entries.some(([, { weight }]) => weight !== undefined);
     const nameRecords = entries.map(([type, { content, ttl = source.ttl, weight = 100 }]) => {
@@ -180,6 +194,7 @@ function readDomain({ settings }: Converter, source: GeoDomain): Domain {
     ]),
   );
 
+  // Add the empty non-terminals: each missing ancestor in the zone.
   for (const name of [...records.keys(), ...services.keys()]) {
     for (
       let parent = parentOf(name);
@@ -218,11 +233,13 @@ function createTemplateChooser({
   };
 }
 
+/** Notes that the answers for the current name differ from those of PowerDNS. */
 type Differs = (text: string) => void;
 
 /**
- * Returns the records of a name for one client. The first template that names records gives the
- * answer. If none does, the last one becomes the target of a CNAME.
+ * Returns the records of a name for one client: its own, plus those of the first template that
+ * names an existing name. If no template does, the last one becomes the target of a CNAME, unless
+ * the name has records of its own.
  */
 function lookUp(domain: Domain, owner: string, client: Client, differs: Differs) {
   const { records, services, mapping, ttl } = domain;
@@ -267,6 +284,7 @@ function expandRecord(record: SourceRecord, client: Client, mapping: Mapping): S
   }
 }
 
+/** The most CNAMEs that are followed. */
 const CHAIN_MAX = 8;
 
 /** Like `lookUp`, but replaces a CNAME by the records of its target. */
@@ -274,6 +292,7 @@ function lookUpFlattened(domain: Domain, owner: string, client: Client, differs:
   let answer = lookUp(domain, owner, client, differs);
   for (let step = 0; answer[0]?.type === "CNAME"; step += 1) {
     const [{ content, ttl, kind }] = answer as [SourceRecord];
+    // The chain is too long, or the CNAME is one of several or comes from a script.
     if (step === CHAIN_MAX || answer.length > 1 || kind === "lua") {
       throw new Unconvertible("some of its clients get a CNAME that varies, and others do not");
     }
@@ -282,6 +301,7 @@ function lookUpFlattened(domain: Domain, owner: string, client: Client, differs:
     );
 
     const target = toAbsolutePdnsName(content, ".");
+    // The kind `host` means that the target's addresses are resolved at run time.
     if (!isInZone(target, domain.apex)) {
       return ["A", "AAAA"].map(
         (type): SourceRecord => ({ type, ttl, content: target, kind: "host" }),

@@ -2,7 +2,9 @@
 /**
  * Converts a PowerDNS name whose records depend on the client, on chance or on health: a service of
  * the geoip backend, weighted records, or LUA. Each type of the name becomes a steered name, or
- * plain records if it is the same for all clients.
+ * plain records if it is the same for all clients. `classifyClients` finds the classes of clients
+ * that get different results. A tier is one step of failover. A reflecting record answers with the
+ * client's own address.
  *
  * Invariant
  *   N1  Each type of the name is served, or the name is reported as lost with the reason.
@@ -55,6 +57,7 @@ export interface Converter {
   readonly settings: Settings;
   /** Where relative paths begin. */
   readonly folder: string;
+  /** Reads the GeoIP databases at its first call. */
   readonly databases: () => Databases;
   /** Loads Lua at its first call. */
   readonly evaluator: () => Promise<Evaluate>;
@@ -141,6 +144,10 @@ export function notePdnsName(
   note(draft, at, `${name}: ${text}`, { kind, zone: zone.name, name });
 }
 
+/**
+ * Converts all types of one name. If it is a CNAME for some clients only, it starts again with the
+ * CNAMEs resolved; without `flatFor`, that happens only once.
+ */
 export async function convertName(
   converter: Converter,
   zone: SourceZone,
@@ -178,6 +185,7 @@ interface NameContext {
   readonly zone: SourceZone;
   readonly name: SourceName;
   readonly variants: Variants;
+  /** Whether the name has a LUA record, whether or not PowerDNS runs it. */
   readonly hasLua: boolean;
   /** Null if no script of the name is run. */
   readonly evaluate: Evaluate | null;
@@ -202,6 +210,10 @@ function tryConvert(
   }
 }
 
+/**
+ * Returns the records of each class of clients, before any script is run. It is empty if the name
+ * is lost.
+ */
 function listVariants(converter: Converter, zone: SourceZone, name: SourceName): Variants {
   const variants: (readonly SourceRecord[])[] = [];
   tryConvert({ converter, zone, name }, "it", () => {
@@ -221,6 +233,7 @@ function isCnameForSome(variants: Variants): boolean {
   );
 }
 
+/** A LUA record is served only if scripts are run. */
 const isServed = ({ kind }: SourceRecord, evaluate: Evaluate | null): boolean =>
   kind !== "lua" || evaluate !== null;
 
@@ -255,6 +268,8 @@ function addType(context: NameContext, type: string, hasOtherTypes: boolean): vo
     return;
   }
 
+  // If the type is the same for all, do not ask about the client again, so that only scripts divide
+  // the clients.
   const recordsFor = (client: Client) =>
     filterType(isSameForAll ? variants[0]! : name.recordsFor(client));
   const conversion = { converter, zone, type, evaluate };
@@ -293,6 +308,8 @@ function addReflectLine(
     converted.lines.push(writeReflectLine(name.owner, reflecting, converter.settings));
 
   const ttls = reflecting.map(({ ttl }) => ttl);
+  // Notes if the empty answers of the REFLECT record are cached for less time than the zone's. A
+  // TXT record answers every client, so it has none.
   const denial = describeShorterDenial(Math.min(...ttls), zone.negativeTtlSecs);
   if (denial !== null && reflecting.some(({ type }) => type !== "TXT"))
     notePdnsName(converter, zone, name, "approximated", denial);
@@ -312,9 +329,11 @@ interface Conversion {
 /** The answer for one class of clients. */
 interface Outcome extends Answer {
   readonly ttl: number;
+  /** Whether the values are host names, whose addresses are resolved at run time. */
   readonly isHost: boolean;
 }
 
+/** The note for each kind of choice that Azimuth makes differently. */
 const APPROXIMATIONS: Readonly<Record<string, string>> = {
   sticky:
     "the hash function is different, so clients may get another address than from PowerDNS, and then keep it",
@@ -332,6 +351,8 @@ function convertType(conversion: Conversion, name: SourceName, out: ConvertedNam
   const outcomes = [...classes.rows.values()];
   const defaultOutcome = outcomes[0]!;
 
+  // Plain records suffice if all clients get the same single tier, with all its values in each
+  // answer.
   const isPlain =
     defaultOutcome.tiers.length === 1 &&
     defaultOutcome.tiers[0]!.kind === "all" &&
@@ -345,6 +366,8 @@ function convertType(conversion: Conversion, name: SourceName, out: ConvertedNam
     out.lines.push(...data.map((rdata) => `${owner} ${defaultOutcome.ttl} IN ${type} ${rdata}\n`));
   } else {
     if (UNSTEERED.test(type)) throw new Unconvertible("this type cannot be steered");
+    // The last tier is the answer when all addresses are down. `endsEmpty`: for some clients,
+    // failover ends without any answer.
     const isEmpty = ({ tiers }: Outcome): boolean => tiers.at(-1)!.items.length === 0;
     const endsEmpty = outcomes.some((outcome) => outcome.tiers.length > 1 && isEmpty(outcome));
     const rows = [...classes.rows].map(
@@ -373,6 +396,7 @@ function convertType(conversion: Conversion, name: SourceName, out: ConvertedNam
   for (const text of differences) notePdnsName(converter, zone, name, "approximated", text);
 }
 
+/** The types that cannot be steered. */
 const UNSTEERED = /^(?:NS|SOA|DNAME|ALIAS|C?DS|C?DNSKEY|RRSIG|NSEC.*)$/;
 
 /** Caches the JSON of tiers, because thousands of regions share a few answers of a script. */
@@ -383,6 +407,11 @@ function serializeOutcome({ tiers, ttl, isHost, differences }: Outcome): string 
   return `${ttl} ${isHost} ${differences} ${tierTexts.get(tiers)}`;
 }
 
+/**
+ * Computes one client's answer from the records of one type. Each script is one partial answer, the
+ * weighted records together are one, and so are the fixed records. Several can be joined only if
+ * none has failover or a choice.
+ */
 function computeOutcome(
   { converter, zone, type, evaluate }: Conversion,
   records: readonly SourceRecord[],
@@ -452,6 +481,10 @@ function buildRecordSets(
 const hasChecks = (items: Selection["items"]): boolean =>
   items.some(({ checks }) => checks !== undefined);
 
+/**
+ * Chooses the suffix for the id of a tier's pool, or null for none. A checked tier among more than
+ * two is named after its first address. An unchecked tier after the first is the last resort.
+ */
 function chooseLabel(
   items: Selection["items"],
   tierIndex: number,
@@ -461,6 +494,7 @@ function chooseLabel(
   return tierIndex > 0 ? "last-resort" : null;
 }
 
+/** Converts one tier to a record set. `count` is the number of members in an answer. */
 function tierToSet(
   { type, converter }: Conversion,
   { kind, count, items }: Selection,

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Converts the RRsets that the API of PowerDNS returns to a zone file, and the LUA records among
- * them to policies.
+ * them to policies. A LUA record that octoDNS wrote (a dynamic record) is converted from the
+ * description in its comment. Any other is run as a script.
  *
  * Invariant
  *   Z1  Each record is served, or is both a comment in the file and a note.
@@ -62,6 +63,7 @@ export async function convertRecords(
 
   const steer: Record<string, object> = {};
   const hasDynamics = zone.rrsets.some(({ type }) => type === "LUA");
+  // The policies of dynamic records share their maps, which `finish` completes below.
   const maps = hasDynamics ? new SharedMaps(draft.steering.maps, draft.steering.policies) : null;
   const lines = zone.account ? [`; account: ${JSON.stringify(zone.account)}\n`] : [];
 
@@ -96,7 +98,12 @@ interface Output {
   readonly apex: Uint8Array;
   /** With SOA-EDIT, secondaries have seen this serial instead of the stored one. */
   readonly serial: ZoneData["edited_serial"];
+  /** The names that have A or AAAA records. */
   readonly addressed: ReadonlySet<string>;
+  /**
+   * The result for the scripts. `replaces` is true for a record that it takes the place of, and
+   * `steers` for a name that it has steered.
+   */
   readonly scripts: Awaited<ReturnType<typeof convertLuaNames>>;
   /** Null if the zone has no LUA record. */
   readonly maps: SharedMaps | null;
@@ -136,6 +143,7 @@ function addRecord(
     return addDynamic(source.draft, maps!, steer, { apex, owner, ttl, content });
   }
 
+  // The record is served through `scripts`, so the file keeps it only as a comment.
   if (scripts.replaces({ owner: nameToText(owner), type: typeName })) {
     lines.push(`; ${quoteRecord(rrset, content)}\n`);
     return null;
@@ -175,6 +183,7 @@ export function judgeOmittedRecord(
   const isInZone = isSubdomain(lowerName(nameFromText(name) ?? ROOT_NAME), apex);
   // PowerDNS does not answer with these either.
   if (disabled || !isInZone || SIGNING_TYPES.has(type)) return { kind: "none" };
+  // A missing ALIAS counts as a changed answer, and any other record as lost.
   const kind = type === "ALIAS" ? "approximated" : "lost";
   return { kind, zone: source.name, name: normalizeImportedName(name) };
 }
@@ -214,6 +223,7 @@ function addDynamic(
   if (Object.hasOwn(steer, name)) return "a name can have only one dynamic record";
 
   const policy = buildDynamicPolicyId(nameToText(apex), name);
+  // Clients are located with the country database `default`, and the pools get no probe.
   const surroundings = { database: { country: "default" }, hasProbe: false };
   const rows = buildDynamicRows(policy, dynamic, ttl, surroundings);
   if (typeof rows === "string") return rows;

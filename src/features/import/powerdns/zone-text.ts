@@ -35,6 +35,7 @@ export interface WrittenRecord {
   readonly at: Place;
   /** Absolute, lower case, with the final dot. */
   readonly owner: string;
+  /** The origin at this record, for the relative names in `content`. */
   readonly origin: string;
   readonly type: string;
   readonly ttl: number;
@@ -49,18 +50,25 @@ export interface ZoneText {
   textWithout(isLeftOut: (record: WrittenRecord) => boolean): string;
 }
 
+/**
+ * One entry of the file, as the copy will have it. `record` is absent for directives, comments and
+ * broken entries.
+ */
 interface Piece {
   readonly text: string;
   readonly record?: WrittenRecord;
 }
 
 interface State {
+  /** Where PowerDNS resolves `$INCLUDE`. */
   readonly directory: string;
+  /** The folder of the zone's own file. */
   readonly folder: string;
   readonly pieces: Piece[];
   fileCount: number;
   needsCopy: boolean;
   origin: string;
+  /** The owner of the last record, which a blank owner repeats. */
   owner: string;
   /** `ttl` is from `$TTL`. `ttlLast` is that of the last record with an explicit TTL. */
   ttl: number | null;
@@ -168,6 +176,7 @@ function scanFile(state: State, file: string, depth: number, from: Place): void 
   const tokeniser = createTokeniser();
 
   for (; ; startNextEntry(tokeniser)) {
+    // `true`: no more input follows. The entry's tokens are then in `tokeniser.list`.
     const status = nextEntry(tokeniser, octets, octets.length, true);
     if (status === Entry.END) return;
 
@@ -196,6 +205,8 @@ function handleDirective(state: State, list: TokenList, { text, at, depth }: Wri
     if (state.fileCount > FILES_MAX) throw new ImportError(at, `more than ${FILES_MAX} files`);
     scanFile(state, file, depth + 1, at);
 
+    // Azimuth reads the include differently if it would look in another folder, if the line has a
+    // further argument (an origin), or if the included file has changed the origin.
     const isInSameFolder = folderOf(file) === state.folder && state.directory === state.folder;
     if (!isInSameFolder || list.count > 2 || state.origin !== origin) state.needsCopy = true;
     return;
@@ -208,15 +219,18 @@ function handleDirective(state: State, list: TokenList, { text, at, depth }: Wri
   state.pieces.push({ text: isRelative ? `$ORIGIN ${state.origin}\n` : text });
 }
 
+/** Adds a record to the pieces, and sets `needsCopy` if Azimuth would read it differently. */
 function handleRecord(state: State, list: TokenList, { text, at }: WrittenEntry): void {
   const isBlank = /^\s/.test(text);
   if (!isBlank) state.owner = toAbsolutePdnsName(tokenText(list, 0), state.origin);
   const previous = state.pieces.findLast((piece) => piece.record)?.record;
+  // In PowerDNS a blank owner continues across the start or end of an included file.
   if (isBlank && previous !== undefined && previous.at.file !== at.file) state.needsCopy = true;
 
   const { writtenTtl, type, words } = readFields(list, isBlank ? 0 : 1);
   const isUnquotedTxt = type === "TXT" && words.length > 1 && !words.join("").includes('"');
   const content = isUnquotedTxt ? `"${words.join(" ")}"` : words.join(" ");
+  // Without any TTL so far, PowerDNS uses INITIAL_TTL, which the copy must write out.
   const inheritsLastTtl = writtenTtl === null && state.ttl === null;
   if (type === "LUA" || isUnquotedTxt || (inheritsLastTtl && state.ttlLast === null))
     state.needsCopy = true;
@@ -234,6 +248,7 @@ function handleRecord(state: State, list: TokenList, { text, at }: WrittenEntry)
 function readFields(list: TokenList, first: number) {
   let next = first;
   let writtenTtl: number | null = null;
+  // The TTL and the class IN may come in either order.
   for (; next < list.count && /^(?:\d|IN$)/i.test(tokenText(list, next)); next += 1) {
     if (/^\d/.test(tokenText(list, next))) writtenTtl = Math.max(0, tokenTtl(list, next));
   }

@@ -18,6 +18,7 @@ import type { Checked } from "./checks.ts";
 import { type DrawKind, FUNCTIONS, normalizeAddressText, type World } from "./functions.ts";
 import { openSandbox, type RunLua } from "./sandbox.ts";
 
+/** One value of an answer, usually an address, with its health check if it has one. */
 export interface Item extends Checked {
   readonly value: string;
   readonly weight: number;
@@ -33,6 +34,7 @@ export interface Selection {
 export interface Answer {
   /** The last tier has no checks, and may be empty. */
   readonly tiers: readonly Selection[];
+  /** How the tiers differ from the script, as texts for notes. */
   readonly differences: readonly string[];
 }
 
@@ -57,7 +59,9 @@ const TRIED_MAX = 16;
 /** The cached results of one script. */
 interface ScriptCache {
   runs: number;
+  /** Once the script has failed for one client, it fails for all. */
   failure?: Unconvertible;
+  /** By the client's key: the answer, and the tests that the script applied to the client. */
   readonly byClient: Map<string, { answer: Answer; questions: readonly Question[] }>;
   /** Answers by the function calls of the first run, which many clients share. */
   readonly byCalls: Map<string, Answer>;
@@ -72,11 +76,15 @@ export async function openEvaluator(
   intervalSecs = "5",
 ): Promise<Evaluate> {
   const lua = await openSandbox(Object.keys(FUNCTIONS), library);
-  const mayInclude = library.some((code) => code.includes("include"));
+  const libraryMayInclude = library.some((code) => code.includes("include"));
   const caches = new Map<string, ScriptCache>();
   return (script, client) => {
+    // `include` reads other records of the zone, so a script that may use it is cached for each
+    // zone.
     const key =
-      mayInclude || script.code.includes("include") ? `${script.zone} ${script.code}` : script.code;
+      libraryMayInclude || script.code.includes("include")
+        ? `${script.zone} ${script.code}`
+        : script.code;
     const memory = caches.get(key) ?? { runs: 0, byClient: new Map(), byCalls: new Map() };
     caches.set(key, memory);
     return evaluateCached({ lua, script, intervalSecs, memory }, client);
@@ -116,6 +124,7 @@ function evaluateCached(evaluation: Evaluation, client: Client): Answer {
 
 /** The runs of a script for one client, in different states of health. */
 interface Trial {
+  /** The health check of each address that the runs so far have checked. */
   readonly checked: ReadonlyMap<string, Checked>;
   readonly differences: Set<string>;
   /** For each run so far, the functions that it called, with their arguments. */
@@ -133,6 +142,8 @@ function createTrial({ lua, script, intervalSecs, memory }: Evaluation, ask: Wor
   // The script is an expression, unless it begins with a semicolon.
   const code = script.code.startsWith(";") ? script.code : `return ${script.code}`;
 
+  // Runs the script once. A script may make one random choice, the draw; `outcome` is the index of
+  // the alternative that it gets.
   const run = (isUp: World["isUp"], outcome: number) => {
     memory.runs += 1;
     if (memory.runs > RUNS_MAX) throw new Unconvertible("it has too many cases");
@@ -154,6 +165,8 @@ function createTrial({ lua, script, intervalSecs, memory }: Evaluation, ask: Wor
   };
 
   const select = (isUp: World["isUp"]): Selection => {
+    // The first run reveals the draw. Then run each other outcome, and sum the weights of the
+    // outcomes in which a value occurs.
     const { values, draw } = run(isUp, 0);
     const weights = new Map<string, number>();
     for (const [i, weight] of (draw?.weights ?? [1]).entries()) {
@@ -163,6 +176,7 @@ function createTrial({ lua, script, intervalSecs, memory }: Evaluation, ask: Wor
     }
 
     const items = [...weights].map(([value, weight]) => ({ value, weight }));
+    // All outcomes gave the same values, so chance plays no part.
     if (items.length === values.length) return selectAllValues(values);
     // Several values can only be converted if they are an even sample, in which each value occurs
     // in as many outcomes as an answer has values.
@@ -179,6 +193,10 @@ export function selectAllValues(values: readonly string[]): Selection {
   return { kind: "all", count: 1, items: values.map((value) => ({ value, weight: 1 })) };
 }
 
+/**
+ * Finds the tiers for one client. It reuses the answer of another client whose runs with all
+ * addresses up had the same calls and result.
+ */
 function computeAnswer(trial: Trial, { byCalls }: ScriptCache): Answer {
   const first = trial.select(() => true);
   const key = JSON.stringify([[...trial.calls], first, [...trial.differences]]);
@@ -190,8 +208,8 @@ function computeAnswer(trial: Trial, { byCalls }: ScriptCache): Answer {
   verifyTiers(trial, tiers, needs);
   const answer = { tiers, differences: [...trial.differences] };
 
-  // If only the arguments of the checks decide the answer, other clients with the same calls need
-  // no more runs.
+  // Share the answer if the script has no checks. Also share it if all its values are checked
+  // addresses, and later runs made no new calls: then failover cannot depend on the client.
   const isPlain = tiers.every(({ items }) => items.every(({ value }) => trial.checked.has(value)));
   if (trial.checked.size === 0 || (isPlain && trial.calls.size === callCount)) {
     byCalls.set(key, answer);
@@ -208,6 +226,8 @@ function findTiers({ checked, select }: Trial, first: Selection) {
   const isUp = (address: string): boolean => !down.has(address);
   const needs = new Map<Item, string>();
 
+  // Returns the address whose failure removes this value from the answer, or undefined if there is
+  // none that is still up.
   const findNeededAddress = (value: string): string | undefined => {
     if (checked.has(value)) return isUp(value) ? value : undefined;
     // The value may depend on another address, such as a CNAME that is answered while an address is
@@ -219,6 +239,7 @@ function findTiers({ checked, select }: Trial, first: Selection) {
   };
 
   const tiers: Selection[] = [];
+  // The loop ends at the first tier that takes no further address down. That is the last resort.
   for (let tier = first; ; tier = select(isUp)) {
     const downCountBefore = down.size;
     const items = tier.items.map((plain) => {
@@ -244,6 +265,8 @@ function verifyTiers(
   tiers: readonly Selection[],
   needs: ReadonlyMap<Item, string>,
 ): void {
+  // Whether the first tier with a working item gives the same answers as the script, in this state
+  // of health.
   const agrees = (isUp: World["isUp"]): boolean => {
     const works = (item: Item): boolean => !needs.has(item) || isUp(needs.get(item)!);
     const tier = tiers.find(({ items }) => items.some(works)) ?? tiers.at(-1)!;

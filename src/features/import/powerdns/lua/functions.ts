@@ -10,6 +10,10 @@ import { parseAddress } from "../../../../steering/geo/prefix.ts";
 import { parsePdnsNetmask, type Question, Unconvertible } from "../clients.ts";
 import { type Checked, convertPortCheck, convertUrlCheck, type Options } from "./checks.ts";
 
+/**
+ * How a value is chosen: at random, by a hash of the client (`sticky`), by a hash of the name, or
+ * by distance.
+ */
 export type DrawKind = "random" | "sticky" | "name" | "nearest";
 
 export interface Draw {
@@ -19,16 +23,23 @@ export interface Draw {
 }
 
 export interface World {
+  /**
+   * Tests the client: returns the code of its place, or whether it is in the given networks or AS
+   * numbers.
+   */
   ask(question: Question): string | boolean;
   isUp(address: string): boolean;
   /** Index into the weights of the draw. */
   readonly outcome: number;
   /** Returns the scripts of a name in the zone. */
   include(name: string): readonly string[];
+  /** The default interval of health checks, as pdns.conf writes it. */
   readonly intervalSecs: string;
   /** This field and those below are filled by the run. */
   draw: Draw | null;
+  /** The health check of each address. */
   readonly checked: Map<string, Checked>;
+  /** How the conversion differs from the script, as texts for notes. */
   readonly differences: Set<string>;
 }
 
@@ -41,7 +52,9 @@ const texts = z.array(z.string());
 const oneOrMore = z.union([z.string().transform((text) => [text]), texts]);
 const address = z.string().transform(normalizeAddressText);
 const addresses = z.array(address);
+/** Lists of addresses in failover order. A flat list counts as one. */
 const sets = z.union([z.array(addresses), addresses.transform((list) => [list])]);
+/** Numbers arrive from Lua as text. */
 const wholeNumber = z.coerce.number<string>().transform(Math.trunc).pipe(z.int().nonnegative());
 const weighted = z.array(z.tuple([wholeNumber, z.string()]));
 const options = tableOf(z.unknown())
@@ -58,6 +71,7 @@ export function normalizeAddressText(text: string): string {
   return parsed === null ? text : addressText(parsed.octets);
 }
 
+/** Defines a function by the shape of its argument list, and its behaviour. */
 function defineFunction<T>(shape: z.ZodType<T>, run: (world: World, args: T) => Result) {
   return (world: World, args: readonly unknown[], name: string): Result => {
     const { data, error } = shape.safeParse(args);
@@ -66,6 +80,7 @@ function defineFunction<T>(shape: z.ZodType<T>, run: (world: World, args: T) => 
   };
 }
 
+/** `place` is 0 for the continent, 1 for the country, 2 for the region. */
 const definePlaceTest = (place: 0 | 1 | 2) =>
   defineFunction(z.tuple([oneOrMore]), ({ ask }, [codes]) => {
     const clientCode = ask({ place });
@@ -114,6 +129,8 @@ export const FUNCTIONS: Readonly<
     z.tuple([wholeNumber, texts.min(1)]),
     (world, [count, values]) => {
       if (count >= values.length) return values;
+      // Simulate the sample by `count` consecutive values from a drawn start, wrapping around. Each
+      // value then occurs in equally many outcomes.
       const first = pick(world, "random", [...values.keys()]);
       return [...values, ...values].slice(first, first + count);
     },
@@ -132,6 +149,10 @@ export const FUNCTIONS: Readonly<
       return selectHealthy(world, lists, () => check, callOptions);
     },
   ),
+  /**
+   * Each table maps addresses to the URLs that tell their health. `true` marks such an external
+   * check.
+   */
   ifurlextup: defineFunction(
     z.tuple([z.array(tableOf(z.string())), options]),
     (world, [tables, callOptions]) => {
@@ -162,6 +183,7 @@ function pick<T>(
   weights: readonly number[] = values.map(() => 1),
 ): T {
   if (values.length === 0) throw new Unconvertible("it picks from an empty list");
+  // With only one distinct value there is nothing to draw.
   if (new Set(values).size === 1) return values[0]!;
   if (world.draw !== null) throw new Unconvertible("it picks more than once for one answer");
 
@@ -169,6 +191,10 @@ function pick<T>(
   return values[world.outcome]!;
 }
 
+/**
+ * Simulates `view`. Each rule is a list of networks and a list of values. The first rule that has
+ * the client gives one of its values at random.
+ */
 function chooseView(world: World, rules: readonly (readonly [string[], string[]])[]): Result {
   const matching = rules.find(([list]) => world.ask({ networks: list.map(parsePdnsNetmask) }));
   if (matching !== undefined) return pick(world, "random", matching[1]);
@@ -183,6 +209,10 @@ function chooseView(world: World, rules: readonly (readonly [string[], string[]]
   return fallback === undefined ? [] : pick(world, "random", fallback[1]);
 }
 
+/**
+ * The kinds of draw for the option `selector`. Any other, except `all` and `empty`, counts as
+ * random.
+ */
 const SELECTORS: ReadonlyMap<string, DrawKind> = new Map([
   ["hashed", "sticky"],
   ["pickclosest", "nearest"],
@@ -191,7 +221,8 @@ const IGNORED_OPTIONS = ["source", "headers"];
 
 /**
  * The common part of the `if…up` functions: records the checks, and selects from the first list
- * that has an address up.
+ * that has an address up, by the option `selector`. If none is up, `backupSelector` selects from
+ * all addresses.
  */
 function selectHealthy(
   world: World,

@@ -4,7 +4,8 @@
  * WebAssembly, whose allocator can be limited.
  *
  * Invariants
- *   S1  A script reaches nothing but pure functions and those of its host, and leaves nothing behind.
+ *   S1  A script reaches nothing but pure functions and those of its host (the simulated PowerDNS),
+ *       and leaves nothing behind.
  *   S2  A run has limited steps and memory. There is no `pcall` that could catch their errors.
  *   S3  Reading a global that nobody has set is an error: in PowerDNS it may be an input, such as
  *       `bestwho`, or come from another record.
@@ -20,14 +21,19 @@ export type Host = (name: string, args: readonly unknown[]) => string | boolean 
 /** Runs a script, and returns its result. Throws Unconvertible. */
 export type RunLua = (code: string, host: Host) => unknown;
 
-/** PowerDNS allows 1,000 by default. */
+/** The most Lua instructions of one run. PowerDNS allows 1,000 by default. */
 const STEPS_MAX = 200_000;
 const MEMORY_MAX = 16 * 1024 * 1024;
 
 /**
  * The Lua side of the sandbox. Values cross as JSON that Lua writes itself, so that the limits on
  * steps and memory (S2) also hold for a table of any shape. Its `run` returns JSON, or `!` and an
- * error message.
+ * error message. Its parts, in order: `json` writes every scalar as a string. The string functions
+ * are wrapped, so that they refuse work whose estimated cost is too high: for a search, the text's
+ * length to the power of the pattern's repetitions. `shared` has all that a script may use.
+ * `chunkOf` compiles a script once, and binds it to the globals of the current run. `run` makes new
+ * globals, which copy a shared table at its first use (S1) and refuse unknown names (S3). It runs
+ * the script in a coroutine whose hook counts the steps.
  */
 const PRELUDE = String.raw`
 local host, names, library, gsub = host, names, library, string.gsub
@@ -137,6 +143,8 @@ export async function openSandbox(
   });
 
   let currentHost: Host;
+  // An error of the host cannot pass through Lua. It is kept here, and the nil result makes Lua end
+  // the run.
   let hostError: unknown;
   engine.global.set("names", names);
   engine.global.set("library", library);
@@ -154,6 +162,7 @@ export async function openSandbox(
   const run: (code: string) => string = engine.global.get("run");
 
   return (code, host) => {
+    // A script may have a sixteenth of the memory, 1 MiB.
     if (code.length > MEMORY_MAX / 16) throw new Unconvertible("it is too long");
 
     currentHost = host;
