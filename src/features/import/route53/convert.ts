@@ -3,8 +3,10 @@
  * `azimuth import route53`: converts the JSON output of `aws route53` to azimuth.yaml and zone
  * files. It needs no credentials, and makes no network requests.
  *
- * Names with a routing policy are steered, and so are the aliases that lead to them. All other sets
- * become records as in any import of a zone.
+ * A set is one record set of Route 53. Several may have the same name and type, and a routing
+ * policy chooses among them; together they are a group. Names with a routing policy are steered,
+ * and so are the aliases that lead to them. All other sets become records as in any import of a
+ * zone.
  */
 import { join } from "node:path";
 import { formatPlainRecord } from "../../../dns/formats/records.ts";
@@ -58,6 +60,9 @@ interface Zone {
   readonly at: Place;
   /** Without the final dot. */
   readonly apex: string;
+  /**
+   * The health checks, the CIDR collections (named lists of networks), and the lookup of a group.
+   */
   readonly source: Pick<RoutingContext, "checks" | "collectionOf" | "find">;
 }
 
@@ -69,8 +74,8 @@ function fillDraft(draft: Draft, path: string, { zones, checks, collections }: E
     ),
   );
 
-  // A collection is found by its id in the file's name. If there is only one of each, the name does
-  // not matter.
+  // A collection is found by its id in the file's name. If the records use only one collection and
+  // there is only one file, its name does not matter.
   const collectionOf = (id: string) =>
     [...collections].find(
       ([file]) => file.includes(id) || usedCollections.size * collections.size === 1,
@@ -119,6 +124,7 @@ function addZone(zone: Zone, groups: readonly Sets[]): void {
     if (kind === "dangling")
       note(draft, at, `${record} gives no address: the zone lacks its target`);
     if (kind !== "left-out") continue;
+    // The reason begins with "Left out", whose first letter is put in lower case.
     note(draft, at, `${record} is l${reason.slice(1)}`, { kind: "lost", zone: apex, name });
   }
 
@@ -137,7 +143,10 @@ function addZone(zone: Zone, groups: readonly Sets[]): void {
   draft.zones.set(apex, { file, ...(names.length > 0 && { steer }) });
 }
 
-/** Route 53 has an alias for each type, but an ALIAS record answers both. */
+/**
+ * Notes each address family that a name gains. Route 53 has an alias for each type, but an ALIAS
+ * record answers both.
+ */
 function noteOtherFamily(zone: Zone, name: string, target: string): void {
   const { find } = zone.source;
   for (const type of findTargetFamilies(target, find) ?? ["A", "AAAA"]) {
@@ -156,7 +165,9 @@ function noteOtherFamily(zone: Zone, name: string, target: string): void {
  */
 function findSteeredGroups({ source: { find } }: Zone, groups: readonly Sets[]): ReadonlySet<Sets> {
   const steered = new Set(groups.filter((sets) => sets.some(({ routing }) => routing)));
+  // The groups that are aliases, by the group of their target.
   const aliases = Map.groupBy(groups, ([set]) => set!.alias && find(set!.alias.target, set!.type));
+  // The loop also visits the groups that it adds, and so follows chains of aliases.
   for (const sets of steered) {
     for (const alias of aliases.get(sets) ?? []) steered.add(alias);
     // An ALIAS record cannot coexist with a steered address, so an alias for the other family is
@@ -182,6 +193,8 @@ function convertSteeredName(zone: Zone, sets: Sets): SteeredName | null {
 
   try {
     const tiers = convertRoute53Sets(context, sets);
+    // A single tier with rows is a route already. Any other list is wrapped in a route for all
+    // clients.
     const route = tiers.length === 1 && "rows" in tiers[0]! ? tiers[0] : routeFromTiers(tiers);
     if (networks.size > 0 && usesLocationTwice(route)) {
       context.differs("all clients of a CIDR location are treated as being in one place");
@@ -210,16 +223,19 @@ function convertSteeredName(zone: Zone, sets: Sets): SteeredName | null {
 }
 
 /**
- * Whether clients can stay with a choice that has no IPv6. Route 53 chooses a record by policy and
- * health alone. If that is an alias to a target without IPv6, AAAA has no data, and does not fall
- * back on the standby.
+ * Whether the AAAA policy may keep clients with a target that has no IPv6, as Route 53 does. It
+ * chooses a record by policy and health alone. If that is an alias to a target without IPv6, AAAA
+ * has no data, and does not fall back on the standby. This matters only if the route has a host (an
+ * alias to an outside name) and more than one set.
  */
 function canKeepWithoutIpv6(route: Route, differs: (text: string) => void): boolean {
   const hasHost = (tier: Tier): boolean =>
     listRecordSets(tier).some(({ members }) => members.some(({ host }) => host !== undefined));
   if (!hasHost(route) || listRecordSets(route).length === 1) return false;
 
-  // With `families: together`, a branch that has IPv4 would take the share of one with plain AAAA records.
+  // The setting becomes `families: together`. With that, a host that has only IPv4 would take the
+  // share of a branch with plain AAAA records. So it is not used if a weighted split has both
+  // kinds.
   const isMixed = (tier: Tier): boolean =>
     "branches" in tier &&
     hasHost(tier) &&

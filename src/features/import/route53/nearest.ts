@@ -2,8 +2,9 @@
 /**
  * Converts the latency and geoproximity routing of Route 53 to "the nearest site serves".
  *
- * Only endpoints can be compared by distance, and not lists of them. So if sites have a failover of
- * their own, the first sets of all sites are one tier, the second sets the next one, and so on.
+ * A branch is one record of the name, at one site. Its tiers are its own steps of failover. Only
+ * endpoints can be compared by distance, and not lists of them. So the first sets of all sites are
+ * one tier, the second sets the next one, and so on: [a1, a2] and [b1] give [a1 + b1, a2].
  */
 import type { Routing } from "../../../dns/formats/route53.ts";
 import type {
@@ -67,6 +68,7 @@ export interface NearBranch extends Omit<Branch, "weight"> {
 
 /**
  * Returns the tiers that are chosen by distance, then those of the sites whose location is unknown.
+ * `differs` notes how the answers differ from Route 53's.
  */
 export function buildNearestTiers(
   branches: readonly NearBranch[],
@@ -95,6 +97,8 @@ export function buildNearestTiers(
   }
 
   const nearTiers = layers.map((sets): RecordSet => {
+    // The merged set has one way of choosing. It is taken from the first set that has several
+    // members, and so a real choice.
     const withSeveralMembers = sets.filter(({ members }) => members.length > 1);
     if (new Set(withSeveralMembers.map(({ choice, answers }) => `${choice} ${answers}`)).size > 1) {
       differs(
@@ -112,6 +116,7 @@ function locateSite(
   { routing, label }: NearBranch,
   differs: (text: string) => void,
 ): ImportedPop | null {
+  // A bias enlarges or shrinks the area that a site serves. Latency routing has only a region.
   const proximity =
     routing.kind === "geoproximity"
       ? routing
@@ -121,6 +126,7 @@ function locateSite(
   if (coordinates !== undefined)
     return { name: nameWithBias(label ?? "site"), ...coordinates, bias };
 
+  // A local zone begins with the name of its region: `us-east-1-bos-1` gives `us-east-1`.
   const region = routing.region ?? /^.*?-\d+/.exec(localZone ?? "")?.[0] ?? "";
   if (!Object.hasOwn(REGIONS, region)) {
     differs(`the place of the region ${region} is not known, so it serves only if all others fail`);
@@ -152,6 +158,8 @@ function flattenTier(tier: Tier): readonly RecordSet[] {
     );
   }
 
+  // The tier is a weighted split. The branches with weight 0 are standbys, and form later sets. The
+  // others are merged step by step.
   const parts = [false, true].map((isStandby) =>
     tier.branches.filter(({ weight }) => (weight === 0) === isStandby),
   );
@@ -159,6 +167,7 @@ function flattenTier(tier: Tier): readonly RecordSet[] {
     const columns = branches.map(({ weight, tiers }) =>
       tiers.flatMap(flattenTier).map((set) => {
         const total = set.members.reduce((sum, member) => sum + member.weight!, 0);
+        // Divide the branch's weight among its members. The factor 100 keeps the rounding small.
         const share = (member: Member) => Math.ceil((100 * (weight || 1) * member.weight!) / total);
         return {
           ...set,

@@ -45,7 +45,10 @@ const DEPTH_MAX = 8;
 
 type Sets = readonly Route53Set[];
 
-/** The tiers of the sets of one name and type. Throws `Unservable`. */
+/**
+ * Converts the sets of one name and type to tiers. It recurses through `convertSet` for each alias
+ * within the zone, and `depth` counts these. Throws `Unservable`.
+ */
 export function convertRoute53Sets(
   context: RoutingContext,
   sets: Sets,
@@ -82,6 +85,8 @@ export function convertRoute53Sets(
       ];
     }
     case "multivalue": {
+      // If each record is a single value, this gives one set (with `members`), from which an answer
+      // can take several.
       const tier = createWeightedTier(
         branches.map((branch) => ({ ...branch, weight: 1 })),
         "random",
@@ -94,6 +99,7 @@ export function convertRoute53Sets(
     case "geoproximity":
       return buildNearestTiers(branches as NearBranch[], context.differs);
     default:
+      // The remaining kinds are `geolocation` and `cidr`.
       return [buildLocationRoute(context, branches)];
   }
 }
@@ -122,6 +128,10 @@ function buildLocationRoute(context: RoutingContext, branches: readonly Branch[]
   return { rows: new Map(rows) };
 }
 
+/**
+ * Returns the row of a record: `default`, a place such as `EU/DE`, or `net/<id>`. Returns null if
+ * it is left out.
+ */
 function convertLocation(context: RoutingContext, routing: Branch["routing"]): string | null {
   const { differs, networks } = context;
   if (routing.kind === "cidr") {
@@ -133,6 +143,8 @@ function convertLocation(context: RoutingContext, routing: Branch["routing"]): s
       differs(`the location ${location} is left out: it needs \`${command}\``);
     if (prefixes === undefined) return null;
 
+    // The empty set only turns the name into a valid id. If another collection has that id for
+    // other networks, a free one is chosen.
     const plainId = chooseFreeId(location, new Set());
     const id =
       (networks.get(plainId) ?? prefixes) === prefixes ? plainId : chooseFreeId(plainId, networks);
@@ -160,18 +172,19 @@ function convertSet(
   depth: number,
   hasAlternatives: boolean,
 ) {
-  const { type, values, alias, healthCheckId: id, ttl } = set;
+  const { type, values, alias, healthCheckId, ttl } = set;
   context.budget.left -= 1;
   if (depth > DEPTH_MAX || context.budget.left < 0) {
     throw new Unservable("its aliases form a loop, or lead through too many records");
   }
 
   const withCheck = (member: Member): Member =>
-    id ? addRoute53Check(context, id, member) : member;
+    healthCheckId ? addRoute53Check(context, healthCheckId, member) : member;
   const target = alias && context.find(alias.target, type);
   if (target !== undefined) {
     const targetTiers = convertRoute53Sets(context, target, depth + 1);
-    // Without EvaluateTargetHealth a failed target keeps its clients, as if it were healthy.
+    // Without EvaluateTargetHealth a failed target keeps its clients, as if it were healthy. So its
+    // tiers are repeated without checks, and the alias is never down.
     const keepsClientsWhenDown =
       !alias!.evaluatesHealth &&
       hasAlternatives &&
@@ -179,7 +192,7 @@ function convertSet(
     const tiers = keepsClientsWhenDown
       ? [...targetTiers, ...mapMembers(targetTiers, withoutChecks, "unchecked")]
       : targetTiers;
-    return id ? mapMembers(tiers, withCheck) : tiers;
+    return healthCheckId ? mapMembers(tiers, withCheck) : tiers;
   }
 
   if (alias === undefined && values.length === 0)
@@ -212,6 +225,7 @@ function convertExternalAlias(
     differs(`the zone lacks ${target} ${set.type}, so that alias gives no address`);
   if (isCloudFront(target)) differs(CLOUDFRONT);
 
+  // PUSHED is a probe that counts as up until the operator's monitoring sends a verdict.
   const needsPushProbe = hasAlternatives && evaluatesHealth && set.healthCheckId === undefined;
   if (needsPushProbe)
     differs(`only AWS knows the health of ${target}: add a probe; ${PUSH_ADVICE}`);
