@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Generates azimuth.tests.yaml: the expected failover of an imported configuration, as expectations
- * for `azimuth test`.
+ * for `azimuth test`. An expectation says that a client is served `from` some pools while others
+ * are `down`. A step is the list of pools that serve at one stage of failover.
  *
  * The expectations are derived from the lists in the configuration alone, so they really test the
  * answers instead of copying them. The compiled maps are needed only to find a client for each row,
@@ -25,6 +26,8 @@ const EXPECTATIONS_MAX = 500;
 /** The text of azimuth.tests.yaml; null if there is nothing to expect. */
 export async function generateFailoverTests(config: string): Promise<string | null> {
   const { value: loaded } = loadConfig(config, { defaultCountryFile: defaultCountryFile() });
+  // The trial is the compiled configuration, without a running server. Only its maps are needed, so
+  // it gets no steered names (`[]`).
   const trial = loaded && trySteered(loaded.node, loaded.state, []).trial;
   if (loaded === null || trial === null) return null;
 
@@ -43,6 +46,7 @@ export async function generateFailoverTests(config: string): Promise<string | nu
   }
 }
 
+/** The policies and pools of the configuration, by id. */
 interface Rows {
   readonly policies: ReadonlyMap<string, Policy>;
   readonly pools: ReadonlyMap<string, Pool>;
@@ -64,6 +68,7 @@ function* generateExpectations(trial: Trial, desired: DesiredState): Generator<o
   const rows = { policies, pools: new Map(desired.pools.map((pool) => [pool.id, pool])) };
   const pops = new Set(desired.pops.map(({ id }) => id));
 
+  // The regions to ask from, by the id of their map.
   const clients = new Map<string, readonly Region[]>();
   const steered = [...desired.zones].flatMap((zone) => [...iterateSteeredNames(zone.steered)]);
   const owners = Map.groupBy(steered, ({ owner }) => owner);
@@ -74,6 +79,7 @@ function* generateExpectations(trial: Trial, desired: DesiredState): Generator<o
       clients.set(policy.map, listClientRegions(trial, id, maps.get(policy.map)!.regions));
 
     const type = types[0]!;
+    // Remove the final dot. The type is named only if the owner has several policies.
     const head = { name: owner.slice(0, -1), ...(owners.get(owner)!.length > 1 && { type }) };
     const seen = new Set<string>();
     for (const region of clients.get(policy.map)!) {
@@ -112,6 +118,7 @@ function expectFailoverInFirstStep(
   policy: Policy,
   [first]: readonly string[][],
 ): object | null {
+  // With `skip` the nearest site is left out, so it is not known which endpoints serve.
   if (first?.length !== 1 || policy.skip) return null;
   return expectFailoverInPool(rows.pools.get(first[0]!)!);
 }
@@ -130,6 +137,7 @@ function listClientRegions(
     // A leaf packs its layer (8 bits), its prefix length (8 bits) and the index of its region (16
     // bits).
     const name = names[leaf & 0xffff]!;
+    // The top byte is the layer. Private networks count as 0 addresses, so their regions come last.
     const size = leaf >>> 24 === geoLayers.PRIVATE ? 0 : 2 ** (32 - ((leaf >>> 16) & 0xff));
     sizes.set(name, (sizes.get(name) ?? 0) + size);
   }
@@ -155,6 +163,7 @@ function listFailoverSteps(rows: Rows, policy: Policy, question: Question): read
     if (from.length === 0 || isHost) return steps;
 
     steps.push(from);
+    // Only a pool whose endpoints all have probes can fail. The loop ends when no serving pool can.
     const failing = pools.filter(({ probes, endpoints }) =>
       endpoints.every((endpoint) => (endpoint.probes ?? probes).length > 0),
     );
@@ -163,7 +172,10 @@ function listFailoverSteps(rows: Rows, policy: Policy, question: Question): read
   }
 }
 
-/** Returns the pools that serve a client while those in `down` have failed. */
+/**
+ * Returns the pools that serve a client while those in `down` have failed. The client's rule lists
+ * entries in failover order. An entry is a pool, another policy, or a weighted split of these.
+ */
 function findServingPools(
   rows: Rows,
   policy: Policy,
@@ -175,6 +187,8 @@ function findServingPools(
     if (named !== null) return findServingPools(rows, rows.policies.get(named)!, question, down);
 
     const family = ({ A: "v4", AAAA: "v6" } as const)[question.type];
+    // A pool can serve if it has an endpoint that is not drained and may have an address of the
+    // queried family.
     const isUp = rows.pools.get(entry)!.endpoints.some((endpoint) => {
       return (
         !endpoint.drain &&
@@ -186,6 +200,7 @@ function findServingPools(
 
   for (const step of listRuleSteps(policy.match[matchLocation(question.region, policy.match)]!)) {
     const branches = typeof step === "string" ? [{ entry: step, weight: 1 }] : step;
+    // Entries with weight 0 serve only if no other entry of the step does.
     for (const isStandby of [false, true]) {
       const candidates = branches.filter(({ weight }) => (weight === 0) === isStandby);
       const pools = candidates.flatMap(({ entry }) => resolveEntry(entry));
@@ -207,6 +222,8 @@ function expectFailoverInPool({ id, endpoints, probes, minUpRatio }: Pool): obje
   const others = endpoints.filter((endpoint) => endpoint !== first && !endpoint.drain);
   const haveSameFamilies =
     new Set(endpoints.map(({ v4, v6 }) => `${v4 === null} ${v6 === null}`)).size === 1;
+  // There is no guarantee without a probe, if `minUpRatio` may take the whole pool down, or if the
+  // endpoints differ in their address families.
   if (!first || minUpRatio || !haveSameFamilies || !others.length || others.length > ENDPOINTS_MAX)
     return null;
 

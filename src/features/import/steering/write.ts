@@ -44,6 +44,10 @@ const buildEntry = (types: readonly string[], policy: string) => ({
 const abbreviateEntry = (entry: ReturnType<typeof buildEntry>): string | object =>
   String(entry.types) === "A,AAAA" ? entry.policy : entry;
 
+/**
+ * The result of writing a route: the steering sections that got it, the id of its policy, and the
+ * texts for notes.
+ */
 interface WrittenRoute {
   readonly sections: Sections;
   readonly name: SteeredName;
@@ -61,6 +65,7 @@ const lastOfRoute = new WeakMap<Route, WrittenRoute>();
 function writeName(draft: Draft, zone: string, name: SteeredName): string {
   const last = lastOfRoute.get(name.route);
   const keys = Object.keys({ ...last?.name, ...name }) as (keyof SteeredName)[];
+  // The policy can be reused in the same draft, if the names differ only in place, owner and types.
   const canReuse =
     last?.sections === draft.steering &&
     keys.every((key) => ["at", "owner", "types"].includes(key) || last.name[key] === name[key]);
@@ -75,13 +80,17 @@ function writeName(draft: Draft, zone: string, name: SteeredName): string {
 function writeRoute(sections: Sections, zone: string, name: SteeredName): WrittenRoute {
   const { geography = {} } = name;
   const differences: string[] = [];
+  // `put` adds an entry to a section, `stem` is the base of new ids, and `differs` collects what
+  // cannot be written exactly.
   const target = {
     put: createRowWriter(sections),
     stem: chooseIdStem(sections, zone, name),
     differs: (text: string) => void differences.push(text),
   };
 
+  // Drop the rows that only repeat what their location inherits.
   const minimalRoute = mapRouteRows(name.route, withoutInherited);
+  // A string is the id of a map that is already written.
   const { map, route } =
     typeof geography === "string"
       ? { map: geography, route: minimalRoute }
@@ -107,6 +116,9 @@ const NEGATIVE_TTL_SECS = 86_400;
 function canBeEmpty({ route, types, allDown }: SteeredName): boolean {
   const lacks = ({ members }: RecordSet, family: "v4" | "v6"): boolean =>
     members.every((member) => (member[family] ?? member.host) === undefined);
+  // A set is empty for one type if A and AAAA are steered together and it lacks a family. A route
+  // is empty for clients without a row, or with a row without tiers. A weighted split is never
+  // empty by itself.
   const isEmpty = (tier: Tier): boolean => {
     if ("members" in tier) return types.length > 1 && (lacks(tier, "v4") || lacks(tier, "v6"));
     if (!("rows" in tier)) return false;
@@ -115,7 +127,10 @@ function canBeEmpty({ route, types, allDown }: SteeredName): boolean {
   return allDown === "none" || [...collectTiers(route)].some(isEmpty);
 }
 
-/** For each short stem, the zone that used it first. */
+/**
+ * For each stem without a zone, such as `www`, the zone that used it first. There is one table for
+ * each draft.
+ */
 const stems = new WeakMap<Sections, Map<string, string>>();
 
 /**
@@ -144,5 +159,6 @@ function toSteerKey(apex: string, owner: string): string {
   if (normalizeImportedName(owner) === apex) return "@";
   const end = apex === "." ? "." : `.${apex}.`;
   const relative = owner.slice(0, -end.length);
+  // Only a single label without escapes is written as relative.
   return owner.endsWith(end) && !/[.\\]/.test(relative) ? relative : owner;
 }
