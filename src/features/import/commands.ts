@@ -138,13 +138,18 @@ export const commands: Commands = {
 };
 
 interface Options {
+  /** The folder for the zone files that the import writes. */
   readonly zones: string;
   readonly strict?: true;
   readonly keyFile?: string;
+  /** The configuration of a running server, into which PowerDNS is copied. */
   readonly into?: string;
   readonly view?: string;
 }
 
+/**
+ * Runs the importer that the first argument names. `zones` is the absolute folder for zone files.
+ */
 function runImporter(
   call: Call<Options, ImportActions>,
   zones: string,
@@ -178,10 +183,12 @@ const PROGRESS_EVERY_MS = 10_000;
  * take long. A log gets a line only every PROGRESS_EVERY_MS.
  */
 function createProgress({ err, errIsTerminal }: Terminal) {
+  // When the next line of a log is due. The first step starts the clock.
   let dueAtMs: number | undefined;
   const show: Progress = (step) => {
     dueAtMs ??= performance.now() + PROGRESS_EVERY_MS;
-    // Shorten the middle of a long step, because a line that wraps could not be rewritten.
+    // Keep the first 30 and the last 45 characters of a long step, because a line that wraps could
+    // not be rewritten. `\r` returns to the start of the line, and `\x1b[K` erases its rest.
     if (errIsTerminal) err(`\r${printable(step).replace(/(?<=^.{30}).{4,}(?=.{45}$)/, "…")}\x1b[K`);
     if (errIsTerminal || performance.now() < dueAtMs) return;
 
@@ -208,6 +215,7 @@ function isRefused({ options }: Call<Options>, notes: ImportReport["notes"]): bo
   return kinds.some((kind) => kind === "lost" || (options.strict && kind !== "none"));
 }
 
+/** Handles `--into`: copies zones and keys from PowerDNS into a running server, through its API. */
 async function runCopy(call: Call<Options, ImportActions>, config: string): Promise<Outcome> {
   if (call.args[0] !== "powerdns") return { misuse: "--into is only for powerdns" };
   return withServer({ ...call, options: { config } }, async (server) => {
@@ -246,6 +254,8 @@ async function runImport(call: Call<Options, ImportActions>): Promise<Outcome> {
   const progress = createProgress(terminal);
   const report = await runImporter(call, zones, progress.show).finally(progress.end);
 
+  // `written` are the new zone files. `errors` and `warnings` come from checking the result as
+  // `azimuth check` does.
   const { yaml, notes, written = [], errors = [], warnings = [] } = report;
   terminal.err(yaml === null ? formatImportFailure(notes) : formatImportNotes(notes));
   if (yaml === null) return exitCodes.NEGATIVE;

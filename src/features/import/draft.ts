@@ -60,6 +60,7 @@ export interface Imported {
   /** An azimuth.yaml; null if the source could not be read. */
   readonly yaml: string | null;
   readonly files?: readonly ImportedFile[];
+  /** The apexes of the converted zones. */
   readonly zones?: readonly string[];
   readonly notes: readonly ImportNote[];
 }
@@ -67,11 +68,16 @@ export interface Imported {
 /** Returns the text of a file, or the reason why it cannot be read. */
 export type ReadText = (file: string) => { readonly text: string } | { readonly error: string };
 
+/** A position in the other server's files. Line 0 means the file as a whole. */
 export interface Place {
   readonly file: string;
   readonly line: number;
 }
 
+/**
+ * An access rule with conditions, all of which must hold. A rule without any is a string: "any", an
+ * address or a network.
+ */
 export interface DraftAccess {
   readonly prefix?: string;
   readonly key?: string;
@@ -89,6 +95,10 @@ export interface RemoteTls {
   readonly key?: string | undefined;
 }
 
+/**
+ * An entry of `zones` in azimuth.yaml. `primaries` and `notify` hold ids of remotes, and `dnssec`
+ * the id of a signing policy.
+ */
 export interface DraftZone {
   readonly file?: string;
   readonly dnssec?: string;
@@ -96,6 +106,7 @@ export interface DraftZone {
   readonly forward?: readonly string[];
   readonly allowForward?: readonly (string | DraftAccess)[];
   readonly notify?: readonly string[];
+  /** Whether the servers of the NS records get NOTIFY. An object means yes, with options. */
   readonly notifyNs?: boolean | object;
   readonly catalogGroups?: readonly string[];
   /** Missing if everybody may query the zone. */
@@ -105,6 +116,9 @@ export interface DraftZone {
   readonly allowUpdate?: readonly (string | DraftAccess)[];
   readonly allowUpdateForwarding?: readonly (string | DraftAccess)[];
   readonly zonemd?: "off" | "verify" | "generate" | "both";
+  /**
+   * Set for a catalog zone that is consumed: the settings of its members, and those for each group.
+   */
   readonly catalog?: {
     readonly members: DraftMembers;
     readonly groups?: Readonly<Record<string, DraftMembers>>;
@@ -131,6 +145,7 @@ export type DraftMembers = Pick<
 >;
 
 interface DraftKey {
+  /** The key's name in DNS messages. Absent if it equals the id. */
   readonly name?: string;
   readonly algorithm: string;
   readonly secret: string;
@@ -252,6 +267,7 @@ export function note(draft: Draft, { file, line }: Place, text: string, effect?:
 
 /** Adds a note that asks the operator to check something that may make no difference. */
 export function noteUncertain(draft: Draft, at: Place, text: string): void {
+  // If `note` skips a duplicate, nothing appears at this index.
   const index = draft.notes.length;
   note(draft, at, text);
 
@@ -266,6 +282,7 @@ export function noteZoneLeftOut(draft: Draft, at: Place, zone: string, why: stri
 /** The effect of a catalog that is served without its members. */
 export const lostMembers = (zone: string): Effect => ({ kind: "lost", zone, name: "its members" });
 
+/** A name that can serve as an id in azimuth.yaml. */
 const PLAIN_ID = /^[a-z0-9][a-z0-9._-]{0,62}$/;
 
 /**
@@ -277,26 +294,26 @@ export function addKey(
   at: Place,
   key: { readonly name: string; readonly algorithm: string; readonly secret: string },
 ): void {
-  const wire = normalizeImportedName(key.name);
+  const keyName = normalizeImportedName(key.name);
   const algorithm = parseTsigAlgorithm(key.algorithm);
   if (algorithm === null) {
     const algorithmName = normalizeImportedName(key.algorithm) || "its algorithm";
-    note(draft, at, `key ${wire} is left out: ${algorithmName} is not supported`);
+    note(draft, at, `key ${keyName} is left out: ${algorithmName} is not supported`);
     return;
   }
   if (key.secret === "") {
-    note(draft, at, `key ${wire} is left out: its secret is not in this file`);
+    note(draft, at, `key ${keyName} is left out: its secret is not in this file`);
     return;
   }
 
   const takenIds = new Set([...draft.keys.values()].map((existing) => existing.id));
-  const canUseNameAsId = PLAIN_ID.test(wire) && !takenIds.has(wire);
+  const canUseNameAsId = PLAIN_ID.test(keyName) && !takenIds.has(keyName);
   let number = draft.keys.size + 1;
   while (takenIds.has(`key-${number}`)) number += 1;
-  const id = canUseNameAsId ? wire : `key-${number}`;
+  const id = canUseNameAsId ? keyName : `key-${number}`;
 
-  const nameField = canUseNameAsId ? {} : { name: wire };
-  draft.keys.set(wire, { id, fields: { ...nameField, algorithm, secret: key.secret } });
+  const nameField = canUseNameAsId ? {} : { name: keyName };
+  draft.keys.set(keyName, { id, fields: { ...nameField, algorithm, secret: key.secret } });
 }
 
 /**
@@ -344,6 +361,7 @@ export function chooseSourceAddress(
 
   const address = parseAddress(source);
   if (address === null && source !== "*") note(draft, at, `the source ${source} is not an address`);
+  // `*`, 0.0.0.0 and :: all mean any address.
   return address?.octets.some((octet) => octet !== 0) ? source : undefined;
 }
 
@@ -429,7 +447,11 @@ const LIST_LIMITS = [
   ["forward", LIST_MAX.forward],
 ] as const;
 
-/** The members of a catalog would inherit these settings from `outer`, which they do not on the other servers. */
+/**
+ * Azimuth's catalog members inherit these settings from `outer` (the catalog zone, or for a group
+ * the general member settings). On the other servers they do not. So each one that only `outer` has
+ * is reset to its default.
+ */
 function preventInheritance(members: DraftMembers, outer: DraftZone): DraftMembers {
   const resets = { allowQuery: ["any"], allowUpdateForwarding: [], zonemd: "off" } as const;
   const inherited = (Object.keys(resets) as (keyof typeof resets)[])
@@ -481,7 +503,11 @@ function addressText({ host, port }: { readonly host: string; readonly port: num
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** Builds one rule of an access list. Returns null, with a note, if it cannot be expressed. */
+/**
+ * Builds one rule of an access list. A null `prefix` means any address, and a null `key` that none
+ * is required. A rule without key and TLS is written in its short form, a string. Returns null,
+ * with a note, if the rule cannot be expressed.
+ */
 export function buildAccessRule(
   draft: Draft,
   at: Place,
@@ -521,6 +547,10 @@ export function requireCertificate(row: string | DraftAccess, name: string): Dra
     : { prefix: withPrefixLength(row), certificate: name };
 }
 
+/**
+ * Whether the text is a bare address. `parseServer` also accepts `[::1]:53` and `192.0.2.1:53`,
+ * which the pattern excludes.
+ */
 function isAddress(text: string): boolean {
   return typeof parseServer(text, 53) !== "string" && !/^\[|\.\d+:\d+$/.test(text);
 }
@@ -576,10 +606,13 @@ export function draftToYaml(draft: Draft, source: string): string {
 
 /** Builds the section `keys`. Each key gets the rights for the zones that it may update. */
 function buildKeysSection({ keys, zones, updateRules }: Draft): object {
+  // The rules by key id, and then by zone.
   const byKey = new Map<string, Map<string, readonly ZoneRule[]>>();
   for (const [apex, { allowUpdate = [] }] of zones) {
     for (const row of allowUpdate) {
+      // Importers keep only update rules that require a key.
       const id = (row as DraftAccess).key!;
+      // The empty rule allows every change.
       const rules = updateRules.get(apex)?.get(id) ?? [{}];
       byKey.set(id, (byKey.get(id) ?? new Map()).set(apex, rules));
     }

@@ -28,13 +28,17 @@ export interface FormerSigner {
   /** Where its private keys are; null if that is not known. */
   readonly keys: string | readonly string[] | null;
   readonly hasNsec3?: boolean;
+  /** How long a signature is valid. */
   readonly validitySecs?: number | undefined;
   /** How long before its expiry a signature is replaced. */
   readonly refreshSecs?: number | undefined;
+  /** The lifetimes of the ZSK, and below of the KSK. */
   readonly zskSecs?: number | undefined;
   readonly kskSecs?: number | undefined;
   readonly dnskeyTtlSecs?: number | undefined;
+  /** The time added to each step of a rollover, for safety. */
   readonly marginSecs?: number | undefined;
+  /** The servers at which a new DS record is looked for. */
   readonly parents?: readonly string[];
 }
 
@@ -55,6 +59,7 @@ export const isSignature = (type: number): boolean => GENERATED.has(type);
 export const isFromSigner = (type: number, isApex: boolean): boolean =>
   GENERATED.has(type) || (isApex && GENERATED_AT_APEX.has(type));
 
+/** The upper limit of `dnskeyTtlSecs` and `marginSecs` in a policy. */
 const SECS_MAX = 30 * DAY_SECS;
 
 /**
@@ -80,6 +85,10 @@ export function convertSignedZone(
   return { ...zone, ...file, dnssec: addSigningPolicy(draft, signer) };
 }
 
+/**
+ * Builds the shell command that imports a zone's keys. `--from` is the old server: the first listen
+ * address, or loopback for 0.0.0.0 and [::]. KEYS is a placeholder if their place is not known.
+ */
 export function buildKeyImportCommand(
   { listen }: Draft,
   apex: string,
@@ -100,6 +109,7 @@ export function addSigningPolicy({ signing }: Draft, signer: FormerSigner): stri
     .toLowerCase()
     .replaceAll(/[^a-z0-9._-]/g, "-")
     .slice(0, 40);
+  // Try `from-name`, `from-name-2` and so on, until an id is free or has the same fields.
   for (let number = 1; ; number += 1) {
     const id = `from-${baseId}${number === 1 ? "" : `-${number}`}`;
     if (!signing.has(id)) signing.set(id, fields);
@@ -107,6 +117,7 @@ export function addSigningPolicy({ signing }: Draft, signer: FormerSigner): stri
   }
 }
 
+/** Builds the entry of the section `signing`. Values that equal our defaults are omitted. */
 function buildPolicyFields(signer: FormerSigner): object {
   const defaults = DEFAULT_SIGNING;
   const { validitySecs = defaults.validitySecs, refreshSecs = 0, parents = [] } = signer;
@@ -114,8 +125,9 @@ function buildPolicyFields(signer: FormerSigner): object {
   const unlessDefault = (secs: number | undefined, defaultSecs: number) =>
     secs === undefined || secs === defaultSecs ? undefined : Math.min(secs, SECS_MAX);
 
-  // By default we renew signatures earlier than most signers, which leaves more time for a repair.
-  // So the old value is used only if it is earlier still.
+  // `ageSecs` is the age at which the old signer renewed a signature. By default we renew at a
+  // fixed share of the validity, earlier than most signers, which leaves more time for a repair. So
+  // the old age is used only if it is lower still.
   const ageSecs = validitySecs - refreshSecs;
   const isEarlier = ageSecs < (validitySecs * defaults.renewSecs) / defaults.validitySecs;
 

@@ -4,7 +4,8 @@
  * and adds a note for each. Other servers tolerate such records, and one of them must not make the
  * whole import unusable.
  *
- * This runs only after a check has failed, so valid zones are not read again.
+ * This runs only after a check has failed, so valid zones are not read again. Unreadable entries
+ * are dropped only from files that the import wrote itself.
  *
  * Invariant
  *   originals-stay  A zone gets a copy; the file of the other server is not changed. If that file
@@ -56,6 +57,7 @@ export function dropStrays(
   errors: readonly Fault[],
   zonesFolder: string,
 ): ImportReport | null {
+  // The zone files that the import has written.
   const { written = [] } = report;
   const files = errors.flatMap(({ key, place }) =>
     MISPLACED.has(key) || (UNREADABLE.has(key) && written.includes(place.file)) ? place.file : [],
@@ -66,6 +68,7 @@ export function dropStrays(
   const { copies, notes } = cleanZones(document, files, written, zonesFolder);
   if (copies.length === 0) return null;
 
+  // If a copy cannot be written, keep the old result and only add the reasons.
   const refusals = writeImported(copies).map((refusal) => ({ ...refusal, line: 0 }));
   if (refusals.length > 0) return { ...report, notes: [...report.notes, ...refusals] };
   return {
@@ -138,6 +141,10 @@ interface SteeredOwner {
 /** By absolute owner. */
 type Steered = ReadonlyMap<string, SteeredOwner>;
 
+/**
+ * Reads a zone's `steer`. A key is `@`, a relative name or an absolute one. A value that is only a
+ * policy stands for A and AAAA.
+ */
 function readSteer(apex: string, { steer = {} }: ZoneRow): Steered {
   const owners = Object.entries(steer).map(([key, value]) => {
     const absoluteName = key.endsWith(".") ? key : `${key}.${apex === "." ? "" : apex}`;
@@ -147,6 +154,7 @@ function readSteer(apex: string, { steer = {} }: ZoneRow): Steered {
   return new Map(owners);
 }
 
+/** Writes the changed entries of `steer` back to the YAML. */
 function writeSteer(document: Document, zone: string, steered: Steered): void {
   for (const { key, entries, isChanged } of steered.values()) {
     if (!isChanged) continue;
@@ -164,6 +172,8 @@ function cleanZone(zone: ZoneFile, steered: Steered, isOurs: boolean) {
   const octets = readRegular(file);
   if (typeof octets === "string") return null;
   const { nodes, errors } = scanNodes(zone, octets);
+  // The zone can be cleaned only if it has an SOA, and all its errors are unreadable entries in our
+  // own file.
   const isDroppable = ({ key, place }: Fault) =>
     isOurs && place.file === file && UNREADABLE.has(key);
   if (!errors.every(isDroppable) || !nodes.get(apex)?.has("SOA")) return null;
@@ -176,7 +186,8 @@ function cleanZone(zone: ZoneFile, steered: Steered, isOurs: boolean) {
   const strays = [...unreadable, ...removeMisplaced(apex, nodes, steered)];
   if (strays.length === 0) return null;
 
-  // Skip the first line, which is the digest that files.ts adds.
+  // Printing the records loses the comments, so keep those of our own file. Skip the first line,
+  // which is the digest that files.ts adds.
   const comments = lines.slice(1).filter((line) => line.startsWith(";"));
   const head = isOurs ? comments : [`; From ${JSON.stringify(file)}.`];
   const dropped = strays.map(({ record }) => `; Left out: ${record}`);
@@ -195,6 +206,7 @@ interface Stray {
   readonly kind: "lost" | "approximated";
 }
 
+/** The types of which a name can have only one record. */
 const SINGLE_TYPES = ["SOA", "CNAME", "DNAME", "ALIAS"];
 /**
  * A CNAME is dropped in favour of these types. Any other type is dropped in favour of the CNAME.
@@ -211,6 +223,7 @@ function removeMisplaced(apex: string, nodes: Nodes, steered: Steered): readonly
 
   const { findCover } = createLookup(apex, nodes);
   for (const owner of new Set([...nodes.keys(), ...steered.keys()])) {
+    // The delegation or DNAME that hides this name, if any.
     const cover = findCover(owner);
     if (cover !== undefined) dropHidden(zone, owner, cover);
     dropSurplus(zone, owner);
@@ -235,6 +248,7 @@ function listTypes(zone: Cleanup, owner: string): readonly string[] {
   return [...(zone.nodes.get(owner)?.keys() ?? []), ...listSteeredTypes(zone, owner)];
 }
 
+/** Drops each SOA below the apex, and with it NS records that only repeat those of the apex. */
 function dropInnerSoas(zone: Cleanup, apex: string): void {
   const listServers = (owner: string) => String(zone.nodes.get(owner)?.get("NS")?.data.toSorted());
   for (const [owner, node] of zone.nodes) {
@@ -258,6 +272,7 @@ function dropHidden(zone: Cleanup, owner: string, cover: string): void {
 function dropSurplus(zone: Cleanup, owner: string): void {
   for (const type of SINGLE_TYPES) {
     const kind = type === "SOA" ? "approximated" : "lost";
+    // The final 1 is the number of records to keep.
     dropSet(zone, owner, type, kind, `a name can have only one ${type}`, 1);
   }
 }

@@ -81,6 +81,7 @@ export function noteWarnings(
     const subjects: readonly Subject[] = ZONE_WARNINGS.has(key)
       ? ownZones.map(({ apex }) => ({ zone: normalizeImportedName(apex) }))
       : findNames(warning);
+    // An uncertain note says "may change", and does not fail `--strict`.
     const isUncertain =
       key === "ZONE_TTL_UNSET" ? mayGuessSameTtl(ownZones, from) : UNCERTAIN.has(key);
 
@@ -112,6 +113,8 @@ function mayGuessSameTtl(zones: readonly ZoneFile[], from: string | undefined): 
   // Like Azimuth, PowerDNS takes the TTL of the previous record.
   if (from === "powerdns") return true;
 
+  // NSD and Knot would use DEFAULT_TTL_SECS. The answers can be equal only if Azimuth has given
+  // some record that TTL.
   return zones.some((zone) => {
     const octets = readRegular(zone.file);
     if (typeof octets === "string") return false;
@@ -131,6 +134,7 @@ function createNameFinder({ state, placeOf }: Loaded): (warning: Fault) => reado
     [...iterateSteeredNames(steered)].map(({ owner, policy }) => ({ apex, owner, policy })),
   );
   const namesByPolicy = Map.groupBy(names, ({ policy }) => policies.get(policy)!);
+  // Returns the id of the entry that contains the line: the last one that begins at or before it.
   const findRow = (section: "policies" | "maps", line: number): string | undefined =>
     state[section]
       .map(({ id }) => ({ id, start: placeOf([section, id], "key").line }))
@@ -139,6 +143,8 @@ function createNameFinder({ state, placeOf }: Loaded): (warning: Fault) => reado
 
   return ({ key, place }) => {
     const id = findRow(MAP_WARNINGS.has(key) ? "maps" : "policies", place.line);
+    // A map's warning concerns each policy that uses the map. A rule's warning concerns each policy
+    // with the built-in database that is, or refers to, the policy of the rule.
     const concerned = [...namesByPolicy].filter(([policy]) => {
       if (MAP_WARNINGS.has(key)) return policy.map === id;
       const reached = collectPolicyReach(policy, policies).policies;
