@@ -28,9 +28,11 @@ interface Options {
   readonly queries?: string;
   readonly accept?: string;
   readonly rate: string;
+  /** A percentage, from 0 to 100. */
   readonly maxMoved: string;
 }
 
+/** Validates the address of a server. 53 is the default port. */
 const check = must(
   (text) => typeof parseServer(text, 53) !== "string",
   "It must be an IP address, with or without a port.",
@@ -97,6 +99,7 @@ export const commands: Commands = {
 async function runCompare(call: Call<Options, typeof compareActions>): Promise<Outcome> {
   const { terminal, args, options } = call;
   const config = chooseConfig(terminal, undefined, options.config);
+  // With `--queries`, the comparison also works without a configuration.
   if ("error" in config && options.queries === undefined) return { misuse: config.error };
 
   const path = (file: string | undefined) =>
@@ -120,10 +123,13 @@ async function runCompare(call: Call<Options, typeof compareActions>): Promise<O
   }
 
   printDocument(call, report, formatCompareReport);
+  // Returns the share of queries, from 0 to 1, of the largest finding with this verdict that
+  // `--accept` does not cover.
   const findPart = (verdict: string) =>
     report.findings.find((finding) => !finding.isAccepted && finding.verdict === verdict)?.part;
   const hasMoved = 100 * (findPart("moved") ?? 0) > Number(options.maxMoved);
   if (hasMoved || findPart("different") !== undefined) return exitCodes.NEGATIVE;
+  // The exit code USAGE also means that something could not be compared.
   return findPart("not compared") === undefined ? exitCodes.GOOD : exitCodes.USAGE;
 }
 
@@ -134,6 +140,7 @@ async function runCompare(call: Call<Options, typeof compareActions>): Promise<O
 function createProgress({ err, errIsTerminal }: Terminal) {
   const everyMs = errIsTerminal ? 500 : 10_000;
   let dueAt = performance.now() + everyMs;
+  // `\r` returns to the start of the line, and `\x1b[K` erases its rest.
   const end = (): void => void (errIsTerminal && err("\r\x1b[K"));
   return {
     /** Prints a line that is not overwritten. */

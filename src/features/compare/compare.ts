@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Runs `azimuth compare`. It collects the questions from the configuration or a file, sends each to
- * the old and the new server (`judge.ts`), and builds the report. A draw is one question to both
- * servers for one client.
+ * the old and the new server (`judge.ts`), and builds the report. A side is one of the two servers.
+ * A draw is one question to both servers for one client. An outcome is the result for a share
+ * (`part`) of a question's clients.
  */
 import { hasError } from "../../base/common/faults.ts";
 import { typeText } from "../../dns/protocol/iana.ts";
@@ -32,6 +33,7 @@ export interface CompareRequest {
   /** At least one of `config` and `queries` is given. */
   readonly config: string | null;
   readonly queries: string | null;
+  /** The file of intended differences, if there is one. */
   readonly accept: string | null;
   readonly perSecond: number;
   /** Called once with the expected duration, before the questions are asked. */
@@ -43,9 +45,12 @@ export interface ShownExample {
   readonly name: string;
   readonly type: string;
   readonly subnet: string;
+  /** The share of all queries that this example stands for, from 0 to 1. */
   readonly part: number;
+  /** The old server's answer as text, and below the new one's. */
   readonly old: string;
   readonly new: string;
+  /** A `dig` command that repeats the query to the new server. */
   readonly dig: string;
   /** Not given without a configuration. */
   readonly explanation?: string;
@@ -77,11 +82,13 @@ export async function compare(request: CompareRequest): Promise<CompareReport | 
     createSide(request.old, perSecond),
     createSide(request.new, perSecond),
   ];
+  // Without a file of queries, the questions come from the zones.
   const listed = file === null ? await listZoneQuestions(compiled!, oldSide, onProgress) : [];
   const questions = file?.questions ?? listed.flatMap((zone) => zone.questions);
   if (questions.length === 0) return { error: `${config} has no zone` };
 
-  // The number of queries depends on whether the old server accepts subnets.
+  // The estimate depends on whether the old server accepts subnets. One query finds that out: its
+  // answer is ignored, but it updates `oldSide.counts`.
   const { name, type } = questions[0]!;
   await Promise.allSettled([oldSide.prepare(name, type)(world.continents[0]!.subnet(0))]);
 
@@ -89,6 +96,7 @@ export async function compare(request: CompareRequest): Promise<CompareReport | 
   const judge = createJudge({ ...sides, plans, world, isOwn: file === null });
   const totals = createTotals(accepts);
   const tally = createZoneTally(compiled?.loaded.state.zones.map(({ apex }) => apex) ?? []);
+  // An estimate is of no use if the old server does not answer.
   const onEstimate = oldSide.counts.answers > 0 ? request.onEstimate : () => {};
   await judgeAll(judge, questions, { ...request, onEstimate }, (question, outcomes) => {
     totals.add(question.count, outcomes);
@@ -102,6 +110,7 @@ export async function compare(request: CompareRequest): Promise<CompareReport | 
 
   const showExample = (example: Example, part: number) =>
     toShownExample(example, part, request.new, plans);
+  // Pass the zones that the old server did not transfer: it may have names that were not asked.
   const zones = tally.result(listed.flatMap((zone) => (zone.isTransferred ? [] : zone.apex)));
   return {
     old: printServer(request.old),
@@ -115,10 +124,13 @@ export async function compare(request: CompareRequest): Promise<CompareReport | 
 }
 
 interface Inputs {
+  /** Whether a difference is intended. */
   readonly accepts: Accepts;
   readonly file: QueryFile | null;
   readonly compiled: Compiled | null;
+  /** Tells which names the new server steers, and how. Null without a configuration. */
   readonly plans: Plans | null;
+  /** The synthetic clients from around the world. */
   readonly world: World;
 }
 
@@ -182,6 +194,7 @@ function toShownExample(
 /** The outcome for the queries of a file that were too rare to be kept. */
 const RARE: Outcome = { part: 1, cause: "rare", name: ".", type: 0, subnet: "", old: "", new: "" };
 
+/** Plans all questions, reports the estimate, and then runs QUESTIONS_AT_ONCE of them at a time. */
 async function judgeAll(
   judge: Judge,
   questions: readonly Question[],
@@ -197,8 +210,9 @@ async function judgeAll(
 
   const done = { questions: 0, draws: 0 };
   const runTask = async (task: Task): Promise<void> => {
-    // Draws beyond the plan take time but make no progress, which corrects the estimate.
-    // The last tenth of a task counts only at its end, so that 100 % means done.
+    // Progress is counted in planned draws. A draw counts until only a tenth of the task's plan is
+    // left. That rest counts when the task ends, so that 100 % means done. Further draws take time
+    // but make no progress, which corrects the estimate.
     let drawsLeft = task.draws;
     const advance = (draws: number): void => {
       drawsLeft -= draws;
@@ -216,6 +230,7 @@ async function judgeAll(
     onProgress(`${done.questions} of ${tasks.length} questions, ${progress}`);
   }, 1000).unref();
 
+  // All workers share one iterator, so each task runs once, and they begin in order.
   const queue = tasks.values();
   const work = async (): Promise<void> => {
     for (const task of queue) await runTask(task);
@@ -235,6 +250,7 @@ function buildDigCommand(
   type: number,
   subnet: string,
 ): string {
+  // `\039` is the DNS escape for a single quote.
   const word = /^\w[\w.-]*$/.test(name) ? name : `-q '${name.replaceAll("'", "\\039")}'`;
   return `dig @${host}${port === 53 ? "" : ` -p ${port}`} ${word} ${typeText(type)} +norec +dnssec +subnet=${subnet}`;
 }

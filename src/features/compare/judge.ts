@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Compares the answers of the old and the new server to one question. A draw sends the question to
- * both for one client, and a sweep has one draw from every region.
+ * both for one client, and a sweep has one draw from every region. Captured clients come from
+ * `--queries`, and synthetic ones from `World`. A static name has the same answer for all clients.
+ * The causes of outcomes are listed in types.ts.
  *
  * The configuration shows which names the new server steers, but nothing about the old one. Nor
  * does an ECS scope of 0 prove that a name is static: Knot returns it to every client that has no
@@ -40,7 +42,9 @@ export interface Judging extends Sides {
 
 export interface Task {
   readonly question: Question;
+  /** Null if the configuration does not steer the name. */
   readonly policy: Policy | null;
+  /** Whether a static name is asked from many places, and not only from each continent. */
   readonly isThorough: boolean;
   /** The expected number of queries to each server, if the answers show nothing unexpected. */
   readonly draws: number;
@@ -53,16 +57,18 @@ export interface Judge {
 }
 
 interface State extends Judging {
-  /** By policy and type. */
+  /** What is known so far about each policy, by its id and the queried type. */
   readonly histories: Map<string, History>;
+  /** The number of questions planned so far that the configuration does not steer. */
   staticQuestions: number;
 }
 
 /**
- * This many questions take some minutes at the highest rate. A zone of a million records would take
- * a day.
+ * The default of `thoroughMax`. This many questions take some minutes at the highest rate. A zone
+ * of a million records would take a day.
  */
 const THOROUGH_MAX = 10_000;
+/** The most CNAMEs that are followed. */
 const ALIASES_MAX = 8;
 /**
  * The weight of the synthetic clients when there are captured ones too. It is tiny, since
@@ -70,6 +76,7 @@ const ALIASES_MAX = 8;
  */
 const SYNTHETIC_WEIGHT = 1e-6;
 
+/** The types whose data usually differs after a move to another server. */
 const APEX_TYPES: readonly number[] = [
   Type.SOA,
   Type.NS,
@@ -89,6 +96,10 @@ export function createJudge(judging: Judging): Judge {
   };
 }
 
+/**
+ * Estimates the draws for a question. It also counts the question in `state`, so the order of calls
+ * matters.
+ */
 function planTask(state: State, question: Question): Task {
   const { name, type } = question;
   const capturedCount = question.clients().length;
@@ -110,6 +121,7 @@ function planTask(state: State, question: Question): Task {
   const policy = { steering, history, turn: history.questions };
 
   const sweep = capturedCount + state.world.listSweep(steering.map).length;
+  // Only the first names of a policy are always measured with large samples.
   const measured = isAmongFirst(policy) ? estimateMeasurement(steering, capturedCount, sweep) : 0;
   return { question, policy, isThorough: true, draws: sweep + measured };
 }
@@ -134,6 +146,10 @@ function listFurtherClients({ old, world }: State, isCaptured: boolean): readonl
   return isCaptured || old.counts.withSubnet === 0 ? world.continents : world.further;
 }
 
+/**
+ * Compares one question, and then the target of its CNAME. `depth` counts the CNAMEs followed so
+ * far.
+ */
 async function judgeTask(
   state: State,
   task: Task,
@@ -148,12 +164,14 @@ async function judgeTask(
       policy === null
         ? compareStatic(state, task, sampler)
         : sweepRegions(state, task, sampler, []);
+    // Later names of the policy wait for this result.
     if (policy !== null && isAmongFirst(policy))
       policy.history.firsts.push(Promise.allSettled([compared]));
     const outcomes = await compared;
 
     // Follow a CNAME, because resolvers take its target from the same reply, so a capture has no
-    // query for it.
+    // query for it. Do so only for questions from a file, if there is exactly one target, and if
+    // the name itself has shown no finding.
     const [target, secondTarget] = sampler.targets;
     if (state.isOwn || target === undefined || secondTarget !== undefined || depth === ALIASES_MAX)
       return outcomes;
@@ -165,6 +183,8 @@ async function judgeTask(
       onDraw,
       depth + 1,
     );
+    // The target's result stands for the name. But if the name was only spot-checked and the target
+    // has no finding, that caveat is kept.
     const isSpotCheck = outcomes.some(({ cause }) => cause !== null);
     return isSpotCheck && !targetOutcomes.some(isFinding) ? outcomes : targetOutcomes;
   } catch (error) {
@@ -176,6 +196,7 @@ async function judgeTask(
   }
 }
 
+/** Whether an outcome reports something other than a match or a spot check. */
 const isFinding = ({ cause }: Outcome): boolean =>
   cause !== null && CAUSES[cause][0] !== "spot-checked";
 
@@ -191,7 +212,10 @@ function weighSyntheticClients(
   return captured.length > 0 ? world.map(reduceWeight) : world;
 }
 
-/** For a name that the configuration does not steer. */
+/**
+ * Compares a name that the configuration does not steer. If the answers show that a server does, it
+ * goes on to `sweepRegions`.
+ */
 async function compareStatic(
   state: State,
   task: Task,
@@ -214,19 +238,28 @@ async function compareStatic(
 
   const first = draws[0]!;
   const further = listFurtherClients(state, captured.length > 0);
+  // While the name looks static, try more clients. If the servers differ, ask the continents again,
+  // to see whether that is chance.
   if (isThorough && isStatic(draws))
     append(draws, await sampler.sweep(weighSyntheticClients(further, captured)));
   if (!isSame(first) && isStatic(draws)) append(draws, await sampler.sweep(continents));
   if (!isStatic(draws)) return sweepRegions(state, task, sampler, draws);
 
+  // Both servers are static, so the first draw stands for all.
   if (!isSame(first)) return [describeDraw(question, findSampleDifference([first])!.cause, first)];
   if (first.old.status === "SERVFAIL" || (state.isOwn && first.old.status === "REFUSED"))
     return [describeDraw(question, "unserved", first)];
+  // `places`: equal, but the further places were skipped although they could have shown a
+  // difference.
   return !isThorough && further === state.world.further
     ? [describeDraw(question, "places", first)]
     : EQUAL;
 }
 
+/**
+ * Whether a server has returned an ECS scope above 0, which says that its answer depends on the
+ * client.
+ */
 const hasScope = (draws: readonly Draw[]): boolean =>
   draws.some((draw) => draw.old.scope || draw.new.scope);
 
@@ -252,10 +285,12 @@ async function sweepRegions(
   const allClients = [...captured, ...weighSyntheticClients(state.world.listSweep(map), captured)];
   const unasked = allClients.filter((clients) => !asked.has(clients.subnet(0)));
   const swept = earlier.concat(await sampler.sweep(unasked));
+  // Without captured clients, also ask from the networks that the old server's scopes point to.
   const draws = captured.length > 0 ? swept : await followScopes(sampler, swept, map);
 
-  // Without the map, a region may span several plans (sets of endpoints), and would mix their
-  // samples.
+  // Choose the regions to measure. Without a configuration, the map is only the built-in one. One
+  // of its regions may then span several plans (sets of endpoints) and mix their samples, so
+  // captured clients are used alone if there are any.
   const isMapKnown = state.plans !== null;
   const mapRegions =
     isMapKnown || captured.length === 0 ? weighSyntheticClients(map.regions, captured) : [];

@@ -33,8 +33,10 @@ export interface QueryFile {
 
 /** At the default rate, this many questions take more than an hour. */
 const QUESTIONS_MAX = 200_000;
+/** The most subnets that are kept. Once `ofAll` is reached, a question gets room for only one. */
 const CLIENTS_MAX = { ofQuestion: 500, ofAll: 1_000_000 } as const;
 
+/** One question, with the number of its queries and a sample of their client subnets. */
 interface Tally {
   readonly name: string;
   readonly type: number;
@@ -42,6 +44,10 @@ interface Tally {
   readonly subnets: string[];
 }
 
+/**
+ * `client` is the address of the client, and `bits` the length of its subnet. A list has no
+ * clients.
+ */
 type Query = Omit<CapturedQuery, "client"> & { readonly client: Uint8Array | null };
 
 /**
@@ -62,6 +68,8 @@ export function readQueryFile(file: string, onRead: (part: number) => void): Que
 
     const count = counted.questions.reduce((sum, question) => sum + question.count, counted.rare);
     if (isBinary) return count > 0 ? counted : `${file} has no DNS query that can be compared`;
+    // Any text can be read as a list. It counts as one only if at least a third of its entries are
+    // usable questions.
     const isList = count > 0 && count >= counted.skipped / 2;
     return isList
       ? counted
@@ -76,6 +84,7 @@ export function readQueryFile(file: string, onRead: (part: number) => void): Que
 /** Reads lines with a name and a type. Yields null for a line that is not a question. */
 function* readListedQueries(reader: OctetReader): Generator<Query | null> {
   const decoder = new TextDecoder(encodingOf(reader.peek(4)));
+  // The incomplete last line of a piece. Reading stops if it grows longer than a piece.
   let rest = "";
   for (let isLast = false; !isLast && rest.length <= PIECE_SIZE_MAX; ) {
     const piece = reader.take(PIECE_SIZE_MAX);
@@ -168,6 +177,8 @@ function sampleClient(
 ): void {
   const hasRoom =
     subnets.length < (counter.subnets < CLIENTS_MAX.ofAll ? CLIENTS_MAX.ofQuestion : 1);
+  // Without room, the new client replaces a random one, with the probability `subnets.length /
+  // count`.
   const index = hasRoom ? subnets.length : Math.floor(Math.random() * count);
   if (hasRoom) counter.subnets += 1;
   if (hasRoom || index < subnets.length) subnets[index] = subnetText(client, bits);
@@ -176,6 +187,7 @@ function sampleClient(
 const subnetText = (octets: Uint8Array, bits: number): string =>
   printPrefix(truncateToPrefix({ family: octets.length === 4 ? 4 : 6, octets }, bits));
 
+/** Makes each distinct subnet a region of its own, with its share of the sample. */
 function subnetsToClients(subnets: readonly string[]): readonly Clients[] {
   return [...Map.groupBy(subnets, (subnet) => subnet)].map(([subnet, { length }]) => {
     return { part: length / subnets.length, region: subnet, subnet: () => subnet };

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Generates client subnets in every region of a map, in both address families, so that `azimuth
- * compare` can query from each region. A map is stored as sorted networks. Each has a leaf, which
- * packs its layer (8 bits), its prefix length (8 bits) and its region's number (16 bits).
+ * compare` can query from each region. A map is stored as sorted networks in parallel arrays
+ * (columns); a row is the index of one network. Each has a leaf, which packs from the top: its
+ * layer (8 bits), its prefix length (8 bits) and its region's number (16 bits). The layer says
+ * where the network comes from, such as the database, the private ranges or the default.
  */
 import { getOrCompute } from "../../base/common/remembered.ts";
 import { readMapNetworks, readMapV6Networks } from "../../serving/table/map-networks.ts";
@@ -40,7 +42,10 @@ const SUBNET_BITS = { 4: 24, 6: 56 } as const;
 /** The least weight of a region, in /24 subnets. Small regions and all IPv6 regions get it. */
 const SIZE_MIN = 256;
 
-/** No client has such an address. */
+/**
+ * Whether an IPv4 address is in 0/8, 127/8, or 224/3 (multicast and above). No client has such an
+ * address.
+ */
 const isReserved = (v4: number): boolean => v4 < 2 ** 24 || v4 >>> 24 === 127 || v4 >>> 24 >= 224;
 const readLength = (leaf: number): number => (leaf >>> 16) & 0xff;
 
@@ -64,6 +69,7 @@ export function createRegionMap(names: readonly string[], columns: Columns): Reg
     octets: v4Octets(v4Starts[row]!),
     length: readLength(v4Leaves[row]!),
   });
+  // A map keeps only the first 64 bits of an IPv6 network, as two 32-bit words.
   const v6At = (row: number): Prefix => {
     const octets = new Uint8Array(16);
     octets.set([...v4Octets(v6High[row]!), ...v4Octets(v6Low[row]!)]);
@@ -72,6 +78,7 @@ export function createRegionMap(names: readonly string[], columns: Columns): Reg
 
   const v4 = groupByRegion(v4Leaves, (row) => !isReserved(v4Starts[row]!)).map((rows) => {
     const leaf = v4Leaves[rows[0]!]!;
+    // The size is in /24 subnets. Addresses that only the default covers count as none.
     const size = rows.reduce((sum, row) => sum + 2 ** (24 - readLength(v4Leaves[row]!)), 0);
     return {
       region: names[regionFromLeaf(leaf)]!,
@@ -79,6 +86,7 @@ export function createRegionMap(names: readonly string[], columns: Columns): Reg
       subnet: sampleNetworks(rows, v4Leaves, v4At),
     };
   });
+  // Only 2000::/3, the global unicast addresses, whose first three bits are 001.
   const v6 = groupByRegion(v6Leaves, (row) => v6High[row]! >>> 29 === 1).map((rows) => ({
     region: names[regionFromLeaf(v6Leaves[rows[0]!]!)]!,
     size: 0,
@@ -111,8 +119,8 @@ export function createRegionMap(names: readonly string[], columns: Columns): Reg
 }
 
 /**
- * Groups the row numbers of the networks by region. Private networks are skipped, because servers
- * ignore a private client subnet.
+ * Groups the row numbers of the networks by layer and region: the mask removes the prefix length
+ * from the leaf. Private networks are skipped, because servers ignore a private client subnet.
  */
 function groupByRegion(leaves: Uint32Array, isUsable: (row: number) => boolean): number[][] {
   const groups = new Map<number, number[]>();
@@ -136,11 +144,14 @@ function sampleNetworks(
 ): Clients["subnet"] {
   const largest = rows.reduce((a, b) => (readLength(leaves[b]!) < readLength(leaves[a]!) ? b : a));
   const length = Math.min(rows.length, NETWORKS_MAX);
+  // Take networks at even distances in the list.
   const spread = Array.from({ length }, (_, i) => rows[Math.floor((i * rows.length) / length)]!);
   const sample = [largest, ...spread.filter((row) => row !== largest)];
+  // Go through the networks in turn. Each further round takes the next subnet of each.
   return (i) => subnetIn(networkAt(sample[i % sample.length]!), Math.floor(i / sample.length));
 }
 
+/** Finds the leaf of the last network that begins at or before the address, by binary search. */
 function findLeaf(columns: Columns, { family, octets }: Prefix): number {
   const { v4Starts, v4Leaves, v6High, v6Low, v6Leaves } = columns;
   const [high, low] = [keyHigh(octets), keyLow(octets)];
@@ -164,7 +175,9 @@ function findLeaf(columns: Columns, { family, octets }: Prefix): number {
 function subnetIn({ family, octets, length }: Prefix, number: number): string {
   const bits = length <= SUBNET_BITS[family] ? SUBNET_BITS[family] : 8 * octets.length;
   const subnetOctets = octets.slice();
-  // Fill in the bits from the highest down, so that the first few subnets are far apart.
+  // Write the bits of `number`, the lowest first, into the bits after the network's prefix. So the
+  // first few subnets are far apart: in 10.0.0.0/8, the numbers 1 and 2 give 10.128.0.0/24 and
+  // 10.64.0.0/24.
   for (let [bit, rest] = [length, number]; bit < bits && rest > 0; bit += 1, rest >>= 1) {
     if (rest & 1) subnetOctets[bit >> 3]! |= 0x80 >> (bit & 7);
   }

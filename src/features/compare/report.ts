@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Adds up the outcomes of a comparison by verdict and cause, and keeps the examples of each that
- * affect the most queries. It also reads the `--accept` file of intended differences.
+ * affect the most queries. A cause is the kind of a difference, such as `ttl`, and each has one
+ * verdict, such as `different` (types.ts). It also reads the `--accept` file of intended
+ * differences.
  */
 import { textOf } from "../../base/common/text.ts";
 import { readRegular } from "../../base/system/file.ts";
@@ -17,6 +19,7 @@ import {
   type Verdict,
 } from "./types.ts";
 
+/** All outcomes with one cause, either accepted or not. */
 export interface Finding<Shown> {
   readonly cause: Cause;
   readonly verdict: Verdict;
@@ -24,6 +27,7 @@ export interface Finding<Shown> {
   readonly isAccepted: boolean;
   /** The share of all queries, from 0 to 1. */
   readonly part: number;
+  /** The number of distinct questions that have it. */
   readonly questions: number;
   readonly examples: readonly Shown[];
 }
@@ -33,6 +37,8 @@ export type Accepts = (cause: Cause, example: Pick<Example, "name" | "type">) =>
 const EXAMPLES_MAX = 100;
 
 export function createTotals(accepts: Accepts) {
+  // The counts here are in queries: `verdicts` for outcomes with a cause, `matched` for those
+  // without, and `total` for all.
   const verdicts = new Map<Verdict, number>();
   type Group = { cause: Cause; isAccepted: boolean; count: number; questions: number };
   const groups = new Map<string, Group & { examples: (Example & { count: number })[] }>();
@@ -43,6 +49,7 @@ export function createTotals(accepts: Accepts) {
     /** `queries` is how often the question was asked. */
     add(queries: number, outcomes: readonly Outcome[]): void {
       total += queries;
+      // The groups that this question adds to, so that it counts once in each.
       const counted = new Set<Group>();
       for (const outcome of outcomes) {
         const count = queries * outcome.part;
@@ -68,6 +75,8 @@ export function createTotals(accepts: Accepts) {
         group.count += count;
         counted.add(group);
 
+        // Keep an example only if the list has room, or it outweighs the last one. `rare` names no
+        // question.
         if (cause === "rare" || count <= (group.examples[EXAMPLES_MAX - 1]?.count ?? -1)) continue;
         group.examples.push({ ...outcome, count });
         group.examples.sort((a, b) => b.count - a.count).splice(EXAMPLES_MAX);
@@ -75,8 +84,9 @@ export function createTotals(accepts: Accepts) {
       for (const group of counted) group.questions += 1;
     },
     /**
-     * `mayDependOnSourceAddress` means that nothing has shown that both servers steer by the client subnet. Equal
-     * answers then count only as "same from here".
+     * Returns the share of each verdict, and the findings: the harmful ones first, each kind by
+     * size. `isFromHere` means that nothing has shown that both servers steer by the client subnet.
+     * Equal answers then count only as "same from here".
      */
     result<Shown>(show: (example: Example, part: number) => Shown, isFromHere: boolean) {
       const findings = [...groups.values()].map(
@@ -129,6 +139,8 @@ export function readAccepted(file: string): Accepts | string {
 
   return (cause, { name, type }) => {
     const labels = name.split(".");
+    // A rule may name the name itself, or a wildcard above it: for `a.example.`, also `*.example.`
+    // and `*.`, which a rule without a name has.
     const names = [name, ...labels.map((_, i) => `*.${labels.slice(i + 1).join(".")}`)];
     const hasRule = (ruleCause: string, ruleType: string) =>
       names.some((ruleName) => rules.has(`${ruleCause} ${ruleName} ${ruleType}`));

@@ -4,8 +4,8 @@
  * with retries and a fallback to TCP.
  *
  * A run has millions of queries, and those for one question differ only in their client subnet. So
- * a query is joined from two prepared parts, and a reply is parsed only if it differs from earlier
- * ones in more than its id and subnet.
+ * a query is joined from two prepared parts: the head has the question, and the tail the subnet. A
+ * reply is parsed only if it differs from earlier ones in more than its id and subnet.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { getOrCompute } from "../../base/common/remembered.ts";
@@ -73,6 +73,7 @@ export function createSide(address: ServerAddress, perSecond: number): Side {
   const counts = { queries: 0, answers: 0, refused: 0, withSubnet: 0, withScope: 0 };
   const failures = { queries: 0, transfers: 0 };
 
+  // The time of the latest turn. Each call reserves the next one, so that queries keep to the rate.
   let dueAt = 0;
   const awaitTurn = async (): Promise<void> => {
     const now = performance.now();
@@ -84,12 +85,14 @@ export function createSide(address: ServerAddress, perSecond: number): Side {
   const sendOnce = async (query: Uint8Array, read: ReadReply): Promise<Answer | null> => {
     await awaitTurn();
     const reply = await askByUdp(query);
+    // 0x02 in the third octet is the TC bit.
     const isComplete = reply !== null && (reply[2]! & 0x02) === 0;
     if (isComplete) return read(reply);
 
     // The reply is missing or has the TC bit. A rate limit does that to UDP, but spares TCP.
     let answer: Answer | null = null;
     await awaitTurn();
+    // Ask over TCP. Returning `true` ends the exchange after the first reply.
     await exchange(server, query, DEADLINES, (octets) => {
       answer = read(Buffer.from(octets));
       return true;
@@ -102,6 +105,7 @@ export function createSide(address: ServerAddress, perSecond: number): Side {
 
     let answer = await sendOnce(query, read);
     for (const pauseMs of PAUSES_MS) {
+      // A server that has never answered gets no retries.
       if (answer !== null || counts.answers === 0) break;
       await pause(pauseMs);
       answer = await sendOnce(query, read);
@@ -123,6 +127,7 @@ export function createSide(address: ServerAddress, perSecond: number): Side {
         let answer = await send(Buffer.concat([head, tail]), (reply) =>
           recallAnswer(reply, tail, answerCache),
         );
+        // The server may not know EDNS, so ask again without it, and without a subnet.
         if (answer?.status === "FORMERR")
           answer = await send(composeQuery({ name, type }), parseAnswer);
         if (answer === null) throw new NoAnswerError(side, subnet);
@@ -152,6 +157,7 @@ const LENGTH_SIZE = 2;
  * length (RFC 7871 §6).
  */
 const SCOPE_AT = LENGTH_SIZE + 7;
+/** The size of the head of a query for the root (type 1 is A). `encodeSubnet` cuts it off. */
 const ROOT_HEAD_SIZE = composeQuery({ name: ".", type: 1, edns: {} }).length - LENGTH_SIZE;
 
 /** The most cached query endings. They take a few megabytes. */
@@ -175,15 +181,20 @@ function recallAnswer(
   tail: Uint8Array,
   answerCache: Map<string, Answer | null>,
 ): Answer | null {
+  // The reply echoes the subnet if it ends with the query's tail. RDLENGTH and the scope may
+  // differ.
   const tailAt = reply.length - tail.length;
   let echoesSubnet = tailAt > 0;
   for (let i = LENGTH_SIZE; echoesSubnet && i < tail.length; i += 1)
     echoesSubnet = i === SCOPE_AT || reply[tailAt + i] === tail[i];
 
+  // The key begins after the two octets of the id. Without an echo, it is all the rest of the
+  // reply.
   const key = reply.toString("latin1", 2, echoesSubnet ? tailAt + LENGTH_SIZE : reply.length);
   const answer = getOrCompute(answerCache, key, () => parseAnswer(reply));
   if (!echoesSubnet || answer === null || answer.scope === null) return answer;
 
+  // The cached answer may have another scope, so take that of this reply.
   const scope = reply[tailAt + SCOPE_AT]!;
   return scope === answer.scope ? answer : { ...answer, scope };
 }

@@ -9,6 +9,7 @@ import type { Cause, Clients } from "./types.ts";
 
 /** The answers of both servers for the same client. */
 export interface Draw {
+  /** The class of clients, such as a region, of which `subnet` is one. */
   readonly clients: Clients;
   readonly subnet: string;
   readonly old: Answer;
@@ -23,7 +24,7 @@ export interface Difference {
   readonly cause: Cause;
   /** The largest difference between the shares of a fact. */
   readonly size: number;
-  /** Facts that only one server has given, by that server. */
+  /** The facts that only one server has given, listed under that server. */
   readonly only: Readonly<Record<Which, readonly string[]>>;
 }
 
@@ -32,7 +33,10 @@ export interface Difference {
  * times, and each difference is confirmed by a second sample.
  */
 const DEVIATIONS_MIN = 3.5;
-/** A fact that one server gives this often, and the other never, is not due to chance. */
+/**
+ * A foreign fact is one that only one server gives. With at least this share, it is not due to
+ * chance.
+ */
 const FOREIGN_SHARE_MIN = 0.05;
 
 /** The kinds of fact, the most serious first. The text of a fact begins with its kind. */
@@ -75,6 +79,7 @@ export function varies(draws: readonly Draw[], which: Which): boolean {
  * counts only once.
  */
 function countIndependentDraws(draws: readonly Draw[], which: Which): number {
+  // An IPv4 subnet counts as its /24. Any IPv6 subnet is a network of its own.
   const networkOf = ({ subnet }: Draw): string => subnet.replace(/\.\d+\/\d+$/, "");
   const networks = new Set(draws.map(networkOf));
   const pairs = new Set(draws.map((draw) => `${networkOf(draw)} ${draw[which].records}`));
@@ -82,8 +87,10 @@ function countIndependentDraws(draws: readonly Draw[], which: Which): number {
 }
 
 /**
- * Returns the most serious difference, or null if chance explains everything. A sample that is too
- * small to contain each answer needs a `foreignShareMin` above 1.
+ * Returns the most serious difference, or null if chance explains everything. A fact differs if it
+ * is foreign with at least `foreignShareMin`, or if its shares are too far apart for chance. In a
+ * small sample a fact may be missing by chance, so pass a `foreignShareMin` above 1 to turn the
+ * first test off.
  */
 export function findSampleDifference(
   draws: readonly Draw[],
@@ -103,6 +110,7 @@ export function findSampleDifference(
       // The standard deviation of the difference of two proportions.
       const deviation = Math.sqrt(Math.max(0, mean * (1 - mean)) * (1 / oldCount + 1 / newCount));
       const isForeign = oldShare * newShare === 0 && size >= foreignShareMin;
+      // 1e-6 ignores rounding errors where the deviation is 0.
       const isReal = isForeign || (size > 1e-6 && size > DEVIATIONS_MIN * deviation);
       if (!isReal) return [];
 
@@ -120,6 +128,7 @@ export function findSampleDifference(
   const onlyOf = (which: Which) =>
     factsOfKind.flatMap(({ fact, only }) => (only === which ? fact : []));
   const only = { old: onlyOf("old"), new: onlyOf("new") };
+  // If both servers give all these records, only their proportions differ.
   const cause = kind === "records" && only.old.length + only.new.length === 0 ? "shares" : kind;
   return { cause, size: Math.min(1, Math.max(...factsOfKind.map(({ size }) => size))), only };
 }

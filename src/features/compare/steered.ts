@@ -2,7 +2,8 @@
 /**
  * Compares the possible answers to one steered question and their shares, for all its clients. A
  * draw is the pair of answers for one client, and a fact is one part of an answer, such as a record
- * or its TTL.
+ * or its TTL. A sample is a list of draws. A `part` is a share of the question's queries. A plan is
+ * the choice of endpoints that the configuration gives a region.
  *
  * Hundreds of draws for each region would take hours. So regions that the new server treats alike
  * are sampled together. Strays get a sample of their own: these are regions for which one server
@@ -36,13 +37,16 @@ export interface RegionSample extends FactShares {
   readonly isAlike: boolean;
   /** Whether the new server has given every endpoint that it has for the region. */
   readonly isComplete: boolean;
-  /** Whether the new server may give these clients varying answers. */
+  /**
+   * Whether the new server may give these clients varying answers: it has done so, or has endpoints
+   * that were not seen. "Drawn" here means chosen by lot.
+   */
   readonly isDrawn: boolean;
 }
 
 export interface Measured {
   readonly outcomes: readonly Outcome[];
-  /** By region. */
+  /** By region, the result of the sample that it was in. */
   readonly usual: ReadonlyMap<string, RegionSample>;
   /**
    * Draws that chance cannot explain, but that are too few to show in the statistics of their
@@ -54,7 +58,7 @@ export interface Measured {
 /** The draws for each region, before regions are grouped. */
 export const FIRST_DRAWS = 3;
 /**
- * The draws for a group of regions. They contain an answer with a share of 1 % in 19 of 20 runs.
+ * The draws for a group of regions. In 19 of 20 runs, they contain an answer whose share is 1 %.
  */
 export const DRAWS = 300;
 /** The draws if there are several answers. They distinguish 80 % from 70 % in 99 of 100 runs. */
@@ -87,17 +91,21 @@ export async function compareSteered(
   others: readonly Draw[],
 ): Promise<Measured> {
   const samples: (readonly Draw[])[] = [];
+  // Sample each group of regions. Then take out its strays, and fill up both kinds of sample.
   for (const group of groupDrawsByPlan(first)) {
     const { rest, strays } = splitOffStrays(await extendSample(sampler, group, DRAWS));
     if (rest.length > 0) samples.push(await extendSample(sampler, rest, DRAWS));
     for (const stray of strays) samples.push(await extendSample(sampler, stray, STRAY_DRAWS));
   }
 
+  // The facts that each server has given to any client, to recognise clients that have only moved.
   const allShares = measureBothFactShares([...samples, others].flat());
   const outcomes: Outcome[] = [];
   const usual = new Map<string, RegionSample>();
   const rare: Draw[] = [];
   for (const sample of samples) {
+    // Null if the sample shows no difference. Otherwise a second one of the same size must confirm
+    // it.
     const secondSample =
       findSampleDifference(sample) && (await sampler.draw(listDrawnClients(sample), sample.length));
     const judged = judgeSample(sampler.question, sample, secondSample, allShares);
@@ -119,6 +127,8 @@ function judgeSample(
   const draws = secondSample ?? sample;
   const bothSamples = [...(secondSample ?? []), ...sample];
   const difference = secondSample && findSampleDifference(secondSample);
+  // The difference is confirmed. It affects the share `size` of the clients, and the rest counts as
+  // equivalent.
   if (difference !== null) {
     const usual = { ...describeSample(bothSamples), isAlike: false };
     const outcomes: Outcome[] = [
@@ -128,6 +138,8 @@ function judgeSample(
     return { outcomes, usual, rare: [] };
   }
 
+  // The shares agree. Single draws may still be impossible; each then stands for its own share of
+  // the sample.
   const summary = describeSample(draws);
   const unexplained = bothSamples.filter((draw) => isImpossible(draw, summary));
   const withOwnPart = (draw: Draw) => ({
@@ -141,7 +153,11 @@ function judgeSample(
   };
 }
 
-/** Whether the answers differ in a way that no random choice of the new server explains. */
+/**
+ * Whether the answers differ in a way that no random choice of the new server explains. That is so
+ * if the new server has no choice, or if all its endpoints were seen and the old answer has a fact
+ * that it never gave.
+ */
 export function isImpossible(draw: Draw, usual: Omit<RegionSample, "isAlike">): boolean {
   if (isSame(draw)) return false;
   if (!usual.isDrawn) return true;
@@ -173,6 +189,7 @@ export function describeDifference(
 }
 
 function describeSample(draws: readonly Draw[]): Omit<RegionSample, "isAlike"> {
+  // The number of endpoints among which the configuration chooses for these clients.
   const choices = draws.reduce((most, { clients }) => Math.max(most, clients.choices ?? 0), 0);
   const records = new Set(draws.flatMap((draw) => draw.new.records));
   const isVaried = varies(draws, "new");
@@ -195,6 +212,8 @@ export function groupDrawsByPlan(draws: readonly Draw[]): Draw[][] {
     return root;
   };
 
+  // Join each region with the pair of its plan and each record that it got. Regions that share such
+  // a pair end up with one root.
   for (const { clients, new: answer } of draws) {
     for (const record of answer.records.length > 0 ? answer.records : [answer.status]) {
       const [a, b] = [findRoot(clients.region), findRoot(`${clients.plan}\n${record}`)];
@@ -205,7 +224,11 @@ export function groupDrawsByPlan(draws: readonly Draw[]): Draw[][] {
   return [...Map.groupBy(draws, ({ clients }) => findRoot(clients.region)).values()];
 }
 
-/** Draws until there are `count`, or enough for shares if the answers vary. */
+/**
+ * Draws until there are `count`, in whole rounds over the clients. It goes on to SHARE_DRAWS if the
+ * new server varies its records, or if the old one does so without strays, or within a sample of
+ * strays (`count < DRAWS`).
+ */
 async function extendSample(
   sampler: Sampler,
   draws: readonly Draw[],
@@ -238,6 +261,7 @@ function splitOffStrays(draws: readonly Draw[]): { rest: readonly Draw[]; strays
   const byFacts = Map.groupBy(byClients, (clientDraws) =>
     [...new Set(clientDraws.flatMap(listForeignFacts))].sort().join("\n"),
   );
+  // The key "" has the clients without any foreign fact.
   const rest = byFacts.get("")?.flat() ?? [];
   byFacts.delete("");
   return { rest, strays: [...byFacts.values()].map((group) => group.flat()) };

@@ -5,7 +5,9 @@
  *
  * The first names of a policy are then measured with large samples (steered.ts). That shows in
  * which regions the new server varies its answers, and among which endpoints. For the policy's
- * other names the sweep is enough, unless a draw does not fit those samples.
+ * other names the sweep is enough, unless a draw does not fit those samples. A region's `usual`
+ * sample has the facts (status, records, TTL) that each server gave there. Its `isAlike` means that
+ * it showed no difference, and `isDrawn` that the new server chooses by lot there.
  *
  * Invariant
  *   no draw is dropped  If the servers have given a client different answers, a sample of its region shows that
@@ -39,6 +41,7 @@ import type { Clients, Outcome } from "./types.ts";
 
 /** The results so far for the questions with the same policy and type. */
 export interface History {
+  /** The number of these questions that have been planned. */
   questions: number;
   /** By region. */
   readonly usual: Map<string, RegionSample>;
@@ -48,6 +51,7 @@ export interface History {
 
 export interface Sweep {
   readonly sampler: Sampler;
+  /** The draws of the sweep. */
   readonly draws: readonly Draw[];
   /** The clients of a measurement. Their parts add up to 1. */
   readonly regions: readonly Clients[];
@@ -70,6 +74,10 @@ const MEASURED = { first: 3, drawn: 20 } as const;
 
 export const isAmongFirst = ({ turn }: Policy): boolean => turn <= MEASURED.first;
 
+/**
+ * Judges a question by its sweep alone if that is enough, and otherwise measures it. If subnets are
+ * ignored, the regions cannot be told apart, so a name that depends on the client is not compared.
+ */
 export async function compareSweep(sweep: Sweep): Promise<readonly Outcome[]> {
   const { sampler, draws, regions, policy } = sweep;
   const lacksSubnets = (which: Which) => draws.every((draw) => draw[which].scope === null);
@@ -83,6 +91,8 @@ export async function compareSweep(sweep: Sweep): Promise<readonly Outcome[]> {
 
   const clients = policy?.steering.withPlans(regions) ?? regions;
   const notCompared = [describeDraw(sampler.question, "subnets", draws[0]!)];
+  // A plan is the choice of endpoints that a region gets. With several, the answer depends on the
+  // client.
   if (ignoresSubnets && new Set(clients.map(({ plan }) => plan)).size > 1) return notCompared;
 
   const first = await takeFirstDraws(sampler, clients);
@@ -94,6 +104,8 @@ export async function compareSweep(sweep: Sweep): Promise<readonly Outcome[]> {
  * 0.
  */
 function dependsOnClient(draws: readonly Draw[]): boolean {
+  // The grouping looks only at the new answers, so the old ones are put in their place for a second
+  // test.
   const swapped = draws.map((draw) => ({ ...draw, new: draw.old }));
   const isDivided = (sample: readonly Draw[]) =>
     sample.some((draw) => draw.new.scope) && groupDrawsByPlan(sample).length > 1;
@@ -105,23 +117,28 @@ function dependsOnClient(draws: readonly Draw[]): boolean {
  * measured.
  */
 async function judgeBySweep({ sampler, draws, policy }: Sweep): Promise<readonly Outcome[] | null> {
+  // The first names have left no samples to compare with.
   if (policy?.history.usual.size === 0) return null;
   const findUsual = ({ clients }: Draw) => policy?.history.usual.get(clients.region);
   const isVaried = varies(draws, "new");
   const isDrawn = (draw: Draw): boolean => findUsual(draw)?.isDrawn ?? isVaried;
 
+  // Different answers are explained if both are usual in a region where the servers were alike.
   const unexplained = draws.filter((draw) => {
     if (isSame(draw)) return false;
     const usual = findUsual(draw);
     return !(usual?.isAlike && isUsual(draw, usual));
   });
+  // Where the new server chooses by lot, only a sample can judge a difference.
   if (unexplained.some(isDrawn)) return null;
 
   // Servers that give hundreds of clients the same endpoints have the same hash function, and so
-  // the same shares.
+  // the same shares. Otherwise the shares are still unknown.
   const drawn = draws.filter(isDrawn);
   const needsShares = drawn.length > 0 && (drawn.length < DRAWS || !drawn.every(isSame));
   if (needsShares) {
+    // The early names are measured. Later ones only get a rough test of the sweep, and are reported
+    // as spot-checked (`weights`). Infinity turns off the test for facts that only one server gave.
     if (policy === null || policy.turn <= MEASURED.drawn) return null;
     const groups = [...Map.groupBy(drawn, findUsual).values()];
     if (groups.some((group) => findSampleDifference(group, Number.POSITIVE_INFINITY) !== null))
@@ -148,7 +165,9 @@ async function measureQuestion(sweep: Sweep, first: readonly Draw[]): Promise<re
   const { outcomes, usual, rare } = await compareSteered(sampler, first, draws);
   if (policy !== null) rememberUsual(policy.history, usual);
 
-  // The sweep has clients that the sample of their region did not include.
+  // The sweep has clients that the sample of their region did not include. A draw that does not fit
+  // the sample is `impossible` if chance cannot explain it, and is asked again. Otherwise it is
+  // `doubtful`, and its clients are measured again.
   const isVaried = varies(draws, "new");
   const impossible = [...rare];
   const doubtful: Draw[] = [];
@@ -169,7 +188,9 @@ async function measureQuestion(sweep: Sweep, first: readonly Draw[]): Promise<re
     append(extraOutcomes, (await compareSteered(sampler, again, draws)).outcomes);
   }
 
-  // Divided places are measured separately, so their part is taken from that of their regions.
+  // A divided place is one that the old server treats differently from the rest of its sample. Such
+  // places are measured separately, so their part is taken from the matching outcomes of the
+  // regions.
   let remainingPart = 1;
   for (const clients of await findDividedPlaces(sampler, draws, usual)) {
     const placeDraws = await takeFirstDraws(sampler, clients);
@@ -188,11 +209,13 @@ function rememberUsual(history: History, usual: ReadonlyMap<string, RegionSample
   // Keep the samples only if more names need them: a configuration may have thousands of policies
   // with one name each.
   if (history.questions <= MEASURED.first) return;
+  // A sample without a difference replaces an earlier one. Any other only fills a gap.
   for (const [region, sample] of usual) {
     if (sample.isAlike || !history.usual.has(region)) history.usual.set(region, sample);
   }
 }
 
+/** Whether each server's answer has only facts that it also gave in the sample. */
 function isUsual(draw: Draw, usual: RegionSample): boolean {
   const fits = (which: Which) =>
     listAnswerFacts(draw[which]).every((fact) => usual[which].has(fact));

@@ -5,7 +5,8 @@
  *
  * The maps of the new server do not show how the old one divides its clients: it may have rules for
  * states where the maps have countries, or for networks. So the clients also come from the built-in
- * database and from each /8.
+ * database and from each /8, called a block. A `Clients` value is a class of clients: `subnet(i)`
+ * gives its subnets, and `part` is its share of the queries.
  */
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import { readFolded } from "../../reconciler/compile/folded-file.ts";
@@ -38,17 +39,24 @@ const SUBNETS_MAX = 256;
 
 let builtinMap: RegionMap | null = null;
 
-/** Null if the built-in database is missing or damaged. */
+/**
+ * Creates the clients. `ownMaps` are the maps of the configuration. Returns null if the built-in
+ * database is missing or damaged.
+ */
 export function createWorld(ownMaps: readonly RegionMap[]): World | null {
   builtinMap ??= readBuiltinMap();
   const map = builtinMap;
   if (map === null) return null;
 
+  // From each map of the configuration: one client for each country, and one with IPv6 for each
+  // continent.
   const ofOwnMaps = ownMaps.flatMap((ownMap) =>
     pickLargest(ownMap, DEPTH.country, DEPTH.continent),
   );
   const blocks = listBlocks();
   const pickRegions = (from: RegionMap) => pickLargest(from, DEPTH.region, DEPTH.country);
+  // A sweep has a client from each region of the swept map and of the built-in one, then those of
+  // the configuration's maps, and the blocks.
   const listSweep = remembered((sweptMap: RegionMap) => {
     // For a private subnet that its map lacks, the new server uses the address of this machine
     // instead.
@@ -58,11 +66,14 @@ export function createWorld(ownMaps: readonly RegionMap[]): World | null {
       sweptMap,
     );
   });
+  // Returns the same clients as they are in the sweep of the built-in map, with their region and
+  // part there.
   const selectFromSweep = (wanted: readonly Clients[]): Clients[] => {
     const subnets = new Set(wanted.map((clients) => clients.subnet(0)));
     return listSweep(map).filter((clients) => subnets.has(clients.subnet(0)));
   };
 
+  // The clients for static names: all places, and each block in which none of them lies.
   const places = [...pickLargest(map, DEPTH.region, DEPTH.continent), ...ofOwnMaps];
   const readBlock = (clients: Clients): string => clients.subnet(0).split(".")[0]!;
   const reached = new Set(places.map(readBlock));
@@ -75,6 +86,7 @@ export function createWorld(ownMaps: readonly RegionMap[]): World | null {
 }
 
 function readBuiltinMap(): RegionMap | null {
+  // "" means that the map has no default location.
   const folded = readFolded("");
   const names = folded?.regions.map(({ name }) => name) ?? [];
   return folded && createRegionMap(names, folded);
@@ -89,6 +101,7 @@ function pickLargest({ regions }: RegionMap, depth: number, v6Depth: number): Cl
     const areas = Map.groupBy(candidates, ({ region }) =>
       String(region.split("/").slice(0, parts)),
     );
+    // The regions of a map are sorted, so the first of an area is its largest.
     return [...areas.values()].map(([largest]) => largest!);
   };
   const v6 = regions.filter((clients) => clients.subnet(0).includes(":"));
@@ -101,12 +114,15 @@ function pickLargest({ regions }: RegionMap, depth: number, v6Depth: number): Cl
  */
 function listBlocks(): Clients[] {
   const firstOctets = Array.from({ length: 256 }, (_, first) => first);
+  // Test the last /24 of each block.
   const usable = firstOctets.filter((first) => isPublic((first << 16) | 0xffff));
   return usable.map((first) => ({
     part: 1 / usable.length,
     region: "",
     subnet(i) {
-      // Odd steps reach every subnet of the block, and these keep the subnets far apart.
+      // `number` is the first 24 bits of the subnet. The constants are arbitrary but odd: odd steps
+      // reach every subnet of the block, and large ones keep the subnets far apart. The loop steps
+      // on past subnets that are not public.
       let number = (first << 16) | ((first * 40_503 + i * 25_717) & 0xffff);
       while (!isPublic(number)) number = (first << 16) | ((number + 0x4001) & 0xffff);
       return printSubnet(number);
@@ -123,6 +139,8 @@ function placeClients(all: readonly Clients[], map: RegionMap): Clients[] {
   for (const clients of all) getOrCompute(bySubnet, clients.subnet(0), () => confine(clients, map));
   const placed = [...bySubnet.values()];
 
+  // Scale the clients of each region so that they add up to its part in the map. If the map gives
+  // it none, they keep their own.
   const [parts, weights] = [sumByRegion(map.regions), sumByRegion(placed)];
   return placed.map(({ part, ...clients }) => {
     const weight = weights.get(clients.region)!;
@@ -136,7 +154,10 @@ function sumByRegion(all: readonly Clients[]): ReadonlyMap<string, number> {
   return sums;
 }
 
-/** Keeps the subnets that are in the same region of the map as the first one. */
+/**
+ * Gives the clients the region of their first subnet, and keeps only the subnets in that region.
+ * The list is built at its first use.
+ */
 function confine(clients: Clients, map: RegionMap): Clients {
   const first = clients.subnet(0);
   const region = map.findRegion(first);
@@ -176,6 +197,7 @@ export function isPublic(number: number): boolean {
   return !IGNORED.some((network) => contains(network, octets));
 }
 
+/** Prints the /24 whose first 24 bits are `number`. */
 export function printSubnet(number: number): string {
   return printPrefix({ family: 4, octets: v4Octets(number * 256), length: 24 });
 }
