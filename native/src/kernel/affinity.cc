@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The picker `name`: it answers each name with the same few machines of a group, so that their
-// caches hold its content. Each of a name's places has a home machine, and a substitute if the home
-// cannot take all clients. Twin: src/serving/answer/affinity.ts, whose invariants N1 to N5 hold
-// here too.
+// The picker `name`: it answers each name with the same few machines, so that their caches hold its
+// content. A group is the endpoints of a pool at one POP. A member, or machine, is one of them,
+// given as a word offset in plan memory. In a group, a name has `machines` places, and a hash of
+// the client selects one. Each place has a home, the member that wins by a hash of name and place,
+// whatever its health. A home that is down or below its full weight gets a substitute among the
+// working members. Twin: src/serving/answer/affinity.ts, whose invariants N1 to N5 hold here too.
 #include <algorithm>
 
 #include "src/hash.hh"
@@ -13,8 +15,11 @@ namespace azimuth {
 
 namespace {
 
+// The `setting` of `choose_by_name` is: answers | machines << machines_shift.
 constexpr uint32_t machines_shift = 4;
 
+// The member's `share` word: its current weight, a bit from answers_shift on for each family that
+// it answers now, and a bit from own_shift on for each that it has. `picked.kind` selects the bit.
 uint32_t share_of(const Kernel& k, uint32_t member) noexcept {
   return k.plans.word(member + offsetof(GroupMember, share) / 4);
 }
@@ -30,15 +35,16 @@ uint32_t full_weight_of(const Kernel& k, Ref endpoints, uint32_t member) noexcep
   return std::max<uint32_t>(1, k.table.at<Endpoint>(at).weight);
 }
 
-// The member's current fraction of its full weight, in steps of 1/ramp_steps, for any family.
-// Returns all steps if it answers in none.
+// The member's current weight in steps, for any family: ramp_steps is its full weight, and a
+// recovering member has fewer. A member without weight counts as full.
 uint32_t steps_of(const Kernel& k, Ref endpoints, uint32_t member) noexcept {
   const uint32_t full = full_weight_of(k, endpoints, member);
   const uint32_t steps = ((share_of(k, member) & weight_mask) + full - 1) / full;
   return steps == 0 || steps > ramp_steps ? ramp_steps : steps;
 }
 
-// Like `steps_of`, but 0 if the member does not answer for the queried family, or is 0.
+// Like `steps_of`, but 0 if the member does not answer for the queried family, or if `member` is 0
+// (none).
 uint32_t ramp_of(const Kernel& k, Ref endpoints, uint32_t member) noexcept {
   if (member == 0 || (share_of(k, member) >> (answers_shift + k.picked.kind) & 1) == 0) return 0;
   return steps_of(k, endpoints, member);
@@ -57,8 +63,9 @@ bool is_free(const Kernel& k, uint32_t member, uint32_t taken, uint32_t shift) n
 uint32_t find_member(const Kernel& k, Ref endpoints, uint32_t key, uint32_t taken,
                      uint32_t shift) noexcept {
   const GroupView group = group_at(k, k.groups[0]);
-  // A group's members lie between the word offsets `first` and `slots`. `bits` is 0 if they are
-  // only compared; otherwise 2^bits slots follow, and random draws are tried first (draw.cc).
+  // A group's members lie between the word offsets `first` and `slots`. A large group then has
+  // 2^bits slots, each of which names a member. Drawing a slot by a hash is cheaper than comparing
+  // all members, so it is tried first (draw.cc). `bits` is 0 for a small group.
   const uint32_t members = (group.slots - group.first) / member_words;
   const uint32_t bits = members > compared_max ? group.slot_bits : 0;
 
@@ -71,14 +78,16 @@ uint32_t find_member(const Kernel& k, Ref endpoints, uint32_t key, uint32_t take
     const uint32_t member = group.first + (member_number - 1) * member_words;
     if (member_number == 0 || member_number > members || !is_free(k, member, taken, shift))
       continue;
-    // `accept` includes the slow start (draw.cc), which is taken out again for a home.
+    // `accept` is the fraction of draws that the member takes, and is lowered while it recovers. A
+    // home must not depend on health, so the test below scales it back up by ramp_steps / steps.
     const uint32_t steps = shift == own_shift ? steps_of(k, endpoints, member) : ramp_steps;
     const uint32_t accept = k.plans.word(member + offsetof(GroupMember, accept) / 4) & accept_mask;
     // The 15 bits of `point` after those of the slot decide whether the member accepts the draw.
     if ((point << bits >> 17) * steps < accept * ramp_steps) return member;
   }
 
-  // Compare all members: the lowest cost per weight wins (choose.ts R1).
+  // Compare all members by rendezvous hashing: the cost is a hash of member and key, and the lowest
+  // cost per weight wins.
   uint32_t best = 0;
   uint64_t best_cost = 0;
   uint64_t best_weight = 0;
@@ -138,7 +147,9 @@ void take_places(Kernel& k, uint32_t machines, uint32_t answers, Ref endpoints, 
 }  // namespace
 
 // Picks endpoints into `k.picked`, like `choose`. `setting` packs the number of answers and the
-// number of machines. `key` is the hash of the client, and `hash` that of the name.
+// number of machines. `endpoints` is the table offset of the endpoint array. `key` is the hash of
+// the client, and `hash` that of the name. With `bundled`, only some combinations of endpoints are
+// signed, so the answer has a single one.
 void choose_by_name(Kernel& k, uint32_t setting, Ref endpoints, uint32_t key, uint32_t hash,
                     bool bundled) noexcept {
   constexpr auto by_client = static_cast<uint32_t>(Picker::Rendezvous);

@@ -2,9 +2,12 @@
 //
 // Read this first: how a DNS request becomes an answer. The answer overwrites the request in its
 // slot, the buffer of one packet. A lane holds one parsed request, and its verdict is the outcome
-// so far. Twin of src/serving/answer/answer.ts, whose invariants E1 to E3 hold here too, and of
-// resolve.ts, alias.ts, conclude.ts and count.ts beside it. Callees come first, so start at
-// `answer` at the end.
+// so far. The verdict Slow (the slow path) leaves the request to the transfer thread. An RRset is
+// "steered" if a policy picks its endpoints for each client, and "tailored" if it is steered or has
+// address hints (SVCB, HTTPS). A chain is the aliases that one query follows, and the conclude_
+// functions write its end. Twin of src/serving/answer/answer.ts, whose invariants E1 to E3 hold
+// here too, and of resolve.ts, alias.ts, conclude.ts and count.ts beside it. Callees come first, so
+// start at `answer` at the end.
 //
 // One difference from the twin: `accept` is called separately, so that several requests can
 // be parsed before the first is answered. It changes only its own lane and the counters, so the
@@ -83,6 +86,7 @@ void count_zone(Kernel& k) noexcept {
   if (counter < k.counters.size()) k.counters[counter] += 1;
 }
 
+// Counts a positive answer, or a chain that stops after an alias.
 void count_hit(Kernel& k) noexcept { k.count(offsetof(Counters, hit)); }
 
 // Sets TC and removes all records, so that the client retries over TCP (RFC 2181 §9).
@@ -92,7 +96,8 @@ void truncate(Kernel& k) noexcept {
   k.proof.wildcards = 0;
 }
 
-// Records the expansion of a wildcard, if the client wants DNSSEC proofs.
+// Notes that the answer is synthesized from a wildcard (an expansion), if the client wants DNSSEC
+// proofs. `prove_expansions` writes the proof later.
 void note_expansion(Kernel& k) noexcept {
   if (k.found.synthesized != 0 && k.question->dnssec_ok != 0) note_wildcard(k);
 }
@@ -155,8 +160,8 @@ inline void negative_capped(Kernel& k, uint32_t ttl_secs_max) noexcept {
 void negative_steered(Kernel& k) noexcept {
   const uint32_t ttl = negative_ttl_of(k);
   if (wants_proof(k)) {
-    // The name's usual NSEC or NSEC3 lists the type, so the proof needs the version without it
-    // (denial.ts DE4).
+    // The name's usual NSEC or NSEC3 lists the type, so the proof needs a second version without
+    // it, which was signed in advance.
     k.proof.nodata = find_nodata(k);
     k.proof.nodata_ttl = ttl;
     if (k.proof.nodata == 0) {
@@ -169,8 +174,8 @@ void negative_steered(Kernel& k) noexcept {
 }
 
 // Adds the signatures of the tailored RRset written from message offset `from` on, if any are
-// wanted. An RRset is "tailored" if it may depend on the client: it is steered, or has address
-// hints. Unless the result is `written`, the answer is now truncated or SERVFAIL.
+// wanted. Each form of it (a variant) was signed in advance. Returns `written` also if none are
+// wanted. After `full` the answer is truncated, and after `missing` it is SERVFAIL.
 inline Variant sign_tailored(Kernel& k, uint32_t from) noexcept {
   if (k.question->type != type_rrsig && !wants_proof(k)) return Variant::written;
   const Variant outcome = sign_variant(k, from);
@@ -184,8 +189,8 @@ inline Variant sign_tailored(Kernel& k, uint32_t from) noexcept {
   return outcome;
 }
 
-// Picks endpoints for the steered RRset that was found. A denial has ECS scope 0, unless it depends
-// on the client (pick.ts D8).
+// Picks endpoints for the steered RRset that was found. `none` means NODATA. Such a denial has ECS
+// scope 0, unless other clients may get records (`is_withheld`).
 Pick steer(Kernel& k, uint32_t type) noexcept {
   k.count(offsetof(Counters, steered));
   // The last argument is `is_single`: this answer may use several endpoints.
@@ -203,7 +208,8 @@ Pick steer(Kernel& k, uint32_t type) noexcept {
 }
 
 // Adds signatures, proofs and additional addresses for the RRset written at message offset `from`.
-// Returns false if the answer is SERVFAIL.
+// `target_at` is the offset in the RDATA of the name that needs addresses, or no_target. Returns
+// false if the answer is SERVFAIL; a truncated answer gives true.
 inline bool conclude_tailored(Kernel& k, uint32_t from, uint32_t target_at) noexcept {
   const uint32_t to = k.out.at;
   const Variant outcome = sign_tailored(k, from);
@@ -309,7 +315,8 @@ void conclude_hit(Kernel& k, uint32_t depth) noexcept {
   // As in conclude_hit: with a client subnet, the resolver must query a tailored target separately.
   const bool is_omitted = depth > 0 && k.question->ecs_family != 0;
   if (!is_omitted && !answer_reflected(k)) truncate(k);
-  // The next query may come in the other family, so a denial lasts no longer than an answer.
+  // If nothing was written, no address is of the queried family, and the answer is NODATA. The next
+  // query may come in the other family, so that denial lasts no longer than an answer.
   if (!is_omitted && k.out.truncated == 0 && k.out.at == from)
     negative_capped(k, read_reflect_ttl_secs(k));
   else count_hit(k);
@@ -369,7 +376,8 @@ Followed follow_subtree(Kernel& k, uint32_t depth) noexcept {
   if (outcome == Synthesis::full) {
     truncate(k);
   } else if (k.question->type != type_cname && k.question->type != type_any) {
-    // RDATA of the CNAME that was written last: the kept labels and a pointer.
+    // The next name is the RDATA of the CNAME just written. It ends at the write position, and has
+    // the labels in front of the DNAME's owner and a pointer of 2 octets.
     return {Step::next, k.out.at - (k.name->label_at[k.found.label] + 2u)};
   }
   // If the query is for CNAME or ANY, the synthesized CNAME is the final answer.
@@ -470,7 +478,7 @@ void follow_chain(Kernel& k) noexcept {
         }
         k.slot->verdict = static_cast<uint8_t>(Verdict::Slow);
       }
-      // Another server may have the zone's data. Earlier records of the chain stay (answer.ts E3).
+      // Another server may have the zone's data. Earlier records of the chain stay in the answer.
       k.out.rcode = rcode_servfail;
       k.opt.error = ExtendedError::invalid_data;
       k.picked.scope = 0;

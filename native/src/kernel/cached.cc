@@ -2,7 +2,9 @@
 //
 // Answers queries for forwarded zones from their cache. The transfer thread may overwrite an entry
 // while it is read. So its header is copied once, and no answer is sent until `is_intact` has
-// confirmed the entry. Twin of src/serving/answer/cached.ts and src/serving/table/cache-entries.ts.
+// confirmed the entry. An entry holds a whole answer, or the access rules of a zone. Its key is a
+// name, a `question` (type and class), and a `variant` (flags that tell entries of one question
+// apart). Twin of src/serving/answer/cached.ts and src/serving/table/cache-entries.ts.
 #include "src/kernel/cached.hh"
 
 #include <algorithm>
@@ -40,6 +42,7 @@ Entry find_entry(std::span<uint8_t> cache, const EntryKey& key) noexcept {
     const uint32_t place = load(way.place, std::memory_order_acquire);
     if (place == 0) continue;
 
+    // The mask turns the place into an offset within the ring, aligned to 4 octets.
     const uint8_t* at = &cache[forward_entries_at + (place & (forward_octets - 4))];
     ForwardEntry head;
     std::memcpy(&head, at, sizeof head);
@@ -55,7 +58,8 @@ Entry find_entry(std::span<uint8_t> cache, const EntryKey& key) noexcept {
   return {};
 }
 
-// Whether the entry was not overwritten while it was read (cache-entries.ts C2).
+// Whether the entry was not overwritten while it was read. The writer advances `oldest` past an
+// entry before it reuses its space.
 bool is_intact(std::span<uint8_t> cache, const Entry& entry) noexcept {
   std::atomic_thread_fence(std::memory_order_acquire);
   const uint32_t oldest = load(reinterpret_cast<ForwardRing*>(cache.data())->oldest);
@@ -91,6 +95,8 @@ bool is_allowed(Kernel& k) noexcept {
   return false;
 }
 
+// Returns the cached answer to the query, with place 0 if there is none. `cd` is the query's CD
+// flag.
 Entry find_answer(Kernel& k, uint32_t cd) noexcept {
   const Question& q = *k.question;
   // Answers are cached separately for each zone and for each combination of DO and CD.
@@ -126,6 +132,7 @@ bool copy_answer(Kernel& k, Question& q, const Entry& entry) noexcept {
 
   // The entry is a whole message with the same question, so its records begin at `q.end` too.
   const uint32_t size = entry.head.data_size - q.end;
+  // The RCODE is the low four bits of octet 3. The header's record counts are at 6, 8 and 10.
   out.rcode = entry.data[3] & 15u;
   if (q.edns != 0) {
     // Only our own zones have these options, so no space is reserved for them.
@@ -171,6 +178,7 @@ bool answer_cached(Kernel& k, Question& q) noexcept {
 
   if (q.edns != 0) {
     k.opt.error = ExtendedError::none;
+    // Neither an extended RCODE nor an ECS scope, hence the two zeros.
     write_opt(out, q, 0, k.answer_size_max, 0);
     append_options(k);
   }

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The pickers: algorithms that select n working endpoints from the groups in `k.groups`, in the
-// order of the answer. Twin of src/serving/answer/choose.ts, whose invariants R1 to R3 hold here
-// too: products below 2^53 are exact in a double there and in a u64 here.
+// order of the answer. A group is the endpoints of a pool at one POP, and a member is one of them
+// with its current weight. `gather` lists the candidates in `k.members` and `k.weight`, and `count`
+// is their number. To take a member is to add its endpoint to `k.picked`. Wrr is weighted round
+// robin. Twin of src/serving/answer/choose.ts, whose invariants R1 to R3 hold here too: products
+// below 2^53 are exact in a double there and in a u64 here.
 #include <algorithm>
 
 #include "src/hash.hh"
@@ -16,7 +19,8 @@ void take_all(Kernel& k, uint32_t count, Ref endpoints) noexcept {
   for (uint32_t i = 0; i < count; i += 1) take_member(k, endpoints, k.members[i]);
 }
 
-// Takes the `answers` members with the lowest cost per weight, best first (R1).
+// Rendezvous hashing: takes the `answers` members with the lowest cost per weight, best first. The
+// cost is a hash of the member and `key`, so a client keeps its endpoints.
 void rendezvous(Kernel& k, uint32_t answers, uint32_t count, Ref endpoints, uint32_t key) noexcept {
   uint32_t best = 0;
   for (uint32_t i = 0; i < count; i += 1) {
@@ -51,6 +55,7 @@ void independent(Kernel& k, uint32_t count, Ref endpoints, uint32_t key) noexcep
   const uint32_t first = count <= answers_max ? 0 : (mix_hash(key) >> 8) % count;
   for (uint32_t n = 0; n < count && k.picked.count < answers_max; n += 1) {
     const uint32_t i = first + n < count ? first + n : first + n - count;
+    // `chance` is uniform in [0, 2^16).
     const uint64_t chance = mix_hash(key ^ (i + 1) * golden) >> 16;
     if (chance * heaviest < uint64_t{k.weight[i]} * 0x10000)
       take_member(k, endpoints, k.members[i]);
@@ -92,6 +97,7 @@ uint32_t client_key(const Client& client, uint32_t bits, uint32_t seed) noexcept
   const uint32_t high = bits >= 32 ? client.high : bits == 0 ? 0 : client.high & ~0u << (32 - bits);
   const uint32_t low = bits >= 64 ? client.low : bits <= 32 ? 0 : client.low & ~0u << (64 - bits);
   const uint32_t first = mix_hash(high ^ seed);
+  // The constant is "v6" in ASCII, a salt for the second word.
   return client.family == 4 ? first : mix_hash(first ^ low ^ 0x76360000);
 }
 
@@ -106,8 +112,9 @@ void choose(Kernel& k, uint32_t picker_number, uint32_t answers, Ref endpoints,
   const uint32_t wanted = ignores_answer_count ? answers_max : std::min(answers, answers_max);
   picked.count = 0;
 
-  // Large groups are reduced to one, and the endpoints are drawn from it (draw.cc). If that one is
-  // small, or all were, the members are compared below.
+  // Comparing the members of large groups takes too long. So one group is picked, and its endpoints
+  // are drawn by a hash (draw.cc). `is_drawn` is asked again, because the group that is left may be
+  // small. Then its members are compared below.
   const bool is_large = is_drawn(k, picker);
   if (is_large) {
     // Assume many candidates: the ECS scope must not depend on the health of thousands of
@@ -122,14 +129,15 @@ void choose(Kernel& k, uint32_t picker_number, uint32_t answers, Ref endpoints,
     }
   }
 
-  // A group is updated before its plan, so its last member may just have been forced down. Then
-  // pick among the members that are down, as a moment before.
+  // A group is updated before its plan, so the plan may still name a group whose last member was
+  // just forced down. Then the second call lists the members that are down too (`dead`).
   uint32_t count = gather(k, false);
   if (count == 0) count = gather(k, true);
   if (!is_large) picked.choices = count;
 
   if (count == 1) return take_member(k, endpoints, k.members[0]);
   if (picker == Picker::Rendezvous) return rendezvous(k, wanted, count, endpoints, key);
+  // Multiples of `golden` spread evenly over 2^32, so successive steps give each member its share.
   if (picker == Picker::Wrr) return by_share(k, wanted, count, endpoints, next_step(k) * golden);
   if (count <= answers_max && picker == Picker::All) return take_all(k, count, endpoints);
   if (picker == Picker::Independent) return independent(k, count, endpoints, key);
@@ -137,8 +145,8 @@ void choose(Kernel& k, uint32_t picker_number, uint32_t answers, Ref endpoints,
   by_share(k, wanted, count, endpoints, key);
 }
 
-// As `choose`, but all endpoints come from one bundle, a set whose answers are signed in advance
-// (R5). One endpoint is picked as usual, and its bundle supplies the others.
+// As `choose`, but all endpoints come from one bundle: a few members of a group whose combinations
+// are signed in advance. One endpoint is picked as usual, and its bundle supplies the others.
 void choose_bundled(Kernel& k, uint32_t picker_number, uint32_t answers, Ref endpoints,
                     uint32_t key) noexcept {
   const auto picker = static_cast<Picker>(picker_number);
@@ -147,7 +155,8 @@ void choose_bundled(Kernel& k, uint32_t picker_number, uint32_t answers, Ref end
          endpoints, key);
   if (k.picked.count == 0) return;
 
-  // The second argument decides whether the list includes the endpoint just picked.
+  // `all` and `independent` choose among the whole bundle, so their list includes the endpoint just
+  // picked. The other pickers keep that endpoint, and list only the rest.
   const uint32_t count = gather_bundle(k, ignores_answer_count);
   if (count == 0) return;
   if (ignores_answer_count) {

@@ -37,6 +37,7 @@ uint64_t word_at(const uint8_t* at) noexcept {
   return word;
 }
 
+// The state of SipHash. The rotations and initial constants are those of its specification.
 struct Sip {
   uint64_t v0, v1, v2, v3;
 
@@ -104,6 +105,8 @@ int32_t find_cookie_secret(const Settings& settings, const Question& q, uint32_t
   return -1;
 }
 
+// Writes a new server cookie, made with secret 0, behind the client cookie in `k.opt.cookie_out`.
+// `hashed` already has the client's address.
 void make_cookie(Kernel& k, uint32_t now, Hashed& hashed) noexcept {
   uint8_t* out = k.opt.cookie_out.data();
   std::memcpy(hashed.octets, out, client_cookie_size);
@@ -135,6 +138,7 @@ bool check_cookie(Kernel& k) noexcept {
 
   const int32_t secret = find_cookie_secret(k.settings, q, now, hashed);
   if (secret < 0) {
+    // A client cookie alone is a first contact. Any other cookie that gets here is invalid.
     k.count(q.cookie_size == client_cookie_size ? offsetof(Counters, cookie_none)
                                                 : offsetof(Counters, cookie_invalid));
     make_cookie(k, now, hashed);

@@ -3,8 +3,10 @@
 // Writes the DNSSEC proofs of non-existence: it selects the NSEC or NSEC3 records that an answer
 // needs, and copies them into the authority section. Names are given as suffixes of the queried
 // name: `label` is the index of the first label, so 0 is the whole name and `label - 1` is one
-// label longer. `k.found.label` is the closest encloser, the longest suffix that exists.
-// `k.proof.found` holds the zone of the proof. Twin of src/serving/answer/denial.ts and
+// label longer. `k.found.label` is the closest encloser, the longest suffix that exists. `stars` is
+// 0 for the suffix itself, and 1 for the wildcard below it. `k.proof.found` holds the zone of the
+// proof, and `hashed` means NSEC3. `search_denial` finds the entry of the zone's chain that matches
+// or covers a key, and leaves it in `proof.entry`. Twin of src/serving/answer/denial.ts and
 // src/serving/table/denial-key.ts. The invariants DE1 to DE4 hold here too.
 #include <algorithm>
 #include <cstring>
@@ -24,8 +26,9 @@ static_assert(sha1_size == nsec3_hash_size);
 // Outcomes of a step of a proof: the record is in the answer, is not in the zone, or does not fit.
 enum class Step : uint32_t { written, missing, full };
 
-// A record's owner name: its message offset `pos`, or with no_pos, its `size` octets of labels in
-// front of the apex. Without both it is the apex.
+// A record's owner name, in one of three forms: a name that is already in the message, at `pos`;
+// `size` octets of labels to write in front of the apex (no_pos); or the apex itself (no_pos and
+// size 0).
 struct Owner {
   const uint8_t* labels;
   uint32_t size;
@@ -147,6 +150,7 @@ void put_base32(Proof& p, const uint8_t* octets) noexcept {
 }
 
 // Copies an RRset and spells out its owner in the first RR. The other RRs point to that name.
+// Returns the number of RRs, or 0 if they do not fit.
 uint32_t copy_owned(Kernel& k, Ref rrset, const Owner& owner, uint32_t apex) noexcept {
   Writer& out = k.out;
   const uint32_t owner_pos = out.at;
@@ -163,8 +167,8 @@ uint32_t copy_owned(Kernel& k, Ref rrset, const Owner& owner, uint32_t apex) noe
   return count;
 }
 
-// Caps the TTLs of a proof at that of the negative SOA (DE3). `from` is the message offset of the
-// first RR, after the labels of its owner.
+// Caps the TTLs of a proof at that of the negative SOA (RFC 9077 §3), and for a steered name at
+// that of its policy. `from` is the message offset of the first RR, after the labels of its owner.
 void cap_ttls(Kernel& k, uint32_t from) noexcept {
   const Ref zone = k.proof.found.zone;
   const Ref soa = zone + k.table.segment<Zone>(zone).negative_soa;
@@ -205,7 +209,9 @@ Step write_denial_record(Kernel& k, const NameScratch& name, Ref rrset, uint32_t
   return Step::written;
 }
 
-// Writes the NSEC or NSEC3 that denies a steered type, in place of the owner's usual one (DE4).
+// Writes the NSEC or NSEC3 of a steered name that has no record of the queried type for this
+// client. The usual record lists that type, so `proof.nodata` refers to a second version without
+// it. It is 0 in all other answers.
 Step write_nodata(Kernel& k, const NameScratch& name, const Owner& owner) noexcept {
   constexpr auto flags = static_cast<uint32_t>(RRsetFlag::Signed);
   // At `proof.nodata` stands the hash of an NSEC3 owner, or zeros for NSEC. The RRset follows it.
@@ -340,8 +346,7 @@ bool prove_negative(Kernel& k, Lookup result) noexcept {
   if (k.proof.hashed) return prove_negative_hashed(k, result);
 
   if (result == Lookup::nxdomain) {
-    // Cover the whole name (label 0, stars 0), and the wildcard below its closest encloser (stars
-    // 1).
+    // Cover the whole name, and then the wildcard below its closest encloser.
     return write_covering(k, name, 0, 0) != Step::full &&
            write_covering(k, name, found.label, 1) != Step::full;
   }

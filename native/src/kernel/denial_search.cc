@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Finds the NSEC or NSEC3 record that matches or covers a name. A zone's records are sorted by key
-// and split into segments. The search selects a segment, and then an entry in it. Twin of
-// src/serving/answer/denial-search.ts, whose invariants DS1 and DS2 hold here too.
+// and split into segments. The search selects a segment, and then an entry in it. The key is the
+// hash of the owner for NSEC3 (`proof.hashed`), and its labels from the apex outwards for NSEC. A
+// prefix is the start of a key as a 32-bit number. Twin of src/serving/answer/denial-search.ts,
+// whose invariants DS1 and DS2 hold here too.
 #include <algorithm>
 #include <cstring>
 
@@ -77,6 +79,8 @@ void search_denial(Kernel& k, std::span<const uint8_t> key) noexcept {
   p.segment = k.table.word(list, (wraps_around ? zone.denial_count : low) - 1);
 
   const uint32_t entries = k.table.segment<Denial>(p.segment).entry_count;
+  // From here on, `low` counts the entries of the segment whose key is at most `key`. The first is
+  // known to be one. After a wrap-around the search is skipped, which leaves the last entry.
   low = wraps_around ? entries : 1;
   uint32_t high = entries;
   for (uint32_t step = 0; step < denial_search_steps_max && low < high; step += 1) {

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Picks endpoints from a group that is too large to compare its members one by one. It draws slots
-// of a weighted table until one has a working member. A member is an endpoint with its weight,
-// given as a word offset in plan memory. A group's members lie from `first` up to `slots`, where
-// its 2^slot_bits slots begin. Twin of src/serving/answer/draw.ts, whose invariants V1 to V3 hold
-// here too.
+// Picks endpoints from a group that is too large to compare its members one by one. A member is an
+// endpoint with its weight, given as a word offset in plan memory. A group's members lie from
+// `first` up to `slots`, where its 2^slot_bits slots begin. Each member fills slots in proportion
+// to its weight. A draw selects a slot by a hash, and is repeated if the slot is empty, or its
+// member is down or refuses. `picked.kind` is the queried family: 0 for A, 1 for AAAA, 2 for other
+// types. Twin of src/serving/answer/draw.ts, whose invariants V1 to V3 hold here too.
 #include <algorithm>
 
 #include "src/hash.hh"
@@ -30,6 +31,7 @@ uint32_t seed_of(const Kernel& k, const GroupView& group) noexcept {
                        : k.plans.word(group.first + offsetof(GroupMember, hash_seed) / 4);
 }
 
+// Whether the member's endpoint is already among the picked ones.
 bool is_taken(Kernel& k, Ref endpoints, uint32_t member) noexcept {
   // Take the member tentatively, to get its endpoint just after the picked ones.
   const uint32_t count = k.picked.count;
@@ -39,8 +41,8 @@ bool is_taken(Kernel& k, Ref endpoints, uint32_t member) noexcept {
   return std::find(k.picked.endpoints.begin(), end, *end) != end;
 }
 
-// Takes the best eligible member that is not yet taken, when the draws have failed (V3). Returns
-// false if there is none.
+// Takes the best eligible member that is not yet taken, when the draws have found too few.
+// `eligible_bit` is the bit that its `share` word must have. Returns false if there is none.
 bool compare_all(Kernel& k, const GroupView& group, uint32_t eligible_bit, Ref endpoints,
                  uint32_t key) noexcept {
   uint32_t best = 0;
@@ -88,8 +90,8 @@ void pick_group(Kernel& k, uint32_t key) noexcept {
   for (uint32_t g = 0; g < k.picked.groups; g += 1) {
     const GroupView group = group_at(k, k.groups[g]);
     if (group.first == group.slots) continue;
-    // The group's sum of weights for the queried family. The top bits of the plan's entry are the
-    // part of it that counts.
+    // `sum` is the offset of the group's sum of weights for the queried family. The top bits of the
+    // plan's entry are the fraction of that sum that counts.
     const size_t sum = group.first - first_member + offsetof(Group, weight_v4) / 4 + k.picked.kind;
     const uint64_t weight = part_of(k.plans.word(sum) & sum_mask, k.groups[g] >> part_shift);
     if (weight == 0) continue;
@@ -112,7 +114,8 @@ void draw(Kernel& k, Picker picker, uint32_t answers, Ref endpoints, uint32_t ke
   const GroupView group = group_at(k, k.groups[0]);
   const uint32_t bits = group.slot_bits;
   const uint32_t members = (group.slots - group.first) / member_words;
-  // The bit of a member's `share` word for the queried family: "has it", or "answers it now".
+  // The bit of a member's `share` word for the queried family: with `dead` "has it", otherwise
+  // "answers it now".
   const uint32_t eligible_bit = (dead ? own_shift : answers_shift) + picked.kind;
   const bool is_round_robin = picker == Picker::Wrr;
   uint32_t step = is_round_robin ? next_step(k) : 0;
@@ -126,7 +129,8 @@ void draw(Kernel& k, Picker picker, uint32_t answers, Ref endpoints, uint32_t ke
     const uint32_t member = group.first + (member_number - 1) * member_words;
     if (member_number != 0 && member_number <= members &&
         (k.plans.word(member + offsetof(GroupMember, share) / 4) >> eligible_bit & 1) != 0) {
-      // The next 15 bits of `point` decide whether the member accepts this draw.
+      // A member accepts only a fraction of its draws, which corrects the rounding of its slots and
+      // spares it while it recovers. The 15 bits of `point` after those of the slot decide.
       const uint32_t accept = k.plans.word(member + offsetof(GroupMember, accept) / 4);
       const bool accepted = dead || point << bits >> 17 < (accept & accept_mask);
       if (accepted && is_endpoint(k, member) &&
@@ -135,7 +139,8 @@ void draw(Kernel& k, Picker picker, uint32_t answers, Ref endpoints, uint32_t ke
       }
     }
 
-    // Advance the stored cursor too, so that other hints of this answer start at the final step.
+    // Round robin uses up one step for each draw. The cursor is stored, so that a further pick for
+    // this answer (an SVCB address hint) starts at the step that succeeded.
     if (is_round_robin && picked.count < answers) step = k.cursors[picked.row] += 1;
   }
 

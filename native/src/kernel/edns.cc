@@ -23,6 +23,7 @@ constexpr uint8_t zoneversion_soa_serial = 0;
 constexpr uint32_t zoneversion_table_size = 10;
 constexpr uint8_t zoneversion_table = 246;
 
+// Whether the request has the option with this has_ bit.
 bool asks(const Kernel& k, uint32_t bit) noexcept { return (k.question->options & bit) != 0; }
 
 bool sends_keepalive(const Kernel& k) noexcept {
@@ -31,6 +32,7 @@ bool sends_keepalive(const Kernel& k) noexcept {
 
 bool is_padded(const Kernel& k) noexcept { return asks(k, has_padding) && k.opt.encrypted; }
 
+// Whether `size` octets fit. Unlike `fits`, it may use the space that was reserved for OPT.
 bool has_room(const Writer& out, uint32_t size) noexcept { return out.at + size <= out.limit; }
 
 // Writes the header of an option with `size` octets of data. Returns the address of the data.
@@ -60,6 +62,7 @@ std::span<const uint8_t> nsid_of(const Kernel& k) noexcept {
   return std::span(k.settings.nsid).first(k.settings.nsid_size);
 }
 
+// Appends two ZONEVERSION options: one with the zone's serial, and one with the table's digest.
 void append_versions(Kernel& k) noexcept {
   uint8_t* at = begin_option(k.out, option_zoneversion, zoneversion_size);
   at[0] = static_cast<uint8_t>(k.opt.zone_labels);
@@ -113,6 +116,7 @@ ExtendedError error_of(const Kernel& k) noexcept {
 }  // namespace
 
 uint32_t reserve_opt(const Kernel& k) noexcept {
+  // The bare sizes below are those of the data: 2 for the keepalive timeout, 4 for EXPIRE.
   uint32_t size = opt_size(*k.question);
   if (k.opt.cookie) size += head_size + cookie_size;
   if (k.question->options == 0) return size;

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Fills in the address hints of SVCB and HTTPS records with the addresses that an A or AAAA query
-// for the target would return to this client. Twin of src/serving/answer/hints.ts, whose invariants
-// H1 to H4 hold here too.
+// for the target would return to this client. If those are steered, a pick (pick.cc) chooses their
+// endpoints. `key` is the key of a parameter, ipv4hint or ipv6hint. `k.hints` holds the state of
+// one answer: `home` is the shard of the SVCB or HTTPS RRset, and `node` and `shard` are those of
+// the current target. Twin of src/serving/answer/hints.ts, whose invariants H1 to H4 hold here too.
 #include <algorithm>
 #include <cstring>
 
@@ -68,6 +70,7 @@ bool put_static(Kernel& k, Ref ref, uint32_t key) noexcept {
   const Ref rrset = k.hints.shard + k.table.at<RRsetRef>(ref).data;
   const uint32_t count = k.table.at<RRset>(rrset).count;
   const uint8_t* rr = k.table.octets + rrset + sizeof(RRset);
+  // The TTL is at octet 6 of an RR.
   k.hints.ttl = std::min(k.hints.ttl, read_u32(rr + 6));
 
   if (!put_head(k, key, count * width_of(key))) return false;
@@ -78,7 +81,8 @@ bool put_static(Kernel& k, Ref ref, uint32_t key) noexcept {
   return true;
 }
 
-// Picks for the steered RRsetRef at `ref`, and updates the TTL and the scope of the answer (H2).
+// Picks for the steered RRsetRef at `ref`. The answer gets the lowest TTL and the longest ECS scope
+// of all picks. `is_single` means that only one endpoint will be used.
 Pick pick_for(Kernel& k, Ref ref, uint32_t type, bool is_single) noexcept {
   Hints& hints = k.hints;
   const Picked& picked = k.picked;
@@ -117,8 +121,10 @@ bool put_picked(Kernel& k, Ref ref, uint32_t key) noexcept {
   return true;
 }
 
-// Writes a hint with a single endpoint, for an RRset that is signed in advance (H4). Each family is
-// picked only once, so that a concurrent change of the plan cannot mix two variants.
+// Writes a hint for an RRset whose possible forms (variants) are signed in advance. To keep them
+// few, only the first steered target gets hints, and both families name one endpoint. Each family
+// is picked only once, so that a concurrent change of the plan cannot mix two variants. Returns
+// false if the hint does not fit.
 bool put_single(Kernel& k, Ref ref, uint32_t key) noexcept {
   Hints& hints = k.hints;
   if (hints.steered_node == 0) hints.steered_node = hints.node;
@@ -157,7 +163,7 @@ bool put_hint(Kernel& k, uint32_t record_at, uint32_t key) noexcept {
   const Ref ref = find_rrset(k.table, hints.node, key == key_ipv4hint ? type_a : type_aaaa);
   if (ref == 0) return true;
   if (!is_steered(k, ref)) return put_static(k, ref, key);
-  // has_variants: the SVCB or HTTPS RRset is signed in advance (H4).
+  // has_variants: the SVCB or HTTPS RRset is signed in advance.
   return has_variants(k) ? put_single(k, ref, key) : put_picked(k, ref, key);
 }
 
@@ -183,6 +189,7 @@ bool put_record(Kernel& k, const uint8_t* rr, const uint8_t* end) noexcept {
     from += param_head_size + size;
   }
 
+  // Set the owner, and the RDLENGTH at octet 10, which the hints have changed.
   uint8_t* written = k.out.message + record_at;
   write_pointer(written, k.name->label_pos[0]);
   write_u16(written + 10, k.out.at - record_at - rr_head_size);

@@ -3,9 +3,11 @@
 // The entry point of the kernel for the pumps, the loops that receive and send packets. One call
 // answers a batch of slots, each of which holds one request. Twin of src/serving/answer/kernel.ts.
 //
-// Requests are handled in groups of up to `lanes_max`. A lookup in a large table misses the CPU
-// cache three or four times in a row, and each miss waits for the one before. In a group the misses
-// overlap: all requests are parsed, then the next cache line of each is prefetched, and so on.
+// Requests are handled in groups of up to `lanes_max`, each in a lane. A lookup in a large table
+// misses the CPU cache three or four times in a row: at the shard (a part of the zone's hash
+// table), the hash slot, the node and the RRset. Each miss waits for the one before. In a group the
+// misses overlap: all requests are parsed, then the next cache line of each is prefetched, and so
+// on. The fetch_ functions do that, and change no answer.
 #include "src/kernel/kernel.hh"
 
 namespace azimuth {
@@ -13,7 +15,7 @@ namespace azimuth {
 namespace {
 
 // The smallest buffer of a slot. A question and an OPT fit into it, so that an error can always be
-// answered (kernel.hh K4).
+// answered within the slot.
 constexpr uint32_t room_min = udp_plain_size_max;
 static_assert(header_size + name_size_max + 4 + opt_size_max <= room_min);
 
@@ -44,6 +46,8 @@ void fetch_answers(const Kernel& k, std::span<const Lane> lanes) noexcept {
   std::array<const Lane*, lanes_max> tailored;
   size_t count = 0;
   for (const Lane& lane : lanes) {
+    // Keep the lane only if its answer depends on the client. Otherwise the next lane overwrites
+    // it.
     tailored[count] = &lane;
     count += fetch_rrset(k.table, lane);
   }

@@ -8,9 +8,12 @@
 //                                └── again for every alias ──┘
 //
 // The functions work on raw octets, because the table is read in place. It was verified once when
-// it was opened (src/serving/table/open/open.ts O2), and so was the plan memory
+// it was opened (src/serving/table/open/open.ts), and so was the plan memory
 // (src/serving/table/open/open-plans.ts). So bounds are checked here only for values that come from
-// a packet, or from memory that another thread writes meanwhile.
+// a packet, or from memory that another thread writes meanwhile. A slot is the buffer of one
+// packet, and a slab an array of slots. A node is an owner name, with an RRsetRef for each of its
+// RRsets, and a shard is a part of a zone's nodes. A function that writes records returns false if
+// they do not fit.
 //
 // Invariants
 //   K1  A kernel belongs to one thread. It writes its own counter block, its cursors and the slots.
@@ -98,6 +101,7 @@ struct Question {
   uint32_t ecs_family;   // 0 without a client subnet option, else 1 or 2.
   uint32_t options;      // The options of the request: has_nsid and the like.
   uint32_t cookie_size;  // Octets of the cookie option: 0 without, 8, or 16 to 40.
+  // The EDNS version, the client's UDP payload size, and the prefix length of its subnet.
   uint32_t version;
   uint32_t payload_size;
   uint32_t ecs_source;
@@ -195,10 +199,11 @@ struct Proof {
   NameScratch owner;
 };
 
-// The result of `pick` (pick.ts). `leaf` is the client's entry in the map, and `row` the plan row
-// for its region. `count` is the number of endpoints picked, and `endpoint_count` the number of all
-// endpoints in the table. `scope` is the ECS scope. `all_down` is 1 if the all-down rule gave the
-// answer.
+// The result of `pick` (pick.cc), which chooses the endpoints of a steered answer. `leaf` is the
+// client's entry in the map, and `row` the plan row for its region. `count` is the number of
+// endpoints picked, and `endpoint_count` the number of all endpoints in the table. `scope` is the
+// ECS scope. `all_down` is 1 if no endpoint works, so that the policy's rule for that case gave the
+// answer. A branch is a policy to which another one gives a share of its clients.
 struct Picked {
   uint32_t policy;
   uint32_t region;
@@ -236,7 +241,7 @@ struct Hints {
   bool all_down;   // An all-down rule was applied.
   uint32_t scope;  // ECS scope of all picks.
   uint32_t ttl;    // Of the RRset.
-  // For an RRset with variants (hints.ts H4).
+  // An RRset that is signed in advance gets hints for one endpoint only.
   Ref steered_node;  // The first steered target; 0 until it is known.
   Ref endpoint;      // Its one endpoint, likewise.
   uint32_t asked;    // A bit for each family that a pick was made for.
@@ -296,8 +301,8 @@ struct KernelMemory {
   std::span<uint8_t> forwarded = {};  // The cache of forwarded zones (cached.hh); may be empty.
 };
 
-// Stages of a request that `Kernel::mark` is called with: STAGE_FOUND and STAGE_PICKED of
-// src/serving/answer/scratch.ts.
+// The points of a request at which `Kernel::mark` is called, so that a sampled request can be
+// timed. Twins: STAGE_FOUND and STAGE_PICKED of src/serving/answer/scratch.ts.
 enum class Stage : uint32_t { found, picked };
 
 struct Kernel {
@@ -391,7 +396,7 @@ inline void observe_settings(Kernel& k) noexcept {
   observe_settings(k.shared_settings, k.settings);
 }
 
-// limit.cc
+// limit.cc. The class_ constants are kinds of answers, not DNS classes. Each has its own buckets.
 enum class Limit : uint32_t { pass, over };
 constexpr size_t limit_memory_words = size_t{limit_sets} * 2 * limit_ways;
 constexpr uint32_t class_positive = 1;
@@ -436,8 +441,8 @@ Verdict parse_options(std::span<const uint8_t> packet, uint32_t from, uint32_t e
 
 // judge.cc
 Verdict judge(const Kernel& k, const Question& q, Verdict verdict, Transport transport) noexcept;
-// Prepares `k.opt` for the answer and returns the verdict. A missing or wrong cookie may change it,
-// and so may a browser's probe.
+// Prepares `k.opt` for the answer and returns the verdict. A missing or wrong cookie may change it
+// to Badcookie, and a query by which a browser reveals its resolver to Slow.
 Verdict begin_opt(Kernel& k, Verdict verdict) noexcept;
 
 // cookie.cc: true if the server cookie of the request is ours.
@@ -446,15 +451,15 @@ bool check_cookie(Kernel& k) noexcept;
 bool is_valid_cookie(const Settings& settings, const Question& q, const PacketSlot& slot) noexcept;
 
 // edns.cc
-// Octets to keep free for OPT (edns.ts E1); 0 without EDNS.
+// Octets to keep free for OPT and the requested options; 0 without EDNS.
 uint32_t reserve_opt(const Kernel& k) noexcept;
 // Notes whether the queried name is at or below the agent domain of error reports (RFC 9567 §6.2).
 void note_agent(Kernel& k) noexcept;
 // Appends the options to the OPT record that write_opt has just written.
 void append_options(Kernel& k) noexcept;
 
-// identity.cc: the size of an identity with its marks replaced by numbers, and the function that
-// writes it.
+// identity.cc: the size of the server's identity (NSID) once its placeholders are replaced by
+// numbers, and the function that writes it.
 uint32_t identity_size(const Kernel& k, std::span<const uint8_t> identity) noexcept;
 void put_identity(const Kernel& k, std::span<const uint8_t> identity, uint8_t* to,
                   uint32_t size) noexcept;
@@ -515,7 +520,7 @@ void set_client(Client& client, std::span<const uint8_t, 16> octets, uint32_t fa
 uint32_t locate(const Table& table, Ref map, const Client& client) noexcept;
 void fetch_clients(const Table& table, Ref map, std::span<const Lane* const> lanes) noexcept;
 
-// pick.cc
+// pick.cc: chooses the endpoints of a steered answer. `none` means NODATA.
 enum class Pick : uint32_t { ok, none, servfail };
 Pick pick(Kernel& k, uint32_t local_policy, uint32_t type, bool is_single) noexcept;
 void count_pop(Kernel& k) noexcept;
@@ -523,17 +528,17 @@ void count_pop(Kernel& k) noexcept;
 // members.cc
 uint32_t negative_log2(uint32_t h) noexcept;
 
-// choose.cc
+// choose.cc: the pickers, which select among the working endpoints.
 uint32_t client_key(const Client& client, uint32_t bits, uint32_t seed) noexcept;
 void choose(Kernel& k, uint32_t picker, uint32_t answers, Ref endpoints, uint32_t key) noexcept;
 void choose_bundled(Kernel& k, uint32_t picker, uint32_t answers, Ref endpoints,
                     uint32_t key) noexcept;
 
-// affinity.cc
+// affinity.cc: the picker that keeps each name on the same few endpoints.
 void choose_by_name(Kernel& k, uint32_t setting, Ref endpoints, uint32_t key, uint32_t hash,
                     bool bundled) noexcept;
 
-// respond.cc
+// respond.cc. Synthesis is the outcome of making a CNAME from a DNAME.
 enum class Synthesis : uint32_t { ok, full, too_long };
 bool is_steered(const Kernel& k, Ref ref) noexcept;
 // Whether the RRset at `ref` may depend on the client: it is steered, or it has address hints.
@@ -561,7 +566,7 @@ Synthesis answer_subtree(Kernel& k, uint32_t dname_pos) noexcept;
 constexpr uint32_t service_target_at = 2;
 bool answer_hinted(Kernel& k) noexcept;
 
-// records.cc
+// records.cc: steered records of other types than A, AAAA and CNAME.
 Ref find_records(const Table& table, Ref steering, const Endpoint& endpoint,
                  uint32_t type) noexcept;
 // The records do not fit; nothing is written.
@@ -570,18 +575,19 @@ constexpr uint32_t records_full = ~0u;
 constexpr uint32_t no_target = ~1u;
 uint32_t answer_records(Kernel& k, uint32_t type) noexcept;
 
-// reflect.cc
+// reflect.cc: answers with the address of the resolver or of the client subnet.
 bool find_reflect(Kernel& k) noexcept;
 uint32_t read_reflect_ttl_secs(const Kernel& k) noexcept;
 bool answer_reflected(Kernel& k) noexcept;
 
-// variants.cc
+// variants.cc: the signatures of RRsets that depend on the client. Each possible form, a variant,
+// is signed in advance. `full` means that they do not fit, and `missing` that there are none.
 enum class Variant : uint32_t { written, full, missing };
 bool has_variants(const Kernel& k) noexcept;
 Variant sign_variant(Kernel& k, uint32_t from) noexcept;
 Ref find_nodata(const Kernel& k) noexcept;
 
-// denial.cc
+// denial.cc: NSEC and NSEC3 proofs.
 void note_wildcard(Kernel& k) noexcept;
 bool prove_wildcards(Kernel& k) noexcept;
 bool prove_negative(Kernel& k, Lookup result) noexcept;
@@ -625,7 +631,8 @@ inline void write_u16(uint8_t* at, uint32_t value) noexcept {
   at[1] = static_cast<uint8_t>(value);
 }
 
-// The ref of the RRSIG set that follows the RRset at `rrset` (layout/table.ts T5).
+// The ref of the RRSIG set of the RRset at `rrset`. It follows the RRs (padded to an even size) and
+// their 16-bit list of compression pointers, at a multiple of 4.
 inline Ref signatures_at(const Table& table, Ref rrset) noexcept {
   const auto& head = table.at<RRset>(rrset);
   const uint32_t size = head.length + (head.length & 1u) + head.fixup_count * 2u;

@@ -16,6 +16,8 @@ namespace azimuth {
 
 namespace {
 
+// Classes of buckets beside those of answers (kernel.hh): requests by address, requests by network,
+// and the time of the TCP and TLS threads.
 constexpr uint32_t class_address = 6;
 constexpr uint32_t class_network = 7;
 constexpr uint32_t class_stream = 8;
@@ -36,7 +38,8 @@ constexpr uint32_t idle = 0x80000000u;
 // A bucket that seems further ahead than this was idle until the clock wrapped around.
 constexpr int32_t stale = 2 * static_cast<int32_t>(limit_window_micros_max);
 
-// A prefix length, and its rate as a multiple of the rate of one address.
+// A level is one size of network that a client is counted in: its prefix length, and its rate as a
+// multiple of the rate of one address. Each level has its own bucket.
 struct Level {
   uint32_t bits;
   uint32_t times;
@@ -45,6 +48,7 @@ constexpr std::array<Level, 4> v4_levels = {{{32, 1}, {24, 32}, {20, 256}, {18, 
 constexpr std::array<Level, 5> v6_levels = {{{128, 1}, {64, 2}, {56, 3}, {48, 4}, {32, 64}}};
 static_assert(v6_levels.size() == limit_levels_max);
 
+// The counter of each class_ constant. No class has the number 0.
 constexpr std::array<size_t, 9> class_counters = {
     0,
     offsetof(Counters, limited_positive),
@@ -120,11 +124,13 @@ struct Place {
   uint32_t tag;
 };
 
-// The hash seed that the buckets of all levels share.
+// The hash seed that the buckets of all levels share. `kind` is a class_ constant, and `subject`
+// the hash of a name, or 0.
 uint32_t seed_of(const Kernel& k, uint32_t kind, uint32_t subject) noexcept {
   return mix(mix(k.settings.limit_key0, kind << 8 | k.limit_family), subject);
 }
 
+// Hashes the first `bits` bits of the client's address into the place of its bucket.
 Place place_of(const Kernel& k, uint32_t seed, uint32_t bits) noexcept {
   uint32_t h = seed ^ bits * level_spread;
   for (uint32_t i = 0; i * 32 < bits; i += 1) {
@@ -137,8 +143,8 @@ Place place_of(const Kernel& k, uint32_t seed, uint32_t bits) noexcept {
   return {base, mix(h, k.settings.limit_key1) | 1};
 }
 
-// Finds the bucket of one level, and returns how many microseconds it is ahead. It is never filled
-// beyond `ahead_max`.
+// Finds or claims the bucket of one level, notes its index in `k.limit_places`, and returns how
+// many microseconds it is ahead. `ahead_max` is the most that it can have been filled.
 uint32_t content_of(Kernel& k, uint32_t level, const Place& at, WrappedMicros now,
                     uint32_t ahead_max) noexcept {
   k.limit_places[level] = claim_bucket(k.limits, at.base, at.tag, now);
@@ -157,6 +163,7 @@ bool inspect_bucket(Kernel& k, uint32_t level, const Place& at, WrappedMicros no
   return ahead <= window;
 }
 
+// Charges the buckets of the first `levels` levels: stores the values noted in `k.limit_times`.
 void fill_buckets(Kernel& k, uint32_t levels) noexcept {
   for (uint32_t i = 0; i < levels; i += 1) store(k.limits, k.limit_places[i], k.limit_times[i]);
 }
@@ -179,7 +186,7 @@ bool is_allowed(const Kernel& k) noexcept {
   return false;
 }
 
-// Counts an exceeded limit. Returns `over`, or `pass` in a dry run.
+// Counts an exceeded limit. Returns `over`, or `pass` if the mode is to count only (a dry run).
 Limit count_over_limit(Kernel& k, uint32_t kind, uint8_t mode) noexcept {
   k.count(class_counters[kind]);
   if (mode != mode_dry) return Limit::over;

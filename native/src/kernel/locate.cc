@@ -11,6 +11,8 @@ namespace azimuth {
 
 namespace {
 
+// Makes `address` the client's. `base` is its bit offset in the IPv6 address, which is added to the
+// ECS scope later.
 void use_embedded_v4(Client& client, uint32_t address, uint32_t base) noexcept {
   client.family = 4;
   client.high = address;
@@ -18,9 +20,10 @@ void use_embedded_v4(Client& client, uint32_t address, uint32_t base) noexcept {
   client.scope_base = base;
 }
 
-// The networks that can contain an address of a bucket or slice. A bucket is all addresses with the
-// same first 16 bits, and a large IPv6 bucket is divided into slices. `first` is the last network
-// that begins before the bucket, or −1 if there is none.
+// The networks that can contain an address of a bucket or slice, as indexes into the map's sorted
+// networks, which cover all addresses without overlap. A bucket is all addresses with the same
+// first 16 bits, and a large IPv6 bucket is divided into slices. `first` is the last network that
+// begins before the bucket, or −1 if there is none.
 struct Range {
   uint32_t first;
   uint32_t count;
@@ -59,6 +62,7 @@ uint32_t search(Range range, Starts starts_at_or_before) noexcept {
 
 uint32_t locate_v4(const Table& table, Ref map, uint32_t address) noexcept {
   const auto& head = table.segment<Map>(map);
+  // `keys` has the low 16 bits of each network's first address.
   const Ref keys = map + head.v4_keys;
   const uint32_t key = address & 0xffff;
   const Range range = read_range(table, map + head.v4_buckets, address >> 16);
@@ -69,6 +73,7 @@ uint32_t locate_v4(const Table& table, Ref map, uint32_t address) noexcept {
 
 uint32_t locate_v6(const Table& table, Ref map, const Client& client) noexcept {
   const auto& head = table.segment<Map>(map);
+  // `highs` and `lows` have the first and second 32 bits of each network's first address.
   const Ref highs = map + head.v6_high;
   const Ref lows = map + head.v6_low;
   const uint32_t network = search(read_v6_range(table, map, client.high), [&](uint32_t i) noexcept {
@@ -83,7 +88,7 @@ uint32_t locate_v6(const Table& table, Ref map, const Client& client) noexcept {
 }  // namespace
 
 // Loads an address of `family` 4 or 6 into `client`. Its first `bits` bits are known, and the rest
-// are zero. An embedded IPv4 address is extracted (C2).
+// are zero. An IPv4 address embedded in IPv6 is extracted if `bits` reaches its start.
 void set_client(Client& client, std::span<const uint8_t, 16> octets, uint32_t family,
                 uint32_t bits) noexcept {
   client.scope_base = 0;

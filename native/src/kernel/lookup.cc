@@ -2,10 +2,11 @@
 //
 // Finds the node (an owner name with its RRsets) that answers a query: the zone, and then a cut,
 // the name itself, its closest encloser or a wildcard. Zones and nodes are in hash tables that are
-// split into shards. A `Slot` here is an entry of such a table, and a `Lane` is one parsed request.
-// Twin of src/serving/answer/lookup.ts, whose invariants L1 to L4 hold here too. The fetch_
-// functions at the end have no twin. They prefetch memory, and keep the zone that they find, so
-// that the lookup need not search for it again.
+// split into shards. The top bits of a name's `mixed` hash select the shard, and its low bits the
+// first `Slot` to try. A `label` is an index into the name: 0 is the whole name, and each higher
+// one a shorter suffix. A `Lane` is one parsed request. Twin of src/serving/answer/lookup.ts, whose
+// invariants L1 to L4 hold here too. The fetch_ functions at the end have no twin. They prefetch
+// memory, and keep the zone that they find, so that the lookup need not search for it again.
 #include <cstring>
 
 #include "src/hash.hh"
@@ -68,8 +69,8 @@ Ref shard_of(const Table& table, Ref zone, uint32_t mixed) noexcept {
   return table.word(zone + header.shards, shard_number(mixed, header.shard_bits));
 }
 
-// Searches the zone's hash table, as for `find_node`. If `stars` is 1, it looks for the wildcard
-// below the suffix.
+// Returns the node of the suffix that begins at octet `name_at` of `name`, or 0, and sets
+// `found.shard`. If `stars` is 1, it looks for the wildcard below that suffix.
 Ref probe_node(const Table& table, Found& found, uint32_t hash, const NameScratch& name,
                uint32_t name_at, uint32_t stars) noexcept {
   const uint32_t mixed = mix_hash(hash);
@@ -100,7 +101,8 @@ Ref probe_node(const Table& table, Found& found, uint32_t hash, const NameScratc
   return 0;
 }
 
-// Looks in the final node for an RRset of `type`, or else for a CNAME.
+// Looks in the final node for an RRset of `type`, or else for a CNAME. Of the node's `flags` only
+// Alias (it has a CNAME) is read, so 0 ignores any CNAME.
 Lookup answer_from(const Table& table, Ref node, uint32_t flags, uint32_t type,
                    Found& found) noexcept {
   if (type == type_any) {
@@ -228,8 +230,9 @@ Lookup lookup(const Table& table, Ref root, Ref zone, const NameScratch& name, u
   const Lookup result = lookup_in_zone(table, name, type, found);
   if (type != type_ds || result != Lookup::referral) return result;
 
-  // We may serve an ancestor and the zone itself, but not its parent. Then the zone itself answers
-  // that it has no DS, which is better than a referral towards ourselves (RFC 4035 §3.1.4.1).
+  // A DS query has ended at a cut above the name: we serve an ancestor, but not the parent. If we
+  // also serve the zone of the name itself, that zone answers that it has no DS, which is better
+  // than a referral towards ourselves (RFC 4035 §3.1.4.1). Type 0 makes find_zone accept that zone.
   enter_zone(table, find_zone(table, root, name, 0), found);
   return found.apex_labels == name.label_count ? lookup_in_zone(table, name, type, found) : result;
 }
@@ -290,6 +293,7 @@ void fetch_slot(const Table& table, const Lane& lane) noexcept {
   __builtin_prefetch(table.octets + lane.shard + slots_of_zone + (lane.mixed & mask) * slot_size);
 }
 
+// Sets `lane.target` to the first node with the name's hash, or to 0, and prefetches it.
 void fetch_node(const Table& table, Lane& lane) noexcept {
   if (lane.shard == 0) return;
   const auto& header = table.segment<ZoneShard>(lane.shard);

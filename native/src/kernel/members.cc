@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Lists the working members of the groups that serve a client, computes their rendezvous costs, and
-// adds a picked endpoint to `k.picked`. A member is one endpoint of a group with its current
-// weight, addressed by its word offset in plan memory. Twin of src/serving/answer/members.ts.
+// adds a picked endpoint to `k.picked`. A group is the endpoints of a pool at one POP. A member is
+// one of them with its current weight, addressed by its word offset in plan memory. `picked.kind`
+// is the queried family: 0 for A, 1 for AAAA, 2 for other types. members.hh describes the bit
+// fields. Twin of src/serving/answer/members.ts.
 //
 // Two bounds are checked only here, because a read outside an array is harmless in TypeScript: a
 // group must be within plan memory, and a member must be one of the endpoints. No plan written by
@@ -17,6 +19,7 @@
 
 namespace azimuth {
 
+// Adds the member's endpoint to `k.picked`. `endpoints` is the table offset of the endpoint array.
 void take_member(Kernel& k, Ref endpoints, uint32_t member) noexcept {
   const uint32_t index = k.plans.word(member + offsetof(GroupMember, endpoint) / 4);
   k.picked.endpoints[k.picked.count] = endpoints + index * static_cast<uint32_t>(sizeof(Endpoint));
@@ -25,11 +28,12 @@ void take_member(Kernel& k, Ref endpoints, uint32_t member) noexcept {
 }
 
 // Puts the working members into `k.members` and their weights into `k.weight`, and returns their
-// number. With `dead`, it takes all members that have the queried family.
+// number. With `dead`, members that are down are included, all with the same weight.
 uint32_t gather(Kernel& k, bool dead) noexcept {
   const uint32_t bit = (dead ? own_shift : answers_shift) + k.picked.kind;
   uint32_t count = 0;
   for (uint32_t g = 0; g < k.picked.groups; g += 1) {
+    // The fraction of the group's weight that counts in this plan, out of plan_part_all.
     const uint32_t part = k.groups[g] >> part_shift;
     const GroupView group = group_at(k, k.groups[g]);
     for (uint32_t member = group.first; member < group.slots; member += member_words) {
@@ -47,7 +51,8 @@ uint32_t gather(Kernel& k, bool dead) noexcept {
 }
 
 // Puts the working members of the bundle of `picked.member` into `k.members`, and returns their
-// number. With `itself`, `picked.member` is included, as the first.
+// number. With `itself`, `picked.member` is included, as the first. A bundle is a few members of
+// one group whose combinations are signed in advance. They are linked in a ring.
 uint32_t gather_bundle(Kernel& k, bool itself) noexcept {
   const uint32_t start = k.picked.member;
   keep_group(k);
@@ -71,12 +76,13 @@ uint32_t gather_bundle(Kernel& k, bool itself) noexcept {
   return count;
 }
 
-// The rendezvous cost −log2(U) of a member for a client's key, in units of 2^-24 (choose.ts R1).
+// The rendezvous cost of a member for a client's key: −log2(U) in units of 2^-24, where U is a hash
+// of both between 0 and 1. The lowest cost per weight wins.
 uint64_t cost_at(const Kernel& k, uint32_t member, uint32_t key) noexcept {
   return cost_of(k.plans.word(member + offsetof(GroupMember, hash_seed) / 4), key);
 }
 
-// The rendezvous cost of anything that has a seed: a member, a group or a branch.
+// The rendezvous cost of anything that has a seed: a member, a group, or a branch of a policy.
 uint64_t cost_of(uint32_t seed, uint32_t key) noexcept {
   return negative_log2(mix_hash(key ^ seed * golden));
 }
@@ -92,7 +98,9 @@ void keep_group(Kernel& k) noexcept {
   k.picked.groups = 1;
 }
 
-// −log2((h or 1) / 2^32) × 2^24, in 0..2^29.
+// Returns −log2(h / 2^32) × 2^24, in 0..2^29. An `h` of 0 counts as 1. The leading zeros give the
+// whole part of the logarithm. The 10 bits after the leading 1 select an entry of log2_steps, and
+// the next 16 bits interpolate between it and the following one.
 uint32_t negative_log2(uint32_t h) noexcept {
   const uint32_t x = h == 0 ? 1 : h;
   const auto zeros = static_cast<uint32_t>(std::countl_zero(x));
@@ -104,8 +112,8 @@ uint32_t negative_log2(uint32_t h) noexcept {
   return (zeros + 1) * 0x1000000 - low - interpolated;
 }
 
-// Advances the round-robin cursor of the plan row and returns it. All hints of one answer share one
-// step.
+// Advances the round-robin cursor of the plan row and returns it. While the address hints of an
+// SVCB answer are filled in, each row advances only once, so that all hints name the same endpoint.
 uint32_t next_step(Kernel& k) noexcept {
   Hints& hints = k.hints;
   const uint32_t row = k.picked.row;

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Reads the EDNS options of a request, and checks their format. Twin of
-// src/serving/answer/options.ts, whose invariant O1 holds here too.
+// Reads the EDNS options of a request, and checks their format. A has_ bit in `q.options` notes a
+// valid option. A bad_ bit notes one that is an error only with some transports or settings, which
+// judge.cc checks. Twin of src/serving/answer/options.ts, whose invariant O1 holds here too.
 #include <algorithm>
 
 #include "src/kernel/kernel.hh"
@@ -27,6 +28,7 @@ bool parse_empty(uint32_t size, uint32_t bit, Question& q) noexcept {
   return true;
 }
 
+// Of several cookies only the first counts (RFC 7873 §5.2).
 void parse_cookie(Octets packet, uint32_t at, uint32_t size, Question& q) noexcept {
   if ((q.options & (has_cookie | bad_cookie)) != 0) return;
   const bool has_valid_size =
@@ -37,7 +39,8 @@ void parse_cookie(Octets packet, uint32_t at, uint32_t size, Question& q) noexce
   std::copy_n(packet.begin() + at, size, q.cookie.begin());
 }
 
-// The client subnet option; false for every form that RFC 7871 §7.1.2 calls malformed.
+// Reads the client subnet: family (2 octets; 1 is IPv4, 2 IPv6), source prefix length, scope,
+// address. Returns false if it is repeated or malformed (RFC 7871 §7.1.2).
 bool parse_ecs(Octets packet, uint32_t at, uint32_t size, Question& q) noexcept {
   const bool repeated = q.ecs_family != 0;
   q.ecs_family = 0;
@@ -48,10 +51,12 @@ bool parse_ecs(Octets packet, uint32_t at, uint32_t size, Question& q) noexcept 
   if (family != 1 && family != 2) return false;
   if (source > (family == 1 ? ecs_v4_bits_max : ecs_v6_bits_max)) return false;
   const uint32_t octets = (source + 7) >> 3;
+  // A query must have scope 0, and just the octets that its prefix needs.
   if (packet[at + 3] != 0 || size != 4 + octets) return false;
 
   q.ecs_address.fill(0);
   for (uint32_t i = 0; i < octets; i += 1) q.ecs_address[i] = packet[at + 4 + i];
+  // The bits after the prefix must be zero.
   if ((source & 7) != 0 && (q.ecs_address[octets - 1] & (0xffu >> (source & 7))) != 0) return false;
 
   q.ecs_family = family;

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Parses a DNS request in place: the header, the one question, and OPT. Twin of
-// src/serving/answer/parse.ts, with the same checks in the same order. Its invariants Q1 to Q4 hold
-// here too.
+// Parses a DNS request in place: the header, the one question, and OPT. The result is a verdict:
+// Ok, an error, Drop (no answer), Slow (left to the transfer thread), or Probe (no question, only a
+// request for a cookie). Twin of src/serving/answer/parse.ts, with the same checks in the same
+// order. Its invariants Q1 to Q4 hold here too.
 #include <algorithm>
 #include <cstring>
 
@@ -171,6 +172,8 @@ uint32_t skip_name(Octets packet, uint32_t from) noexcept {
 void parse_foreign(Octets packet, Question& q) noexcept {
   const auto end = static_cast<uint32_t>(packet.size());
   uint32_t at = header_size;
+  // Skip the questions, which are counted at octet 4. Each is a name, and 4 octets of type and
+  // class.
   for (uint32_t i = u16(packet, 4); i > 0 && at < end; i -= 1) {
     at = skip_name(packet, at) + 4;
     // 4 means that skip_name has returned 0, for a malformed name.
@@ -218,6 +221,7 @@ Verdict parse(Octets packet, NameScratch& name, Question& q) noexcept {
   q.class_ = u16(packet, type_at + 2);
   q.end = type_at + 4;
 
+  // The header counts the records of the other three sections at octets 6, 8 and 10.
   if ((u16(packet, 6) | u16(packet, 8) | u16(packet, 10)) != 0) {
     const Verdict verdict = parse_records(packet, q.end, q);
     if (verdict != Verdict::Ok) return verdict;

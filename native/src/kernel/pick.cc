@@ -1,11 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Chooses the endpoints of a steered answer. A map gives the client's region, and the policy has a
-// plan (a row in plan memory) for each region. The plan names groups of endpoints, and a picker
-// selects among their members. A "leaf" is the client's entry in the map: region | prefix length <<
-// 16 | layer << 24. A pick is "tailored" if the client subnet decided the region. Twin of
-// src/serving/answer/pick.ts, whose invariants D1 to D8 hold here too. Only this version checks
-// that the row is within plan memory, because a read outside it would crash.
+// plan (a row in plan memory) for each region. The plan's entries name groups of endpoints, and a
+// picker selects among their members. Start at `pick`, at the end.
+//
+//   leaf      the client's entry in the map: region | prefix length << 16 | layer << 24
+//   kind      the queried data: 0 for A, 1 for AAAA, 2 for other types; "family" in constants
+//   tailored  the client subnet (ECS) decided the region, not the resolver's address
+//   sticky    decided by a hash of the client's prefix, so that a client keeps its result
+//   stage     a change of policy that so far applies only to a share of the clients
+//   branch    a policy to which another policy gives a share of its clients
+//   trial     a group at another POP that gets one small bucket of the clients
+//
+// Whenever a hash of the client subnet decides something, the ECS scope is lengthened to the hashed
+// bits. `client.scope_base` is added to them: the offset of an IPv4 address embedded in IPv6, or 0.
+//
+// Twin of src/serving/answer/pick.ts, whose invariants D1 to D8 hold here too. Only this version
+// checks that the row is within plan memory, because a read outside it would crash.
 #include <algorithm>
 
 #include "src/kernel/members.hh"
@@ -27,7 +38,8 @@ constexpr uint32_t branch_families_shift = 13;
 constexpr uint32_t branch_policy_shift = 16;
 constexpr uint32_t branch_weight_max = (1u << branch_families_shift) - 1;
 
-// The region of a resolver in `leaf`, or that of this server if the policy prefers it (D4).
+// The region of a resolver in `leaf`. With the flag Site, a resolver that the operator has not
+// placed gets the policy's last region instead, which is that of this server.
 uint32_t find_resolver_region(const Policy& policy, uint32_t leaf) noexcept {
   // The layer is the kind of data that placed the address. Those up to City are the default and the
   // geographic database.
@@ -58,7 +70,8 @@ bool find_region(Kernel& k, const Policy& policy) noexcept {
     picked.scope = (picked.leaf >> 16 & 0xff) + k.client.scope_base;
     picked.region = picked.leaf & 0xffff;
     if (picked.leaf >> 24 != static_cast<uint32_t>(LeafLayer::Private)) return true;
-    // The client subnet is private, so the resolver's address decides (pick.ts D3).
+    // The client subnet is private, so the resolver's address decides. The scope stays that of the
+    // private block.
     set_client(k.client, address, family, bits);
     picked.region = find_resolver_region(policy, locate(table, map, k.client));
     return false;
@@ -93,8 +106,9 @@ bool enter_row(Kernel& k, uint32_t policy_index) noexcept {
   const Ref rows = k.root + k.table.segment<Directory>(k.root).plan_rows;
   picked.branch = policy_index;
   picked.row = k.table.word(rows, policy_index) + picked.region;
-  // From plan_index_base on, the value is no row, but the place of a word in plan memory that holds
-  // the row. A smaller value wraps around and fails the test.
+  // `picked.row` is now either the row itself, or plan_index_base plus the offset of a word in plan
+  // memory that holds the row. In the first case the unsigned difference wraps around, and the test
+  // fails.
   if (picked.row - plan_index_base < k.plans.size())
     picked.row = k.plans.word(picked.row - plan_index_base);
   picked.plan_at = size_t{picked.row} * Plans::row_words;
@@ -112,8 +126,8 @@ uint32_t state_of(const Kernel& k) noexcept {
   return k.plans.word(k.picked.plan_at + offsetof(Plan, state) / 4);
 }
 
-// Switches to the new policy if the staged change selects this client (pick.ts D5). `stage` holds
-// the share of clients, in 256ths, in its low octet, and the new policy above it.
+// Switches to the new policy if the client's hash is within the staged share. `stage` holds that
+// share, in 256ths, in its low octet, and the new policy above it.
 RowLookup take_stage(Kernel& k, Ref steering, uint32_t stage, RowLookup row_lookup) noexcept {
   Picked& picked = k.picked;
   const Policy& policy = policy_at(k.table, steering, picked.policy);
@@ -135,13 +149,14 @@ uint32_t settings_of(const Kernel& k) noexcept {
   return k.plans.word(k.picked.plan_at + offsetof(Plan, settings) / 4);
 }
 
+// Whether a branch entry serves at least one kind.
 bool serves_any(uint32_t entry) noexcept {
   return (entry >> branch_families_shift & ((1u << plan_families) - 1)) != 0;
 }
 
-// Selects a branch by weighted rendezvous and moves to its row (pick.ts D6). Returns false if there
-// is none. If no branch has the queried family, it takes the first that serves any family, which
-// then gives NODATA.
+// Selects a branch by weighted rendezvous and moves to its row. Returns false if the row has no
+// entry. If no branch serves the queried kind, it takes one that serves another, which then gives
+// NODATA.
 bool take_branch(Kernel& k, Ref steering, uint32_t settings, bool tailored) noexcept {
   Picked& picked = k.picked;
   const Policy& policy = policy_at(k.table, steering, picked.policy);
@@ -151,20 +166,23 @@ bool take_branch(Kernel& k, Ref steering, uint32_t settings, bool tailored) noex
   const uint32_t key = is_sticky ? client_key(k.client, bits, policy.hash_seed) : k.slot->random;
 
   // An entry is: weight | a bit for each kind that it serves << branch_families_shift | policy <<
-  // branch_policy_shift. `best` is an entry, and `choices` counts those with the queried kind.
+  // branch_policy_shift. The top octet of `settings` is the number of entries. Candidates are the
+  // entries that serve the queried kind, and `choices` counts them. `best` is the best candidate so
+  // far, or a fallback while there is none.
   uint32_t best = 0;
   uint64_t best_cost = 0;
   uint32_t choices = 0;
   for (uint32_t i = 0; i < std::min(settings >> 24, plan_entries_max); i += 1) {
     const uint32_t entry = k.plans.word(picked.plan_at + sizeof(Plan) / 4 + i);
     if (entry >> branch_policy_shift >= policies) continue;
-    // The fallback. The first entry with the queried kind replaces it below.
+    // The fallback is the first entry that serves any kind.
     if (!serves_any(best) && entry != 0) best = entry;
     if ((entry >> (branch_families_shift + picked.kind) & 1) == 0) continue;
     const Policy& branch = policy_at(k.table, steering, entry >> branch_policy_shift);
     const uint64_t cost = cost_of(branch.hash_seed, key ^ branch_salt);
     choices += 1;
-    // The lowest cost per weight wins. The two fractions are compared without a division.
+    // The first candidate always replaces the fallback. A later one must have a lower cost per
+    // weight. The two fractions are compared without a division.
     const bool is_worse =
         cost * (best & branch_weight_max) >= best_cost * (entry & branch_weight_max);
     if (choices > 1 && is_worse) continue;
@@ -189,8 +207,9 @@ bool is_empty(const Kernel& k) noexcept {
 }
 
 // Copies the plan entries of the groups that serve `picked.kind` into `k.groups`. Returns their
-// number. The first plan_families entries of a plan are the first group of each kind, or 0. The
-// further ones, up to `count`, have a bit for each kind that they serve.
+// number. Such an entry is: the group's row | a bit for each kind that it serves << plan_row_bits |
+// the fraction of its weight that counts << part_shift. Entries 0 to 2 are the first group of each
+// kind, or 0. Further groups follow, up to entry `count`.
 uint32_t find_groups(Kernel& k, uint32_t count) noexcept {
   Picked& picked = k.picked;
   const size_t entries = picked.plan_at + sizeof(Plan) / 4;
@@ -212,12 +231,13 @@ uint32_t find_groups(Kernel& k, uint32_t count) noexcept {
 constexpr uint32_t trial_salt = 0x74726961;
 constexpr uint32_t bucket_shift = plan_row_bits + plan_families;
 
-// Replaces the groups by a trial group if the client is in its bucket (pick.ts D7). `first` is the
-// index of the first entry after the regular ones.
+// Replaces the groups by a trial group if the client is in its bucket. `first` is the index of the
+// first entry after the regular ones, and `bits` the length of the client's prefix to hash.
 void take_trial(Kernel& k, uint32_t first, uint32_t bits, bool tailored) noexcept {
   Picked& picked = k.picked;
   for (uint32_t i = first; i < std::min(first + trials_max, plan_entries_max); i += 1) {
     const uint32_t entry = k.plans.word(picked.plan_at + sizeof(Plan) / 4 + i);
+    // The trials end at the first entry that does not serve this kind.
     if ((entry >> (plan_row_bits + picked.kind) & 1) == 0) return;
 
     if (tailored) picked.scope = std::max(picked.scope, bits + k.client.scope_base);
@@ -250,7 +270,8 @@ bool keep_answering(Kernel& k, Ref steering, uint32_t type) noexcept {
   return count != 0;
 }
 
-// Returns the name hash for the picker `name` (affinity.ts N4).
+// Returns the hash by which the picker `name` selects endpoints: that of an ALIAS's target, of the
+// target of the SVCB hint being filled in, or else of the name being answered.
 uint32_t find_name_hash(const Kernel& k, Ref steering, uint32_t policy_index) noexcept {
   const Policy& policy = policy_at(k.table, steering, policy_index);
   if (has(policy.flags, PolicyFlag::TargetHash)) {
@@ -260,8 +281,10 @@ uint32_t find_name_hash(const Kernel& k, Ref steering, uint32_t policy_index) no
   return k.hints.active ? k.hints.name : k.name->hash[0];
 }
 
-// Whether the answer must stay within one bundle (choose.ts R5), which matters only if its variants
-// are signed. A CNAME, and a hint in such a zone, has only one endpoint anyway.
+// Whether the answer must stay within one bundle: a few endpoints whose combinations are signed in
+// advance. That needs the policy's flag for this kind (the three flags are adjacent bits), and a
+// steered RRset with such signatures (Variants). A signed CNAME or SVCB hint has only one endpoint
+// anyway.
 bool is_bundled(const Kernel& k, const Policy& policy, uint32_t type) noexcept {
   const uint32_t bundled = static_cast<uint32_t>(PolicyFlag::BundledV4) << k.picked.kind;
   if ((policy.flags & bundled) == 0 || type == type_cname) return false;
@@ -304,10 +327,10 @@ Pick pick(Kernel& k, uint32_t local_policy, uint32_t type, bool is_single) noexc
 
   picked.kind = type == type_a ? 0 : type == type_aaaa ? 1 : kind_other;
   uint32_t settings = settings_of(k);
-  // Withheld: other clients may get this kind, so a denial must keep its scope (pick.ts D8).
+  // Withheld: other clients may get this kind, so a NODATA answer must keep its ECS scope.
   picked.is_withheld = stage != 0 || (settings >> (plan_withheld_shift + picked.kind) & 1) != 0;
-  // Follow the branches of a policy with shares down to a row that has groups (pick.ts D6). The two
-  // pickers of branches have the highest numbers.
+  // Follow the branches of a policy with shares down to a row that has groups. The low octet of
+  // `settings` is the picker, and the two pickers of branches have the highest numbers.
   for (uint32_t depth = 0; (settings & 0xff) >= static_cast<uint32_t>(Picker::Shares); depth += 1) {
     if (depth == shares_depth_max) return Pick::servfail;
     if (!take_branch(k, steering, settings, row_lookup.tailored)) return Pick::servfail;
@@ -320,6 +343,7 @@ Pick pick(Kernel& k, uint32_t local_policy, uint32_t type, bool is_single) noexc
 
   const bool is_all_down = (state_of(k) & 0xff) == static_cast<uint32_t>(PlanState::AllDown);
   const auto all_down_rule = static_cast<AllDown>(settings >> 16 & 0xf);
+  // The top octet of `settings` is the number of regular entries.
   if (find_groups(k, settings >> 24) == 0) {
     // No group serves this kind, which is normally NODATA. But a plan without a group for any kind
     // means that all endpoints are forced down, and then an all-down rule of SERVFAIL applies.
@@ -327,6 +351,7 @@ Pick pick(Kernel& k, uint32_t local_policy, uint32_t type, bool is_single) noexc
     picked.all_down = 1;
     return Pick::servfail;
   }
+  // No endpoint works. The policy's rule is to answer as if all did, or NODATA, or SERVFAIL.
   if (is_all_down) {
     picked.all_down = 1;
     if (all_down_rule != AllDown::All)
@@ -357,10 +382,11 @@ Pick pick(Kernel& k, uint32_t local_policy, uint32_t type, bool is_single) noexc
 
   const uint32_t used = is_single || picked.kind == kind_other ? 1 : picked.count;
   if (row_lookup.tailored && is_sticky && picked.choices > used) {
-    // The client's hash has excluded some endpoints, so the scope must cover the hashed bits
-    // (pick.ts D2).
+    // There were more candidates than the answer uses, so the client's hash has excluded some. The
+    // scope must cover the hashed bits.
     picked.scope = std::max(picked.scope, key_bits + k.client.scope_base);
   }
+  // Every member for A or AAAA has such an address. For other types that must be checked.
   return picked.kind < kind_other || keep_answering(k, steering, type) ? Pick::ok : Pick::none;
 }
 

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Answers with the address of the resolver or of the client subnet, like a "whoami" service, at a
-// name that has a REFLECT record. Twin of src/serving/answer/reflect.ts, whose invariants hold here
-// too.
+// name that has a REFLECT record. That private record has two octets: the mode, which selects the
+// address, and a bit for each query type that it answers (A, AAAA, TXT). A signed zone reflects
+// nothing, since nothing is signed at query time. Twin of src/serving/answer/reflect.ts, whose
+// invariants hold here too.
 #include <algorithm>
 #include <cstring>
 
@@ -74,6 +76,7 @@ uint32_t find_type_bit(uint32_t type) noexcept {
   return type == type_txt ? reflect_txt : 0;
 }
 
+// The address in the table of the first RR of the RRsetRef at `ref`.
 const uint8_t* locate_record(const Kernel& k, Ref ref) noexcept {
   return k.table.octets + k.found.shard + k.table.at<RRsetRef>(ref).data + sizeof(RRset);
 }
@@ -110,7 +113,7 @@ bool write_address(Kernel& k, Octets address) noexcept {
   const Ref ref = find_rrset(k.table, k.found.node, type_reflect);
   if (ref == 0 || is_tailored(k, ref) || is_signed_zone(k, k.found.zone)) return false;
 
-  // The number is for private use, so the RRset may hold anything.
+  // The type number of REFLECT is for private use, so the RRset may hold anything and is checked.
   const Ref rrset = k.found.shard + k.table.at<RRsetRef>(ref).data;
   if (k.table.at<RRset>(rrset).length != rr_head_size + data_size) return false;
   const uint32_t mode = locate_record(k, ref)[rr_head_size];

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Writes the records that lookup.cc has found or pick.cc has picked. Functions are named after the
-// section that they write: answer_, authority_, additional_. Twin of src/serving/answer/respond.ts,
+// section that they write: answer_, authority_, additional_. An RRsetRef is a node's entry for one
+// type. It refers to a static RRset, relative to `found.shard`, or to a steering policy. `owner`,
+// `apex` and `pos` are offsets of names in the message. Twin of src/serving/answer/respond.ts,
 // whose invariants A1 and A2 hold here too.
 #include <cstring>
 
@@ -33,6 +35,7 @@ bool targets_owner(const uint8_t* rr) noexcept {
   return (read_u16(rr + 2) & ~1u) == type_svcb && read_u16(rr + rr_head_size) != 0;
 }
 
+// Whether `node` is among the first `seen` nodes whose addresses were added.
 bool seen_before(const Kernel& k, Ref node, uint32_t seen) noexcept {
   for (uint32_t i = 0; i < seen; i += 1) {
     if (k.additional[i] == node) return true;
@@ -92,13 +95,14 @@ bool below_cut(const Kernel& k, uint32_t cut) noexcept {
 }
 
 // Looks up the targets of the RRs in message [from, to) inside the zone, and adds their A and AAAA
-// records. For a referral, `cut` is the label of the queried name at which the delegated zone
-// begins. Glue at or below it is required (RFC 9471 §3.1), so the result is `glue_lost` if such
-// glue does not fit.
+// records. Each target begins at `target_at` of its RDATA. For a referral, `cut` is the label of
+// the queried name at which the delegated zone begins. Glue at or below it is required (RFC 9471
+// §3.1), so the result is `glue_lost` if such glue does not fit.
 Added add_addresses(Kernel& k, uint32_t from, uint32_t to, uint32_t target_at, uint32_t cut,
                     Targets selection) noexcept {
   Added result = Added::all;
-  // find_node overwrites `found.shard`, which a target of `.` needs again.
+  // A target of `.` stands for the owner, whose shard is kept here because find_node overwrites
+  // `found.shard`.
   const Ref owner_shard = k.found.shard;
   uint32_t seen = 0;
   uint32_t record_at = from;
@@ -124,7 +128,8 @@ Added add_addresses(Kernel& k, uint32_t from, uint32_t to, uint32_t target_at, u
     if (node == 0 || seen_before(k, node, seen)) continue;
     if (is_owner) k.found.shard = owner_shard;
     const uint32_t owner = is_owner ? k.name->label_pos[0] : pos;
-    // The targets of an NS RRset all differ, so glue need not be counted and none is left out.
+    // Note the node, so that it is not added twice. Required glue is not noted: its targets all
+    // differ, and it must not be cut off at additional_names_max.
     if (selection != Targets::glue) {
       k.additional[seen] = node;
       seen += 1;
@@ -188,8 +193,8 @@ bool answer_steered(Kernel& k, uint32_t type) noexcept {
   // A name has one CNAME (RFC 2181 §10.1), however many a policy would pick.
   const uint32_t wanted = type == type_cname ? 1 : k.picked.count;
   uint32_t count = 0;
-  // Two endpoints may have the same address. `seen` has one bit for the low five bits of each
-  // address written, so that only a repeated bit needs the full comparison.
+  // Two endpoints may have the same address. `seen` is a quick filter: each address sets
+  // one of its 32 bits, chosen by the last octet. Only a repeated bit needs the full comparison.
   uint32_t seen = 0;
 
   for (uint32_t i = 0; i < wanted; i += 1) {
@@ -281,7 +286,8 @@ bool authority_referral(Kernel& k) noexcept {
 
   if (k.question->dnssec_ok != 0 && !authority_ds_or_proof(k, owner)) return false;
 
-  // Required glue goes first, so that optional sibling glue cannot take its space.
+  // Required glue goes first, so that optional sibling glue cannot take its space. `target_at` is
+  // 0, because the RDATA of an NS record begins with the name.
   const Added glue = add_addresses(k, from, to, 0, k.found.label, Targets::glue);
   if (glue == Added::some) add_addresses(k, from, to, 0, k.found.label, Targets::siblings);
   return glue != Added::glue_lost;
@@ -317,6 +323,7 @@ Synthesis answer_subtree(Kernel& k, uint32_t dname_pos) noexcept {
 
   const uint32_t target_pos = dname_pos + rr_head_size;
   load_name(out, target_pos, k.target);
+  // The octets of the labels in front of the DNAME's owner.
   const uint32_t prefix = name.label_at[k.found.label];
   // RFC 6672 §2.2: YXDOMAIN.
   if (prefix + k.target.size > name_size_max) return Synthesis::too_long;

@@ -69,6 +69,7 @@ void compress_portable(State& state, Block block) noexcept {
 
 #if defined(__x86_64__)
 
+// Whether the processor has SSSE3 (CPUID leaf 1) and the SHA extensions (leaf 7).
 bool have_instructions() noexcept {
   unsigned a = 0, b = 0, c = 0, d = 0;
   if (__get_cpuid(1, &a, &b, &c, &d) == 0 || (c & bit_SSSE3) == 0) return false;
@@ -84,7 +85,8 @@ struct Lanes {
   __m128i before;
 };
 
-// Rounds 4 × from to 4 × (from + 5) - 1, all with round function number `way`.
+// Twenty rounds with round function number `way`, four at a time. They use `w[from]` to `w[from +
+// 4]`, each of which holds four words of the message schedule.
 template <int way>
 AZIMUTH_SHA void rounds_native(Lanes& s, const __m128i* w, size_t from) noexcept {
   for (size_t i = from; i < from + 5; i += 1) {

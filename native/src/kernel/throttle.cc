@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Applies the rate limits of limit.cc to a request and to its answer, and decides what a client
-// over a limit gets: a truncated answer, an error, or nothing. Twin of
+// over a limit gets: a truncated answer, an error, or nothing. Answers are counted by class (a
+// class_ constant such as denial, not the DNS class) and by subject, the name that they are about.
+// An answer has "slipped" if it is sent without its records. Twin of
 // src/serving/answer/throttle.ts.
 #include "src/kernel/kernel.hh"
 
@@ -22,6 +24,8 @@ uint32_t class_of(const Kernel& k) noexcept {
   if (k.question->class_ != class_in) return class_error;
   if (out.rcode == rcode_nxdomain) return class_denial;
   if (out.rcode != rcode_noerror) return class_error;
+  // With records, or truncated: the class that `note_subject` has noted. Of the rest, one without
+  // an authority section is an error, one without AA a referral, and one with AA is NODATA.
   if (out.answers != 0 || out.truncated != 0) return k.about.kind;
   if (out.authorities == 0) return class_error;
   return out.aa == 0 ? class_referral : class_denial;
@@ -52,6 +56,7 @@ void note_subject(Kernel& k, Lookup result) noexcept {
 // Returns true if the request is over the limit of its address or network. Then the RCODE or TC is
 // already set, and no lookup follows.
 bool throttle_request(Kernel& k) noexcept {
+  // A default subject, in case no lookup follows and `note_subject` is not called.
   k.about.kind = class_positive;
   k.about.name = k.name->hash[0];
   if (is_off(k.settings.request_mode) || has_valid_cookie(k)) return false;
@@ -93,6 +98,7 @@ bool throttle_answer(Kernel& k, Verdict& verdict) noexcept {
   k.picked.scope = 0;
   k.opt.error = ExtendedError::none;
 
+  // A client that sent a cookie can retry over UDP with the new one. Any other must use TCP.
   if (k.question->edns != 0 && k.opt.cookie != 0) {
     k.out.rcode = rcode_badcookie;
     verdict = Verdict::Badcookie;

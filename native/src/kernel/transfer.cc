@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Packs the records of a zone's shard into zone transfer messages. The table stores each RRset in
-// wire form (a template), so records are copied and only their names are rewritten. The apex is the
-// question's name, at header_size. `PackPlace` is the cursor from which the next message resumes:
-// `slot` is the node, `half` its RRset or the signatures of that, `rr` the offset in the template,
-// and `fixup` the next pointer to rewrite. Twin of src/serving/transfer/pack-shard.ts.
+// Packs the records of a shard, a part of a zone's names, into zone transfer messages. The table
+// stores each RRset in wire form (a template), so records are copied and only their names are
+// rewritten. The apex is the question's name, at header_size. `PackPlace` is the cursor from which
+// the next message resumes. Its `slot` is the index of the node in the shard's hash table. `half`
+// is twice the index of the node's RRset, plus 1 for its signatures. `rr` is the offset in the
+// template, and `fixup` the index of the next compression pointer to rewrite. Twin of
+// src/serving/transfer/pack-shard.ts.
 #include "src/kernel/transfer.hh"
 
 #include <cstring>
@@ -40,8 +42,9 @@ uint8_t* put_pointer(uint8_t* to, uint32_t target) noexcept {
   return to + 2;
 }
 
-// Expands the compression pointer at offset `cut` of the template `first` into labels, up to the
-// apex. It cannot stay a pointer, because the RRset's other records may be in another message.
+// Expands the compression pointer at offset `cut` of the template `first` into labels, up to
+// the apex. It cannot stay a pointer, because the RRset's other records may be in another message.
+// Returns the new write position.
 uint8_t* put_end(const uint8_t* first, uint32_t cut, const Owner& owner, uint8_t* to) noexcept {
   const uint8_t* at = first + cut;
   // A stored pointer leads to the apex, to the owner, or to labels earlier in the template. Those
@@ -79,6 +82,8 @@ PackStop pack_set(const Table& table, Ref rrset, const Owner& owner, uint8_t* me
     }
 
     uint8_t* const rr = to;
+    // Copy the RR in pieces, and expand each pointer between them. `next` is the first octet of the
+    // template that is not yet copied.
     uint32_t next = place.rr + owner_size;
     uint32_t fixup = place.fixup;
     for (; fixup < head.fixup_count; fixup += 1) {
@@ -108,7 +113,8 @@ PackStop pack_set(const Table& table, Ref rrset, const Owner& owner, uint8_t* me
   return PackStop::Done;
 }
 
-// Packs an RRset of a node if `place.half` is even, or its signatures if it is odd.
+// Packs an RRset of a node if `place.half` is even, or its signatures if it is odd. A steered RRset
+// has no records in the table, and is skipped.
 PackStop pack_half(const Table& table, Ref refs, const Owner& owner, uint8_t* message,
                    PackPlace& place) noexcept {
   const auto& ref = element<RRsetRef>(table, refs, place.half >> 1);
@@ -118,7 +124,8 @@ PackStop pack_half(const Table& table, Ref refs, const Owner& owner, uint8_t* me
     if (!has(ref.flags, RRsetFlag::Signed)) return PackStop::Done;
     return pack_set(table, signatures_at(table, rrset), owner, message, place);
   }
-  // The template has no addresses in its hints, so the caller must handle this RRset.
+  // The template of an SVCB or HTTPS RRset with automatic hints lacks their addresses, so the
+  // caller must handle this RRset.
   if (has(ref.flags, RRsetFlag::Hints)) return PackStop::Hints;
   // The SOA begins and ends the transfer, so it is not packed here.
   if (ref.type == type_soa) return PackStop::Done;

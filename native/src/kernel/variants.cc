@@ -2,8 +2,9 @@
 //
 // Adds the signatures to an RRset that depends on the client. Every RRset that a policy can give, a
 // "variant", was signed in advance, so this file only looks the signatures up by a hash of the
-// written records. Twin of src/serving/answer/variants.ts, whose invariants VA1 and VA2 hold here
-// too.
+// written records. The variants of one name and type share a block: a header, the signing keys, the
+// pilots of a perfect hash, and an entry with the signatures of each variant. Twin of
+// src/serving/answer/variants.ts, whose invariants VA1 and VA2 hold here too.
 #include <cstring>
 
 #include "src/kernel/kernel.hh"
@@ -16,8 +17,8 @@ namespace {
 // Offset of the original TTL in the RDATA of an RRSIG.
 constexpr uint32_t original_ttl_at = 4;
 
-// Returns the block of signatures of a node's RRsetRef `ref`, which must have the flag Variants
-// (layout/table.ts T10).
+// Returns the block of a node's RRsetRef `ref`, which must have the flag Variants. The node has a
+// list of block offsets, one for each RRsetRef, behind its owner name at a multiple of 4.
 Ref variants_at(const Table& table, Ref node, Ref ref) noexcept {
   const auto& head = table.at<Node>(node);
   const Ref refs = node + uint32_t{sizeof(Node)};
@@ -44,7 +45,9 @@ VariantHash hash_record(uint32_t seed, const uint8_t* data, uint32_t size) noexc
   return hash_word(hash, last);
 }
 
-// Returns the ref of the VariantEntry with this hash, or 0. The block is a perfect hash table.
+// Returns the ref of the VariantEntry with this hash, or 0. The high word of the hash selects a
+// bucket. Each bucket has a pilot, a number chosen so that `place_of` gives each variant an entry
+// of its own.
 Ref find_entry(const Table& table, Ref block, VariantHash sum) noexcept {
   const auto& head = table.at<Variants>(block);
   if (head.count == 0) return 0;
@@ -95,6 +98,8 @@ Variant sign_variant(Kernel& k, uint32_t from) noexcept {
   const Ref block = variants_at(k.table, k.found.node, k.found.rrset);
   const uint32_t seed = k.table.at<Variants>(block).seed;
 
+  // Hash the RDATA of the records just written. The hash is a sum, so their order does not matter.
+  // RDLENGTH is at octet 10 of an RR.
   VariantHash sum = {};
   uint32_t count = 0;
   for (uint32_t at = from; at < out.at; count += 1) {
@@ -106,6 +111,7 @@ Variant sign_variant(Kernel& k, uint32_t from) noexcept {
   const Ref entry = find_entry(k.table, block, sum);
   if (entry == 0) return Variant::missing;
 
+  // The TTL must not exceed the original TTL in the signatures (RFC 4034 §3.1.4).
   lower_ttls(out, from,
              read_u32(k.table.at<VariantKey>(key_at(block, 0)).fields + original_ttl_at));
   const uint32_t ttl = ttl_at(out, from);
@@ -116,8 +122,8 @@ Variant sign_variant(Kernel& k, uint32_t from) noexcept {
   return put_signatures(k, block, entry, ttl) ? Variant::written : Variant::full;
 }
 
-// Returns the ref of the NSEC or NSEC3 that denies the steered RRset that was found (denial.ts
-// DE4), or 0.
+// For a steered RRset that has no record for this client: returns the ref of the name's NSEC or
+// NSEC3 without that type, or 0 if the RRset is not signed.
 Ref find_nodata(const Kernel& k) noexcept {
   if (!has_variants(k)) return 0;
   const Ref block = variants_at(k.table, k.found.node, k.found.rrset);

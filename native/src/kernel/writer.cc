@@ -17,6 +17,7 @@ constexpr uint32_t opt_head_size = 11;
 // Octets of the client subnet option in front of its address.
 constexpr uint32_t ecs_size = 8;
 
+// Makes the owner of each RR in [from, end) a pointer to `owner_pos`.
 void patch_owners(uint8_t* from, const uint8_t* end, uint32_t owner_pos) noexcept {
   for (uint8_t* at = from; at < end; at += rr_head_size + read_u16(at + 10)) {
     write_pointer(at, owner_pos);
@@ -29,8 +30,8 @@ uint32_t next_rr(const uint8_t* message, uint32_t rr) noexcept {
   return rr + rr_head_size + read_u16(message + rr + 10);
 }
 
-// Returns the offset of the pointer or root label that ends the name in the RR at `rr`, or 0 if the
-// RR does not end there.
+// For the RR at `rr`, whose RDATA is one name: returns the offset of the pointer or root label that
+// ends the name, or 0 if the RDATA does not end with it.
 uint32_t end_of_labels(const uint8_t* message, uint32_t rr) noexcept {
   const uint32_t next = next_rr(message, rr);
   for (uint32_t at = rr + rr_head_size; at < next; at += 1u + message[at]) {
@@ -152,7 +153,9 @@ void shorten_servers(Writer& out, uint32_t from, const NameScratch& name) noexce
     const uint32_t suffix_pos = m[end] == 0 ? root : read_u16(m + end) & pointer_max;
     if (suffix_pos > root) continue;
 
-    // Drop leading labels from both names until they have the same length, and compare them.
+    // Find the longest suffix that the remaining labels of server and question have in common. Each
+    // round drops the first label of the longer one, or of both if they are equally long and
+    // differ.
     for (uint32_t pos = header_size; at < end && pos < suffix_pos;) {
       const uint32_t server_size = end - at;
       const uint32_t query_size = suffix_pos - pos;
@@ -170,8 +173,8 @@ void write_pointer(uint8_t* to, uint32_t pos) noexcept { write_u16(to, pointer |
 
 bool pointable(uint32_t pos) noexcept { return pos <= pointer_max; }
 
-// Begins one RR of `data_size` octets at the write position; the octets of `ttl` in memory are in
-// wire order.
+// Writes the head of an RR of class IN with `data_size` octets of RDATA. `ttl` is the four wire
+// octets as a word in memory. Returns the address of the RDATA, or null if the RR does not fit.
 uint8_t* begin_rr(Writer& out, uint32_t owner_pos, uint32_t type, uint32_t ttl,
                   uint32_t data_size) noexcept {
   if (!fits(out, rr_head_size + data_size)) return nullptr;
