@@ -13,11 +13,12 @@
  * Invariants
  *   N1  When a home fails, only its clients move, and all of them to one other machine.
  *   N2  A new member wins a place with a probability equal to its share of the total weight.
- *   N3  A home with a reduced weight (slow start, relief) keeps a matching fraction of its clients,
- *       relative to the fraction of weight that its substitute has.
+ *   N3  A home with a reduced weight, for example while it recovers, keeps a matching fraction of
+ *       its clients, relative to the fraction of weight that its substitute has.
  *   N4  The name is the owner of the records in the answer, since resolvers cache them under it: the
  *       name that was asked under a wildcard, the target after a CNAME. An ALIAS has the machines of its target.
- *   N5  Where answers must stay within a bundle (choose.ts R5), they have one endpoint.
+ *   N5  Where only some combinations of endpoints are signed (`picked.bundled`), an answer has one
+ *       endpoint.
  *
  * Twin: native/src/kernel/affinity.cc.
  */
@@ -167,8 +168,8 @@ function stepsOf(k: Kernel, endpoints: number, member: number): number {
 
 /**
  * Returns the member that wins for `key` and is not among the first `taken` of `k.members`, or 0.
- * If `shift` is OWN_SHIFT, all members compete with their full weights. If it is ANSWERS_SHIFT,
- * only the working members compete.
+ * `shift` selects a flag of the members. With OWN_SHIFT, all that have the queried family compete,
+ * with their full weights. With ANSWERS_SHIFT, only those that work compete.
  */
 function findMember(
   k: Kernel,
@@ -179,12 +180,12 @@ function findMember(
 ): number {
   const { plans } = k;
   const group = (k.groups[0]! & ROW_MASK) * PLAN_ROW_WORDS;
-  // The group has 2^bits slots for draws. 0 means that its members are only compared.
+  // A large group has 2^bits slots, each of which names a member. `bits` is 0 for a small group.
   const bits = (plans[group]! & 0xffff) > COMPARED_MAX ? plans[group]! >>> 16 : 0;
   const first = group + FIRST_MEMBER;
   const end = first + (plans[group]! & 0xffff) * MEMBER_WORDS;
 
-  // In a large group, try random draws first (draw.ts).
+  // In a large group, drawing a slot by a hash is cheaper than comparing all members (draw.ts).
   for (let n = 0; bits !== 0 && n < GROUP_DRAWS_MAX; n += 1) {
     const point = mixHash(key ^ Math.imul(n + 1, GOLDEN | 0)) | 0;
     const slot = point >>> (32 - bits);
@@ -192,14 +193,16 @@ function findMember(
     const memberNumber = (plans[end + (slot >> 1)]! >>> ((slot & 1) << 4)) & 0xffff;
     const member = first + (memberNumber - 1) * MEMBER_WORDS;
     if (memberNumber === 0 || !isFree(k, member, taken, shift)) continue;
-    // `accept` includes the slow start (draw.ts), which is taken out again for a home.
+    // `accept` is the fraction of draws that the member takes, and is lowered while it recovers. A
+    // home must not depend on health, so the test below scales it back up by RAMP_STEPS / steps.
     const steps = shift === OWN_SHIFT ? stepsOf(k, endpoints, member) : RAMP_STEPS;
     const accept = plans[member + ACCEPT]! & ACCEPT_MASK;
     // The 15 bits of `point` after those of the slot decide whether the member accepts the draw.
     if (((point << bits) >>> 17) * steps < accept * RAMP_STEPS) return member;
   }
 
-  // Compare all members: the lowest cost per weight wins (choose.ts R1).
+  // Compare all members by rendezvous hashing: the cost is a hash of member and key, and the lowest
+  // cost per weight wins.
   let best = 0;
   let bestCost = 0;
   let bestWeight = 0;

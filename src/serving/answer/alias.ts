@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes one link of an alias chain: a CNAME, static or steered, or a DNAME with its synthesized
- * CNAME. resolve.ts calls it for each alias that a lookup finds.
+ * Writes one link of an alias chain: a CNAME, static or steered, or a DNAME (SUBTREE_ALIAS) with
+ * its synthesized CNAME. resolve.ts calls it for each alias that a lookup finds. `depth` is the
+ * number of aliases already followed. A target is the RDATA of the CNAME just written.
  *
  * RFC 1034 §4.3.2, step 3a; RFC 6672 §3.2. Twin: part of native/src/kernel/answer.cc.
  */
@@ -76,6 +77,9 @@ export function followAlias(
   return ENDED;
 }
 
+/**
+ * Picks the target of a steered CNAME, and writes and signs the record. Returns as `followAlias`.
+ */
 function followSteered(k: Kernel, slab: TableViews, slot: number): number {
   const recordAt = k.out.at;
   const outcome = steer(k, slab, slot, TYPE_CNAME);

@@ -5,8 +5,8 @@
  * verdict is the outcome of a request. SLOW, the slow path, passes it on to the transfer thread.
  *
  * `answer` is the whole path. Its middle step is resolve.ts, which follows aliases (alias.ts) and
- * writes the end of the chain (conclude.ts). These four files hold the control flow. Parse, lookup,
- * pick and respond each do one job, and make no decisions for one another.
+ * writes the end of that chain (conclude.ts). These four files hold the control flow. Parse,
+ * lookup, pick and respond each do one job, and make no decisions for one another.
  *
  * Invariants
  *   E1  Every request ends in exactly one of: no answer, an answer, an error, or the slow path with
@@ -59,17 +59,17 @@ export function answer(k: Kernel, slab: TableViews, slot: number): number {
 
   const udp = slab.u8[slot + PACKET_SLOT_TRANSPORT] === TRANSPORT_UDP;
   verdict = beginAnswer(k, slab, slot, verdict, udp);
-  // `limited` means that rate limits apply, not that one is exceeded. `throttleRequest` returns
-  // true if one is, and has then set RCODE or TC, so that no lookup follows.
-  const limited = udp && isLimited(k);
+  // `throttleRequest` returns true if a rate limit is exceeded. It has then set RCODE or TC, so
+  // that no lookup follows.
+  const hasLimits = udp && isLimited(k);
   if (verdict !== VERDICT_OK) reject(k, slab, slot, verdict);
-  else if (!(limited && throttleRequest(k, slab, slot))) resolve(k, slab, slot);
+  else if (!(hasLimits && throttleRequest(k, slab, slot))) resolve(k, slab, slot);
   // EDNS options or a forwarded zone may also send the request to the slow path. `resolve` notes
   // that only in the slot, so `verdict` can still be OK.
   const outcome = slab.u8[slot + PACKET_SLOT_VERDICT];
   if (outcome === VERDICT_SLOW) return passOn(k, slab, slot, verdict);
 
-  if (limited) verdict = throttleAnswer(k, slab, slot, verdict);
+  if (hasLimits) verdict = throttleAnswer(k, slab, slot, verdict);
   if (verdict === DROPPED) return drop(slab, slot);
   return finishAnswer(k, slab, slot, verdict);
 }

@@ -67,6 +67,7 @@ export function answerCached(k: Kernel, slab: TableViews, slot: number): boolean
 
   if (q.edns !== 0) {
     k.opt.error = 0;
+    // Neither an extended RCODE nor an ECS scope, hence the two zeros.
     writeOpt(out, q, 0, k.udpSizeMax, 0);
     appendOptions(k);
   }
@@ -84,7 +85,8 @@ export function answerCached(k: Kernel, slab: TableViews, slot: number): boolean
  */
 function isAllowed(k: Kernel, cache: TableViews, slab: TableViews, slot: number): boolean {
   const { name, cacheKey: key } = k;
-  // The key of the rules is the zone's apex, without type and class.
+  // The key of the rules is the zone's apex: octets [from, to) of the name, without type and class
+  // (`question`). `variant` holds flags that tell entries of one name and question apart.
   key.from = name.labelAt[name.labelCount - k.found.apexLabels]!;
   key.to = name.size;
   key.question = 0;
@@ -152,6 +154,7 @@ function copyAnswer(
   if (size < 0 || ageSecs >= cache.u32[(entry + FORWARD_ENTRY_TTL_SECS) >> 2]!) return false;
 
   const message = dataAt(cache, entry);
+  // The RCODE is the low four bits of octet 3. The header's record counts are at 6, 8 and 10.
   out.rcode = cache.u8[message + 3]! & 15;
   if (q.edns !== 0) {
     // Only our own zones have these options, so no space is reserved for them.

@@ -2,7 +2,9 @@
 /**
  * The pickers: algorithms that select n working endpoints from the groups of a plan, in the order
  * of the answer. They are rendezvous hashing, weighted round robin (wrr), random, independent and
- * all. pick.ts has already put the groups that serve the client into `k.groups`.
+ * all. pick.ts has already put the groups that serve the client into `k.groups`. A member is one
+ * endpoint of a group. `gather` lists the candidates in `k.members` and `k.weight`, and `count` is
+ * their number. To take a member is to add its endpoint to `k.picked`.
  *
  * The set of pickers is fixed, because each needs a twin in C++ that gives the same octets. So they
  * use integers only, get the random number and the cursor as arguments, and share a table of
@@ -15,14 +17,16 @@
  *   R1  Rendezvous: the endpoint with the least −log2(U) / weight wins, U drawn by a hash of
  *       (client key, endpoint). A weight change of δ moves about δ of the clients, and only between
  *       the endpoints concerned.
- *   R2  Wrr: a Weyl sequence with the golden ratio. After N picks each endpoint had its exact share
- *       of N within a small constant, in every window; no state but one counter.
+ *   R2  Wrr: step n picks at the point n × golden ratio, modulo 1 (a Weyl sequence). In any N
+ *       successive picks each endpoint gets its exact share, within a small constant. The only
+ *       state is one counter.
  *   R3  Products stay below 2^53, so doubles and u64 agree: costs are below 2^29, weights below
  *       2^21, weights of groups below 2^24, sums of weights below 2^30.
  *   R4  Hashes pass between functions as signed words: an unsigned one beyond 2^31 would be boxed,
  *       and the hot path allocates nothing.
- *   R5  A bundled answer has members of one bundle only, since no other sets are signed
- *       (src/steering/rules/bundles.ts). Its first endpoint is the one that `answers: 1` would give.
+ *   R5  A bundle is a few members of a group whose combinations are signed in advance
+ *       (src/steering/rules/bundles.ts). A bundled answer has members of one bundle only. Its first
+ *       endpoint is the one that `answers: 1` would give.
  *
  * Thaler and Ravishankar 1998 (rendezvous); Mosko et al. and Schindelhauer 2005 (weighted form).
  * Twin: native/src/kernel/choose.cc.
@@ -91,8 +95,8 @@ export function choose(
     }
   }
 
-  // A group is updated before its plan, so its last member may just have been forced down. Then
-  // pick among the members that are down (`dead` is 1), as a moment before.
+  // A group is updated before its plan, so the plan may still name a group whose last member was
+  // just forced down. Then the second call lists the members that are down too (`dead` is 1).
   let count = gather(k, 0);
   if (count === 0) count = gather(k, 1);
   if (!isLarge) picked.choices = count;
@@ -124,7 +128,8 @@ export function chooseBundled(
   choose(k, ignoresAnswerCount ? PICKER_RANDOM : picker, 1, endpoints, key);
   if (picked.count === 0) return;
 
-  // With 1, the list includes the endpoint just picked; with 0, it has only the others.
+  // `all` and `independent` choose among the whole bundle, so their list includes the endpoint just
+  // picked (1). The other pickers keep that endpoint, and list only the rest (0).
   const count = gatherBundle(k, ignoresAnswerCount ? 1 : 0);
   if (count === 0) return;
   if (ignoresAnswerCount) {

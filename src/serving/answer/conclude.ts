@@ -3,6 +3,8 @@
  * Writes the result of the last lookup of an alias chain: static or steered data, a negative answer
  * or a referral, with the DNSSEC proofs. An answer that does not fit is truncated. An RRset is
  * "tailored" if it may depend on the client: it is steered, or it has address hints (hints.ts).
+ * Each form of it, a "variant", is signed in advance. An "expansion" is an answer from a wildcard
+ * (`found.synthesized`). It needs a proof that the name itself does not exist.
  *
  * RFC 1034 §4.3.2, step 3. Twin: part of native/src/kernel/answer.cc.
  */
@@ -197,7 +199,7 @@ function concludePicked(k: Kernel, type: number): boolean {
 
 /**
  * Adds signatures, proofs and additional addresses for the RRset written at message offset `from`.
- * Returns false if the answer is SERVFAIL.
+ * Returns false if the answer is SERVFAIL; a truncated answer gives true.
  */
 function concludeTailored(k: Kernel, from: number, targetAt: number): boolean {
   const to = k.out.at;
@@ -240,8 +242,8 @@ function fail(k: Kernel): void {
 }
 
 /**
- * Picks endpoints for the steered RRset that was found, and returns a PICK_ outcome. A denial has
- * ECS scope 0, unless it depends on the client (pick.ts D8).
+ * Picks endpoints for the steered RRset that was found, and returns a PICK_ outcome. PICK_NONE
+ * means NODATA. Such a denial has ECS scope 0, unless other clients may get records (`isWithheld`).
  */
 export function steer(k: Kernel, slab: TableViews, slot: number, type: number): number {
   const c = k.counters;
@@ -291,8 +293,8 @@ export function negativeSteered(k: Kernel): void {
   const { proof } = k;
   const ttl = negativeTtlOf(k);
   if (k.question.dnssecOk !== 0 && isSignedZone(k.table, k.found.zone)) {
-    // The name's usual NSEC or NSEC3 lists the type, so the proof needs the version without it
-    // (denial.ts DE4).
+    // The name's usual NSEC or NSEC3 lists the type, so the proof needs a second version without
+    // it, which was signed in advance.
     proof.nodata = findNodata(k);
     proof.nodataTtl = ttl;
     if (proof.nodata === 0) {

@@ -3,8 +3,8 @@
  * Checks and creates DNS server cookies. A valid cookie proves that the client has received an
  * answer at its address before.
  *
- *   server cookie := version 1 | reserved 3 | time 4 | SipHash-2-4 of
- *                    client cookie 8 | the 8 octets before | client address 4 or 16
+ *   server cookie := version (1 octet) | reserved (3) | time (4) | hash (8)
+ *   hash          := SipHash-2-4 of client cookie (8) | version, reserved, time | client address
  *
  * The server keeps no state per client, and accepts the cookies of every server with the same
  * secret. An anycast service needs that.
@@ -111,6 +111,7 @@ function findCookieSecret(k: Kernel, now: number, size: number): number {
   const high = readLittleEndian32(q.cookie, HASH_AT + 4);
   for (let i = 0; i < settings.u8[SETTINGS_COOKIE_SECRET_COUNT]!; i += 1) {
     sipHash(k, i, size);
+    // One test for both halves, so that the time does not show where they differ (C3).
     if (((opt.sip[0]! ^ low) | (opt.sip[1]! ^ high)) === 0) return i;
   }
   return -1;
@@ -125,6 +126,10 @@ function readLittleEndian32(octets: Uint8Array, at: number): number {
   return octets[at]! | (octets[at + 1]! << 8) | (octets[at + 2]! << 16) | (octets[at + 3]! << 24);
 }
 
+/**
+ * Writes a new server cookie, made with secret 0, behind the client cookie in `opt.cookieOut`.
+ * `size` is that of the hash input, which already has the client's address.
+ */
 function makeCookie(k: Kernel, now: number, size: number): void {
   const { cookieOut, hashed, sip } = k.opt;
   for (let i = 0; i < CLIENT_COOKIE_SIZE; i += 1) hashed[i] = cookieOut[i]!;
@@ -152,7 +157,8 @@ function sipHash(k: Kernel, secret: number, size: number): void {
   const key = k.settings.i32;
   const at = (SETTINGS_COOKIE_SECRETS + secret * COOKIE_SECRET_SIZE) >> 2;
   // The state v0 to v3 of SipHash is a, b, c and d; `a` is the low half and `aHigh` the high half.
-  // The constants are SipHash's own.
+  // The constants are SipHash's own. In an addition, the comparison gives the carry into the high
+  // half.
   let a = key[at]! ^ 0x70736575;
   let aHigh = key[at + 1]! ^ 0x736f6d65;
   let b = key[at + 2]! ^ 0x6e646f6d;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Updates the statistics of a request: transport, type, zone, RCODE and sizes. Every request is
- * counted with exactly one outcome (answer.ts E1).
+ * counted with exactly one outcome. A COUNTER_ constant is an index into `k.counters`.
  *
  * Twin: part of native/src/kernel/answer.cc.
  */
@@ -35,6 +35,7 @@ import { SEGMENT_SIZE, ZONE_TALLY } from "../../base/layout/gen/table.ts";
 import { HEADER_SIZE } from "../../base/layout/limits.ts";
 import type { Kernel } from "./scratch.ts";
 
+/** The counter of each RCODE, from 0 to 6. */
 const RCODE_COUNTERS = new Int32Array([
   COUNTER_NOERROR,
   COUNTER_FORMERR,
@@ -54,11 +55,15 @@ export function countRequest({ counters: c }: Kernel, transport: number, size: n
 
 /** Counts the query type. `parse` leaves type 0 if the request is no query or has no question. */
 export function countType({ question: { type }, counters: c }: Kernel): void {
+  // TYPE_WORDS maps an RR type to its counter. Entry 0 is that of all other types.
   const counter = TYPE_WORDS[type < TYPE_WORDS.length ? type : 0]!;
   c[counter] = c[counter]! + 1;
 }
 
-/** Counts a request of `size` octets that is dropped or takes the slow path. */
+/**
+ * Counts a request of `size` octets that is left to the transfer thread (SLOW) or dropped. A
+ * dropped one is either shorter than a header, or a response.
+ */
 export function countUnanswered({ counters: c }: Kernel, verdict: number, size: number): void {
   const dropped = size < HEADER_SIZE ? COUNTER_DROPPED_SHORT : COUNTER_DROPPED_RESPONSE;
   const counter = verdict === VERDICT_SLOW ? COUNTER_SLOW : dropped;
@@ -83,10 +88,12 @@ export function countAnswer(k: Kernel, verdict: number, sizeOut: number): void {
 
 /** Counts the answer for the zone of the question. */
 export function countZone({ table, found, counters: c }: Kernel): void {
+  // The counters of zones follow the fixed ones. A zone's tally is its index among them.
   const counter = COUNTER_BLOCK_WORDS + table.u16[(found.zone + SEGMENT_SIZE + ZONE_TALLY) >> 1]!;
   if (counter < c.length) c[counter] = c[counter]! + 1;
 }
 
+/** Counts a positive answer, or a chain that stops after an alias. */
 export function countHit(k: Kernel): void {
   k.counters[COUNTER_HIT] = k.counters[COUNTER_HIT]! + 1;
 }

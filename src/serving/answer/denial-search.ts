@@ -4,8 +4,10 @@
  * and split into denial segments. The search first selects a segment by its first key, and then an
  * entry in it.
  *
- * Why each entry has a prefix of its key: in a large zone these entries are not in the processor's
- * cache, and reading the whole key would add one more memory access to each step.
+ * The key is the hash of the owner for NSEC3 (`proof.hashed`), and its labels from the apex
+ * outwards for NSEC. Each entry also has the start of its key as a number, the prefix. In a large
+ * zone the entries are not in the processor's cache, and reading the whole key would add one more
+ * memory access to each step.
  *
  * Why interpolation: hashes are evenly distributed, so the first guess of a position is nearly
  * right. Two or three steps replace eleven of a binary search.
@@ -33,6 +35,7 @@ import { DENIAL_GUESSES_MAX, DENIAL_SEARCH_STEPS_MAX } from "../../base/layout/l
 import { keyPrefix } from "../table/denial-key.ts";
 import type { Kernel } from "./scratch.ts";
 
+/** Offset of the first entry in a denial segment. */
 const ENTRIES = SEGMENT_SIZE + DENIAL_SIZE;
 
 /**
@@ -54,6 +57,8 @@ export function searchDenial(k: Kernel, key: Uint8Array, size: number): void {
     ]!;
 
   const entries = table.u32[(p.segment + SEGMENT_SIZE + DENIAL_ENTRY_COUNT) >> 2]!;
+  // `low` counts the entries of the segment whose key is at most `key`. The first is known to be
+  // one. After a wrap-around the search is skipped, which leaves the last entry.
   let low = wrapsAround ? entries : 1;
   let high = entries;
   for (let step = 0; step < DENIAL_SEARCH_STEPS_MAX && low < high; step += 1) {

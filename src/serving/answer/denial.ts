@@ -15,10 +15,10 @@
  *        exist.
  *   DE2  No record is written twice into one answer.
  *   DE3  The TTL of a proof is at most that of the negative SOA (RFC 9077 §3).
- *   DE4  The chain lists every type that a steered name is configured for. If the name has no
- *        record of such a type for this client, a second version of its NSEC or NSEC3, without that
- *        type, replaces the first everywhere in the answer. Validators refuse an answer that has
- *        both.
+ *   DE4  A zone's chain lists every type that a steered name is configured for. But the name may
+ *        have no record of such a type for this client. Then `p.nodata` refers to a second version
+ *        of its NSEC or NSEC3, without that type. It replaces the first everywhere in the answer,
+ *        because validators refuse an answer that has both.
  *
  * RFC 4035 §3.1.3, RFC 5155 §7.2. Twin: native/src/kernel/denial.cc.
  */
@@ -244,8 +244,8 @@ function writeMatching(k: Kernel, name: NameScratch, label: number): number {
 }
 
 /**
- * Computes the NSEC3 hash of a suffix into `proof.hash`: H(H(… H(name || salt) … || salt) || salt)
- * (RFC 5155 §5).
+ * Computes the NSEC3 hash of a suffix, or with `star` 1 of the wildcard below it, into
+ * `proof.hash`: H(H(… H(name || salt) … || salt) || salt) (RFC 5155 §5).
  */
 function hashSuffix(k: Kernel, name: NameScratch, label: number, star: number): void {
   const { proof: p, table } = k;
@@ -317,7 +317,10 @@ function findOwnerNode(k: Kernel, name: NameScratch): number {
   return findNode(table, p.found, owner, 0);
 }
 
-/** Writes the NSEC of a node. `pos` is the message offset of its owner name, or −1. */
+/**
+ * Writes the NSEC of a node. `pos` is the message offset of its owner name, or −1 if that name is
+ * not in the message yet.
+ */
 function writeNsec(k: Kernel, name: NameScratch, node: number, shard: number, pos: number): number {
   const { table } = k;
   const ref = findRRset(table, node, TYPE_NSEC);
@@ -353,6 +356,8 @@ function writeNsec3(k: Kernel, name: NameScratch): number {
     rrset = p.nodata + size;
     flags = RRSET_FLAG_SIGNED;
   }
+  // The owner is the hash label in `p.label`, from offset 0. It is not in the message yet, hence
+  // −1.
   return writeDenialRecord(k, name, rrset, flags, p.label, 0, HASH_LABEL_SIZE, -1);
 }
 
@@ -402,7 +407,10 @@ function writeDenialRecord(
   return WRITTEN;
 }
 
-/** Copies an RRset and spells out its owner in the first RR. The other RRs point to that name. */
+/**
+ * Copies an RRset and spells out its owner in the first RR. The other RRs point to that name.
+ * Returns the number of RRs, or 0 if they do not fit.
+ */
 function copyOwned(
   k: Kernel,
   rrset: number,

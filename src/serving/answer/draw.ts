@@ -11,7 +11,8 @@
  * Invariants
  *   V1  When an endpoint fails, only its own clients move: the draws of all other clients end where
  *       they did before. When it recovers, its clients return.
- *   V2  Shares follow the weights exactly: `accept` corrects the rounding of the number of slots.
+ *   V2  Shares follow the weights exactly: a member accepts only a fraction of its draws (its
+ *       `accept` word), which corrects the rounding of its number of slots.
  *   V3  After GROUP_DRAWS_MAX draws all members are compared, so that the last working one is
  *       found. This is slow, but happens only when nearly all members are down.
  *
@@ -43,6 +44,10 @@ import {
 } from "./members.ts";
 import type { Kernel } from "./scratch.ts";
 
+/**
+ * Word offset, in a group, of its three sums of weights. `picked.kind` selects one: 0 for A, 1 for
+ * AAAA, 2 for other types.
+ */
 const GROUP_WEIGHTS = GROUP_WEIGHT_V4 >> 2;
 /** A sum of weights has 24 bits. The top octet of its word holds a part of the group's seed. */
 const SUM_MASK = 0xffffff;
@@ -149,7 +154,8 @@ export function draw(
     }
 
     if (isRoundRobin && picked.count < answers) {
-      // Advance the stored cursor too, so that other hints of this answer start at the final step.
+      // Round robin uses up one step for each draw. The cursor is stored, so that a further pick
+      // for this answer (an SVCB address hint) starts at the step that succeeded.
       cursors[picked.row] = cursors[picked.row]! + 1;
       step = cursors[picked.row]!;
     }
@@ -160,6 +166,7 @@ export function draw(
   }
 }
 
+/** Whether the member's endpoint is already among the picked ones. */
 function isTaken(k: Kernel, endpoints: number, member: number): boolean {
   const { picked } = k;
   // Take the member tentatively, to get its endpoint just after the picked ones.
@@ -173,8 +180,8 @@ function isTaken(k: Kernel, endpoints: number, member: number): boolean {
 }
 
 /**
- * Takes the best eligible member that is not yet taken, when the draws have failed (V3). Returns
- * false if there is none.
+ * Takes the best eligible member that is not yet taken, when the draws have found too few (V3).
+ * `eligibleBit` is the bit that its `share` word must have. Returns false if there is none.
  */
 function compareAll(
   k: Kernel,

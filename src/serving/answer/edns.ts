@@ -178,6 +178,7 @@ function appendRequested(k: Kernel): void {
   if ((q.options & HAS_EXPIRE) !== 0 && q.type === TYPE_SOA && out.answers !== 0) appendExpire(k);
 }
 
+/** Appends two ZONEVERSION options: one with the zone's serial, and one with the table's digest. */
 function appendVersions({ out, opt, table, root }: Kernel): void {
   const at = beginOption(out, OPTION_ZONEVERSION, ZONEVERSION_SIZE);
   out.packet[at] = opt.zoneLabels;
@@ -238,6 +239,7 @@ function errorOf({ out, opt, settings }: Kernel): number {
   return out.rcode === RCODE_NOERROR ? ERROR_STALE_ANSWER : 0;
 }
 
+/** Whether `size` octets fit. Unlike `fits` of writer.ts, it may use the space reserved for OPT. */
 function fits(out: Writer, size: number): boolean {
   return out.at + size <= out.limit;
 }

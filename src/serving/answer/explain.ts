@@ -48,7 +48,10 @@ export interface ExplainedSteering {
   /** Length of the network's prefix in the map. */
   readonly networkBits: number;
   readonly scope: number;
-  /** The cause of the ECS scope: map, stage, shares, trial or endpoints. Absent for scope 0. */
+  /**
+   * The step that set the ECS scope: the map, or a hash of the client for a staged change (stage),
+   * a branch (shares), a trial or the endpoints. Absent for scope 0.
+   */
   readonly scopeCause?: string;
   /** The number of the row in plan memory that decided, and its state: one of `planStates`. */
   readonly planRow: number;
@@ -56,9 +59,15 @@ export interface ExplainedSteering {
   readonly picker: string;
   /** With the picker `name`: the number of endpoints of a POP that the name uses. */
   readonly machines?: number;
-  /** The branch that answered, if the policy has shares: its id as a policy. */
+  /**
+   * If the policy divides its clients among other policies (shares): the id of the one that
+   * answered.
+   */
   readonly branch?: string;
-  /** The zone is signed, and the policy has so many combinations that an answer stays within a bundle. */
+  /**
+   * The zone is signed, and the policy has too many combinations of endpoints to sign them all. So
+   * an answer stays within one small set of endpoints, a bundle.
+   */
   readonly bundled?: true;
   readonly ttlSecs: number;
   /** No endpoint of the policy works, so its all-down rule gave the answer. */
@@ -66,7 +75,7 @@ export interface ExplainedSteering {
   readonly candidates: readonly ExplainedCandidate[];
 }
 
-/** A pick for a hint of SVCB or HTTPS that is filled in. */
+/** The pick of endpoints for an automatic address hint of an SVCB or HTTPS record. */
 export interface ExplainedHint {
   /** ipv4hint or ipv6hint. */
   readonly key: string;
@@ -79,7 +88,7 @@ export interface Explanation {
   readonly serial: number;
   /** The answer comes from a wildcard. */
   readonly synthesized: boolean;
-  /** A REFLECT record has decided the answer. */
+  /** A REFLECT record has answered with the address of the resolver or of the client subnet. */
   readonly reflected: boolean;
   /**
    * How the answer was steered. Null if it was not, or if it has hints, which are explained
@@ -158,10 +167,11 @@ function explainSteering(k: Kernel): ExplainedSteering {
   const maps = k.root + u32[(k.root + t.SEGMENT_SIZE + t.DIRECTORY_MAPS) >> 2]!;
   const map = u32[(maps + table.u16[(policy + t.POLICY_MAP) >> 1]! * 4) >> 2]!;
 
-  // The region after the last one of the map is this server's own site (pick.ts D4).
+  // The region after the last one of the map is this server's own site.
   const isSite = picked.region >= u32[(map + t.SEGMENT_SIZE + t.MAP_REGION_COUNT) >> 2]!;
   const row = readPlan(k.plans, picked.row);
-  // `picked.kind` is the bit of the queried family. A trial replaces the plan's groups by one.
+  // `picked.kind` is the bit of the queried family. A trial sends a few clients to another POP,
+  // whose one group then replaces those of the plan.
   const serving = row.entries.filter(({ families }) => ((families >> picked.kind) & 1) !== 0);
   const groups =
     picked.isTrial === 0 ? serving.map(({ group }) => group) : [k.groups[0]! & ROW_MASK];
@@ -189,7 +199,9 @@ function explainSteering(k: Kernel): ExplainedSteering {
   };
 }
 
-/** Names the branch that answered, if the name's policy has shares (pick.ts D6). */
+/**
+ * Names the branch that answered, if the name's policy divides its clients among other policies.
+ */
 function describeBranch({ table, picked }: Kernel, steering: number): { branch?: string } {
   const { u32 } = table;
   if (picked.branch === picked.policy) return {};

@@ -14,9 +14,10 @@
  *       looked for by a pick. The scope is the longest of all picks.
  *   H3  `wrr` advances by one step for each plan row and answer. So the hints of both families, and
  *       of several records, name the same endpoint.
- *   H4  An RRset that is signed in advance must have few variants. So only its first steered target
- *       gets steered hints, and these are addresses of one endpoint: the first that is picked. The
- *       other family is left out unless its own pick has that endpoint too.
+ *   H4  If each possible form (variant) of the RRset is signed in advance, there must be few. So
+ *       only its first steered target gets steered hints, and these are addresses of one endpoint:
+ *       the first that is picked. The other family is left out unless its own pick has that
+ *       endpoint too.
  *
  * RFC 9460 §2.2, §2.5.2, §7.3. Twin: native/src/kernel/hints.cc.
  */
@@ -62,6 +63,7 @@ export function answerHinted(k: Kernel, slab: TableViews, slot: number): boolean
   let rr = rrset + RRSET_SIZE;
 
   hints.active = 1;
+  // `home` keeps the shard of this RRset, because looking up a target overwrites `found.shard`.
   hints.home = found.shard;
   hints.looked = 0;
   hints.picks = 0;
@@ -186,6 +188,7 @@ function putStatic(k: Kernel, ref: number, key: number): boolean {
   const count = table.u16[(rrset + RRSET_COUNT) >> 1]!;
   const width = widthOf(key);
   const first = rrset + RRSET_SIZE;
+  // The TTL is at octet 6 of an RR.
   lowerTtl(k, get32(table.u8, first + 6));
 
   if (!putHead(k, key, count * width)) return false;
@@ -255,6 +258,7 @@ function pickFor(k: Kernel, slab: TableViews, slot: number, ref: number, type: n
   const random = slab.i32[(slot + PACKET_SLOT_RANDOM) >> 2]!;
   const localPolicy = dataOf(k, ref);
   const client = slot + PACKET_SLOT_CLIENT;
+  // The last argument is `isSingle`: a signed hint uses only one endpoint (H4).
   const outcome = pick(k, localPolicy, type, slab.u8, client, family, random, hasVariants(k));
 
   hints.picks += 1;
@@ -312,6 +316,7 @@ function copy(k: Kernel, from: number, to: number): boolean {
 function lowerTtl(k: Kernel, ttl: number): void {
   if ((ttl ^ SIGN) < (k.hints.ttl ^ SIGN)) k.hints.ttl = ttl;
 }
+/** Flipping this bit in both words makes a signed comparison unsigned. */
 const SIGN = 1 << 31;
 
 /** Reads a big-endian word. It is signed, so that no value is boxed. */

@@ -39,21 +39,25 @@ import {
 } from "./options.ts";
 import type { Kernel } from "./scratch.ts";
 
-/** Returns the parser's verdict, corrected for the transport and the settings. */
+/**
+ * Returns the parser's verdict, corrected for the transport and the settings. PROBE is a request
+ * without a question, which only asks for a cookie. The BAD_ bits mark malformed options.
+ */
 export function judge(k: Kernel, verdict: number, transport: number): number {
   if (verdict !== VERDICT_OK && verdict !== VERDICT_PROBE) return verdict;
 
   const { options, type } = k.question;
   if (options !== 0) {
     if (isStream(transport) && (options & BAD_KEEPALIVE) !== 0) return VERDICT_FORMERR;
-    if ((options & BAD_COOKIE) !== 0 && hasCookies(k)) return VERDICT_FORMERR;
+    if ((options & BAD_COOKIE) !== 0 && areCookiesEnabled(k)) return VERDICT_FORMERR;
   }
 
-  if (verdict === VERDICT_PROBE) return hasCookies(k) ? VERDICT_PROBE : VERDICT_FORMERR;
+  if (verdict === VERDICT_PROBE) return areCookiesEnabled(k) ? VERDICT_PROBE : VERDICT_FORMERR;
   if ((options & HAS_EXPIRE) !== 0 && type === TYPE_SOA && isExpireSlow(k)) return VERDICT_SLOW;
   return isTransfer(type, transport === TRANSPORT_UDP) ? VERDICT_SLOW : VERDICT_OK;
 }
 
+/** Whether the transfer thread must answer queries with the EDNS option EXPIRE. */
 function isExpireSlow({ settings }: Kernel): boolean {
   return (settings.i32[SETTINGS_FLAGS >> 2]! & SETTINGS_FLAG_SLOW_EXPIRE) !== 0;
 }
@@ -66,13 +70,13 @@ function isStream(transport: number): boolean {
   return transport === TRANSPORT_TCP || transport === TRANSPORT_TLS;
 }
 
-function hasCookies({ settings }: Kernel): boolean {
+function areCookiesEnabled({ settings }: Kernel): boolean {
   return settings.u8[SETTINGS_COOKIE_SECRET_COUNT] !== 0;
 }
 
 /**
- * Prepares `k.opt` for the answer and returns the verdict. A missing or wrong cookie may change it,
- * and so may a browser's probe.
+ * Prepares `k.opt` for the answer and returns the verdict. A missing or wrong cookie may change it
+ * to BADCOOKIE, and a browser's probe (`isBrowserProbe`) to SLOW.
  */
 export function beginOpt(k: Kernel, slab: TableViews, slot: number, verdict: number): number {
   const { opt, question: q, settings } = k;
@@ -85,13 +89,15 @@ export function beginOpt(k: Kernel, slab: TableViews, slot: number, verdict: num
   opt.stream = isStream(transport) ? 1 : 0;
   opt.encrypted = transport === TRANSPORT_TLS || transport === TRANSPORT_HTTPS ? 1 : 0;
 
+  // The agent domain receives error reports (RFC 9567). It is configured if it is longer than the
+  // root.
   const agentSize = settings.u8[SETTINGS_AGENT_SIZE]!;
   if (agentSize > 1 && verdict === VERDICT_OK) {
     noteAgent(k, agentSize);
     if (opt.belowAgent !== 0 && isBrowserProbe(k)) return VERDICT_SLOW;
   }
 
-  if ((q.options & HAS_COOKIE) === 0 || !hasCookies(k)) return verdict;
+  if ((q.options & HAS_COOKIE) === 0 || !areCookiesEnabled(k)) return verdict;
   if (checkCookie(k, slab, slot)) return verdict;
   // A query without a question asks only for a cookie. If it has a wrong server cookie, it gets
   // BADCOOKIE (RFC 7873 §5.4).

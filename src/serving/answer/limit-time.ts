@@ -3,11 +3,15 @@
  * Limits how much time of the TCP and TLS threads (the stream threads) one client network may use.
  *
  * Over TCP the address of a client is certain, so answers cannot flood others, and their number
- * means little: one client may ask a thousand names in one turn, and another may need a signature
- * for a handshake. What they take from other clients is the time of the thread, so that is limited.
+ * means little: one client may ask a thousand names at once, and another may need a signature for a
+ * handshake. What they take from other clients is the time of the thread, so that is limited. A
+ * turn is one run of a thread over the requests that are waiting.
  *
- * Buckets, networks, multiples and memory are those of limit.ts. A bucket has the time at which it
- * would be empty again: at a rate of 5,000 µs per second, a microsecond of work fills it by 200.
+ * The buckets are those of limit.ts: a client has one for each of several sizes of network, and a
+ * larger network has a multiple of the rate. A bucket holds the time at which it would be empty
+ * again, and is "ahead" by the distance of that time from now. It is over its limit while it is
+ * ahead by more than the window. At a rate of 5,000 µs of work per second, one microsecond of work
+ * moves it on by 200.
  *
  * Invariants
  *   T1  A check fills no bucket. Work fills it even beyond the limit, because its length is known
@@ -86,6 +90,7 @@ export function chargeTime(
   loadAddress(l, client, 0, family);
   if (isAllowed(l, s, family)) return false;
 
+  // Called only for the new values that it notes.
   isOverTimeLimit(l, s, family, nowMs, micros);
   fillBuckets(l, family === 4 ? V4_BITS.length : V6_BITS.length);
   return true;
@@ -103,7 +108,7 @@ function isOverTimeLimit(
   micros: number,
 ): boolean {
   const bits = family === 4 ? V4_BITS : V6_BITS;
-  const times = family === 4 ? V4_TIMES : V6_TIMES;
+  const multiples = family === 4 ? V4_TIMES : V6_TIMES;
   const now = toMicros(nowMs);
   const rate = s.i32[at.SETTINGS_STREAM_MICROS_PER_SECOND >> 2]!;
   const window = s.i32[at.SETTINGS_STREAM_WINDOW_MICROS >> 2]!;
@@ -112,7 +117,8 @@ function isOverTimeLimit(
 
   let isOver = false;
   for (let i = 0; i < bits.length; i += 1) {
-    const cost = Math.min(Math.floor((micros * 1e6) / (rate * times[i]!)), aheadMax);
+    // The time in which this network's allowance of work per second pays for `micros`.
+    const cost = Math.min(Math.floor((micros * 1e6) / (rate * multiples[i]!)), aheadMax);
     const ahead = inspectBucket(l, s, i, seed, bits[i]!, now, cost, aheadMax);
     l.times[i] = wordAfter(now, Math.min(ahead + cost, aheadMax));
     if (ahead > window) isOver = true;

@@ -56,7 +56,7 @@ import {
 import { get32 } from "../../dns/protocol/sink.ts";
 import type { Settings } from "./settings.ts";
 
-/** Classes of answers. Each has its own buckets, because the class is part of the key. */
+/** Kinds of answers, not DNS classes. Each has its own buckets, because it is part of their key. */
 export const CLASS_POSITIVE = 1;
 export const CLASS_WILDCARD = 2;
 export const CLASS_DENIAL = 3;
@@ -82,7 +82,10 @@ const SET_WORDS = 2 * LIMIT_WAYS;
 const SET_MASK = LIMIT_SETS - 1;
 export const LIMIT_MEMORY_WORDS = LIMIT_SETS * SET_WORDS;
 
-/** The levels: prefix lengths, and the rate of each as a multiple of the rate of one address. */
+/**
+ * A level is one size of network that a client is counted in. _BITS has the prefix length of each
+ * level, and _TIMES its rate as a multiple of the rate of one address.
+ */
 export const V4_BITS = Uint8Array.of(32, 24, 20, 18);
 export const V4_TIMES = Uint16Array.of(1, 32, 256, 768);
 export const V6_BITS = Uint8Array.of(128, 64, 56, 48, 32);
@@ -129,7 +132,7 @@ export function createLimiter(words: Int32Array): Limiter {
 
 /**
  * Checks a request, before it is answered, against the buckets of its address and its network.
- * Returns PASS or OVER.
+ * `client` is the offset of the address in `packet`. Returns PASS or OVER.
  */
 export function limitRequest(
   l: Limiter,
@@ -204,7 +207,7 @@ export function limitAnswer(
 
   loadAddress(l, packet, client, family);
   const bits = family === 4 ? V4_BITS : V6_BITS;
-  const times = family === 4 ? V4_TIMES : V6_TIMES;
+  const multiples = family === 4 ? V4_TIMES : V6_TIMES;
   const now = toMicros(nowMs);
   const window = s.i32[at.SETTINGS_ANSWER_WINDOW_MICROS >> 2]!;
   const interval = s.i32[at.SETTINGS_ANSWER_INTERVAL_MICROS >> 2]!;
@@ -213,8 +216,8 @@ export function limitAnswer(
   let conforms = true;
   for (let i = 0; i < bits.length; i += 1) {
     // The interval of this level. A network with 32 times the rate has 1/32 of the interval.
-    const share = Math.max(1, (interval / times[i]!) | 0);
-    if (inspectBucket(l, s, i, seed, bits[i]!, now, share, window + share) > window)
+    const levelInterval = Math.max(1, (interval / multiples[i]!) | 0);
+    if (inspectBucket(l, s, i, seed, bits[i]!, now, levelInterval, window + levelInterval) > window)
       conforms = false;
   }
   if (conforms) {
@@ -226,7 +229,7 @@ export function limitAnswer(
   return countOverLimit(counters, kind, mode);
 }
 
-/** Counts an exceeded limit. Returns OVER, or PASS in a dry run. */
+/** Counts an exceeded limit. Returns OVER, or PASS if the mode is to count only (a dry run). */
 export function countOverLimit(counters: Float64Array, kind: number, mode: number): number {
   const counter = CLASS_COUNTERS[kind]!;
   counters[counter] = counters[counter]! + 1;
@@ -306,6 +309,7 @@ function findIdlestBucket(words: Int32Array, base: number, now: WrappedMicros): 
   let least = 0x7fffffff;
   for (let i = 0; i < LIMIT_WAYS; i += 1) {
     let ahead = microsUntil(words[base + LIMIT_WAYS + i]!, now);
+    // An unused or wrapped bucket gets the least possible value, so that it is replaced first.
     if (words[base + i] === 0 || ahead > 2 * LIMIT_WINDOW_MICROS_MAX) ahead = -0x80000000;
     if (ahead < least) {
       least = ahead;

@@ -11,7 +11,8 @@
  *   C1  The networks of a map partition the address space, so there is exactly one leaf for every
  *       address. src/serving/table/open/open.ts verifies this once.
  *   C2  An IPv6 address that embeds an IPv4 address is looked up as that address, if the source
- *       prefix covers all bits before it. `scopeBase` converts the scope back.
+ *       prefix covers all bits before it. `scopeBase` is the number of those bits, and is added to
+ *       the ECS scope.
  *
  * RFC 7871 §7.2; RFC 4291 §2.5.5.2, RFC 6052 §2.1, RFC 3056 §2, RFC 4380 §4, RFC 7915.
  * Twin: native/src/kernel/locate.cc. Reference for C2: test/support/kernel/embedded.ts.
@@ -122,8 +123,9 @@ function locateV6(table: TableViews, map: number, client: Client): number {
   const keyHigh = client.high >>> 0;
   const keyLow = client.low >>> 0;
 
-  // Two adjacent words count the networks before the client's bucket and up to its end. A large
-  // bucket is divided into slices, which have such words too.
+  // A bucket is a /16. `counts` is the index of two adjacent words: the number of networks that
+  // begin before the client's bucket, and the number up to its end. A bucket with many networks is
+  // divided into slices, each of which has such a pair too.
   let counts = buckets + (keyHigh >>> 16);
   const first = table.u32[counts]!;
   const slices = countSlices(table.u32[counts + 1]! - first);

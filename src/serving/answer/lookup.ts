@@ -2,12 +2,13 @@
 /**
  * Finds the node (an owner name with its RRsets) that answers a query. It selects the zone, and
  * then looks for a zone cut, the name itself, its closest encloser and a wildcard. Zones and nodes
- * are in hash tables that are split into shards.
+ * are in hash tables that are split into shards, and a slot is an entry of such a table. A `label`
+ * is an index into the name: 0 is the whole name, and each higher one a shorter suffix.
  *
- * Why the whole name is tried first: if a name exists, so do its ancestors (layout/table.ts T3). So
- * if a node is neither occluded nor a cut, its ancestors need not be read. That is the case for
- * nearly every query. Only missing or occluded names need the walk from the apex, label by label,
- * which finds every cut, DNAME and wildcard parent on its way.
+ * Why the whole name is tried first: if a name has a node, so do its ancestors. So if a node is
+ * neither occluded (below a cut or a DNAME) nor a cut, its ancestors need not be read. That is the
+ * case for nearly every query. Only missing or occluded names need the walk from the apex, label by
+ * label, which finds every cut, DNAME and wildcard parent on its way.
  *
  * Invariants
  *   L1  The result depends on the table, the name and the type alone.
@@ -96,8 +97,10 @@ export function lookup(
   const result = lookupInZone(table, name, type, found);
   if (type !== TYPE_DS || result !== REFERRAL) return result;
 
-  // We may serve an ancestor and the zone itself, but not its parent. Then the zone itself answers
-  // that it has no DS, which is better than a referral towards ourselves (RFC 4035 §3.1.4.1).
+  // A DS query has ended at a cut above the name: we serve an ancestor, but not the parent. If we
+  // also serve the zone of the name itself, that zone answers that it has no DS, which is better
+  // than a referral towards ourselves (RFC 4035 §3.1.4.1). Type 0 makes `findZone` accept that
+  // zone.
   findZone(table, root, name, 0, found);
   return found.apexLabels === name.labelCount ? lookupInZone(table, name, type, found) : result;
 }
@@ -172,7 +175,10 @@ function fromWildcard(
   return answerFrom(table, source, table.u16[(source + NODE_FLAGS) >> 1]!, type, found);
 }
 
-/** Looks in the final node for an RRset of `type`, or else for a CNAME. */
+/**
+ * Looks in the final node for an RRset of `type`, or else for a CNAME. Of the node's `flags` only
+ * ALIAS (it has a CNAME) is read, so 0 ignores any CNAME.
+ */
 function answerFrom(
   table: TableViews,
   node: number,
@@ -219,6 +225,7 @@ export function findSigned(table: TableViews, node: number, after: number): numb
   const first = after === 0 ? node + NODE_SIZE : after + RRSET_REF_SIZE;
   for (let ref = first; ref < end; ref += RRSET_REF_SIZE) {
     const flags = table.u16[(ref + RRSET_REF_FLAGS) >> 1]!;
+    // VARIANTS marks an RRset that depends on the client and is signed in advance.
     if ((flags & (RRSET_FLAG_SIGNED | RRSET_FLAG_VARIANTS)) !== 0) return ref;
   }
   return 0;
@@ -302,8 +309,8 @@ export function findNode(
 }
 
 /**
- * Searches the zone's hash table, as for `findNode`. If `star` is 1, it looks for the wildcard
- * below the suffix.
+ * Returns the node of the suffix that begins at octet `nameAt` of `name`, or 0, and sets
+ * `found.shard`. If `star` is 1, it looks for the wildcard below that suffix.
  */
 function probeNode(
   table: TableViews,

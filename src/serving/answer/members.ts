@@ -30,28 +30,27 @@ import type { Kernel } from "./scratch.ts";
 /** 2^32 divided by the golden ratio, made odd. */
 export const GOLDEN = 0x9e3779b9;
 /**
- * Sticky pickers compare all members of a group up to this size, and draw above it (draw.ts). The
- * limit is high because most clients move when a group crosses it, and half of them move whenever
- * the table of slots doubles.
+ * Pickers that keep a client on its endpoints compare all members of a group up to this size. Above
+ * it they draw from a hash table of slots (draw.ts). The limit is high because most clients move
+ * when a group crosses it, and half of them move whenever that table doubles.
  */
 export const COMPARED_MAX = 8 * GROUP_SCAN_MAX;
+/** The low bits of a plan entry: the row of plan memory at which its group begins. */
 export const ROW_MASK = 2 ** PLAN_ROW_BITS - 1;
 /** Bit position, in a plan entry, of the fraction of the group's weight that counts. */
 export const PART_SHIFT = 25;
 /**
- * Fields of a member's `share` word: its weight, the families that it answers now, and the families
- * that it has.
+ * A member's `share` word is: weight | the families that it answers now << ANSWERS_SHIFT | the
+ * families that it has << OWN_SHIFT. There is one bit each for A, AAAA and all other types.
  */
 export const WEIGHT_MASK = 0x1fffff;
 export const ANSWERS_SHIFT = 21;
 export const OWN_SHIFT = 24;
+/** The word offset at which the members of a group begin. */
 export const FIRST_MEMBER = GROUP_SIZE >> 2;
 export const MEMBER_WORDS = GROUP_MEMBER_SIZE >> 2;
+/** SHARE, ACCEPT, ENDPOINT and SEED are the word offsets of the fields of a member. */
 export const SHARE = GROUP_MEMBER_SHARE >> 2;
-/**
- * FIRST_MEMBER is where the members of a group begin. SHARE, ACCEPT, ENDPOINT and SEED are the
- * fields of a member. All are offsets in words.
- */
 export const ACCEPT = GROUP_MEMBER_ACCEPT >> 2;
 /**
  * Fields of the `accept` word: the fraction of draws that a member accepts, and the next member of
@@ -64,7 +63,7 @@ export const SEED = GROUP_MEMBER_HASH_SEED >> 2;
 
 /**
  * Puts the working members into `k.members` and their weights into `k.weight`, and returns their
- * number. If `dead` is 1, it takes all members that have the queried family.
+ * number. If `dead` is 1, members that are down are included, all with the same weight.
  */
 export function gather(k: Kernel, dead: number): number {
   const { plans, members, weight, picked } = k;
@@ -129,7 +128,8 @@ export function takeMember(k: Kernel, endpoints: number, member: number): void {
 }
 
 /**
- * The rendezvous cost −log2(U) of a member for a client's key, in units of 2^-24 (choose.ts R1).
+ * The rendezvous cost of a member for a client's key: −log2(U) in units of 2^-24, where U is a hash
+ * of both between 0 and 1. The lowest cost per weight wins.
  */
 export function costAt(k: Kernel, member: number, key: number): number {
   return costOf(k.plans[member + SEED]!, key);
@@ -153,7 +153,9 @@ export function keepGroup(k: Kernel): void {
   picked.groups = 1;
 }
 
-/** −log2((h or 1) / 2^32) × 2^24, in 0..2^29, for the word `h` read as unsigned. */
+/**
+ * Returns −log2(h / 2^32) × 2^24, in 0..2^29, for `h` read as unsigned. An `h` of 0 counts as 1.
+ */
 export function negativeLog2(h: number): number {
   // The leading zeros give the whole part of the logarithm. The 10 bits after the leading 1 select
   // an entry of LOG2, and the next 16 bits interpolate between it and the following one.
@@ -167,8 +169,8 @@ export function negativeLog2(h: number): number {
 }
 
 /**
- * Advances the round-robin cursor of the plan row and returns it. All hints of one answer share one
- * step.
+ * Advances the round-robin cursor of the plan row and returns it. While the address hints of an
+ * SVCB answer are filled in, each row advances only once, so that all hints name the same endpoint.
  */
 export function nextStep(k: Kernel): number {
   const { cursors, hints } = k;

@@ -103,6 +103,7 @@ function parseEcs(packet: Uint8Array, at: number, size: number, q: Question): bo
   q.ecsFamily = 0;
   if (repeated || size < 4) return false;
 
+  // The option is: family (2 octets; 1 is IPv4, 2 IPv6), source prefix length, scope, address.
   const family = (packet[at]! << 8) | packet[at + 1]!;
   const source = packet[at + 2]!;
   if (family !== 1 && family !== 2) return false;

@@ -10,8 +10,8 @@
  *   Q2  A request that repeats or misplaces OPT, or has octets behind its last record, is FORMERR:
  *       its sender interprets the protocol differently.
  *   Q3  After FORMERR, `question.end` still shows how much of the question can be repeated.
- *   Q4  SLOW means that the rest of the request is read elsewhere: NOTIFY, UPDATE, and requests
- *       signed with TSIG.
+ *   Q4  The verdict SLOW leaves the request to the transfer thread, which reads the rest: NOTIFY,
+ *       UPDATE, and requests signed with TSIG.
  *
  * RFC 1035 §4.1; RFC 6891 §6.1; RFC 7873 §5.4; RFC 8490 §5.4; RFC 8945 §5.1; RFC 9619.
  * Twin: native/src/kernel/parse.cc.
@@ -117,6 +117,8 @@ function parseProbe(packet: Uint8Array, start: number, end: number, q: Question)
 /** Looks for OPT in a request whose opcode is not QUERY, so that the answer can have one too. */
 export function parseForeign(packet: Uint8Array, start: number, end: number, q: Question): void {
   let offset = start + HEADER_SIZE;
+  // Skip the questions, which are counted at octet 4. Each is a name, and 4 octets of type and
+  // class.
   for (let i = get16(packet, start + 4); i > 0 && offset < end; i -= 1) {
     offset = skipName(packet, offset, end) + 4;
     // 4 means that `skipName` has returned 0, for a malformed name.

@@ -4,12 +4,24 @@
  * (a row in plan memory) for each region. The plan names groups of endpoints, and a picker selects
  * among their members.
  *
- * The control thread has prepared the plans, and the groups with their working endpoints and
+ * The failover thread has prepared the plans, and the groups with their working endpoints and
  * weights. This file only looks them up, picks, and computes the ECS scope, which must cover every
- * bit of the client's address that was used. A pick is "tailored" if the client subnet option
- * decided the region. A "leaf" is the client's entry in the map. The "truncated client" is its
- * address cut to the policy's sticky prefix length. `picked.kind` is the queried family: 0 for A, 1
- * for AAAA, 2 for any other type.
+ * bit of the client's address that was used.
+ *
+ *   leaf      the client's entry in the map, with its region and the prefix length of its network
+ *   kind      the queried data: 0 for A, 1 for AAAA, 2 for other types; "family" in constants
+ *   tailored  the client subnet (ECS) decided the region, not the resolver's address
+ *   sticky    decided by a hash of the truncated client: its address, cut to the policy's prefix length
+ *   stage     a change of policy that so far applies only to a share of the clients
+ *   branch    a policy to which another policy gives a share of its clients
+ *   trial     a group at another POP that gets one small bucket of the clients
+ *   bundle    a few endpoints whose combinations are signed in advance
+ *
+ * An entry of a plan is one word, with one bit in `kinds` for each kind that it serves:
+ *
+ *   group     its row | kinds << PLAN_ROW_BITS | part of its weight that counts << PART_SHIFT
+ *   trial     its row | kinds << PLAN_ROW_BITS | bucket << PART_SHIFT
+ *   branch    weight | kinds << BRANCH_FAMILIES_SHIFT | policy << BRANCH_POLICY_SHIFT
  *
  * Invariants
  *   D1  The decision is a function of (table, plans, client, random number, cursor). With the
@@ -33,10 +45,10 @@
  *   D7  The entries after the regular ones are trials: the clients of one bucket get only that
  *       group. The bucket is a hash of the truncated client, the same in all policies. The scope
  *       covers that hash.
- *   D8  A denial keeps the client's scope if other clients may get an answer (`picked.isWithheld`).
- *       The client's row, before any branch is followed, has a flag for that
- *       (src/steering/rules/denials.ts). While a change is staged the flag is taken as set, since
- *       two policies answer.
+ *   D8  A NODATA answer keeps its ECS scope if other clients may get records (`picked.isWithheld`),
+ *       so that a resolver does not cache it for them too. The client's row, before any branch is
+ *       followed, has a flag for that (src/steering/rules/denials.ts). While a change is staged the
+ *       flag is taken as set, since two policies answer.
  *
  * Twin: native/src/kernel/pick.cc. The pickers are in src/serving/answer/choose.ts.
  */
@@ -148,6 +160,8 @@ export function pick(
   const { table, picked } = k;
   const zone = k.found.zone;
   const policies = zone + table.u32[(zone + SEGMENT_SIZE + ZONE_POLICIES) >> 2]!;
+  // The name's own policy. `picked.policy` starts as that, and becomes the new policy if a staged
+  // change selects the client. `picked.branch` is the policy whose row is read in the end.
   const namePolicy = table.u32[(policies + localPolicy * 4) >> 2]!;
   picked.policy = namePolicy;
 
@@ -219,6 +233,7 @@ export function pick(
 
 /**
  * Lengthens the ECS scope to `bits`, so that the answer holds for fewer clients. Never shortens it.
+ * Callers add `client.scopeBase`: the offset of an IPv4 address embedded in IPv6, or 0.
  */
 function narrowScope({ picked }: Kernel, bits: number, cause: number): void {
   if (bits <= picked.scope) return;
@@ -226,7 +241,7 @@ function narrowScope({ picked }: Kernel, bits: number, cause: number): void {
   picked.scopeCause = cause;
 }
 
-/** Returns the name hash for the picker `name` (affinity.ts N4). */
+/** Returns the hash by which the picker `name` selects endpoints (affinity.ts). */
 function findNameHash(
   { table, hints, name }: Kernel,
   steering: number,
@@ -241,8 +256,9 @@ function findNameHash(
 }
 
 /**
- * Whether the answer must stay within one bundle (choose.ts R5), which matters only if its variants
- * are signed. A CNAME, and a hint in such a zone, has only one endpoint anyway.
+ * Whether the answer must stay within one bundle. That needs the policy's flag for this kind, and a
+ * steered RRset that is signed in advance (VARIANTS). A signed CNAME or SVCB hint has only one
+ * endpoint anyway.
  */
 function isBundled(k: Kernel, policy: number, type: number): boolean {
   const { table, picked, found, name } = k;
@@ -322,8 +338,8 @@ function takeStage(
 }
 
 /**
- * Selects a branch by weighted rendezvous and moves to its row (D6). Returns false if there is
- * none. If no branch has the queried family, it takes the first that serves any family, which then
+ * Selects a branch by weighted rendezvous and moves to its row (D6). Returns false if the row has
+ * no entry. If no branch serves the queried kind, it takes one that serves another, which then
  * gives NODATA.
  */
 function takeBranch(
@@ -341,20 +357,22 @@ function takeBranch(
     ? clientKey(client, bits, table.i32[(policy + POLICY_HASH_SEED) >> 2]!)
     : random;
 
-  // An entry is: weight | a bit for each kind that it serves << BRANCH_FAMILIES_SHIFT | policy <<
-  // BRANCH_POLICY_SHIFT. `best` is an entry, and `choices` counts those with the queried kind.
+  // Candidates are the entries that serve the queried kind, and `choices` counts them. `best` is
+  // the best candidate so far, or a fallback while there is none. The top octet of `settings` is
+  // the number of entries.
   let best = 0;
   let bestCost = 0;
   let choices = 0;
   for (let i = 0; i < Math.min(settings >>> 24, PLAN_ENTRIES_MAX); i += 1) {
     const entry = plans[picked.planAt + FIRST_ENTRY + i]!;
-    // The fallback. The first entry with the queried kind replaces it below.
+    // The fallback is the first entry that serves any kind.
     if (!servesAny(best) && entry !== 0) best = entry;
     if (((entry >>> (BRANCH_FAMILIES_SHIFT + picked.kind)) & 1) === 0) continue;
     const branch = policyAt(table, steering, entry >>> BRANCH_POLICY_SHIFT);
     const cost = costOf(table.i32[(branch + POLICY_HASH_SEED) >> 2]!, key ^ BRANCH_SALT);
     choices += 1;
-    // The lowest cost per weight wins. The two fractions are compared without a division.
+    // The first candidate always replaces the fallback. A later one must have a lower cost per
+    // weight. The two fractions are compared without a division.
     const isWorse = cost * (best & BRANCH_WEIGHT_MAX) >= bestCost * (entry & BRANCH_WEIGHT_MAX);
     if (choices > 1 && isWorse) continue;
     best = entry;
@@ -394,6 +412,7 @@ export function findBucket(client: Client, bits: number): number {
   return 1 + ((clientKey(client, bits, TRIAL_SALT) >>> 8) % TRIAL_BUCKETS);
 }
 
+/** Whether a branch entry serves at least one kind. */
 function servesAny(entry: number): boolean {
   return ((entry >>> BRANCH_FAMILIES_SHIFT) & ((1 << PLAN_FAMILIES) - 1)) !== 0;
 }
@@ -484,6 +503,7 @@ function findRegion(
 
   // Use the client subnet if the query has one with a prefix, and the policy does not ignore it.
   if (q.ecsFamily !== 0 && q.ecsSource !== 0 && (flags & POLICY_FLAG_IGNORE_ECS) === 0) {
+    // ECS numbers its families 1 and 2, and `setClient` takes 4 or 6.
     setClient(client, q.ecsAddress, 0, q.ecsFamily === 1 ? 4 : 6, q.ecsSource);
     picked.leaf = locate(table, map, client);
     // A leaf is: region | prefix length << 16 | layer << 24.

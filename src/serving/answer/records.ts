@@ -3,8 +3,9 @@
  * Writes the records of the picked endpoints, for steered answers of all types except A, AAAA and
  * CNAME.
  *
- * They are stored in the table like those of a zone, but with uncompressed names (layout/table.ts
- * T8). So they can be written for any owner, one by one, with the TTL of the plan.
+ * They are stored in the table like those of a zone, but with uncompressed names. So they can be
+ * written for any owner, one by one, with the TTL of the plan. Their refs are relative to
+ * `steering`, the table's segment of policies and endpoints.
  *
  * Invariants
  *   N1  No record is repeated in an answer, even if several endpoints have it (RFC 2181 §5).
@@ -45,6 +46,7 @@ export function findRecords(
 ): number {
   if ((table.u16[(endpoint + ENDPOINT_FLAGS) >> 1]! & ENDPOINT_FLAG_RECORDS) === 0) return 0;
   const size = table.u16[(endpoint + ENDPOINT_TARGET_SIZE) >> 1]!;
+  // The endpoint's records form a node. It follows the endpoint's CNAME target, at a multiple of 4.
   const node = steering + table.u32[(endpoint + ENDPOINT_TARGET) >> 2]! + ((size + 3) & ~3);
   return findRRset(table, node, type);
 }
@@ -70,6 +72,7 @@ export function answerRecords(k: Kernel, type: number): number {
     }
 
     const records = table.u16[(rrset + RRSET_COUNT) >> 1]!;
+    // `from` is the RDATA of the current record. Its RDLENGTH is in the 2 octets before.
     let from = rrset + RRSET_SIZE + RR_HEAD_SIZE;
     for (let n = 0; n < records; n += 1) {
       const size = get16(table.u8, from - 2);

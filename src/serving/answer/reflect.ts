@@ -45,7 +45,10 @@ import { dataOf, isSignedZone, isTailored } from "./respond.ts";
 import type { Kernel } from "./scratch.ts";
 import { beginRR, RR_HEAD_SIZE } from "./writer.ts";
 
-/** Octets of the record's data: the mode, and the types. */
+/**
+ * Octets of the record's data: the mode, which selects the address, and a bit for each query type
+ * that it answers.
+ */
 const DATA_SIZE = 2;
 /** Where an RR whose owner is a pointer has its TTL. */
 const TTL_AT = 6;
@@ -68,9 +71,10 @@ export function findReflect(k: Kernel): boolean {
 
   const ref = findRRset(table, found.node, TYPE_REFLECT);
   if (ref === 0 || isTailored(k, ref) || isSignedZone(table, found.zone)) return false;
+  // In a dry run the table is not signed, so a callback decides whether the zone would be.
   if (k.isToBeSigned?.(name.octets.subarray(0, name.size))) return false;
 
-  // The number is for private use, so the RRset may hold anything.
+  // The type number of REFLECT is for private use, so the RRset may hold anything and is checked.
   const rrset = found.shard + dataOf(k, ref);
   if (table.u16[(rrset + RRSET_LENGTH) >> 1] !== RR_HEAD_SIZE + DATA_SIZE) return false;
   const mode = table.u8[rrset + RRSET_SIZE + RR_HEAD_SIZE]!;
@@ -89,6 +93,7 @@ function findTypeBit(type: number): number {
   return type === TYPE_TXT ? REFLECT_TXT : 0;
 }
 
+/** The table offset of the REFLECT record that was found. */
 function locateRecord(k: Kernel): number {
   return k.found.shard + dataOf(k, k.found.rrset) + RRSET_SIZE;
 }
@@ -200,6 +205,7 @@ function formatNumber(value: number, base: number, from: number): number {
   for (let rest = value; rest >= base; rest = (rest / base) | 0) end += 1;
   for (let i = end - 1, rest = value; i >= from; i -= 1, rest = (rest / base) | 0) {
     const digit = rest % base;
+    // 0x30 is `0` and 0x61 is `a` in ASCII.
     text[i] = digit < 10 ? 0x30 + digit : 0x61 + digit - 10;
   }
   return end;

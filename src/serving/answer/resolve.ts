@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Looks up the queried name and follows its aliases (CNAME and DNAME) within our zones until the
- * chain ends. The RCODE is about the last name of the chain, and AA is about the first (answer.ts
- * E3).
+ * chain ends. The RCODE is about the last name of the chain, and AA is about the first (RFC 6604
+ * §3). The slow path (the verdict SLOW) leaves a request to the transfer thread.
  *
  * RFC 1034 §4.3.2. Twin: part of native/src/kernel/answer.cc.
  */
@@ -51,6 +51,7 @@ export function resolve(k: Kernel, slab: TableViews, slot: number): void {
   }
 
   followChain(k, slab, slot);
+  // Answers from wildcards need DNSSEC proofs. Write those that are still missing.
   proveExpansions(k);
 
   const verdictAt = slot + PACKET_SLOT_VERDICT;
@@ -72,6 +73,7 @@ function followChain(k: Kernel, slab: TableViews, slot: number): void {
 
   for (let depth = 0; ; depth += 1) {
     const result = lookup(table, k.root, k.name, q.type, found);
+    // `mark` times the stages of a sampled request.
     if (k.mark !== null) k.mark(STAGE_FOUND);
     if (result !== REFUSED && isPrivateZone(table, found.zone) && !mayQuery(k, slab, slot)) {
       // A chain stops before a private zone, as it does before a zone that is not ours.

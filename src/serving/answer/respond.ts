@@ -8,7 +8,8 @@
  * set (RFC 9471).
  *
  * Invariants
- *   A1  A function that returns false has written nothing, or nothing that is counted.
+ *   A1  A function that returns false has run out of space. It may leave some records behind, which
+ *       the caller removes when it sets TC.
  *   A2  Records of a negative answer come from `negativeSoa`, whose TTL is already the lesser of
  *       the SOA's TTL and MINIMUM (RFC 2308 §3); for steered names it is capped by the policy.
  *
@@ -146,9 +147,9 @@ export function answerSteered(k: Kernel, type: number): boolean {
   // A name has one CNAME (RFC 2181 §10.1), however many a policy would pick.
   const wanted = type === TYPE_CNAME ? 1 : picked.count;
   let count = 0;
-  // Two endpoints may have the same address. `seen` has one bit for the low five bits of each
-  // address written, so that only a repeated bit needs the full comparison.
-  let seen = 0;
+  // Two endpoints may have the same address. `writtenBits` is a quick filter: each address sets one
+  // of its 32 bits, chosen by the last octet. Only a repeated bit needs the full comparison.
+  let writtenBits = 0;
 
   for (let i = 0; i < wanted; i += 1) {
     const endpoint = picked.endpoints[i]!;
@@ -161,8 +162,8 @@ export function answerSteered(k: Kernel, type: number): boolean {
     }
 
     const bit = 1 << (table.u8[from + size - 1]! & 31);
-    if ((seen & bit) !== 0 && repeatsAddress(k, i, type)) continue;
-    seen |= bit;
+    if ((writtenBits & bit) !== 0 && repeatsAddress(k, i, type)) continue;
+    writtenBits |= bit;
 
     const data = beginRR(out, owner, type, picked.ttl, size);
     if (data < 0) {
@@ -244,6 +245,7 @@ export function authorityReferral(k: Kernel): boolean {
   const count = copyRRset(out, table, rrset, owner, apexPosOf(name, found));
   if (count === 0) return false;
   out.authorities += count;
+  // Compress the names of the servers against the question, to leave more room for glue.
   shortenServers(out, from, name);
   const to = out.at;
 
@@ -271,7 +273,8 @@ function authorityDsOrProof(k: Kernel, owner: number): boolean {
 }
 
 /**
- * Adds the addresses of the target names in the RRset copied to `from`, if its type calls for them.
+ * Adds the addresses of the target names in the static RRset that was copied to `from`, if its type
+ * calls for them.
  */
 export function additionalOf(k: Kernel, from: number): void {
   const { found, table } = k;
@@ -284,8 +287,8 @@ export function additionalOf(k: Kernel, from: number): void {
 }
 
 /**
- * Adds the addresses of the targets of the RRs in message [from, to). Each target begins at
- * `targetAt` of its RDATA.
+ * Like `additionalOf`, for RRs that were composed for this client, in message [from, to). Each
+ * target begins at `targetAt` of its RDATA.
  */
 export function additionalIn(k: Kernel, from: number, to: number, targetAt: number): void {
   addAddresses(k, from, to, targetAt, 0, ALL_TARGETS);
@@ -311,12 +314,13 @@ function addAddresses(
   selection: number,
 ): boolean {
   const { out, found, target, table } = k;
-  // `findNode` overwrites `found.shard`, which a target of `.` needs again.
+  // A target of `.` stands for the owner, whose shard is kept here because `findNode` overwrites
+  // `found.shard`.
   const ownerShard = found.shard;
-  let seen = 0;
+  let addedCount = 0;
   let recordAt = from;
 
-  while (recordAt < to && seen < ADDITIONAL_NAMES_MAX) {
+  while (recordAt < to && addedCount < ADDITIONAL_NAMES_MAX) {
     const rr = out.start + recordAt;
     const pos = recordAt + RR_HEAD_SIZE + targetAt;
     // Advance to the next RR. RDLENGTH is at octet 10.
@@ -331,13 +335,14 @@ function addAddresses(
     if (selection !== ALL_TARGETS && belowCut(k, cut) !== (selection === GLUE)) continue;
 
     const node = isOwner ? found.node : findNode(table, found, target, 0);
-    if (node === 0 || seenBefore(k, node, seen)) continue;
+    if (node === 0 || seenBefore(k, node, addedCount)) continue;
     if (isOwner) found.shard = ownerShard;
     const owner = isOwner ? k.name.labelPos[0]! : pos;
-    // The targets of an NS RRset all differ, so glue need not be counted and none is left out.
+    // Note the node, so that it is not added twice. Required glue is not noted: its targets all
+    // differ, and it must not be cut off at ADDITIONAL_NAMES_MAX.
     if (selection !== GLUE) {
-      k.additional[seen] = node;
-      seen += 1;
+      k.additional[addedCount] = node;
+      addedCount += 1;
     }
 
     const fitted = addFamily(k, node, TYPE_A, owner) && addFamily(k, node, TYPE_AAAA, owner);
@@ -357,8 +362,8 @@ function targetsOwner(packet: Uint8Array, rr: number): boolean {
   return (packet[rr + RR_HEAD_SIZE]! | packet[rr + RR_HEAD_SIZE + 1]!) !== 0;
 }
 
-function seenBefore(k: Kernel, node: number, seen: number): boolean {
-  for (let i = 0; i < seen; i += 1) if (k.additional[i] === node) return true;
+function seenBefore(k: Kernel, node: number, addedCount: number): boolean {
+  for (let i = 0; i < addedCount; i += 1) if (k.additional[i] === node) return true;
   return false;
 }
 

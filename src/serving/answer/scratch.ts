@@ -126,8 +126,8 @@ export interface Found {
   /** The node that answers, or the closest encloser if there is none. */
   node: number;
   /**
-   * The shard of the node that was found last: refs of its RRsets are relative to it
-   * (layout/table.ts T1).
+   * The shard (a part of the zone's names) of the node that was found last. The refs of its RRsets
+   * are relative to the shard.
    */
   shard: number;
   /**
@@ -137,7 +137,7 @@ export interface Found {
   label: number;
   /** 1 if `node` is a wildcard from which the answer is synthesized. */
   synthesized: number;
-  /** RRsetRef of the answer; 0 without. */
+  /** The ref of the node's entry (RRsetRef) for the type that answers; 0 without. */
   rrset: number;
 }
 
@@ -228,7 +228,10 @@ export interface Picked {
   row: number;
   /** Offset of the plan row in plan memory, in words. */
   planAt: number;
-  /** The policy that owns the row: `policy`, or a branch of it. */
+  /**
+   * The policy that owns the row: `policy`, or a branch, to which `policy` gives a share of its
+   * clients.
+   */
   branch: number;
   /** 1 if the client is sent to another POP as a trial. For explanations. */
   isTrial: number;
@@ -257,7 +260,7 @@ export interface Picked {
   bundled: number;
   /** The member that was taken last, as an offset in plan memory, in words. */
   member: number;
-  /** 1 if the all-down rule gave the answer. */
+  /** 1 if no endpoint works, so that the policy's rule for that case gave the answer. */
   allDown: number;
 }
 
@@ -325,7 +328,9 @@ function createHints(): Hints {
   };
 }
 
-/** Stages of a request that `Kernel.mark` is called with. */
+/**
+ * The points of a request at which `Kernel.mark` is called, so that a sampled request can be timed.
+ */
 export const STAGE_FOUND = 0;
 export const STAGE_PICKED = 1;
 export const STAGES = 2;
@@ -354,6 +359,7 @@ export interface About {
 
 export interface Kernel {
   readonly table: TableViews;
+  /** Plan memory: the current steering decisions, and the groups of endpoints that they name. */
   readonly plans: Int32Array;
   /** This worker's counter block. */
   readonly counters: Float64Array;
@@ -384,10 +390,14 @@ export interface Kernel {
   /** Called with each pick for a hint, its type and outcome; for explanations only, else null. */
   trace: ((type: number, outcome: number) => void) | null;
   /**
-   * Whether a server would sign the zone of a name. Set only for tables in a dry run, else null.
+   * Whether a server would sign the zone of a name. Set only in a dry run, which tries a
+   * configuration on an unsigned table; else null.
    */
   isToBeSigned: ((name: Uint8Array) => boolean) | null;
-  /** Admits more clients to the private zone with this header than the table lists; null in threads that answer. */
+  /**
+   * Takes the ref of a private zone, and returns true to admit a client that the table does not
+   * list. Null in threads that answer.
+   */
   admitsToZone: ((zone: number) => boolean) | null;
   /** Called when the first lookup or choice of a request is done; for samples only, else null. */
   mark: ((stage: number) => void) | null;
@@ -448,6 +458,7 @@ export interface KernelMemory {
   readonly limits?: Int32Array;
   /** The cache of forwarded zones. If absent, all their queries take the slow path. */
   readonly forwarded?: TableViews;
+  /** The number of rows of plan memory. Each gets a round-robin cursor. */
   readonly planRows: number;
 }
 

@@ -25,6 +25,7 @@ export interface Selection {
    * Index into the regions of the policy's map. The index after the last is the server's own site.
    */
   readonly region: number;
+  /** No endpoint works, so the policy's rule for that case gave the answer. */
   readonly allDown: boolean;
 }
 
@@ -42,6 +43,7 @@ const UNKNOWN_RESOLVER = Uint8Array.of(127, 0, 0, 1);
 export function createSelector(k: Kernel): Selector {
   const slab = tableViews(new ArrayBuffer(s.PACKET_SLOT_SIZE + TCP_SIZE_MAX + 1));
   const buildQuery = createQueryBuilder();
+  // The names of endpoints by their ref. They are valid for the table at `root` only.
   const names = new Map<number, string>();
   let root = 0;
 
@@ -69,6 +71,7 @@ export function createSelector(k: Kernel): Selector {
     slab.u32[s.PACKET_SLOT_SIZE_IN >> 2] = query.length;
     slab.u32[s.PACKET_SLOT_ROOM >> 2] = UDP_SIZE_MAX;
 
+    // Clear what an earlier query has left. `planAt` stays −1 unless this query makes a pick.
     k.picked.planAt = -1;
     k.picked.count = 0;
     answer(k, slab, 0);

@@ -41,6 +41,8 @@ export function pushChunk(
   onFrame: (octets: Uint8Array, at: number, size: number) => boolean,
 ): number {
   let consumed = 0;
+  // First complete the frame that an earlier chunk has begun. If `chunk` is too short for that, all
+  // of it is now in the partial frame.
   if (framer.partial !== null) {
     consumed = completePartial(framer, chunk);
     if (consumed < 0) return chunk.length;
@@ -52,6 +54,7 @@ export function pushChunk(
     if (!onFrame(frame, 2, size)) return consumed;
   }
 
+  // Then hand on the whole frames in place, and keep the incomplete rest.
   while (chunk.length - consumed >= 2) {
     const size = (chunk[consumed]! << 8) | chunk[consumed + 1]!;
     if (size < HEADER_SIZE) return -1;
@@ -71,6 +74,7 @@ export function pushChunk(
  */
 function completePartial(framer: Framer, chunk: Uint8Array): number {
   let consumed = 0;
+  // The partial frame has only the first octet of its length, so add the second.
   if (framer.filled < 2) {
     if (chunk.length === 0) return -1;
     appendToPartial(framer, chunk.subarray(0, 1));

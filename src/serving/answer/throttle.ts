@@ -8,6 +8,7 @@
  * cookie, and has no limit from then on (RFC 7873 §5.2.3).
  *
  * Only datagrams without a valid cookie are limited, because a valid cookie proves the address.
+ * Answers are counted by their kind, a CLASS_ constant of limit.ts; CLASS_IN alone is a DNS class.
  *
  * Twin: native/src/kernel/throttle.cc.
  */
@@ -100,7 +101,7 @@ export function throttleRequest(k: Kernel, slab: TableViews, slot: number): bool
   if (settings.u8[SETTINGS_REQUEST_MODE] === LIMIT_MODE_OFF || hasValidCookie(slab, slot))
     return false;
 
-  const limited = limitRequest(
+  const outcome = limitRequest(
     k.limiter,
     settings,
     k.counters,
@@ -109,7 +110,7 @@ export function throttleRequest(k: Kernel, slab: TableViews, slot: number): bool
     slab.u8[slot + PACKET_SLOT_FAMILY]!,
     readMs(slab.i32, slot + PACKET_SLOT_NOW_MS),
   );
-  if (limited === PASS) return false;
+  if (outcome === PASS) return false;
 
   // "Slipped" counts the answers that are sent without their records.
   k.counters[COUNTER_LIMITED_SLIPPED] = k.counters[COUNTER_LIMITED_SLIPPED]! + 1;
@@ -131,7 +132,7 @@ export function throttleAnswer(k: Kernel, slab: TableViews, slot: number, verdic
     return verdict;
 
   const kind = classOf(k);
-  const limited = limitAnswer(
+  const outcome = limitAnswer(
     k.limiter,
     settings,
     c,
@@ -142,7 +143,7 @@ export function throttleAnswer(k: Kernel, slab: TableViews, slot: number, verdic
     kind,
     subjectOf(k, kind),
   );
-  if (limited === PASS) return verdict;
+  if (outcome === PASS) return verdict;
 
   const slip = settings.u8[SETTINGS_SLIP]!;
   if (slip === 0 || slab.u32[(slot + PACKET_SLOT_RANDOM) >> 2]! % slip !== 0) {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Adds the signatures to an RRset that depends on the client. Every RRset that a policy can give, a
- * "variant", was signed in advance (layout/table.ts T10). So this file only looks the signatures
- * up, by a hash of the records that were just written.
+ * "variant", was signed in advance. So this file only looks the signatures up, by a hash of the
+ * records that were just written.
  *
  * Invariants
  *   VA1  In a signed zone, a client that sets DO never gets such an RRset without its signatures.
@@ -127,8 +127,8 @@ function copy(k: Kernel, to: number, from: number, size: number): number {
 }
 
 /**
- * Returns the ref of the NSEC or NSEC3 that denies the steered RRset that was found (denial.ts
- * DE4), or 0.
+ * For a steered RRset that has no record for this client: returns the ref of the name's NSEC or
+ * NSEC3 without that type, or 0 if the RRset is not signed.
  */
 export function findNodata(k: Kernel): number {
   if (!hasVariants(k)) return 0;

@@ -3,10 +3,10 @@
  * Writes the wire format of an answer over its request, after the question: records copied from the
  * table, then OPT, then the header. A "pos" is an offset from the start of the message.
  *
- * Why copy and patch instead of composing: an RRset is stored in the table as whole RRs in wire
- * form (layout/table.ts T4). Only pointers have to be written for each answer: that of the owner,
- * if the owner is not the question's name, and those at the end of names. They point to apex or
- * owner, which are always in the message already, or to other names of the RRset.
+ * Why copy and patch instead of composing: the table stores an RRset as whole RRs in wire form.
+ * Only its compression pointers depend on the answer: the owner, if it is not the question's name,
+ * and the ends of names in RDATA. Those point to the apex or the owner, which are always in the
+ * message already, or to other names of the RRset.
  *
  * Invariants
  *   W1  Nothing is written at or beyond `limit`. If something does not fit, nothing changes.
@@ -134,7 +134,9 @@ export function shortenServers(out: Writer, from: number, name: NameScratch): vo
     const suffixPos = packet[start + end] === 0 ? root : get16(packet, start + end) & POINTER_MAX;
     if (suffixPos > root) continue;
 
-    // Drop leading labels from both names until they have the same length, and compare them.
+    // Find the longest suffix that the remaining labels of server and question have in common. Each
+    // round drops the first label of the longer one, or of both if they are equally long and
+    // differ. `surplus` is by how many octets the server's labels are longer.
     for (let pos = HEADER_SIZE; at < end && pos < suffixPos; ) {
       const surplus = end - at - (suffixPos - pos);
       if (surplus === 0 && sameLabels(out, at, pos, end - at)) {
@@ -152,8 +154,8 @@ function nextRR({ packet, start }: Writer, rr: number): number {
 }
 
 /**
- * Returns the offset of the pointer or root label that ends the name in the RR at `rr`, or 0 if the
- * RR does not end there.
+ * For the RR at `rr`, whose RDATA is one name: returns the offset of the pointer or root label that
+ * ends the name, or 0 if the RDATA does not end with it.
  */
 function endOfLabels(out: Writer, rr: number): number {
   const next = nextRR(out, rr);
@@ -197,6 +199,7 @@ function replaceEnd(out: Writer, rr: number, at: number, pos: number): void {
   out.at -= saved;
 }
 
+/** Makes the owner of each RR in packet[from, end) a pointer to `ownerPos`. */
 function patchOwners(packet: Uint8Array, from: number, end: number, ownerPos: number): void {
   let at = from;
   while (at < end) {
@@ -220,8 +223,9 @@ export function pointable(pos: number): boolean {
 }
 
 /**
- * Writes the header of an RR with `dataSize` octets of RDATA. `ttl` is the four wire octets, read
- * as a little-endian word. Returns the packet offset of the RDATA, or -1 if the RR does not fit.
+ * Writes the header of an RR of class IN with `dataSize` octets of RDATA. `ttl` is the four wire
+ * octets, read as a little-endian word. Returns the packet offset of the RDATA, or -1 if the RR
+ * does not fit.
  */
 export function beginRR(
   out: Writer,
@@ -278,6 +282,7 @@ export function loadName(out: Writer, pos: number, name: NameScratch): void {
   let labels = 0;
   for (;;) {
     const length = packet[out.start + offset]!;
+    // Follow a compression pointer. Our own pointers lead backwards (W3), so the loop ends.
     if (length >= 0xc0) {
       offset = ((length & 0x3f) << 8) | packet[out.start + offset + 1]!;
       continue;
