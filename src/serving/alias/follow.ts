@@ -86,15 +86,19 @@ export function followAlias({ type, target, ...record }: Alias, zoneAt: ZoneAt):
  * there.
  */
 function followName(name: Uint8Array, type: number, zoneAt: ZoneAt): Step {
-  /** From the apex down to the name. */
+  /**
+   * The names from the zone's apex down to `name`. The list grows as the loop climbs towards the
+   * root.
+   */
   const path: Uint8Array[] = [];
-  for (let top: Uint8Array | null = name; top !== null; top = parentName(top)) {
-    path.unshift(top);
-    const zone = zoneAt(nameToText(top));
+  for (let ancestor: Uint8Array | null = name; ancestor !== null; ancestor = parentName(ancestor)) {
+    path.unshift(ancestor);
+    const zone = zoneAt(nameToText(ancestor));
     if (zone === "forwarded") break;
-    if (zone === "empty") return { kind: "broken", reason: `${nameToText(top)} is not loaded` };
+    if (zone === "empty")
+      return { kind: "broken", reason: `${nameToText(ancestor)} is not loaded` };
     if (zone === "private") {
-      const reason = `${nameToText(top)} is private, and a zone with this ALIAS admits other clients`;
+      const reason = `${nameToText(ancestor)} is private, and a zone with this ALIAS admits other clients`;
       return { kind: "broken", reason };
     }
     if (zone !== null) return lookUpInZone(zone, path, type);

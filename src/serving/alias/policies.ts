@@ -21,6 +21,7 @@ import { textDigest } from "../sign/offers.ts";
 import { STAGE_POLICIES_MAX } from "../table/plans.ts";
 import type { Resolved } from "./resolve.ts";
 
+/** Every endpoint needs a POP. All hidden endpoints share this one. */
 const POP: Pop = { id: HIDDEN_ID, latitude: 0, longitude: 0, country: "", capacity: 0 };
 
 /** The map of policies without regions: all clients are in one region. */
@@ -38,6 +39,7 @@ const MAP: GeoMap = {
 /** Kept short, because a target without an address of this family may get one at any time. */
 const NEGATIVE_TTL_SECS_MAX = 300;
 
+/** The generated policy of one ALIAS, with the pools that it needs. */
 interface Hidden {
   readonly policy: Policy;
   readonly pools: readonly Pool[];
@@ -64,15 +66,16 @@ export function addAliases(
   if (targets.size === 0) return { state, resolved: targets };
 
   // The room that the operator's own resources leave in the table: endpoints, plan rows and
-  // policies. A "branch" is a further policy that is generated for a policy with shares
-  // (shares.ts). One row and one policy are set aside for each ALIAS, so that even a failed one
-  // fits (H1).
+  // policies. A policy that splits its traffic by shares takes several policies in the table, its
+  // "branches" (shares.ts). One row and one policy are set aside for each ALIAS, so that even a
+  // failed one fits (H1).
   let endpointsLeft = state.pools.reduce<number>(
     (left, pool) => left - pool.endpoints.length,
     ENDPOINTS_MAX,
   );
   const planned = withBranches(state.policies);
   const branches = Map.groupBy(planned, ({ id }) => policyOfBranch(id));
+  // A policy takes one plan row for each region of its map, and one more.
   let rowsLeft =
     POLICY_REGIONS_MAX - targets.size - countPlanRows(planned, ({ map }) => regionCount(map) + 1);
   let branchesLeft = STAGE_POLICIES_MAX - planned.length - targets.size;
@@ -129,8 +132,8 @@ function appendCached<T>(list: readonly T[], last: T): readonly T[] {
 }
 
 /**
- * `original` is the target's policy that the entry was copied from. The entry is stale once that
- * changes.
+ * The hidden policy of each resolved target. For a steered target, `original` is the policy that it
+ * was copied from; the entry is stale once that policy changes.
  */
 const hiddenCache = new WeakMap<Resolved, Hidden & { readonly original: Policy | undefined }>();
 

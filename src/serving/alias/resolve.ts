@@ -18,6 +18,7 @@ import type { ChainEnd } from "./follow.ts";
 /** How long the last addresses of a failing target are served. RFC 8767 §5 suggests one to three days. */
 export const STALE_MS_MAX = 3 * 86_400_000;
 
+/** The note for a target with refused addresses. */
 const REFUSED =
   "addresses that allowAddresses does not allow are left out; the status of the server names them";
 
@@ -88,7 +89,10 @@ interface Question {
   readonly subnet?: string;
 }
 
-/** `ignoresSubnet`: the answer had scope 0. A `ttlSecs` of Infinity sets no limit. */
+/**
+ * `ignoresSubnet`: the answer had the ECS scope 0, and so holds for all clients. A `ttlSecs` of
+ * Infinity sets no limit.
+ */
 type LookupOutcome = Omit<Resolved, "kind" | "name"> & { readonly ignoresSubnet?: true };
 
 /**
@@ -107,6 +111,7 @@ function readLookupOutcome(
     state: "failed",
     notes: [failure],
   };
+  // Without a stored result, the lookup is either still running or has failed.
   if (result === null) return reason === null ? { ...failed, state: "waiting", notes: [] } : failed;
 
   const {
@@ -139,8 +144,8 @@ function readLookupOutcome(
   if (failingSince === undefined || (failingFamily ?? family) !== family)
     return { ...answer, state: "ok" };
   const staleUntilMs = failingSince + STALE_MS_MAX;
-  // If only the other family was ever answered, an empty list does not prove that this one has no
-  // address.
+  // The last addresses are served as stale until `staleUntilMs`. But if only this family fails and
+  // has no stored addresses, it may never have been answered, so the empty list proves nothing.
   const isUnknown = failingFamily !== undefined && addresses.length === 0;
   if (isUnknown || outside.nowMs >= staleUntilMs) return failed;
   return { ...answer, state: "stale", notes: [failure, ...notes], staleUntilMs };
@@ -196,7 +201,8 @@ function addRegionAnswers(
 }
 
 /**
- * If there are too many addresses, a hash chooses among them, so that few change when the set does.
+ * Builds the answer of one region. If there are too many addresses, it adds a remark to `notes`,
+ * and a hash chooses among them, so that few change when the set does.
  */
 function buildRegionAnswer(
   location: string,
