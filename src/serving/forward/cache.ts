@@ -45,8 +45,8 @@ export interface CacheKey extends Question {
   readonly dnssecOk: boolean;
   readonly cd: boolean;
   /**
-   * The number of labels of the zone's apex. It keeps a kernel whose table has other zones from
-   * applying the wrong access list.
+   * The number of labels of the zone's apex. A kernel whose table has other zones may find another
+   * apex for the name. It then misses the entry, and does not serve it under the wrong access list.
    */
   readonly apexLabels: number;
 }

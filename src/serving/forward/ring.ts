@@ -30,8 +30,8 @@ import {
 import type { TableViews } from "../table/reader.ts";
 
 /**
- * While live entries take at most this many octets, none is evicted from the ring: replaced entries
- * give the room.
+ * While the live entries take at most this many octets, the cache is "sparse" and evicts none of
+ * them. The room of removed and replaced entries is enough.
  */
 const SPARSE_OCTETS = (FORWARD_OCTETS / 4) * 3;
 /**
@@ -100,7 +100,8 @@ export function removeEntries(ring: Ring, isGone: (entry: number) => boolean): v
 function makeRoom(ring: Ring, wanted: number): void {
   const { memory } = ring;
   const { u8, i32 } = memory;
-  // Readers may mark entries as fast as they are moved, so one round is the limit.
+  // Readers may mark entries as used as fast as they are moved. So at most one whole ring is moved,
+  // and after that used entries are evicted too.
   let moved = 0;
 
   while (((i32[NEXT]! - i32[OLDEST]!) | 0) + wanted > FORWARD_OCTETS) {
