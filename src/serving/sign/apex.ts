@@ -22,7 +22,10 @@ import { DS_SHA256, dnskeyOf, dsRdata, keyTag } from "./key-records.ts";
 import { makeSigningFault, refuseSigning } from "./refusal.ts";
 import type { KeyUse, SigningSpec } from "./types.ts";
 
-/** The types that keys with `signsKeys` sign. */
+/**
+ * The types that are signed by the keys with `signsKeys` (the KSKs), and not by those with
+ * `signsZone`.
+ */
 export const KEY_TYPES: ReadonlySet<number> = new Set([Type.DNSKEY, Type.CDS, Type.CDNSKEY]);
 
 /** SHA-1, no flags, no iterations, no salt: an NSEC3PARAM, and the beginning of each NSEC3. */
@@ -75,7 +78,10 @@ export function checkSigningSpec(spec: SigningSpec, apex: Uint8Array): void {
   }
 }
 
-/** The apex as it is served, without signatures and NSEC. Warnings are added to `warnings`. */
+/**
+ * Builds the apex as it is served, still without signatures and NSEC. `serialOffset` is added to
+ * the serial of the source. Warnings are added to `warnings`.
+ */
 export function buildServedApex(
   node: ShardNode,
   spec: SigningSpec,
@@ -120,8 +126,9 @@ export function buildServedApex(
     [Type.CDS, digests, DELETE_CDS],
     [Type.CDNSKEY, forParent, DELETE_CDNSKEY],
   ] as const) {
-    // The record that requests removal of the DS must be alone in its RRset. So that of another
-    // provider is dropped if we have records, and ours replaces all others.
+    // The record that requests removal of the DS must be alone in its RRset. If we request removal,
+    // all other records are dropped. If we publish keys for the parent, another provider's request
+    // is dropped.
     const others = foreign(type).filter(
       (rdata) => ownRdatas.length === 0 || !sameOctets(rdata, deletion),
     );

@@ -79,7 +79,10 @@ function putNumber(octets: Uint8Array, offset: number, size: number, value: numb
   for (let i = 0; i < size; i += 1) octets[offset + i] = value >>> (8 * (size - 1 - i));
 }
 
-/** Whether an RRSIG names this key. */
+/**
+ * Whether an RRSIG names this key. Its algorithm is octet 2 of the RDATA, and its key tag begins at
+ * octet 16.
+ */
 export function isOfKey(rrsig: Uint8Array, { algorithm, tag }: PublicKey): boolean {
   return rrsig[2] === algorithm && get16(rrsig, 16) === tag;
 }
@@ -143,8 +146,9 @@ export function addToBatch(
 }
 
 /**
- * Returns the RDATA of an RRSIG for each key. Signatures in `before` are reused if they still fit;
- * the other elements stay empty until `signBatch` fills them in.
+ * Returns the RDATA of an RRSIG for each key. `window` is the period of validity. `before` is the
+ * RRset as it was signed last, if any; its signatures are reused if they still fit. The other
+ * elements stay empty until `signBatch` fills them in.
  */
 export function signRRset(
   batch: Batch,
@@ -195,6 +199,7 @@ export function signBatch({ apex, queues, afterwards }: Batch, signer: Signer): 
   for (const [key, { w, ends, takers, checked }] of queues) {
     const octets = w.octets.subarray(0, w.at);
     const signatures = signer.sign(key, { octets, ends: Uint32Array.from(ends) });
+    // All signatures of one key have the same size, and come one after the other.
     const size = signatures.length / ends.length;
     const signatureOf = (i: number): Uint8Array => signatures.subarray(i * size, (i + 1) * size);
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Counts the signatures that the steered names of a configuration need (the "budget"), before any
- * is made. Each RRset that a policy can answer with (a "variant") needs its own.
+ * Counts the signatures that the steered names of a configuration need, before any is made. Here
+ * "budget" means that count, and has nothing to do with memory. Each RRset that a policy can answer
+ * with (a "variant") needs its own signature.
  *
  * The owner is signed too, so a policy counts again for each of its names: ten thousand names with a
  * hundred endpoints are millions of signatures at each renewal. A server refuses more than its limit.
@@ -39,6 +40,7 @@ export function listBudgetTerms(
   { steered }: Pick<Zone, "steered">,
 ): BudgetTerm[] {
   const terms = countPolicyUses(steered).map((use) => {
+    // `countVariants` takes a list of states; here there is only one.
     const variants = countVariants([state], use.policy, typeNumber(use.type));
     return { ...use, variants, signatures: use.names * (variants + 1) };
   });
@@ -53,6 +55,8 @@ function countPolicyUses(steered: SteeredNames): readonly Use[] {
   if (cached !== undefined) return cached;
 
   const uses = new Map<string, Use>();
+  // Names with the same policies form a group. Only its count is needed, so 0 of its names are
+  // listed.
   for (const { value: rows, count } of groupKeys(toPackedNames(steered), 0)) {
     for (const { policy, types } of rows) {
       for (const type of types) {
@@ -78,6 +82,9 @@ export interface Budget {
   readonly largest: (BudgetTerm & { readonly apex: string }) | null;
 }
 
+/**
+ * The signed zones that have steered names. The result is cached for each page of the zone list.
+ */
 const listBudgetedZones = createPageSearch((zones: readonly Zone[]) =>
   zones.filter((zone) => zone.steered.length > 0 && isToBeSigned(zone)),
 );

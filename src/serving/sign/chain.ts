@@ -35,12 +35,16 @@ export interface SortedKeys {
   readonly order: Uint32Array;
 }
 
-/** The published denial segments, which an edit starts from. */
+/**
+ * The published chain that an edit starts from. Its keys are "kept", apart from those in `removed`.
+ */
 export interface KeptChain {
   readonly views: TableViews;
   /** The offsets of the segments in `views`, in the order of their keys. */
   readonly refs: Uint32Array;
-  /** The keys that the edit removes, as strings from `apexKey`. */
+  /**
+   * The chain keys that the edit removes. `apexKey` turns any octets into a string for this set.
+   */
   readonly removed: ReadonlySet<string>;
 }
 
@@ -148,6 +152,8 @@ function findLowestKeyAbove({ kept, added }: Chain, key: Uint8Array | null): Uin
   // Walks the kept keys above `key`, and returns the first that is not removed, unless `nextAdded`
   // comes before it.
   const { views, refs, removed } = kept;
+  // The walk starts at the first entry above `key`: where `key` would be inserted, or behind it if
+  // it exists.
   const place = key === null ? null : locateDenialKey(views, refs, key);
   let entry = place === null ? 0 : place.entry + (place.isThere ? 1 : 0);
   for (let segment = place?.segment ?? 0; segment < refs.length; segment += 1, entry = 0) {
@@ -179,8 +185,8 @@ function isKeyBelow(key: Uint8Array, other: Uint8Array): boolean {
 }
 
 /**
- * The published key that precedes an added or removed key. Of the remaining links, only these get
- * another successor.
+ * The published key that precedes an added or removed key. The edit changes the successor of that
+ * link, and of no other published one.
  */
 export function findKeptKeyBefore({ views, refs }: KeptChain, key: Uint8Array): Uint8Array {
   const { segment, entry } = locateDenialKey(views, refs, key);
@@ -212,6 +218,7 @@ export const NSEC3_BITMAP_AT = NSEC3_PARAMETERS.length + 1 + SHA1_SIZE;
 
 export const denialType = (denial: Denial): number => (denial === "nsec" ? Type.NSEC : Type.NSEC3);
 
+/** The RDATA of a link. `nextKey` is the chain key of its successor. */
 export function encodeDenialRdata(
   denial: Denial,
   apex: Uint8Array,

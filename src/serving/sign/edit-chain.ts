@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Updates the NSEC or NSEC3 segments of a signed zone after an edit. An unchanged segment is
- * returned with its digest and without octets.
+ * Updates the segments that hold the NSEC or NSEC3 chain of a signed zone, after an edit (plan.ts).
+ * A "link" is one record of the chain, and its "key" the value that it is sorted by: the hash for
+ * NSEC3, the encoded name for NSEC. An unchanged segment is returned with its digest and without
+ * octets.
  */
 import { assert } from "../../base/common/assert.ts";
 import { sameOctets } from "../../base/common/octets.ts";
@@ -53,6 +55,8 @@ export function editChain(draft: Draft, plan: EditPlan, tools: Tools): EditedCha
   assert(edited !== null, "the chain in force has the links of its source");
   const { segments } = edited;
 
+  // Signatures are renewed in "slices", and for NSEC3 each slice is a range of hashes. A segment is
+  // due if its hashes reach into a slice that is due. NSEC segments have no signatures.
   const due = new Map<number, Place>();
   if (!isHashed || plan.dueSlices.size === 0) return { segments, due, made };
 
@@ -65,7 +69,10 @@ export function editChain(draft: Draft, plan: EditPlan, tools: Tools): EditedCha
   return { segments, due, made };
 }
 
-/** NSEC segments hold only the owners, so placeholder records are enough. */
+/**
+ * Lists the NSEC links that are removed and added. The segments hold only their owners, because the
+ * records are in the nodes. So dummy records are enough.
+ */
 function listChangedNsecOwners({ source, chain }: Draft, { removed }: EditPlan): Changes {
   const toPlaceholder = (key: Uint8Array): RRset => {
     const owner = nameFromChainKey(key, source.built.apex);
@@ -75,16 +82,20 @@ function listChangedNsecOwners({ source, chain }: Draft, { removed }: EditPlan):
   return { before: removed.map(toPlaceholder), after, made: 0 };
 }
 
+/** Builds and signs the NSEC3 records that the edit changes. */
 function signChangedNsec3(draft: Draft, plan: EditPlan, { signer }: Tools): Changes {
   const { source } = draft;
   const { apex } = source.built;
   const links = new Map<string, { hash: Uint8Array; record: RRset }>();
+  // These links get another successor, and keep their types and TTL.
   for (const hash of plan.relinked) {
     const { ttl, rdatas } = findPublishedNsec3(draft, hash)[0]!;
     const bitmap = rdatas[0]!.subarray(NSEC3_BITMAP_AT);
     links.set(apexKey(hash), { hash, record: { ...buildLinkRecord(draft, hash, bitmap), ttl } });
   }
 
+  // The links of changed names are built anew. With NSEC3 the number of types does not matter, so 0
+  // is passed.
   for (const name of plan.names.values().flatMap((names) => names.values())) {
     const node = findSourceNode(source, name);
     if (node === null || !isLink("nsec3", node.flags, 0)) continue;
@@ -96,6 +107,7 @@ function signChangedNsec3(draft: Draft, plan: EditPlan, { signer }: Tools): Chan
   const before = plan.removed.flatMap((hash) => findPublishedNsec3(draft, hash));
   const after: RRset[] = [];
   for (const { hash, record } of links.values()) {
+    // The published NSEC3 and its RRSIGs, or empty. A link that has not changed is left alone.
     const old = findPublishedNsec3(draft, hash);
     if (old[0]?.ttl === record.ttl && sameOctets(old[0].rdatas[0]!, record.rdatas[0]!)) continue;
     before.push(...old);
@@ -104,16 +116,20 @@ function signChangedNsec3(draft: Draft, plan: EditPlan, { signer }: Tools): Chan
   return { before, after, made: signBatch(batch, signer) };
 }
 
-/** Finds the memory of each segment. Those without octets are segments of `zone`, in its order. */
+/**
+ * Finds where each segment is in memory. A new segment has its own octets. One without octets is a
+ * published segment of `zone`, and is found by its digest. Both lists are in the same order, so the
+ * search never goes back.
+ */
 export function locateSegments(segments: readonly BuiltSegment[], zone: ZoneInTable): Place[] {
   const { views, header } = zone;
-  let kept = 0;
+  let publishedIndex = 0;
   return segments.map(({ octets, digest }) => {
     if (octets.length > 0) return { views: viewsOf(octets), ref: 0 };
-    while (!equalDigests(header.denialDigests, kept * DIGEST_SIZE, digest, 0)) {
-      kept += 1;
-      assert(kept < header.denialRefs.length, "a segment without octets is in the table");
+    while (!equalDigests(header.denialDigests, publishedIndex * DIGEST_SIZE, digest, 0)) {
+      publishedIndex += 1;
+      assert(publishedIndex < header.denialRefs.length, "a segment without octets is in the table");
     }
-    return { views, ref: header.denialRefs[kept]! };
+    return { views, ref: header.denialRefs[publishedIndex]! };
   });
 }

@@ -3,11 +3,12 @@
  * Chooses the static ("flattened") RRsets that secondaries get in the place of steered ones, in a
  * zone that Azimuth signs.
  *
- * They come from the desired steering, as in other zones. But the NSEC or NSEC3 chain lists every
- * type that any version of a policy can give, and a secondary that lacked one could not prove its
- * absence. So if the desired policy sends no records of a type, they are taken from its other
- * public endpoints, from its staged twin (the version that some clients get during a rollout), or
- * from the published steering. Endpoints of `net/` and `asn/` rules are never used.
+ * They normally come from the desired steering, as in unsigned zones. But the NSEC or NSEC3 chain
+ * lists every type that any version of a policy can give, and a secondary must have records of each
+ * listed type. So if the desired policy sends none of a type, they come from the first of these
+ * that has some: its other public endpoints, its staged twin (the version that some clients get
+ * during a rollout), the published steering. An endpoint is "public" unless only `net/` and `asn/`
+ * rules lead to it.
  */
 
 import { typeText } from "../../dns/protocol/iana.ts";
@@ -28,7 +29,7 @@ export type FlatRecords = Pick<RRset, "ttl" | "rdatas">;
 export interface Flattening {
   /** A digest of the flattened records of the policy, over all types. */
   versionOf(policyId: string): string;
-  /** In canonical form and order; null if the policy has no variant of the type. */
+  /** In canonical form and order; null if no version of the policy has records of the type. */
   recordsOf(policyId: string, type: number): FlatRecords | null;
 }
 
@@ -56,7 +57,8 @@ function makeFlattening(states: readonly PoolsAndPolicies[]): Flattening {
     });
   return {
     versionOf(policyId) {
-      // The last of equal keys wins, so the most preferred version goes last.
+      // Each type gets the digest of the most preferred version that has it. In a Map the last of
+      // equal keys wins, so the list is reversed.
       const byType = new Map(
         listByPreference(policyId)
           .toReversed()
@@ -76,6 +78,10 @@ function makeFlattening(states: readonly PoolsAndPolicies[]): Flattening {
   };
 }
 
+/**
+ * The endpoints that the policy sends to secondaries for this type, or all its public ones if it
+ * sends none.
+ */
 function listEndpointsForType(choice: Choice, type: string): readonly Endpoint[] {
   const sent = choice.listSent(type);
   return sent.length > 0 ? sent : choice.listPublic();
@@ -119,7 +125,8 @@ const flatPolicyCache = new WeakMap<
 function getFlatPolicy(state: PoolsAndPolicies, policyId: string): FlatPolicy {
   const byId = getPolicyIndex(state);
   const { orders = NO_ORDERS } = state;
-  // Orders are the forced states of endpoints, such as a drain. Other orders empty the cache.
+  // Orders are the forced states of endpoints, such as a drain. When they change, the cache is
+  // emptied.
   if (flatPolicyCache.get(byId)?.orders !== orders)
     flatPolicyCache.set(byId, { orders, byPolicy: new Map() });
 
@@ -137,6 +144,7 @@ function makeFlatPolicy(choice: Choice): FlatPolicy {
 
   const digests = new Map<string, string>();
   for (const type of new Set(["A", "AAAA", "CNAME", ...otherTypes])) {
+    // The "unit" of an endpoint is the text of its records of this type, one on each line.
     const recordTexts = listEndpointsForType(choice, type).flatMap(
       (endpoint) => unitFromEndpoint(endpoint, type)?.split("\n") ?? [],
     );

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Lists the RRsets ("variants") that SVCB and HTTPS records with `auto` address hints can give in a
- * zone that Azimuth signs. Each needs its own signature.
+ * zone that Azimuth signs. Each needs its own signature. With `auto`, the server fills `ipv4hint`
+ * and `ipv6hint` with the addresses of the record's target name.
  *
  * Static addresses are filled in as they are. Steered ones come from a single endpoint, and only
  * for the first steered target (src/serving/answer/hints.ts). An endpoint gives its IPv4 address,
@@ -30,6 +31,9 @@ export type HintSource = (
 /** The addresses that one answer takes from its endpoint. */
 type AddressPair = Pick<Endpoint, "v4" | "v6">;
 
+/**
+ * Fills the hints of `template` once for each pair of addresses, and returns the distinct results.
+ */
 export function listHintVariants(
   states: readonly PoolsAndPolicies[],
   template: RRset,
@@ -40,6 +44,7 @@ export function listHintVariants(
     template.rdatas.map((rdata) =>
       fillHints(template.owner, rdata, (target, type) => {
         const source = sourceOf(target, type);
+        // Static addresses are used as they are. A string is the id of a policy.
         if (typeof source !== "string") return source;
         const address = type === Type.A ? pair.v4 : pair.v6;
         const isFirst = equalName(target, steered[0]!.target);
@@ -48,6 +53,8 @@ export function listHintVariants(
     ),
   );
 
+  // Each distinct RDATA gets a number, and a variant is a list of such numbers. Equal lists are
+  // dropped.
   const { rdatas, numbersOf } = numberSets(new Map(filled.entries()));
   const sets = new Map(filled.map((_, i) => [numbersOf(i).join(), numbersOf(i)]));
   return packVariants(template.ttl, rdatas, [...sets.values()]);
@@ -63,6 +70,7 @@ export interface SteeredHint {
 export function listSteeredHints({ owner, rdatas }: RRset, sourceOf: HintSource): SteeredHint[] {
   const hints: SteeredHint[] = [];
   for (const rdata of rdatas) {
+    // `fillHints` is only used to visit the hints; its result is dropped.
     fillHints(owner, rdata, (target, type) => {
       const policy = sourceOf(target, type);
       if (typeof policy === "string") hints.push({ target, type, policy });
@@ -73,12 +81,15 @@ export function listSteeredHints({ owner, rdatas }: RRset, sourceOf: HintSource)
 }
 
 /**
- * Every combination of addresses that the first steered target can have: none, one family, or both.
+ * Every combination of addresses that the first steered target can have: none, only IPv4, only
+ * IPv6, or both of one endpoint.
  */
 function listAddressPairs(
   states: readonly PoolsAndPolicies[],
   steered: readonly SteeredHint[],
 ): AddressPair[] {
+  // The endpoints of the policy for this type; null if that type is not steered at the first
+  // target.
   const endpointsOf = (type: number): readonly Endpoint[] | null => {
     const hint = steered.find(
       (candidate) => candidate.type === type && equalName(candidate.target, steered[0]!.target),

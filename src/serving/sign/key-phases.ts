@@ -12,8 +12,9 @@
 import type { KeyState, Phase, ZoneKey } from "./key-state.ts";
 
 /**
- * What a phase waits for. `zone`, `dnskey`: the zone's signatures or the DNSKEY set of the previous
- * phase have expired from caches. `ds`: the old DS has.
+ * What a phase waits for. `zone`: the zone's signatures from the previous phase have expired from
+ * caches. `dnskey`: the previous DNSKEY set has. `ds`: the parent has changed the DS, and the old
+ * one has expired.
  */
 export type Wait = "zone" | "dnskey" | "ds";
 
@@ -30,8 +31,8 @@ interface PhaseRow {
 export const DS_TTL_UNKNOWN_SECS = 86_400;
 
 /**
- * Hands the signing of the zone to the new key: other keys stop if a new key of their algorithm can
- * do it.
+ * Returns a key as it is once the new keys sign the zone. A new ZSK or CSK begins to sign. Any
+ * other key stops, if a new key of its algorithm takes over.
  */
 function handOverZoneSigning(key: ZoneKey, allKeys: readonly ZoneKey[]): ZoneKey {
   if (key.side === "new") return { ...key, signsZone: key.role !== "ksk" };
@@ -46,6 +47,7 @@ function handOverZoneSigning(key: ZoneKey, allKeys: readonly ZoneKey[]): ZoneKey
   return { ...key, signsZone: false, role: staysAsKsk ? "ksk" : key.role };
 }
 
+/** Only the new KSK or CSK gets a CDS and a CDNSKEY. */
 const pointCdsAtNewKey = (key: ZoneKey): ZoneKey => {
   return { ...key, isForParent: key.side === "new" && key.role !== "zsk" };
 };
@@ -120,6 +122,7 @@ const LEAVING: PhaseRow = {
 
 /** The row of the current phase; null if no change is under way. */
 export function findPhaseRow({ phase, isLeaving, keys }: KeyState): PhaseRow | null {
+  // `isLeaving`: signing is being turned off, which pauses any rollover.
   if (isLeaving) return LEAVING;
   if (phase === "steady" || phase === "off") return null;
 
@@ -141,8 +144,8 @@ export function awaitsParent(state: KeyState): boolean {
 export function computePhaseEnd(state: KeyState): number | null {
   const row = findPhaseRow(state);
   // `servedAt`: when all servers were seen to serve this phase. `ds.changedAt`: when the parent was
-  // first seen with the DS change. `until`: when the records of the previous phase have left all
-  // caches.
+  // first seen with the change of the DS. `zoneTtl.until` and `dnskeyTtl.until`: when the
+  // signatures and the DNSKEY set of the previous phase have left all caches.
   const { servedAt, zoneTtl, dnskeyTtl, ds, policy } = state;
   if (row === null || servedAt === null) return null;
   if (awaitsParent(state) && ds.changedAt === null) return null;

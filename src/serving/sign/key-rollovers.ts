@@ -68,8 +68,8 @@ export function planNextRollover(state: KeyState): { kind: Rollover; at: number 
   if (policy.algorithm !== undefined && !usesOnlyAlgorithm(state, policy.algorithm)) {
     return { kind: "algorithm", at: since };
   }
-  // `shape` is set when a change of the policy has asked for a pair of keys or a single one. Such a
-  // change is due at once.
+  // `shape` is set when a change of the policy has asked for a KSK/ZSK pair or for a single key.
+  // Such a change is due at once, so it gets a time in the past: `since`, the start of the phase.
   if (shape === "pair" && !hasZsk(state)) return { kind: "zsk", at: since };
   if (shape === "single" && hasZsk(state)) return { kind: "single", at: since };
 
@@ -80,7 +80,8 @@ export function planNextRollover(state: KeyState): { kind: Rollover; at: number 
     keys.filter((key) => key.signsZone),
     policy.zskSecs,
   );
-  // Without a DS, a KSK rollover would wait for the parent for ever, and block the ZSK rollovers.
+  // The KSK ages only once a DS was seen at the parent. Without a DS, its rollover would wait for
+  // the parent for ever, and block the ZSK rollovers.
   const kskAt = computeExpiry(
     keys.filter((key) => key.signsKeys && key.role !== "zsk"),
     state.ds.standing === "seen" ? policy.kskSecs : undefined,
@@ -107,8 +108,8 @@ export function resumeKskRollover(position: Position): Position {
   const pausedKeys = position.keys.filter(({ restingSide }) => restingSide !== undefined);
   if (position.phase !== "steady" || pausedKeys.length === 0) return position;
 
-  // Version 0.3.0 does not resume a paused rollover, and may have given these keys other jobs
-  // since. Then the rollover is dropped.
+  // A server may have been downgraded to version 0.3.0 meanwhile, which does not resume a paused
+  // rollover, and may have given these keys other roles. Then the rollover is dropped.
   const isIntact =
     pausedKeys.every(({ role }) => role === "ksk") &&
     pausedKeys.some(({ restingSide }) => restingSide === "new");
@@ -139,6 +140,10 @@ export function findRolloverRefusal(state: KeyState, kind: Rollover): string {
   return "";
 }
 
+/**
+ * The keys to generate for a rollover. A KSK is replaced by a CSK if no ZSK of its algorithm signs
+ * the zone.
+ */
 export function listRolloverKeyNeeds(state: KeyState, kind: Rollover): KeyNeed[] {
   if (kind === "algorithm") return listFirstKeyNeeds(state.policy);
   if (kind === "single") return [];
@@ -171,9 +176,9 @@ export function buildRolloverStart(
     return { ...makeActiveKey(newKeys[i]!, role, now), ...jobs, isForParent: false, side: "new" };
   });
 
-  // The keys that the rollover removes: all for `algorithm`, the ZSKs for `zsk` and `single`. For
-  // `ksk`, the KSKs and CSKs, and also idle ZSKs if no ZSK of their algorithm signs, because the
-  // new key is then a CSK.
+  // The keys that the rollover removes. `algorithm` removes all, `zsk` and `single` the ZSKs, and
+  // `ksk` the KSKs and CSKs. If no ZSK of an algorithm signs, the new key is a CSK, so `ksk` also
+  // removes the unused ZSKs of that algorithm.
   const isOld = (key: ZoneKey): boolean => {
     if (kind === "algorithm") return true;
     if (kind === "ksk") return key.role !== "zsk" || !hasZsk(state, key.algorithm);
@@ -187,7 +192,8 @@ export function buildRolloverStart(
     );
   const kept = state.keys.map((key): ZoneKey => {
     const { side, ...rest } = key;
-    // Only a key of a KSK rollover that is now being paused has a side already.
+    // A key that already has a side belongs to a KSK rollover, which is now paused. `restingSide`
+    // keeps that side until it is resumed.
     if (side !== undefined) return { ...rest, restingSide: side };
     if (isOld(key)) return { ...key, side: "old" };
     return kind === "single" && becomesSingleKey(key) ? { ...key, role: "csk", side: "new" } : key;

@@ -43,7 +43,7 @@ export interface ZoneKey extends KeyUse {
   readonly role: Role;
   /** The start of its lifetime. */
   readonly since: number;
-  /** Its side in the running rollover. */
+  /** "new" if the running rollover brings the key in, and "old" if it removes it. */
   readonly side?: "new" | "old" | undefined;
   /** Its side in a KSK rollover that is paused while the ZSK is replaced. */
   readonly restingSide?: "new" | "old" | undefined;
@@ -90,7 +90,7 @@ export interface Obstacles {
 
 export interface KeyState {
   readonly format: number;
-  /** Counts the changes of the spec. */
+  /** Counts the changes of the signing spec, from 1. */
   readonly step: number;
   readonly policy: SigningPolicy;
   readonly denial: SigningSpec["denial"];
@@ -101,7 +101,7 @@ export interface KeyState {
   readonly phase: Phase;
   /** When the phase began, or `isLeaving` changed. */
   readonly since: number;
-  /** `dnssec: off` is under way. A rollover is paused meanwhile. */
+  /** Signing is being turned off (`dnssec: off`). A rollover is paused meanwhile. */
   readonly isLeaving: boolean;
   /** In phase `off`: another signer has taken over, so the parent may still have a DS. */
   readonly isHandedOver?: true | undefined;
@@ -110,9 +110,11 @@ export interface KeyState {
    * change has asked for either. A rollover is due while the keys differ from it.
    */
   readonly shape: "single" | "pair" | null;
-  /** When all servers were seen to serve this phase. Its waits begin then. */
+  /**
+   * When all servers were seen to serve this phase; null until then. Its waits begin at that time.
+   */
   readonly servedAt: number | null;
-  /** The signatures of a server that has missed this phase have expired by then. */
+  /** The time by which the signatures of a server that has missed this phase have expired. */
   readonly staleUntil: number;
   /** For the records of the zone and their signatures. */
   readonly zoneTtl: Cached;
@@ -125,8 +127,9 @@ export interface KeyState {
 export const NO_OBSTACLES: Obstacles = { servers: [], parent: "", keys: "" };
 
 /**
- * The prefix of the obstacle about DS records that match no key. A flag cannot replace it: version
- * 0.3.0 writes this text too, and would not clear a flag.
+ * The first words of the obstacle that reports DS records which match no key. That obstacle is
+ * recognised by its text and not by a flag, because version 0.3.0 writes the text too, and would
+ * not clear a flag.
  */
 export const DS_MISMATCH = "the parent of";
 /** Returns the obstacle if it is a DS mismatch, else "". */
@@ -231,7 +234,10 @@ export function createFirstKeyState(
   };
 }
 
-/** Jobs that are not given are those of the role. A key without its private half signs nothing. */
+/**
+ * A key of the former signer. The flags of `KeyUse` that are left out follow from its role.
+ * `isPublicOnly`: it comes without its private half, and so signs nothing.
+ */
 export interface ImportedKey extends Partial<Omit<KeyUse, keyof PublicKey>> {
   readonly key: PublicKey;
   readonly role: Role;

@@ -9,6 +9,10 @@ import { planNextRollover, type Rollover } from "./key-rollovers.ts";
 import { type KeyState, PHASES, signingSpecFromState } from "./key-state.ts";
 import type { KeyUse } from "./types.ts";
 
+/**
+ * The phases as operators see them. `steady` is shown as `awaiting-ds` or `secure`, depending on
+ * whether the parent has a DS.
+ */
 export const KEY_PHASES = [
   "awaiting-ds",
   "secure",
@@ -41,6 +45,7 @@ const ROLLOVER_TEXTS: Readonly<Record<Rollover, string>> = {
   single: "the change to a single key begins",
 };
 
+/** Formats UNIX seconds as `2027-01-05T18:00:00Z`. */
 export function dateText(secs: number): string {
   return timeText(Math.ceil(secs)).replace(/(.{4})(..)(..)(..)(..)(..)/, "$1-$2-$3T$4:$5:$6Z");
 }
@@ -64,6 +69,10 @@ export function describeKeyState(state: KeyState, nowSecs: number): KeyStatus {
   };
 }
 
+/**
+ * There are three cases: no change is under way, so the next rollover is described; the end of the
+ * phase is known; or the phase still waits for the servers or the parent.
+ */
 function describeNextStep(
   state: KeyState,
   nowSecs: number,

@@ -2,8 +2,15 @@
 /**
  * All transitions of a zone's key state (key-state.ts), as pure functions from one state to the
  * next. They are caused by the configuration, by observations of the servers and the parent, by the
- * operator, and by time. The "spec" is the part of the state that the zone is signed with, and the
- * "step" counts its changes.
+ * operator, and by time.
+ *
+ * Words
+ *   spec       the part of the state that the zone is signed with. `step` counts its changes
+ *   phase      a stage of a rollover. It ends after a "wait", in which old records leave the caches
+ *   side       of a key: "new" if the running rollover brings it in, "old" if it removes it
+ *   standing   of the DS: `early` (no CDS is published yet), `wanted`, or `seen` at the parent
+ *   leaving    signing is being turned off
+ *   obstacles  texts for the operator about what blocks the next phase
  *
  * Invariants
  *   K1  Each change of the spec raises the step and the serial.
@@ -68,13 +75,14 @@ function currentSerialOffset(state: KeyState, { apex, now }: Moment): number {
 /** Raises the step and the serial, as each change of the spec must (K1). */
 function raiseStep(before: KeyState, after: KeyState, moment: Moment): KeyState {
   const { validitySecs, renewSecs } = after.policy;
-  // The clock of another signer may have been ahead.
+  // `since` never goes back, even if the signer that wrote it had a clock that was ahead.
   const since = Math.max(moment.now, before.schedule.since);
   const serialOffset = currentSerialOffset(before, { ...moment, now: since }) + SERIAL_STEP;
   const schedule = { validitySecs, renewSecs, since, serialOffset };
   return { ...after, step: before.step + 1, schedule };
 }
 
+/** Returns `after`, with a raised step and serial if its spec differs from that of `before`. */
 function raiseStepIfSpecChanged(before: KeyState, after: KeyState, moment: Moment): KeyState {
   const { validitySecs, renewSecs } = after.policy;
   // The schedule of `after` is ignored, except for the two durations that its policy asks for.
@@ -95,6 +103,7 @@ export function clearKeyObservations(state: KeyState): KeyState {
   return { ...state, servedAt: null, ds, obstacles: { ...NO_OBSTACLES, parent } };
 }
 
+/** Applies `change`, and starts the waits anew. */
 function enterPhase(state: KeyState, change: Partial<KeyState>, moment: Moment): KeyState {
   // A server that misses this phase can serve its old signatures until they expire.
   const staleUntil = Math.max(state.staleUntil, moment.now + state.schedule.validitySecs);
@@ -125,6 +134,7 @@ export function applyDnssecSetting(
 
 function applyPolicy(state: KeyState, policy: SigningPolicy, moment: Moment): KeyState {
   if (sameValue(state.policy, policy)) return state;
+  // A policy with a lifetime for the ZSK asks for a KSK/ZSK pair, and any other for a single key.
   const shapeOf = ({ zskSecs }: SigningPolicy) => (zskSecs === undefined ? "single" : "pair");
   const isShorter = policy.validitySecs < state.policy.validitySecs;
   const next: KeyState = {
@@ -145,7 +155,10 @@ export function recordZoneTtl(state: KeyState, largestTtl: number): KeyState {
   return zoneTtl === state.zoneTtl ? state : { ...state, zoneTtl };
 }
 
-/** Whether the other servers must be checked: to begin a wait, or to accept a lowered TTL. */
+/**
+ * Whether it must be checked that all servers serve the current step: to begin the wait of a phase,
+ * or to rely on a lowered TTL. `largestTtl` is the largest TTL in the zone now.
+ */
 export function awaitsServers(state: KeyState, largestTtl: number): boolean {
   if (findPhaseRow(state) !== null) return state.servedAt === null;
   const { zoneTtl, dnskeyTtl, policy, phase } = state;
@@ -153,7 +166,10 @@ export function awaitsServers(state: KeyState, largestTtl: number): boolean {
   return isLowered && phase === "steady";
 }
 
-/** The keys that other providers must publish before the present wait begins (RFC 8901 §6.2). */
+/**
+ * If several providers sign the zone: our keys that the others must publish before the present wait
+ * begins (RFC 8901 §6.2). These are the keys that are about to sign the zone.
+ */
 export function listKeysForProviders({ phase, isLeaving, keys }: KeyState): PublicKey[] {
   if (isLeaving || !(phase === "signing" || phase.endsWith("-published"))) return [];
   return keys.filter(({ role, side }) => role !== "ksk" && (side === "new" || phase === "signing"));
@@ -191,6 +207,7 @@ function updateDs(state: KeyState, change: Partial<ParentDs>): KeyState {
   return sameValue(ds, state.ds) ? state : { ...state, ds };
 }
 
+/** The larger number; null only if both are null. */
 const larger = (a: number | null, b: number | null): number | null =>
   a === null || b === null ? (a ?? b) : Math.max(a, b);
 
@@ -212,15 +229,17 @@ export function withParent(state: KeyState, view: ParentView, now: number): KeyS
     state.isLeaving || keys.every((key) => !key.isForParent || view.atAll.includes(key.id));
   if (!hasNewDs) return updateDs(observed, { changedAt: null });
 
-  // While caches have the old CDS, the parent may follow it and revert between two checks.
+  // The change counts only once the old CDS has left all caches. Until then the parent may follow
+  // that CDS, and go back to the old DS between two checks.
   const isFinal = state.servedAt !== null && now >= state.dnskeyTtl.until;
   return updateDs(observed, { changedAt: ds.changedAt ?? (isFinal ? now : null) });
 }
 
 /**
- * `seen` once all servers of the parent have the DS of a key that signs the DNSKEY set. Back to
- * `wanted` if none has the DS of any known key, unless the operator has confirmed it. `early` (no
- * CDS is published yet) ends only with its phase.
+ * The standing of the DS after this observation. It becomes `seen` once all servers of the parent
+ * have the DS of a key that signs the DNSKEY set. It goes back to `wanted` if no server has the DS
+ * of any known key, unless the operator has confirmed the DS. An incomplete view changes nothing,
+ * and `early` ends only with its phase.
  */
 function deriveDsStanding({ ds, keys }: KeyState, view: ParentView): ParentDs["standing"] {
   if (!view.isComplete || ds.standing === "early") return ds.standing;
@@ -272,8 +291,8 @@ export function applyDsConfirmation(
 
   // No phase waits for the DS now. The confirmation is still recorded, unless the zone is newly
   // signed or its DS is about to change.
-  const isEarly = !["steady", "zsk-published", "zsk-active"].includes(phase);
-  if (isEarly) return `no change of the DS is expected in phase ${phase}`;
+  const isUnexpected = !["steady", "zsk-published", "zsk-active"].includes(phase);
+  if (isUnexpected) return `no change of the DS is expected in phase ${phase}`;
   return updateDs(next, { standing, ttlSecs });
 }
 
@@ -291,8 +310,9 @@ export function advanceKeyPhase(state: KeyState, moment: Moment, isParentSeen: b
 }
 
 /**
- * Enters a phase with these keys, and remembers the keys that are dropped. It also ends the
- * standing `early`, so that the CDS is published.
+ * Enters a phase with these keys, and remembers the keys that are dropped. If a ZSK rollover ends
+ * here, a KSK rollover that it had paused goes on. It also ends the standing `early`, so that the
+ * CDS is published.
  */
 function moveToPosition(state: KeyState, position: Position, moment: Moment): KeyState {
   const { phase, keys } = resumeKskRollover(position);
@@ -379,8 +399,8 @@ export function writtenAt({ since, servedAt, ds }: KeyState): number {
  * begin again.
  */
 export function rewindKeyState(state: KeyState, now: number): KeyState {
-  // Keeps the time that was left when the state was written, but at least `leastSecs`, and counts
-  // it from now. A deadline never moves later.
+  // Moves a deadline back. It keeps the time that was left when the state was written, but at least
+  // `leastSecs`, and counts it from now. A deadline never moves later.
   const rewindDeadline = (until: number, leastSecs: number): number =>
     Math.min(until, now + Math.max(leastSecs, until - writtenAt(state)));
   const rewindCached = ({ ttlSecs, until }: Cached): Cached => ({

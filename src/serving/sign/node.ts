@@ -2,7 +2,9 @@
 /**
  * Signs one name of a zone. It takes a node of the unsigned zone (the "source") and returns it with
  * its NSEC record, its RRSIGs and, for steered types, a block with a signature for each possible
- * answer ("variant").
+ * answer ("variant"). A "link" is the name's NSEC or NSEC3 record in the chain. A steered type may
+ * have no answer for some client, so it also gets a signed "NODATA record": a copy of the link
+ * without that type.
  *
  * Invariants
  *   N1  Only authoritative data is signed: at a cut DS and NSEC, below a cut or a DNAME nothing.
@@ -47,13 +49,16 @@ import { getPolicyVariants } from "./variants.ts";
 
 /** What the nodes of one shard share. */
 export interface ShardWork {
+  /** The zone's source, keys and chain (draft.ts). */
   readonly draft: Draft;
+  /** Collects the messages to sign. They are signed together, after all nodes. */
   readonly batch: Batch;
   /** The validity period of the shard's signatures. */
   readonly window: Window;
   readonly warnings: Fault[];
 }
 
+/** Refuses a source that is signed already. `records` says which records show that. */
 export function refuseSignedSource(apex: Uint8Array, records: string): never {
   const advice =
     "remove these records, or set `replaceSignatures` to drop them at the next transfer. If another signer takes over, run `azimuth dnssec forget`";
@@ -72,8 +77,8 @@ export function signNode(work: ShardWork, node: ShardNode, before: ShardNode | n
   if (node.signatures.length > 0 || node.rrsets.has(Type.NSEC) || node.rrsets.has(Type.NSEC3)) {
     refuseSignedSource(apex, `RRSIG, NSEC or NSEC3 records at ${nameToText(name)}`);
   }
-  // Empty non-terminals and occluded names have nothing to sign. They are the names without an
-  // NSEC, so "nsec" is passed for NSEC3 zones too.
+  // Empty non-terminals and occluded names have nothing to sign. These are exactly the names that
+  // would get no NSEC, so the test for "nsec" serves in NSEC3 zones too.
   if (!isLink("nsec", flags, node.rrsets.size + node.steered.length)) return node;
 
   const signatures: RRset[] = [];
@@ -109,6 +114,7 @@ function warnOfReflect({ warnings }: ShardWork, { owner, rdatas }: RRset): void 
   warnings.push(makeSigningFault("DNSSEC_REFLECT", detail));
 }
 
+/** Queues a static RRset for signing, and returns its RRSIGs. */
 function signStatic(work: ShardWork, rrset: RRset, flags: number, before: ShardNode | null): RRset {
   const { draft, batch, window } = work;
   const { owner, type, ttl } = rrset;
@@ -145,16 +151,17 @@ function sumRecordSizes(rdatas: readonly Uint8Array[]): number {
 
 /** A static RRset of a signed node with its signatures; null if either is missing. */
 export function findSignedRecords(node: ShardNode | null, type: number): SignedRecords | null {
+  // The first two octets of an RRSIG are the type that it covers.
   const signatures = node?.signatures.find(({ rdatas }) => get16(rdatas[0]!, 0) === type);
   if (signatures === undefined) return null;
   return { rdatas: node!.rrsets.get(type)!.rdatas, signatures: signatures.rdatas };
 }
 
 /**
- * Whether the type bitmap lists a steered type. A type without a variant is never answered, and so
- * is not listed. The exception is a policy whose endpoints are looked up (ALIAS, discovery, host
- * names): it may get records at any time, so its types are listed, unless a secondary has to deny
- * them with the chain.
+ * Whether the type bitmap lists a steered type. It does if the policy has a variant of that type. A
+ * policy whose endpoints are looked up (ALIAS, discovery, host names) may get records at any time,
+ * so its types are listed even without a variant. That exception does not hold for CNAME, nor if
+ * secondaries get the zone: they would have no records of the type, and need the chain to deny it.
  */
 function isListed({ source, states, flattened }: Basis, { type, policy }: SteeredType): boolean {
   const id = source.built.policies[policy]!;
@@ -182,7 +189,7 @@ function listBitmapTypes(basis: Basis, node: ShardNode): number[] {
   return types.sort((a, b) => a - b);
 }
 
-/** The record of a node in the chain. */
+/** The NSEC or NSEC3 record of a node. `key` is its sort key in the chain. */
 export function buildChainRecord(draft: Draft, key: Uint8Array, node: ShardNode): RRset {
   const record = buildLinkRecord(
     draft,
@@ -196,9 +203,10 @@ export function buildChainRecord(draft: Draft, key: Uint8Array, node: ShardNode)
 }
 
 /**
- * Caps the TTL of a steered name's NSEC or NSEC3 at `negativeTtlSecs` of the policies whose types
- * it denies (N3). A single missing address family does not count: that is usually permanent, and a
- * short TTL would shorten the denials of other names too.
+ * The TTL of a steered name's link. The link denies the steered types that it does not list, so its
+ * TTL is capped at `negativeTtlSecs` of their policies (N3). A missing A beside a listed AAAA, or
+ * the reverse, does not count: that is usually permanent, and a short TTL would shorten the denials
+ * of other names too.
  */
 function computeSteeredLinkTtl(basis: Basis, { steered }: ShardNode): number {
   const { source, states, denialTtl } = basis;

@@ -3,8 +3,9 @@
  * Describes all answers that a steering policy can give, so that they can be signed in advance.
  * This description is the policy's "offer": which endpoints may share an answer, and the highest
  * TTL. Each possible RRset is a "variant". The "candidates" of a policy are the pools that it can
- * reach, with its rules for picking from them (bundles.ts). Offers are cached as long as their
- * configuration lives, and policies with equal offers share one.
+ * reach, with its rules for picking from them (bundles.ts). A "bundle" is a fixed group of a pool's
+ * endpoints. If a policy would have too many variants, each answer stays within one bundle. Offers
+ * are cached as long as their configuration lives, and policies with equal offers share one.
  */
 
 import { mixHash } from "../../base/common/hash.ts";
@@ -30,7 +31,8 @@ export interface PoolsAndPolicies extends Pick<DesiredState, "pools" | "policies
 
 /**
  * A set of units that may appear together: any 1 to `answers` of them make an RRset. A unit is the
- * text of the records that one endpoint has of a type (rdata-sets.ts).
+ * text of the records that one endpoint has of a type (rdata-sets.ts). Example: the units a, b and
+ * c with two answers give a, b, c, ab, ac and bc.
  */
 export interface Clique {
   /** Distinct and sorted. */
@@ -47,8 +49,8 @@ export interface Offer {
   /** For some type, only the endpoints of one bundle (`listPoolBundles`) can share an answer. */
   readonly isBundled: boolean;
   /**
-   * Endpoints come from discovery or host names. It is no part of `version`, which all releases
-   * must agree on.
+   * Some endpoints come from discovery or from host names. This flag is no part of `version`, which
+   * all releases must compute alike.
    */
   readonly isLookedUp: boolean;
   /** The cliques of a type, given by its mnemonic; distinct and sorted. */
@@ -57,6 +59,7 @@ export interface Offer {
   count(type: string): number;
 }
 
+/** The offers of one configuration. */
 interface Offers {
   readonly index: PolicyIndex;
   readonly byPolicy: Map<Policy, Offer>;
@@ -107,6 +110,10 @@ function getCachedOffers(state: PoolsAndPolicies): Offers {
   return offers;
 }
 
+/**
+ * Looks in three caches before it makes an offer: that of this policy, that of another policy with
+ * the same candidates and TTL, and the policy's last offer in an earlier configuration.
+ */
 function getOffer({ index, byPolicy, shared }: Offers, policy: Policy): Offer {
   const cached = byPolicy.get(policy);
   if (cached !== undefined) return cached;
@@ -192,6 +199,7 @@ function familyFlagOfType(type: string): number {
   return type === "AAAA" ? endpointFlags.V6 : endpointFlags.OTHER;
 }
 
+/** Makes one clique of each set of endpoints that has records of the type. */
 function makeCliques(
   sets: readonly (readonly Endpoint[])[],
   type: string,
@@ -222,8 +230,8 @@ function distinctCliques(cliques: readonly Clique[]): readonly Clique[] {
 }
 
 /**
- * An upper bound of the RRsets that the cliques give: a set of several units counts once for each
- * clique that has it.
+ * An upper bound of the number of RRsets that the cliques give. It is too high if cliques overlap,
+ * because an RRset of several units counts once for each clique that has it.
  */
 export function countCliqueVariants(cliques: readonly Clique[]): number {
   // A single unit counts once in all. Each clique adds its subsets of 2 to `answers` units.

@@ -2,7 +2,8 @@
 /**
  * Signs one independent part of a zone: a shard of its names, or a segment of its NSEC or NSEC3
  * chain. Any thread may sign the parts, in any order. Each is one batch of signatures, and small
- * enough for the processor's cache.
+ * enough for the processor's cache. A "link" is one record of the chain, and its "key" the value
+ * that it is sorted by. A "variant" is one RRset that a policy can answer with.
  */
 import type { Fault } from "../../base/common/faults.ts";
 import { nameHash } from "../../base/common/hash.ts";
@@ -63,8 +64,8 @@ export interface SignedPart {
   /** The number of signatures made. */
   readonly made: number;
   /**
-   * The number of variant signatures in the written nodes, and in the published versions of those
-   * nodes.
+   * The number of variant signatures in the written nodes. `variantsBefore` is their number in the
+   * published versions of those nodes.
    */
   readonly variants: number;
   readonly variantsBefore: number;
@@ -153,6 +154,7 @@ export function verifySignedShard(
 
 type Written = Pick<SignedPart, "segment" | "made">;
 
+/** Builds the segment of a new chain that has the sorted keys [from, to). */
 function signLinks({ draft, nodes }: SignWork, from: number, to: number, tools: Tools): Written {
   const { source, chain } = draft;
   const keys = Array.from({ length: to - from }, (_, i) => sortedKeyAt(chain.added, from + i));
@@ -174,6 +176,9 @@ export function buildNsec3Record(draft: Draft, hash: Uint8Array, node: ShardNode
   return buildChainRecord(draft, hash, servedNode(draft, node));
 }
 
+/**
+ * Builds a published segment of NSEC3 records again, with new signatures for those that are due.
+ */
 function renewLinks(draft: Draft, { views, ref }: Place, tools: Tools): Written {
   const keys = Array.from({ length: denialEntryCount(views, ref) }, (_, i) =>
     denialEntryKey(views, ref, i),
@@ -184,6 +189,10 @@ function renewLinks(draft: Draft, { views, ref }: Place, tools: Tools): Written 
   return writeNsec3Segment(draft, keys, records, tools, (i) => links[i]!);
 }
 
+/**
+ * Signs the NSEC3 records, and writes them as one segment. `findReusable(i)` gives the published
+ * record `i` and its RRSIGs, or nothing.
+ */
 function writeNsec3Segment(
   draft: Draft,
   hashes: readonly Uint8Array[],

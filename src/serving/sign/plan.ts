@@ -9,11 +9,19 @@
  *   slice with another window     all of its shards, and its hashes
  *   always                        the apex
  *
- * Other keys, another form or TTL of denial, or another number of shards change every node. Then
- * the chain is built anew, and signatures are still reused where they fit. The "source" is the
- * unsigned zone. A "slice" is a share of the zone whose signatures have one validity period, its
- * "window". A "link" is one NSEC or NSEC3 record, and its "key" is its sort key in the chain.
- * `apexKey` turns any octets into a string for maps.
+ * Other signing keys, another form or TTL of denial, or another number of shards change every node.
+ * Then the chain is built anew, and signatures are still reused where they fit.
+ *
+ * Words
+ *   source     the unsigned zone. `source.built` is the new one, and `source.kept` the published one
+ *   before     the published signed zone
+ *   slice      a share of the zone whose signatures have one validity period, its "window"
+ *   link       one NSEC or NSEC3 record. It is sorted by its "chain key", a hash or an encoded name
+ *   variant    one RRset that a policy can answer with. Each has its own signature
+ *   hints      the `auto` addresses of SVCB and HTTPS records, filled in from their target
+ *   tailored   a name that has variants, because it is steered or has hints
+ *
+ * Despite its name, `apexKey` turns any octets, here names and chain keys, into a string for a Map.
  */
 
 import { ZONE_FLAG_NSEC, ZONE_FLAG_NSEC3 } from "../../base/layout/gen/enums.ts";
@@ -71,7 +79,10 @@ export interface EditPlan {
   readonly dueSlices: ReadonlySet<number>;
   /** The names to sign again or to remove, by shard and apexKey. */
   readonly names: ReadonlyMap<number, ReadonlyMap<string, Uint8Array>>;
-  /** Keys of the published chain: those that are removed, and those that get another successor. */
+  /**
+   * Chain keys of published links: those that are removed, and those that stay but get another
+   * successor (`relinked`).
+   */
   readonly removed: readonly Uint8Array[];
   readonly relinked: readonly Uint8Array[];
   /** The number of published variant signatures, without those of removed names. */
@@ -81,7 +92,10 @@ export interface EditPlan {
 export interface PlanInput {
   /** The source, the signing keys, the windows, and the published zone (`before`). */
   readonly basis: Basis;
-  /** By policy id, the versions of the answers that the policy can give. */
+  /**
+   * By policy id, digests of the variants that the policy has, one for each steering state. A
+   * change shows that its names must be signed again.
+   */
   readonly versions: SignedFacts["versions"];
   /** The most variants that the zone may have. */
   readonly variantsMax: number;
@@ -90,8 +104,8 @@ export interface PlanInput {
 }
 
 /**
- * An edit holds its names as objects. If more names changed than both limits allow, the whole zone
- * is signed.
+ * An edit holds its names as objects, which is costly. So the whole zone is signed if more than
+ * EDIT_NAMES_MAX names have changed, and they are more than this share of the zone.
  */
 const EDIT_NAMES_MAX = 1024;
 const EDIT_SHARE_MAX = 1 / 8;
@@ -111,6 +125,7 @@ export function planSigning(input: PlanInput): WholePlan | EditPlan {
 function canEdit({ before, source, denial, denialTtl, zoneSigners, windows }: Basis): boolean {
   if (before === null) return false;
   const { views, header } = before;
+  // The RRSIGs of the SOA show which keys have signed the published zone.
   const { signatures } = findSignedRecords(zoneNode(views, header, header.apex), Type.SOA)!;
   return (
     header.shardBits === source.built.shardBits &&
@@ -170,6 +185,7 @@ function findChangedNames({ basis: { source }, spend }: PlanInput): Map<string, 
 
 /** An edit plan under construction. */
 interface Edit extends PlanInput {
+  /** The names that are marked for signing so far, by shard and apexKey. */
   readonly names: Map<number, Map<string, Uint8Array>>;
   /** Names, by apexKey, whose steered types have changed. */
   readonly resteered: Set<string>;
@@ -182,6 +198,7 @@ function planEdit(input: PlanInput, changed: ReadonlyMap<string, Uint8Array>): E
   const { views, header } = basis.before!;
   const { facts } = header.signing!;
 
+  // A slice is due if its window differs from the one that it was signed for.
   const dueSlices = new Set(
     windows.keys().filter((i) => !sameWindow(windows[i]!, facts.windows[i])),
   );
@@ -197,31 +214,38 @@ function planEdit(input: PlanInput, changed: ReadonlyMap<string, Uint8Array>): E
   const { inserted, removed, variantsKept } = markChangedNames(edit, changed);
 
   // The link in front of an inserted or removed one gets another successor.
-  const kept = { views, refs: header.denialRefs, removed: new Set(removed.map(apexKey)) };
-  const predecessors = [...inserted, ...removed].map((key) => findKeptKeyBefore(kept, key));
-  const relinked = new Map(predecessors.map((key) => [apexKey(key), key.slice()]));
-  for (const key of kept.removed) relinked.delete(key);
-  // An NSEC is part of its node, so that name is signed again. An NSEC3 is in a denial segment, but
-  // a steered name keeps a NODATA copy of it, which `markTailoredNames` looks for.
+  const publishedChain = { views, refs: header.denialRefs, removed: new Set(removed.map(apexKey)) };
+  const predecessors = [...inserted, ...removed].map((key) =>
+    findKeptKeyBefore(publishedChain, key),
+  );
+  const relinkedKeys = new Map(predecessors.map((key) => [apexKey(key), key.slice()]));
+  // A predecessor may be removed by this edit too, and then needs no successor.
+  for (const key of publishedChain.removed) relinkedKeys.delete(key);
+  // An NSEC is part of its node, so that name is signed again. An NSEC3 is in a denial segment. But
+  // the node of a steered name has a copy of its NSEC3, to prove NODATA for the steered type, and
+  // `markTailoredNames` finds such nodes.
   if (denial === "nsec") {
-    for (const key of relinked.values()) markForSigning(edit, nameFromChainKey(key, apex));
+    for (const key of relinkedKeys.values()) markForSigning(edit, nameFromChainKey(key, apex));
   }
-  markTailoredNames(edit, changed.size > 0, denial === "nsec" ? new Map() : relinked);
+  markTailoredNames(edit, changed.size > 0, denial === "nsec" ? new Map() : relinkedKeys);
 
   const added = collectSortedKeys((add) => inserted.forEach(add));
   const { names } = edit;
   return {
     kind: "edit",
-    chain: { kept, added },
+    chain: { kept: publishedChain, added },
     dueSlices,
     names,
     removed,
-    relinked: [...relinked.values()],
+    relinked: [...relinkedKeys.values()],
     variantsKept,
   };
 }
 
-/** Marks the changed names for signing, and returns the keys that join and leave the chain. */
+/**
+ * Marks the changed names for signing. Returns the chain keys that join and leave the chain, and
+ * the number of published variant signatures without those of removed names.
+ */
 function markChangedNames(edit: Edit, changed: ReadonlyMap<string, Uint8Array>) {
   const { source, denial } = edit.basis;
   const { apex } = source.built;
@@ -232,7 +256,7 @@ function markChangedNames(edit: Edit, changed: ReadonlyMap<string, Uint8Array>) 
   const inserted: Uint8Array[] = [];
   const removed: Uint8Array[] = [];
   let variantsKept = header.signing!.facts.variants;
-  for (const [key, name] of changed) {
+  for (const [nameKey, name] of changed) {
     markForSigning(edit, name);
     // `source.kept` is the source that the published zone was signed from.
     const oldNode = zoneNode(views, source.kept!.header, name);
@@ -243,12 +267,13 @@ function markChangedNames(edit: Edit, changed: ReadonlyMap<string, Uint8Array>) 
 
     if (newNode === null) variantsKept -= countVariantSignatures(zoneNode(views, header, name));
     else if (newNode.steered.length > 0 && steeringToText(oldNode) !== steeringToText(newNode)) {
-      edit.resteered.add(key);
+      edit.resteered.add(nameKey);
     }
   }
   return { inserted, removed, variantsKept };
 }
 
+/** A text by which the steered types of two nodes are compared. */
 function steeringToText(node: ShardNode | null): string {
   return node === null ? "" : JSON.stringify([node.flags, node.steered]);
 }
@@ -269,9 +294,10 @@ function markForSigning({ basis, names, spend }: Edit, name: Uint8Array): void {
 }
 
 /**
- * Marks the steered and hinted names whose variants must be signed again. Variants depend on more
- * than their node: on policies, on the targets of hints, and on the next NSEC3 hash. A hash cannot
- * be turned back into its name, so the name is searched among the steered ones.
+ * Marks the tailored names whose variants must be signed again, although their own node may be
+ * unchanged. That is so if their policy has changed, if a target of their hints may have, or if
+ * their NSEC3 gets another successor (`relinkedHashes`). A hash cannot be turned back into its
+ * name, so each tailored name is hashed and looked up.
  */
 function markTailoredNames(
   edit: Edit,
@@ -294,17 +320,17 @@ function markTailoredNames(
 
   const hasChangedPolicy = isPolicyChanged.includes(true);
   // Hints follow other names of the zone, so any change may affect them.
-  const hasNewHints = hinted && (hasChangedPolicy || hasSourceChanged);
-  const mayGrow = hasChangedPolicy || hasNewHints || resteered.size > 0;
-  if (!mayGrow && relinkedHashes.size === 0) return;
+  const mayHaveNewHints = hinted && (hasChangedPolicy || hasSourceChanged);
+  const mayHaveNewVariants = hasChangedPolicy || mayHaveNewHints || resteered.size > 0;
+  if (!mayHaveNewVariants && relinkedHashes.size === 0) return;
 
   const tailored = findTailored(basis, spend);
-  if (mayGrow) checkZoneVariantBudget(basis, tailored, edit.variantsMax);
+  if (mayHaveNewVariants) checkZoneVariantBudget(basis, tailored, edit.variantsMax);
   for (const { node, variants } of tailored) {
     const hasNewVariants =
       resteered.has(apexKey(node.name)) ||
       node.steered.some(({ policy }) => isPolicyChanged[policy]) ||
-      (hasNewHints && node.rrsets.values().some(hasHints));
+      (mayHaveNewHints && node.rrsets.values().some(hasHints));
     if (hasNewVariants) spend(variants * estimateSigningCost(basis.zoneSigners));
     const isRelinked =
       relinkedHashes.size > 0 &&

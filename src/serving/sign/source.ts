@@ -30,7 +30,9 @@ export type { ZoneInTable };
 export interface Source {
   /** The zone that is to be signed, as the builder has made it. */
   readonly built: BuiltZone;
-  /** The published source. It supplies the shards for which `built` has no octets. */
+  /**
+   * The published version of the source. It supplies the shards for which `built` has no octets.
+   */
   readonly kept: ZoneInTable | null;
 }
 
@@ -51,7 +53,7 @@ export function openSource(built: BuiltZone | null, published: ZoneInTable | nul
 
 export const shardCount = ({ built }: Source): number => 1 << built.shardBits;
 
-/** Whether the published source has the same shard. */
+/** Whether the shard is unchanged: the published source has one with the same digest. */
 export function isShardKept({ built, kept }: Source, shard: number): boolean {
   if (kept?.header.shardBits !== built.shardBits) return false;
   const offset = shard * DIGEST_SIZE;
@@ -64,6 +66,8 @@ export function locateSourceShard(source: Source, shard: number): Place {
     return { views: kept!.views, ref: kept!.header.shardRefs[shard]! };
 
   const octets = shardOctets(built.shards, shard);
+  // A shard without octets must be in the published source. If it is not, the zone was built
+  // against another table.
   if (octets.length > 0) return { views: viewsOf(octets), ref: 0 };
   const apex = nameToText(built.apex);
   refuseSigning("TABLE_REFERENCE", `shard ${shard} of ${apex} was built upon another table`);
@@ -115,8 +119,8 @@ export function readRelativeLabels(views: TableViews, node: number): Uint8Array 
 }
 
 /**
- * The offset of the entry for the node's type number `i`. It has the type, its flags, and the
- * offset of its RRset.
+ * The offset of the node's entry `i`. Each type of a node has one entry, with the type, its flags,
+ * and the offset of its RRset.
  */
 const rrsetRefAt = (node: number, i: number): number =>
   node + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
@@ -179,8 +183,9 @@ export function listChangedNames(source: Source, shard: number): Uint8Array[] {
   const views = viewsOf(concat([before, octetsAt(locateSourceShard(source, shard))]));
   const refs = [0, before.length];
 
-  // Overflow records are stored outside their nodes, so a shard with any counts as changed in all
-  // names.
+  // The records of an RRset that is larger than a message are stored outside their node, in the
+  // shard's "overflow". Comparing nodes would miss them, so in a shard with overflow all names
+  // count as changed.
   const hasOverflow = refs.some((ref) => readOverflow(views, ref, apex).length > 0);
   // Each version gives the names of the nodes that the other version lacks, or has with other
   // octets.

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Signs all answers ("variants") of a steered type, or of an RRset with `auto` hints, and packs the
- * signatures into a block (table/variants.ts). Signatures of the published block are reused, so a
- * changed pool signs only its new variants.
+ * Signs all answers ("variants") of a steered type, or of an SVCB or HTTPS RRset with `auto`
+ * address hints, and packs the signatures into a block (table/variants.ts). Signatures of the
+ * published block are reused, so a changed pool signs only its new variants.
  */
 import { isSubdomain } from "../../dns/protocol/names.ts";
 import { awaitsHints } from "../../dns/protocol/rdata.ts";
@@ -48,20 +48,25 @@ export function signVariants(
   indexes.set(variants, index);
 
   const { rdatas, members, ends, originalTtl } = variants;
-  const keys = zoneSigners.map((key) => {
+  const signaturesByKey = zoneSigners.map((key) => {
     const fields = encodeRrsigFields({ owner, type, ttl: originalTtl }, key, window);
+    // The published block has reusable signatures if it has any variants, and was signed with the
+    // same RRSIG fields: key, TTL and window. Otherwise the index is -1.
     const oldKeyIndex = before?.count
       ? before.fields.findIndex((oldFields) => hasFields(oldFields, fields))
       : -1;
     const reused = oldKeyIndex < 0 ? null : before!.signaturesFor(index, oldKeyIndex);
     const keySignatures = { fields, signatures: reused?.signatures ?? new Uint8Array(0) };
 
+    // Queues the variants that lack a signature, or all if none is reused. `ends` has one element
+    // for each variant, and `members` the indices of its records in `rdatas`.
     for (const i of reused?.missing ?? ends.keys()) {
       const variantRdatas = Array.from(
         members.subarray(ends[i - 1] ?? 0, ends[i]),
         (k) => rdatas[k]!,
       );
       addToBatch(batch, key, fields, { owner, rdatas: variantRdatas }, (signature) => {
+        // The size of a signature is known only when the first one arrives.
         if (keySignatures.signatures.length === 0) {
           keySignatures.signatures = new Uint8Array(ends.length * signature.length);
         }
@@ -71,7 +76,7 @@ export function signVariants(
     return keySignatures;
   });
 
-  batch.afterwards.push(() => onBlock(buildVariants(index, keys, nodata)));
+  batch.afterwards.push(() => onBlock(buildVariants(index, signaturesByKey, nodata)));
 }
 
 /** The block that a signed node has for a type. */
@@ -88,11 +93,13 @@ export function countVariantSignatures(node: ShardNode | null): number {
   for (const { signed } of [...node.steered, ...(node.hinted ?? [])]) {
     if (signed === undefined) continue;
     const { count, fields, nodata } = readVariants(signed);
+    // Each key signs each variant, and the NODATA record if there is one.
     sum += (count + (nodata === null ? 0 : 1)) * fields.length;
   }
   return sum;
 }
 
+/** Whether an RRset is an SVCB or HTTPS with `auto` address hints. */
 export function hasHints({ type, rdatas }: RRset): boolean {
   return rdatas.some((rdata) => awaitsHints(type, rdata));
 }

@@ -29,6 +29,7 @@ export interface KeyUse extends PublicKey {
 
 /** When signatures are renewed, and how that moves the serial. */
 export interface Schedule {
+  /** How long a signature is valid, and how often it is made again. */
   readonly validitySecs: number;
   readonly renewSecs: number;
   /**
@@ -43,7 +44,9 @@ export interface Schedule {
 export interface SigningSpec {
   /** Counts the changes of the spec. */
   readonly step: number;
-  /** Empty after `dnssec: off`: the source is served, with the offset of its serial. */
+  /**
+   * Empty after `dnssec: off`. The source is then served unsigned, but its serial keeps the offset.
+   */
   readonly keys: readonly KeyUse[];
   /** CDS and CDNSKEY ask the parent to remove the DS (RFC 8078 §4). */
   readonly deletesDs: boolean;

@@ -118,8 +118,8 @@ function union(a: readonly number[], b: readonly number[]): readonly number[] {
 }
 
 /**
- * `sets` are distinct, each ascending. They are sorted here, so that their order depends on the
- * configuration alone (V2).
+ * Packs the variants, each a list of ascending indices into `rdatas`. `sets` must be distinct. They
+ * are sorted in place, so that their order depends on the configuration alone (V2).
  */
 export function packVariants(
   originalTtl: number,

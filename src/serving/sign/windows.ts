@@ -32,12 +32,16 @@ const SLICE_SHARDS_MIN = 16;
 const EARLY_SECS = 7200;
 
 /**
- * What a tick or a key step adds to the serial. Edits add less meanwhile, so a signer that is one edit
- * ahead and a signer that is one renewal ahead do not give the same serial to different contents.
+ * What a tick, or a change of the signing spec, adds to the serial. It is far more than edits add
+ * in the meantime. So a signer that is one edit ahead and a signer that is one renewal ahead do not
+ * give the same serial to different contents.
  */
 export const SERIAL_STEP = 1009;
 
-/** A power of two. Slice `i` has the shards, and the hashes of NSEC3, whose top bits are `i`. */
+/**
+ * The number of slices, a power of two from 1 to 16. Slice `i` has the shards, and the hashes of
+ * NSEC3, whose top bits are `i`.
+ */
 function countSlices(ownerCount: number): number {
   return Math.min(TICKS, 2 ** bitsFor(ownerCount, SHARD_OWNERS_MAX * SLICE_SHARDS_MIN));
 }
@@ -116,7 +120,10 @@ export function isSigningDue(
   return !windows.every((window, i) => sameWindow(window, facts.windows[i]));
 }
 
-/** The serial offset of a zone with 16 slices, which is at least that of any other. */
+/**
+ * The highest serial offset that the schedule gives at this time, whatever the size of the zone. It
+ * is that of a zone with 16 slices.
+ */
 export function serialOffsetAt(spec: SigningSpec, apex: Uint8Array, nowSecs: number): number {
   return computeScheduledOffset(spec, apex, TICKS, nowSecs);
 }
@@ -138,11 +145,11 @@ function computeScheduledOffset(
 }
 
 /**
- * The serial offset of the next version, which never falls and rises with new signatures (W2).
- * `served` describes the published zone: null if there is none, "plain" if it is served as its
- * source. Where the schedule gives too little, 1 is added, so that the next tick catches up.
- * `hasOtherRecords`: secondaries get other records, although the serial of the source may be the
- * same.
+ * The serial offset of the next version. It is that of the schedule, but never below the published
+ * one, and at least 1 above that if signatures or records change (W2). Adding only 1 lets the next
+ * tick catch up. `served` describes the published zone: null if there is none, and "plain" if it is
+ * served as its source, with no offset. `hasOtherRecords`: secondaries get other records, although
+ * the serial of the source may be the same.
  */
 export function nextSerialOffset(
   served: SignedFacts | "plain" | null,

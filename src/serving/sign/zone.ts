@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The entry point of signing. From the unsigned zone (the "source"), the published zone, the
- * signing spec and the time, it builds the signed zone. Only segments that differ from the
- * published zone carry octets. There are two steps:
+ * signing spec (keys and parameters) and the time, it builds the signed zone. Only segments that
+ * differ from the published zone carry octets. A "window" is the period in which signatures are
+ * valid, and a "part" a shard or a segment of the NSEC or NSEC3 chain that is signed on its own.
+ * There are two steps:
  *
  *   prepareSigning   the apex, the windows, and what differs (plan.ts)     one thread, no signature
  *   finish           shards and denial segments (parts.ts), joined         any threads
  *
  * Invariants
  *   Z1  The result equals that of signing from scratch at that time, whatever was published,
- *       provided that signatures are deterministic. Only the serial may be ahead (W2 of
- *       windows.ts).
+ *       provided that signatures are deterministic. Only the serial may be ahead, because it never
+ *       falls.
  *   Z2  All or nothing: a fault in any part leaves no result.
  *   Z3  Signing adds no node, so a shard has the names of the same shard of the source.
  */
@@ -75,7 +77,8 @@ import {
 
 export interface SignInput {
   /**
-   * The published zone, with `header.signing` if Azimuth has signed it. It may be a placeholder.
+   * The published zone, with `header.signing` if Azimuth has signed it. It may be a placeholder, a
+   * zone that is configured and has no data.
    */
   readonly inForce: ZoneInTable | null;
   /**
@@ -86,7 +89,7 @@ export interface SignInput {
   readonly spec: SigningSpec;
   /** The steering states whose answers must all have signatures. The desired one is the last. */
   readonly states: readonly PoolsAndPolicies[];
-  /** Transfers send static RRsets in the place of its steered ones. */
+  /** Transfers send static ("flattened") RRsets in place of the zone's steered ones. */
   readonly isFlattened?: boolean;
   /** The zone gets a ZONEMD, if it can have one. */
   readonly wantsZonemd?: boolean;
@@ -108,8 +111,8 @@ export type Finish = (doParts: DoParts) => Result<BuiltZone>;
 interface Start {
   readonly source: Source;
   /**
-   * The published header, if this code has produced that zone too. The result leaves out the
-   * segments that equal those of the header.
+   * The header of the published zone, if that has come from this signer too; otherwise null. The
+   * result leaves out the segments that it already has.
    */
   readonly served: ZoneHeader | null;
   /** The apex as it is served: with the new serial and the key records, not yet signed. */
@@ -123,8 +126,9 @@ interface Start {
 }
 
 /**
- * Plans the signing, and returns the function that carries it out and reports any faults. Throws
- * what `spend` and the signer throw.
+ * Plans the signing, and returns the function that carries it out and reports any faults. `spend`
+ * is called with the estimated cost of each piece of work. Throws what `spend` and the signer
+ * throw.
  */
 export function prepareSigning(input: SignInput, tools: Tools, spend: Spend = () => {}): Finish {
   // Either the function that finishes the signing, or the fault that has stopped the planning.
@@ -141,7 +145,7 @@ function planZone(input: SignInput, tools: Tools, spend: Spend): Finish {
   const { inForce, spec } = input;
   const source = openSource(input.source, inForce);
   const { apex, negativeSoa } = source.built;
-  // A placeholder has nothing to sign.
+  // A zone without a SOA is a placeholder, and has nothing to sign.
   if (negativeSoa.length === 0) return () => good(source.built);
 
   const { start, hasZonemd } = prepareStart(input, source, tools, spend);
@@ -153,7 +157,7 @@ function planZone(input: SignInput, tools: Tools, spend: Spend): Finish {
   // Without keys nothing is signed, but the serial offset and the ZONEMD still apply.
   if (spec.keys.length === 0) {
     // After a handover to another signer, our signatures may only be replaced by a source that is
-    // signed too.
+    // signed too. A published zone has our signatures if it has windows.
     const wasSignedByUs = !!inForce?.header.signing?.facts.windows.length;
     if (spec.isHandedOver && wasSignedByUs && !source.built.signed) refuseUnsigned(apex);
     const result = addZonemdIfWanted(buildZoneWithoutKeys(start, tools, spend), null);
@@ -197,6 +201,8 @@ function prepareStart(
   const windows = computeSignatureWindows(spec, apex, ownerCount, nowSecs);
   const warnings: Fault[] = obstacle === null ? [] : [obstacle];
   const sourceApex = findSourceNode(source, apex)!;
+  // Our ZONEMD replaces that of the source. It begins as a placeholder, since its digest needs the
+  // finished zone.
   const keptApex = input.wantsZonemd ? dropZonemd(sourceApex) : sourceApex;
   const apexNode = buildServedApex(keptApex, spec, serialOffset, tools.digest, warnings);
 
@@ -247,7 +253,8 @@ function chooseSerialOffset(
       (hasKeys && hasZonemd !== servesZonemd(inForce!)));
   const offset = nextSerialOffset(served, spec, apex, ownerCount, nowSecs, hasOtherRecords);
 
-  // A primary may lower its serial, but our secondaries take only a higher one.
+  // The source may lower its serial, but our secondaries take only a higher one. The offset then
+  // makes up for the fall.
   const hasOtherSerial = publishedFacts !== undefined && serial !== source.kept!.header.serial;
   if (!hasOtherSerial || !hasKeys) return offset;
   return raiseOffsetAfterFall(offset, inForce!.header.serial, serial);
@@ -271,7 +278,10 @@ function addZonemd(
   return good({ ...zone, shards: joinShards(start, written) }, warnings);
 }
 
-/** The DS is still at the parent, so validators would reject the zone. */
+/**
+ * Refuses to serve a zone unsigned while its DS is still at the parent, since validators would
+ * reject it.
+ */
 function refuseUnsigned(apex: Uint8Array): never {
   const zone = nameToText(apex);
   const advice = `load the zone as signed by the other signer, or have the DS removed and run \`azimuth dnssec confirm no-ds ${zone}\``;
@@ -298,6 +308,10 @@ function hasOtherFlattened(
   return !sameOctets(source.built.shards.digests, source.kept!.header.shardDigests);
 }
 
+/**
+ * Gathers what all parts are signed with, and decides whether the published signatures may be
+ * reused.
+ */
 function buildBasis({ inForce, spec, states }: SignInput, start: Start, { signer }: Tools): Basis {
   const { source, apexNode, facts } = start;
   const zoneSigners = listKeysWithRole(spec, "signsZone");
@@ -371,9 +385,9 @@ function signPlannedParts(
   // An edit changes the published chain here, and leaves only its renewals to the parts. A whole
   // plan builds the chain from parts.
   const chain = plan.kind === "edit" ? editChain(draft, plan, tools) : null;
-  const links = listChainParts(draft, chain);
+  const chainParts = listChainParts(draft, chain);
   const nodes = plan.kind === "whole" && draft.denial === "nsec3" ? plan.nodes : null;
-  const parts = [...shards, ...links.map(([, part]) => part)];
+  const parts = [...shards, ...chainParts.map(([, part]) => part)];
 
   const results = doParts({ kind: "sign", draft, nodes, parts }).map((result) => {
     if ("key" in result) throw new Refusal(result);
@@ -383,7 +397,7 @@ function signPlannedParts(
   // The results are in the order of `parts`: the shards, then the segments of the chain.
   const written = new Map(shards.map(({ shard }, i) => [shard, results[i]!.segment]));
   const segments = [...(chain?.segments ?? [])];
-  for (const [i, [segmentIndex]] of links.entries())
+  for (const [i, [segmentIndex]] of chainParts.entries())
     segments[segmentIndex] = results[shards.length + i]!.segment;
 
   const sum = (count: (part: SignedPart) => number) =>
@@ -405,7 +419,11 @@ function signPlannedParts(
   return good(zone, [...warnings, ...results.flatMap((part) => part.warnings)]);
 }
 
-/** The segments of the chain that need signing, each with its index. A new chain has no `edited`. */
+/**
+ * The segments of the chain that need signing, each with its index. After an edit (`edited`) these
+ * are the segments that are due for renewal. A new chain is split into segments here, and all are
+ * signed.
+ */
 function listChainParts(draft: Draft, edited: EditedChain | null): (readonly [number, Part])[] {
   if (edited !== null) return Array.from(edited.due, ([i, place]) => [i, { kind: "renew", place }]);
 
@@ -441,8 +459,9 @@ function soaFieldsFromApex({ name, rrsets, signatures }: ShardNode): SoaFields {
 const NO_OCTETS = new Uint8Array(0);
 
 /**
- * Shards that were not written are those of the published zone. Each shard stays a separate array,
- * so none is copied.
+ * Builds the list of the zone's shards from those that were `written`. A shard that was not
+ * written, or that equals the published one, gets the published digest and no octets. Each shard
+ * stays a separate array, so none is copied.
  */
 function joinShards(
   { source, served }: Start,
@@ -460,6 +479,7 @@ function joinShards(
     parts[shard] = octets;
   }
 
+  // `at[shard]` is the offset that the shard would have if all were concatenated.
   const at = new Uint32Array(count + 1);
   for (let shard = 0; shard < count; shard += 1) at[shard + 1] = at[shard]! + parts[shard]!.length;
   return { parts, at, digests, verified: true };

@@ -136,7 +136,10 @@ function listRecords(input: DigestInput, add: AddRecord): void {
   for (const { views, ref } of places) addAll(readDenial(views, ref, apex));
 }
 
-/** An unchanged zone keeps its signature, since a new one would differ under the same serial. */
+/**
+ * Signs the ZONEMD. If it is unchanged, it keeps its published signature, since a new one would
+ * change the zone under the same serial.
+ */
 function signZonemd(basis: Basis, shard: number, zonemd: RRset, { signer }: Tools): RRset {
   const { before, zoneSigners, windows } = basis;
   const old = before && zoneNode(before.views, before.header, zonemd.owner);
