@@ -199,6 +199,7 @@ function findNextOwner(
     return { membership: { ...present, catalog }, inherits: hasSameLabel };
   }
   const inherits = hasSameLabel && next.label === present.label;
+  // The zone changes its owner. It keeps its data only if the new catalog uses the same label.
   return { membership: { ...next, catalog: coo }, inherits };
 }
 

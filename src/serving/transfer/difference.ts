@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Computes the difference between two versions of a zone for an IXFR, record by record. Both
- * versions are in the same table memory, under different roots.
+ * versions are in the same table memory, under different roots. A version consists of segments:
+ * shards with its names, and denial segments with its NSEC or NSEC3 chain. A "ref" is the offset of
+ * a segment, so equal refs mean a shared segment. A "step" is one difference of an IXFR.
  *
  * Segments that both versions reach are equal and are not read, so the work depends on the size of
  * the edit. It compares records and not RRsets, because an IXFR contains records, and because the
@@ -24,7 +26,7 @@ import { recordsOf } from "./outgoing.ts";
 import type { TransferRecord, TransferStep } from "./receive.ts";
 
 /**
- * The most segments of each version that may differ; the two counts are limited together. Beyond
+ * At most twice this many segments may differ, those of both versions counted together. Beyond
  * that, a difference is hardly smaller than the zone, and would take too long to compute. A shard
  * has at most 256 owners on average.
  */

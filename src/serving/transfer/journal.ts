@@ -144,6 +144,7 @@ export function decodeEntry(octets: Uint8Array, checksum: Checksum): TransferSte
   const entry = readEntryHead(octets, 0, checksum);
   if (entry === null || entry.size !== octets.length) return null;
 
+  // The two counts follow the two serials (8 octets) and the mark.
   const counts = ENTRY_HEAD_SIZE + 8 + MARK_SIZE;
   const removedCount = get32(octets, counts);
   const addedCount = get32(octets, counts + 4);
@@ -198,8 +199,9 @@ export function entriesFrom(
 }
 
 /**
- * How many of the oldest entries must be dropped to keep the limits. It shrinks the journal to
- * three quarters of them, since dropping entries rewrites the file.
+ * How many of the oldest entries must be dropped to keep the limits on octets and versions. Once a
+ * limit is exceeded, the journal shrinks to three quarters of both, since each drop rewrites the
+ * file.
  */
 export function countSurplusEntries(
   entries: readonly JournalEntry[],

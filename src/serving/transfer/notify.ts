@@ -7,9 +7,9 @@
  * and restarts the task. Any answer ends a task (§4.8); its content is kept for the operator.
  *
  * Invariants
- *   N1  At most `inFlightMax` tasks of one server wait for the answer to their first attempt. So a
- *       dead server delays no other, and a zone that a server ignores delays its other zones for
- *       one wait only.
+ *   N1  For each server, at most `inFlightMax` tasks wait for the answer to their first attempt.
+ *       Each server has its own limit, so a dead one delays no other. Repeats do not count, so a
+ *       zone that a server ignores delays its other zones for one wait only.
  *   N2  Every task ends: with an answer, or after NOTIFY_TRIES attempts.
  *   N3  Finished tasks cost nothing: each call examines open tasks only.
  */

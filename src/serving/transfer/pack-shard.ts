@@ -3,12 +3,14 @@
  * Copies the static records of one shard of a zone from the templates of the table into the
  * messages of a transfer.
  *
- * A template is wire form whose owner is a pointer to octet 12 (layout/table.ts T4). In every
- * message of a transfer the apex is at that position (pack.ts). So a record consists of the labels
- * before the apex and the template. There may be a million records, so one call fills a message,
- * and native/src/kernel/transfer.cc does the same in a tenth of the time. `place` is the cursor
- * that both share: the position in the message and in the shard. Each RRset has two "halves" in it,
- * its records and its signatures.
+ * A template is an RRset in wire form. The owner of each record is a compression pointer to octet
+ * 12, and every message of a transfer has the apex there (pack.ts). So a record of the transfer is
+ * the owner's labels in front of the apex, and then the record of the template. Pointers within
+ * RDATA are listed as "fix-ups", and are expanded.
+ *
+ * There may be a million records, so one call fills a message, and native/src/kernel/transfer.cc
+ * does the same in a tenth of the time. `place` is the cursor that both use: the position in the
+ * message and in the shard. It counts each RRset as two "halves", its records and its signatures.
  *
  * Invariants
  *   S1  Both implementations write the same octets.
@@ -79,6 +81,7 @@ export const packShard: PackShard = (views, message, place) => {
   const slots = shard + layout.SEGMENT_SIZE + layout.ZONE_SHARD_SIZE;
   for (; place[SLOT]! < slotCount; place[SLOT]! += 1) {
     const target = u32[(slots + place[SLOT]! * layout.SLOT_SIZE + layout.SLOT_TARGET) >> 2]!;
+    // A shard is a hash table of nodes, and 0 marks a free slot.
     if (target === 0) continue;
     const halves = 2 * u8[shard + target + layout.NODE_RRSET_COUNT]!;
     for (; place[HALF]! < halves; place[HALF]! += 1) {
@@ -126,7 +129,10 @@ function labelsAt(u8: Uint8Array, node: number): number {
   return node + layout.NODE_SIZE + u8[node + layout.NODE_RRSET_COUNT]! * layout.RRSET_REF_SIZE;
 }
 
-/** Packs an RRset of a node, or its signatures. */
+/**
+ * Packs the half at the cursor: an RRset of a node, or its signatures if the number is odd. Steered
+ * RRsets are skipped. PACK_STOP_DONE here means that this half is finished.
+ */
 function packHalf(
   views: TableViews,
   node: number,
@@ -169,6 +175,7 @@ function packRRset(
     const end = rr + RR_FIXED_SIZE + ((u8[rr + 10]! << 8) | u8[rr + 11]!);
     const recordAt = place[AT]!;
     const ownerAt = place[OWNER_AT]!;
+    // The first record of an owner spells it out, and later ones point to that.
     let to =
       ownerAt === 0
         ? putOwner(u8, node, message, recordAt)
@@ -203,6 +210,10 @@ function packRRset(
   return enums.PACK_STOP_DONE;
 }
 
+/**
+ * Writes the node's labels and a pointer to the apex. Like the other writers here, it returns the
+ * offset behind them.
+ */
 function putOwner(u8: Uint8Array, node: number, message: Uint8Array, at: number): number {
   const labels = labelsAt(u8, node);
   const end = labels + u8[node + layout.NODE_OWNER_SIZE]!;
@@ -216,8 +227,9 @@ function putPointer(message: Uint8Array, at: number, target: number): number {
 }
 
 /**
- * Expands the template's pointer at `pointer` up to the apex, because the record that it refers to
- * may be in another message.
+ * Writes the end of a name, for which the template has the compression pointer at `pointer`. It is
+ * spelled out up to the apex, because the record that the pointer refers to may be in another
+ * message. `first` is the start of the template's records.
  */
 function putEnd(
   u8: Uint8Array,

@@ -56,6 +56,7 @@ export interface PackerOptions {
   readonly opt?: Uint8Array;
 }
 
+/** A compression pointer to the apex in the question. */
 const APEX_POINTER = 0xc000 | HEADER_SIZE;
 
 export function createPacker(options: PackerOptions): Packer {
@@ -170,6 +171,7 @@ export function createPacker(options: PackerOptions): Packer {
       // that compression saves are not worth a second pass.
       const full = makeRoom(owner.length + 10 + rdata.length);
       const ownerAt = place[OWNER_AT]!;
+      // The same owner as in the last record becomes a compression pointer, if one can reach it.
       if (lastOwner !== null && ownerAt <= POINTER_MAX && sameOctets(owner, lastOwner)) {
         put16(0xc000 | ownerAt);
       } else {
@@ -210,7 +212,10 @@ export function createPacker(options: PackerOptions): Packer {
   };
 }
 
-/** Whether a name consists of `labels` octets of labels and then the apex, in the same case. */
+/**
+ * Whether a name consists of `labels` octets of labels and then the apex, in the same case. False
+ * for the root zone, where a pointer would save nothing.
+ */
 function endsIn(name: Uint8Array, labels: number, apex: Uint8Array): boolean {
   if (labels < 0 || apex.length === 1) return false;
   // The apex must begin at the start of a label.

@@ -13,11 +13,11 @@
  * Invariants
  *   R1  The result does not depend on how records are divided into messages.
  *   R2  Only data of class IN is accepted, and an SOA only at the apex. Records outside of the zone
- *       are passed on: the zone check leaves them out and reports them, as for a file. The same
- *       holds for records with invalid RDATA. But steps that refer to such a record FAIL, and the
- *       whole zone is transferred.
- *   R3  After DONE or FAILED nothing is accepted. Data that would exceed a limit FAILS before it is
- *       stored. Records that were handed on before FAILED mean nothing.
+ *       are passed on, and so are those of a whole zone with invalid RDATA: the zone check leaves
+ *       them out and reports them, as for a file. Invalid RDATA in a step fails the transfer, and
+ *       the whole zone is transferred instead.
+ *   R3  After the end or a failure nothing is accepted. A transfer that would exceed a limit fails
+ *       before the data is stored. Records that were handed on before a failure must be discarded.
  *
  * Signatures of messages were checked before (RFC 8945 §5.3.1).
  */
@@ -52,7 +52,10 @@ export interface TransferRecord {
   readonly rdata: Uint8Array;
 }
 
-/** From one version to the next. The SOA of each is among neither list. */
+/**
+ * One step of an IXFR. `from` and `to` are the SOAs of the old and the new version; neither is in
+ * `removed` or `added`.
+ */
 export interface TransferStep {
   readonly from: TransferRecord;
   readonly to: TransferRecord;
@@ -77,8 +80,8 @@ export interface ReceiverOptions {
    */
   readonly onRecord: (record: TransferRecord) => void;
   /**
-   * A fast path that may take runs of records of a whole zone in the place of `onRecord`. It must
-   * take only valid ones (R2), and no SOA.
+   * A fast path for a whole zone: it reads several consecutive records (a "run") straight from the
+   * message, in place of `onRecord`. It must take only valid records (R2), and no SOA.
    */
   readonly readRun?: ReadRun | undefined;
 }
@@ -189,6 +192,10 @@ export function takeMessage(receiver: Receiver, octets: Uint8Array): Receipt {
   return buildReceipt(receiver);
 }
 
+/**
+ * The result after a valid message: the transfer is complete, our version is current, or more must
+ * follow.
+ */
 function buildReceipt(receiver: Receiver): Receipt {
   if (receiver.phase === "ended") {
     if (receiver.steps.length > 0) return { kind: "steps", steps: receiver.steps };
@@ -305,6 +312,7 @@ function beginStep(receiver: Receiver, from: TransferRecord): null {
   return null;
 }
 
+/** Takes a record that is no SOA. Returns why it is refused, or null. */
 function takeOther(receiver: Receiver, record: TransferRecord): string | null {
   if (receiver.phase === "first") return "the first record is not an SOA";
   // A second record that is no SOA shows the form of AXFR, so the first SOA is handed on now.

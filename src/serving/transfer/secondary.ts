@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The state machine of one secondary zone (RFC 1034 §4.3.5): when to query the primaries for the
- * SOA, when to transfer, and when the zone expires. A "round" queries each primary once. Primaries
- * are identified by their index.
+ * SOA, when to transfer, and when the zone expires. A "round" queries each primary once. A primary
+ * "confirms" our version by having the same serial, or by sending us the zone. Primaries are
+ * identified by their index. A "whole" transfer is an AXFR, and one of "steps" an IXFR.
  *
  * Time and random numbers come with each event, and requests are returned as effects. So days of
  * refresh, retry and expiry can be tested in a moment. Each request is answered by one event. There
@@ -50,6 +51,7 @@ export interface Secondary {
   readonly primaries: number;
   /** The serial of our version; null before the first transfer. */
   readonly serial: number | null;
+  /** The timers of our version's SOA; null without data. */
   readonly times: SoaTimes | null;
   /**
    * When a primary last confirmed our version. Milliseconds of UNIX time, like all times that
@@ -60,6 +62,7 @@ export interface Secondary {
   readonly expiresAt: number | null;
   /** When the next round begins. */
   readonly nextAt: number;
+  /** The effect `expired` has been given, and no primary has confirmed the zone since. */
   readonly expired: boolean;
   /** The primary that last sent or confirmed the zone. Rounds begin with it. */
   readonly primary: number;
@@ -91,7 +94,7 @@ interface RunningTransfer {
   readonly primary: number;
   /** AXFR, not IXFR. */
   readonly whole: boolean;
-  /** It has taken over `force`, which is set again if it fails. */
+  /** `force` was set when it began. A transfer clears `force`, and sets it again if it fails. */
   readonly forced: boolean;
 }
 
@@ -128,7 +131,10 @@ export type SecondaryReport =
   | { readonly kind: "notified"; readonly primary: number; readonly serial: number | null }
   /** The operator requests a refresh; `whole` fetches the zone regardless of its serial. */
   | { readonly kind: "asked"; readonly whole: boolean }
-  /** Our version was filtered in another way than the configuration now requires. */
+  /**
+   * Our copy of the zone was filtered in another way than the configuration now requires, so it
+   * must be fetched whole.
+   */
   | { readonly kind: "outdated" };
 
 /** An event with the time, in milliseconds of UNIX time, and a random number in [0, 1). */
@@ -154,7 +160,10 @@ const EMPTY_RETRY_SECS_MAX = 600;
 /** The time and the random number of an event. */
 type Moment = Pick<SecondaryEvent, "now" | "chance">;
 
-/** `kept` is the version from before a restart, or from other primaries. */
+/**
+ * `kept` is the version that we already have: from before a restart, or from before the primaries
+ * were changed.
+ */
 export function createSecondary(primaries: number, kept: SecondaryData): Secondary {
   return {
     primaries,
@@ -212,9 +221,9 @@ export function stepSecondary(state: Secondary, event: SecondaryEvent): Secondar
 export function secondaryDueAt(state: Secondary): number | null {
   // While a primary is still to be asked, its turn comes next; otherwise the next round. During a
   // transfer only the expiry matters.
-  const round = findNextPrimary(state) === undefined ? state.nextAt : state.turnAt;
+  const nextQueryAt = findNextPrimary(state) === undefined ? state.nextAt : state.turnAt;
   const expiry = state.expired ? null : state.expiresAt;
-  return state.transfer === null ? Math.min(round, expiry ?? round) : expiry;
+  return state.transfer === null ? Math.min(nextQueryAt, expiry ?? nextQueryAt) : expiry;
 }
 
 /**
@@ -239,9 +248,9 @@ export function busyWith(state: Secondary): "nothing" | "soa" | "steps" | "whole
  * When a zone expires that a server confirmed at `now`. As in BIND, the expire time is at least
  * refresh plus retry: a shorter one would take the zone down between two checks.
  *
- * If the server reports less time `left` than the SOA has, that counts (RFC 7314 §4). It does not
- * shorten `before`, the expiry that an unchanged zone already has, since another server may have
- * reported more.
+ * `left` is the time until the server's own copy expires. If that is shorter than the SOA's expire
+ * time, it counts instead (RFC 7314 §4). But it never moves the expiry below `before`, the one that
+ * an unchanged zone already has, since another server may have reported more.
  */
 export function computeZoneExpiry(
   now: number,
@@ -305,6 +314,7 @@ function listPrimariesFrom({ primaries }: Secondary, first: number): number[] {
 
 /** Begins a round. It counts as failed until a primary confirms the zone. */
 function beginRound(state: Secondary, order: readonly number[], moment: Moment): SecondaryStep {
+  // Primaries that are still queued from an earlier round come last.
   const queue = [...new Set([...order, ...state.queue])];
   const begun: Secondary = { ...state, queue, outcome: "open", rounds: state.rounds + 1 };
   return askNext({ ...begun, nextAt: retryAt(begun, moment) }, moment);
@@ -318,6 +328,7 @@ function findNextPrimary({ queue, asking }: Secondary): number | undefined {
   return queue.find((primary) => !asking.includes(primary));
 }
 
+/** Queries the next primary of the queue, if there is one and no transfer is running. */
 function askNext(state: Secondary, { now }: Moment): SecondaryStep {
   const primary = findNextPrimary(state);
   if (primary === undefined || state.transfer !== null) return withoutEffects(state);
@@ -343,6 +354,10 @@ function beginTransfer(state: Secondary, primary: number, whole: boolean): Secon
   };
 }
 
+/**
+ * Handles the answer to a query for the SOA. A newer serial starts a transfer, the same one
+ * confirms our version, and an older one counts as a failure.
+ */
 function onAnswer(
   before: Secondary,
   event: SecondaryEvent & { kind: "soa" | "no-soa" },
@@ -367,6 +382,10 @@ function onAnswer(
   return onUnconfirmed(state, `its serial ${serial} is older than ours, ${state.serial}`, event);
 }
 
+/**
+ * Handles the end of a transfer. Success confirms the zone. After a failed AXFR the next primary is
+ * asked.
+ */
 function onTransferEnd(
   before: Secondary,
   transfer: RunningTransfer,
@@ -377,7 +396,8 @@ function onTransferEnd(
   if (event.kind === "current") return onConfirmed(state, primary, event);
   if (event.kind === "received") {
     const { serial, times } = event;
-    // The new version is usable, unless `force` was set again during the transfer.
+    // `insists` ends, because the new version is usable. It stays only if `force` was set again
+    // during the transfer.
     const insists = state.insists && state.force;
     // The expiry of the old version does not apply to the new one.
     return onConfirmed({ ...state, serial, times, expiresAt: null, insists }, primary, event);
@@ -398,17 +418,17 @@ function onConfirmed(
   const { now, left = null } = event;
   const expiresAt =
     state.times === null ? null : computeZoneExpiry(now, state.times, left, state.expiresAt);
-  const valid = { ...state, expiresAt, confirmedAt: now, expired: false, rounds: 0 };
+  const renewed = { ...state, expiresAt, confirmedAt: now, expired: false, rounds: 0 };
 
   // The first primary that confirms in a round is asked first in the next.
   const preferredPrimary = state.outcome === "open" ? primary : state.primary;
-  const nextAt = refreshAt(valid, event);
+  const nextAt = refreshAt(renewed, event);
   // If another primary has a version that could not be transferred, the confirmation only extends
   // the expiry. The error and the time of the retry stay.
   const next: Secondary =
     state.outcome === "behind"
-      ? valid
-      : { ...valid, outcome: "confirmed", primary: preferredPrimary, lastError: null, nextAt };
+      ? renewed
+      : { ...renewed, outcome: "confirmed", primary: preferredPrimary, lastError: null, nextAt };
 
   const { secondary, effects } = askNext(next, event);
   return { secondary, effects: state.expired ? [{ kind: "restored" }, ...effects] : effects };
@@ -420,7 +440,8 @@ function onConfirmed(
  */
 function onUnconfirmed(state: Secondary, reason: string, moment: Moment): SecondaryStep {
   if (state.outcome !== "open") return askNext(state, moment);
-  // The failure of a slow primary does not put off the next round of the others.
+  // With one primary, the retry time counts from this failure. With several, it stays as the round
+  // has set it, so that a slow primary does not delay the next round of the others.
   const nextAt = state.primaries === 1 ? retryAt(state, moment) : state.nextAt;
   return askNext({ ...state, lastError: reason, nextAt }, moment);
 }

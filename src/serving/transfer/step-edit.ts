@@ -4,9 +4,9 @@
  * (src/serving/table/edit/edit-zone.ts). The work depends on the size of the difference and not of
  * the zone.
  *
- * Null is not an error: the new version is then written, checked and compiled as a whole. A
- * difference that changes the findings (the warnings of the zone check) goes that way too, so that
- * only one check reports them.
+ * `editByDiff` returns null if it cannot edit in place. That is no error: the new version is then
+ * written, checked and compiled as a whole. It also does so for a difference that changes the
+ * findings (the warnings of the zone check), so that only one check reports them.
  */
 import { Type } from "../../dns/protocol/iana.ts";
 import { isSubdomain } from "../../dns/protocol/names.ts";
@@ -28,14 +28,18 @@ export interface StepEditInput {
   readonly views: TableViews;
   readonly header: ZoneHeader;
   readonly diff: ZoneDiff;
+  /** The names of the zone that policies answer. */
   readonly steered: Steered;
-  /** The child counts of the published zone. They are updated if the edit succeeds. */
+  /**
+   * For the names of the published zone, how many names are directly below each. The counts are
+   * updated if the edit succeeds.
+   */
   readonly children: Children;
   readonly digest: Digest;
 }
 
 export interface StepEdit {
-  /** Without the ids of its policies, which the table does not have. */
+  /** The edited zone, without the ids of its policies, which the table does not have. */
   readonly built: BuiltZone;
   readonly changes: readonly OwnerChange[];
 }
@@ -51,6 +55,8 @@ export function editByDiff(input: StepEditInput): StepEdit | null {
   const byOwner = diffsByOwner(diff);
   if (byOwner.length > Math.max(OWNERS_FEW, header.ownerCount * OWNERS_SHARE_MAX)) return null;
   if (!byOwner.every(({ owner }) => isSubdomain(owner, apex))) return null;
+  // In a signed zone (`denialFlag` is not 0), the difference must leave the NSEC or NSEC3 chain
+  // complete.
   if (header.denialFlag !== 0 && !keepsChain(apex, denialFormOf(header), diff)) return null;
 
   const rrsetsAt = (owner: Uint8Array): RRset[] => ownerRRsets(views, header, owner);
@@ -58,8 +64,8 @@ export function editByDiff(input: StepEditInput): StepEdit | null {
     const before = rrsetsAt(owner);
     return { owner, before, after: [...patchRRsets(before, ownerDiff)] };
   });
-  // `keepsFindings` checks only the changed owners, and lacks the warning about an ALIAS on a
-  // secondary.
+  // The zone check warns of an ALIAS without addresses on a secondary, but `keepsFindings` does not
+  // know that warning. So it is compared here.
   if (changes.some(({ before, after }) => isBareAlias(before) !== isBareAlias(after))) return null;
   if (!keepsFindings({ apex, steered, rrsetsAt }, changes)) return null;
 
@@ -67,6 +73,7 @@ export function editByDiff(input: StepEditInput): StepEdit | null {
   return built === null ? null : { built: verifyEditedShards(built), changes };
 }
 
+/** Whether a name has an ALIAS and no addresses. */
 function isBareAlias(rrsets: readonly RRset[]): boolean {
   const has = (wanted: number): boolean => rrsets.some(({ type }) => type === wanted);
   return has(Type.ALIAS) && !has(Type.A) && !has(Type.AAAA);

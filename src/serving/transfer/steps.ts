@@ -51,6 +51,8 @@ export function diffOfSteps(view: StepView, steps: readonly TransferStep[]): Zon
 
   for (const { from, to, removed, added } of steps) {
     for (const record of [from, ...removed]) {
+      // Removing a record that does not exist is an error only inside the zone (I1). `from.owner`
+      // is the apex.
       if (!removeRecord(ensureTouched(record), record) && isSubdomain(record.owner, from.owner))
         return null;
     }
@@ -59,6 +61,7 @@ export function diffOfSteps(view: StepView, steps: readonly TransferStep[]): Zon
   return diffOfPairs(touched.values());
 }
 
+/** Returns false if the record does not exist. */
 function removeRecord(touched: Touched, record: TransferRecord): boolean {
   const { now } = touched;
   if (now === null) return false;
@@ -68,6 +71,7 @@ function removeRecord(touched: Touched, record: TransferRecord): boolean {
   return true;
 }
 
+/** Returns false if the record exists already. */
 function addRecord(touched: Touched, { owner, type, ttl, rdata }: TransferRecord): boolean {
   const { now } = touched;
   const rdatas = now?.rdatas ?? [];

@@ -16,8 +16,10 @@ import { SERIAL_STEP_MAX, serialAdd, serialNewer, soaSerial } from "../../dns/zo
 import { type Checksum, decodeEntry, isTorn, readEntries } from "./journal.ts";
 import type { TransferStep } from "./receive.ts";
 
+/** "AZUPD01\n" in ASCII. */
 const MAGIC: Uint8Array = new Uint8Array([65, 90, 85, 80, 68, 48, 49, 10]);
 export const DIGEST_SIZE = 32;
+/** The part of the head that its checksum, of 8 octets, covers. */
 const SUMMED_SIZE = MAGIC.length + 2 * DIGEST_SIZE;
 export const UPDATES_HEAD_SIZE: number = SUMMED_SIZE + 8;
 
@@ -53,6 +55,7 @@ export function readUpdates(octets: Uint8Array, checksum: Checksum): UpdateLog |
   if (!sameOctets(head.subarray(SUMMED_SIZE), sum)) return "the header of the journal is damaged";
 
   const index = readEntries(octets, UPDATES_HEAD_SIZE, checksum);
+  // Only the last entry may be damaged, by an interrupted ("torn") write.
   if (index.damaged && !isTorn(octets, index.size)) {
     return `the entry at byte ${index.size} is damaged, and there are others after it`;
   }
@@ -77,7 +80,8 @@ export function readUpdates(octets: Uint8Array, checksum: Checksum): UpdateLog |
 /**
  * The serial that those releases served for a journal with entries. `digest` and `serial` are those
  * of the present master file. If the file was edited, its gain in serial adds to that of the
- * journal. They refused an edit without a newer serial; here it gets the next one.
+ * journal: a journal from 10 to 13 and a file with 15 give 18. Those releases refused an edit
+ * without a newer serial; here it gets the journal's last serial plus 1.
  */
 export function serialWithUpdates(
   { base, steps }: UpdateLog,

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Packs a whole zone into the messages of an AXFR: its shards directly from their templates in the
- * table (pack-shard.ts), and the rest record by record.
+ * Packs a whole zone into the messages of an AXFR. Most RRsets are copied directly from their
+ * templates in the table's shards (pack-shard.ts); the rest is packed record by record. A secondary
+ * cannot steer, so it gets a static ("flattened") RRset in place of each steered one.
  *
  * RFC 5936 §2.2.
  */
@@ -42,7 +43,10 @@ export interface WholeZone {
   readonly flattened: Flattened | null;
 }
 
-/** The messages of an AXFR but the last, which `packer.end()` gives. `pack` is packShard or its twin. */
+/**
+ * Yields the messages of an AXFR but the last, which `packer.end()` gives. `pack` is `packShard`,
+ * or the same function in C++.
+ */
 export function* axfrMessages(
   whole: WholeZone,
   packer: Packer,
@@ -52,13 +56,17 @@ export function* axfrMessages(
   yield* packIntoMessages([soa], packer);
   for (const shard of zone.shardRefs) {
     yield* shardMessages(whole, shard, packer, pack);
+    // The shard's "overflow" has the records of RRsets that are too large for a template.
     yield* packIntoMessages(recordsOf(readOverflow(views, shard, zone.apex)), packer);
+    // A zone that Azimuth has signed has its flattened RRsets in the shard, beside the signed
+    // variants.
     if (flattened !== null) continue;
     for (const node of nodesWithVariants(views, shard, zone.apex)) {
       yield* packIntoMessages(recordsOf(listFlattenedRRsets(node)), packer);
     }
   }
-  // NSEC3 records are in the denial segments. They are rare enough to be decoded one by one.
+  // Without shards, `readZoneRRsets` reads only the denial segments, which have the NSEC3 records.
+  // They are decoded one by one.
   yield* packIntoMessages(
     recordsOf(readZoneRRsets(views, { ...zone, shardRefs: NO_REFS })),
     packer,
@@ -74,6 +82,12 @@ function* flattenedRRsets(flattened: Flattened): Generator<RRset> {
   }
 }
 
+/**
+ * Packs the templates of one shard. `pack` advances `place` until the shard is done, the message is
+ * full, or it meets an SVCB or HTTPS RRset with `auto` address hints. In a zone that Azimuth has
+ * signed (`flattened` is null), that RRset is skipped, since its flattened form is sent later.
+ * Otherwise its hints are filled in here.
+ */
 function* shardMessages(
   { views, zone, flattened }: WholeZone,
   shard: number,
