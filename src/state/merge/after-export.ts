@@ -51,8 +51,8 @@ interface LaterChanges {
    */
   readonly changes: readonly PastChange[];
   /**
-   * Whether the row still belongs to the earlier files. False once it has been written with the
-   * export in force.
+   * Whether the row has not been written since the last of `changes`, and so still belongs to the
+   * earlier files. False once it has been written with the export in force.
    */
   isUnsettled(row: Key): boolean;
 }
@@ -67,6 +67,7 @@ export function readLaterChanges(
 ): LaterChanges {
   const history =
     exportPoint === undefined ? [] : [...readHistory(reader, versionAt(exportPoint))].reverse();
+  // Entries of the history without an export number cannot be placed, and are left out.
   const numbered = history.filter((change) => change.exportNumber !== undefined);
   const firstWithExportInForce = numbered.findIndex(
     (change) => change.exportNumber! >= exportNumber,
@@ -123,7 +124,10 @@ export function checkStaleExport(
  * would look as if they had been removed.
  */
 function hasLaterExportWithSameNumber(reader: StoreReader, mark: ExportMark): boolean {
+  // The rows count as unsettled, so that all changes of the export are listed.
   const later = { ...readLaterChanges(reader, mark), isUnsettled: () => true };
+  // A row remembers in `taken` what the export with each number contained. Another value under this
+  // number must come from another export.
   return [...findExportedChanges(reader, later, mark)].some(([key, { exportNumber, value }]) => {
     const row = reader.get({ scope: STEERING_SCOPE, key });
     const { taken = [] } = applySteeringRows(NO_OVERRIDES, row ? [row] : []).rows.get(key) ?? {};
@@ -163,7 +167,8 @@ export interface LaterZone {
 
 /**
  * Finds the zones that the API has changed after the export, by apex. `scope` is that of their
- * rows. `isOlder` tests whether the row of a zone refers only to earlier exports.
+ * rows. `isOlder` tests whether the row of a zone refers only to earlier exports; such a row is
+ * included even if it has been written since.
  */
 export function findZonesChangedAfterExport(
   reader: StoreReader,
@@ -175,7 +180,8 @@ export function findZonesChangedAfterExport(
   const isOwn = changes.length > 0 && isOwnExport(reader, files);
 
   const zones = new Map<string, LaterZone>();
-  // Changes that are not about the settings of a zone are grouped under undefined.
+  // `zone` is set in a change of a zone's settings, and has the zone as it was before. Other
+  // changes are grouped under undefined.
   for (const [apex, zoneChanges] of Map.groupBy(changes, ({ zone, apex }) => zone && apex)) {
     // The oldest change has replaced the settings that the export has. There are none if it has created the zone.
     const settings = zoneChanges[0]!.zone?.properties?.settings;
@@ -211,7 +217,8 @@ export function readSettingsAtExport(
 
 /**
  * For each steering resource that was changed after the export, returns the change that the export
- * contains, by the key of its row.
+ * contains, by the key of its row. Its base is the value in the files from before the export. It is
+ * marked as "ahead", since those files have not seen it.
  */
 export function findExportedChanges(
   reader: StoreReader,
@@ -242,6 +249,8 @@ type FormerRow = readonly [key: string, value: unknown, inFiles: unknown];
 
 /** The history has a pool as a whole, but the store has one row for its settings and one for each endpoint. */
 function listFormerRows(reader: StoreReader, former: FormerResource): FormerRow[] {
+  // `value` was served before the change. `inFiles` is recorded only if the files had another
+  // value.
   const { value, inFiles = value } = former;
   if (former.kind !== "pools") return [[keyText(former), value, inFiles]];
 

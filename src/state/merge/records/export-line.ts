@@ -4,8 +4,8 @@
  * written. It names the last change in the store that the export contains. When the file comes into
  * force, later changes by API are therefore kept, and an edit of the exported ones takes effect.
  *
- * An edited file keeps the line. So the line is trusted only while the zone's rows in the store
- * still belong to a file that the export was made from.
+ * An edited file keeps the line. So the line is trusted only if the zone's rows in the store still
+ * belong to one of its `sources`: the files that the export was made from.
  */
 import { nameToText } from "../../../dns/protocol/names.ts";
 import type { RRset } from "../../../dns/zone/records.ts";
@@ -54,8 +54,9 @@ export function readZoneExportLine(text: Uint8Array): ZoneExport | undefined {
 }
 
 /**
- * Returns the export line, or "" for a zone without rows. `from` describes the file that is
- * exported, to which the rows may not belong yet.
+ * Returns the export line, or "" for a zone without rows. `from` describes the zone file that the
+ * export is made from: its digest, and its own export line (`earlier`), if any. The rows may still
+ * belong to the file before it, so both count as sources.
  */
 export function formatZoneExportLine(
   reader: StoreReader,
@@ -79,12 +80,16 @@ export interface BesideExport {
    */
   readonly later: ReadonlyMap<string, RRset | undefined>;
   /**
-   * True if the export contains all rows that are not in `later`, and has not been in force yet.
+   * True if the export was written with all other rows, those that are not in `later`, and has not
+   * been in force yet.
    */
   readonly hasOthers: boolean;
-  /** The zone has changes after the export that `later` lacks. */
+  /** The zone may have changes after the export that `later` lacks, so the merge is not exact. */
   readonly isStale: boolean;
-  /** It is not known which rows the export was written with, so an editor may have removed a row that it lacks. */
+  /**
+   * It is not known which rows the export was written with. If it lacks a row, an editor may have
+   * removed that.
+   */
   readonly mayBeEdited?: boolean;
   /**
    * The version of the store that the file contains, if it is known to be an export of this store.
@@ -115,6 +120,7 @@ export function compareRowsWithExport(
   const version = versionAt(mark.point);
   if (applied.includes(mark.point)) return { ...NO_EXPORT, version };
 
+  // Whether the export was made from this store. A version of another store means nothing here.
   const isOwn = isOwnPoint(reader, mark.point);
   const versionField = isOwn ? { version } : {};
   // Another file has come into force since the export, so the rows no longer show what has changed after it.

@@ -1,13 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Decides what becomes of the run-time changes (by API or UPDATE) of one RRset when the zone file
- * changes. The store has a row for the RRset, with its new content and its base: the digest of the
- * RRset in the file when the change was made. Once a file contains a change, it has "taken it up",
- * and the change is only remembered, for a rollback. The remembered changes are split into those
- * that the author of the new file has seen, and the others. The others, and the row, are merged
- * with the file. A remembered change is "ahead" while the file in force is older than it, and
- * "undone" once a later file has taken it back. `baseOf` gives the digest of any RRset, or "" if it
- * has no records.
+ * changes. The remembered changes are split into those that the author of the new file has seen,
+ * and the others. The others, and the row, are merged with the file.
+ *
+ * Words
+ *   row        the RRset's new content in the store, with its base
+ *   base       the digest of the RRset in the file when the change was made. `baseOf(x)` is the digest
+ *              of the content of `x`, or "" if it has no records; so `baseOf(row)` is not `row.base`
+ *   taken up   a file contains the change. It is then only remembered (`Taken`), for a rollback
+ *   ahead      the file in force is older than a remembered change, so that change is served again
+ *   undone     a later file has taken a remembered change back
+ *   staged     a file that a cluster is rolling out, and that is not in force yet
+ *   squash     join consecutive changes into one, their "sum"
  *
  * Invariants
  *   unseen-stays  A change that a file has taken up, as an export does, is served again with a file whose
@@ -24,9 +29,14 @@ import { mergeRRset, squashRows, withoutTtlChange } from "./rrset.ts";
 import { assertLegalFlags, type FileOrigin, hasSeen, type Taken } from "./seen.ts";
 
 export interface Verdict {
-  /** The change. If it counts, it has been merged with the file, which is its new base. */
+  /**
+   * The change. With the fate `counts` it is already merged with the file, which is its new base.
+   */
   readonly row: RRsetRow;
-  /** counts: the row is served. absorbed: the file has the change. overridden: the file wins. */
+  /**
+   * `counts`: the row is served. `absorbed`: the file contains the change, so no row is needed.
+   * `overridden`: the file conflicts with the change, and wins.
+   */
   readonly fate: "counts" | "absorbed" | "overridden";
   /** The TTL of the change, if the file has overridden only that. */
   readonly lostTtl?: number | undefined;
@@ -36,7 +46,10 @@ export interface Verdict {
   readonly stored?: RRsetRow | undefined;
   /** The changes of this RRset that are to be remembered. */
   readonly taken?: readonly Taken[];
-  /** The stored form of the changes that were remembered so far (past.ts). */
+  /**
+   * The changes that were remembered before this merge, as stored text (past.ts); null if there
+   * were none.
+   */
   readonly takenText?: string | null;
   /** `taken` is unchanged, so it need not be encoded again. */
   readonly isUntouched?: true;
@@ -80,7 +93,8 @@ export const withoutAhead = ({ taken = [] }: Verdict): Taken[] =>
   taken.filter(({ isAhead }) => !isAhead);
 
 /**
- * Judges the changes of the RRset `key` against its content in the changed file. `inFile` has no
+ * Judges the changes of the RRset `key` against its content in the changed file. `stored` is its
+ * row, if the store has one, and `remembered` its earlier changes, oldest first. `inFile` has no
  * records if the file lacks the RRset.
  */
 export function judgeRRset(
@@ -107,8 +121,9 @@ export function judgeRRset(
   const duringRollout = judgeRolloutChange(context, key, stored, inFile);
   if (duringRollout?.fate === "counts") return { ...duringRollout, taken: withoutAhead(verdict) };
 
-  const isHidden = changes.sum === undefined && !context.later.has(key);
-  return isHidden ? { ...verdict, ...findHiddenLoss(context, changes.unseen, inFile) } : verdict;
+  // Nothing was merged, so a conflict with a change that has no row would have gone unnoticed.
+  const mayHideLoss = changes.sum === undefined && !context.later.has(key);
+  return mayHideLoss ? { ...verdict, ...findHiddenLoss(context, changes.unseen, inFile) } : verdict;
 }
 
 /**
@@ -124,8 +139,9 @@ function findHiddenLoss(
   unseen: readonly Taken[],
   inFile: RRset,
 ): Pick<Verdict, "lostChange" | "lostTtl"> {
-  // In a cluster, a file that has been in force before counts as a rollback. `result` is null if
-  // the last merge left no row.
+  // The file is no edit if the zone had no file before it. In a cluster it is also none if it has
+  // been in force before (`known`), which counts as a rollback. The last unseen change has the
+  // `result` null if the last merge left no row; only then can a loss be hidden.
   const mayBeEdit = fileSerial !== null && !(isCluster && known !== undefined);
   if (mayBeEdit || unseen.at(-1)?.result !== null) return {};
 
@@ -166,8 +182,10 @@ function withRememberedTtls(context: MergeContext, remembered: readonly Taken[])
 }
 
 /**
- * A change during the rollout of the file wins, even if it has led back to the base of the usual merge. Example: the
- * file in force has .1, the API has set .2, and the staged export has .2. Then the API sets .1, which must stay.
+ * Judges an RRset that the API changed while this file was being rolled out. Returns null for any
+ * other, and if the file has the same records. Such a change wins, even if it has led back to the
+ * base of the usual merge. Example: the file in force has .1, the API has set .2, and the staged
+ * export has .2. Then the API sets .1, which must stay.
  */
 function judgeRolloutChange(
   context: MergeContext,
@@ -175,11 +193,11 @@ function judgeRolloutChange(
   stored: RRsetRow | undefined,
   inFile: RRset,
 ): Verdict | null {
-  const base = context.later.get(key);
-  if (base === undefined) return null;
+  const digestBeforeChange = context.later.get(key);
+  if (digestBeforeChange === undefined) return null;
 
   // Without a stored row, the API has deleted the RRset.
-  const row = { ...(stored ?? { ...inFile, rdatas: [] }), base };
+  const row = { ...(stored ?? { ...inFile, rdatas: [] }), base: digestBeforeChange };
   const hasSameData = baseOf({ ...row, ttl: inFile.ttl }) === baseOf(inFile);
   return hasSameData ? null : mergeWithFile(row, inFile, context.ttls, true);
 }
@@ -199,8 +217,8 @@ function splitChanges(
 
   // A file that has seen a change has seen all before it.
   const fileDigest = baseOf(inFile);
-  // `hasOthers`: the file is a new export that was written with the rows, apart from those that
-  // exports leave out.
+  // A new export that was written with the rows (`hasOthers`) has seen every change, unless exports
+  // leave this RRset out (`isUnexported`).
   const hasSeenAll = context.exported.hasOthers && !context.isUnexported(last.row);
   const seenCount = hasSeenAll
     ? remembered.length
@@ -214,15 +232,18 @@ function splitChanges(
     );
   const unseen = remembered.slice(seenCount);
 
-  // The row includes the changes that are ahead. If it is gone, the API has deleted the RRset.
+  // Finds the API's own change since the remembered ones. Usually that is the stored row. But if
+  // the last merge left a row for changes that are ahead, the stored row includes those. Its base
+  // is then moved to the result of that merge, so that only later changes remain. If that row is
+  // gone, the API has deleted the RRset.
   const own =
     last.isAhead && last.result !== null
       ? { ...(stored ?? { ...inFile, rdatas: [] }), base: last.result ?? baseOf(last.row) }
       : stored;
 
-  // If the last file lacked the same changes, the row is their sum already. That is so if exactly
-  // the unseen changes are marked as ahead. The sum is still made anew if this file is the base of
-  // the first unseen change, and not that of the row.
+  // If exactly the unseen changes are marked as ahead, the last file lacked the same ones, and the
+  // stored row is their sum already. The exception is `hasFirstBase`: this file has the base of the
+  // first unseen change, and not that of the row. The sum is then made anew.
   const lacksSameChanges = remembered.every(({ isAhead }, i) => !isAhead === i < seenCount);
   const hasFirstBase = unseen[0]?.row.base === fileDigest && stored?.base !== fileDigest;
   if (lacksSameChanges && !hasFirstBase) return { seen, unseen, own: own, sum: stored };
@@ -235,7 +256,10 @@ function splitChanges(
   return { seen, unseen, own: own, sum };
 }
 
-/** Returns the record of a change that the changed file is the first to contain. */
+/**
+ * Builds the entry that remembers a change which the changed file is the first to contain.
+ * `replaced` is the serial of the file before it.
+ */
 function takeUpChange(context: MergeContext, row: RRsetRow): Taken {
   const { serial, version, fileSerial: replaced, isCluster, known } = context;
   // A rollback shows in a serial that falls, or in a cluster in a file that has been in force
@@ -247,6 +271,10 @@ function takeUpChange(context: MergeContext, row: RRsetRow): Taken {
   return { row, serial, version, replaced, ...(isChance && { isChance }) };
 }
 
+/**
+ * Whether the RRset was changed during the rollout of the file, and now differs from what it was
+ * before that.
+ */
 const wasMadeDuringRollout = ({ later }: MergeContext, row: RRsetRow): boolean =>
   later.has(rowKey(row)) && later.get(rowKey(row)) !== baseOf(row);
 
@@ -260,17 +288,19 @@ function judgeAfterExport(
   { seen, unseen, own }: Changes,
   inFile: RRset,
 ): Verdict | null {
+  // This needs a file (`serial` is not null) that has seen all remembered changes.
   if (context.serial === null || unseen.length > 0) return null;
 
-  const { later: changedSince, hasOthers } = context.exported;
+  const { later: changedSince, hasOthers: wasWrittenWithRows } = context.exported;
   const row = own ?? { ...inFile, rdatas: [], base: "" };
   const fileDigest = baseOf(inFile);
   const remember = (change: RRsetRow) =>
     squashToLimit([...seen, takeUpChange(context, change)], context.ttls);
 
-  // The export was written with this row. If it differs, somebody has edited it, which is no conflict.
+  // The API has not changed the RRset since the export, so the export was written with this row. If
+  // the file differs from the row, somebody has edited the export, which is no conflict.
   if (!changedSince.has(key)) {
-    const isEdited = hasOthers && isChange(row) && baseOf(row) !== fileDigest;
+    const isEdited = wasWrittenWithRows && isChange(row) && baseOf(row) !== fileDigest;
     if (!isEdited || context.isUnexported(row)) return null;
     return { row, fate: "absorbed", taken: remember(row) };
   }
@@ -286,16 +316,20 @@ function judgeAfterExport(
   const ttls = [atExport.ttl, ...context.ttls];
   const verdict = mergeWithFile(laterChange, inFile, ttls, context.later.has(key));
 
-  // A later change that the editor has made too is taken up with the others.
+  // If the file also has the later change, because its editor has made the same one, the whole row
+  // is taken up. Otherwise only the part up to the export is.
   const taken = verdict.fate === "absorbed" && !isOverride(verdict) ? row : exportedChange;
   return { ...verdict, taken: isChange(taken) ? remember(taken) : seen };
 }
 
 /**
- * The usual merge: merges the unseen changes with the file, and decides which changes to remember.
- * With nothing to merge, the seen changes stay, and may become undone. If the file takes the change
- * up, it is added to them. Otherwise, if the file is older than the changes and has won no
- * conflict, they are remembered as ahead. In any other case only the seen ones stay.
+ * The usual merge: merges the sum of the unseen changes with the file, and decides which changes to
+ * remember. The seen changes stay in each case.
+ *
+ *   1. There is nothing to merge. The seen changes may become undone.
+ *   2. The file contains the sum. It is remembered as taken up.
+ *   3. The file is older than the changes, without a conflict. They are remembered as ahead.
+ *   4. Otherwise the unseen changes are forgotten.
  */
 function judgeChanges(
   context: MergeContext,
@@ -317,8 +351,8 @@ function judgeChanges(
   const isFromRollout = context.later.has(key);
   const verdict = mergeWithFile(change, inFile, ttls, losesFile || isFromRollout);
 
-  // A zone that was created by API must return complete after a rollback, whatever its first file
-  // contains.
+  // The first file of a zone that was created by API counts as taking up each RRset that it has,
+  // whatever its records. So the zone returns complete after a rollback.
   const isFirstFile =
     context.fileSerial === null && fileDigest !== "" && seen.length + unseen.length === 0;
   // Changes that later files have taken up stay ahead, even if the file of a rollback agrees with
@@ -345,14 +379,17 @@ function rememberTakenUp(
 ): readonly Taken[] {
   const { seen, unseen } = changes;
   const { ttls } = context;
-  const kept = verdict.lostTtl === undefined ? change : withoutTtlChange(change, ttls);
-  // Whether the file has all of a change that is a sum of remembered ones.
-  const isWholeSum = kept === change && verdict.fate === "absorbed" && unseen.length > 0;
-  const added = isWholeSum ? takeUpEach(context, changes) : [takeUpChange(context, kept)];
-  return squashToLimit(isChange(kept) ? [...seen, ...added] : seen, ttls);
+  const takenPart = verdict.lostTtl === undefined ? change : withoutTtlChange(change, ttls);
+  // Whether the change is a sum of remembered ones, and the file contains all of it.
+  const isWholeSum = takenPart === change && verdict.fate === "absorbed" && unseen.length > 0;
+  const added = isWholeSum ? takeUpEach(context, changes) : [takeUpChange(context, takenPart)];
+  return squashToLimit(isChange(takenPart) ? [...seen, ...added] : seen, ttls);
 }
 
-/** Whether files have deliberately taken up all unseen changes, and the API has made none since. */
+/**
+ * Whether each unseen change was taken up by some file, and not by chance, and the API has made no
+ * change since.
+ */
 const areExported = ({ unseen, own }: Changes): boolean =>
   !(own && isChange(own)) && unseen.every(({ serial, isChance }) => serial !== null && !isChance);
 
@@ -374,14 +411,15 @@ function takeUpEach(context: MergeContext, { unseen, own }: Changes): Taken[] {
  * the files that have seen those before it.
  */
 function markAhead(context: MergeContext, { unseen, own }: Changes, verdict: Verdict): Taken[] {
+  // A change has a serial once a file has contained it. The API's own change has none.
   const exported = unseen.filter(({ serial }) => serial !== null);
   const unexported = unseen.filter(({ serial }) => serial === null);
   if (own && isChange(own)) unexported.push({ row: own, serial: null });
 
   const all = [...exported, ...squashToLimit(unexported, context.ttls)];
-  // The digest of the row that is served now, or null if there is none. The last change records it
-  // if it differs from its own, so that `splitChanges` can tell later changes by API from this
-  // merge.
+  // The digest of the row that is served now, or null if there is none. The last change stores it
+  // as `result`, unless it equals the digest of that change. With it, `splitChanges` can tell what
+  // this merge has made from what the API changes later.
   const result = verdict.fate === "counts" ? baseOf(verdict.row) : null;
   return all.map((change, i) => ({
     ...change,
@@ -391,7 +429,10 @@ function markAhead(context: MergeContext, { unseen, own }: Changes, verdict: Ver
   }));
 }
 
-/** The file has seen all these changes. They are undone if it lacks the RRset, or has one of their bases again. */
+/**
+ * Updates the flag `isUndone` of changes that the file has all seen. They are undone if the file
+ * lacks the RRset, or has the base of one of them again.
+ */
 function markUndone(
   context: MergeContext,
   seen: readonly Taken[],
@@ -401,6 +442,7 @@ function markUndone(
   // The file has the result of the last change, so none is undone.
   if (fileDigest === baseOf(seen.at(-1)!.row))
     return seen.map(({ isUndone: _, ...change }) => change);
+  // They were undone already. They are forgotten if the zone's undone changes take too much room.
   if (areUndone(seen)) return context.takenSizes().undone > UNDONE_SIZE_MAX ? [] : seen;
 
   const isUndone = fileDigest === "" || seen.some(({ row }) => row.base === fileDigest);
@@ -431,7 +473,8 @@ function mergeWithFile(
   const base = baseOf(inFile);
   if (baseOf(rrset) === base) return { row, fate: "absorbed", lostTtl };
 
-  // The same object tells the caller that the store needs no write.
+  // If nothing has changed, `row` itself is returned. By that identity the caller sees that the
+  // store needs no write.
   const merged = rrset === row && base === row.base ? row : { ...rrset, base };
   return { row: merged, fate: "counts", lostTtl };
 }

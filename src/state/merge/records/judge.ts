@@ -4,6 +4,15 @@
  * changes. judge-rrset.ts merges each RRset. This file then checks that the RRsets of each name can
  * coexist.
  *
+ * Each RRset gets a verdict, with one of three fates:
+ *   counts       the row is served in place of the file's RRset. A row without records deletes it
+ *   absorbed     the file contains the change, so no row is needed
+ *   overridden   the file conflicts with the change, and wins
+ *
+ * A change that a file has contained is remembered (`taken`), so that it can be served again if an
+ * older file returns. It is then "ahead" of that file. A "staged" file is one that a cluster is
+ * rolling out.
+ *
  * Invariant
  *   file-wins-conflicts  The file also wins if a row cannot coexist with a CNAME of the file, or is a CNAME at
  *       a name where the file has records. Only a row that was written during the rollout of that file wins.
@@ -27,6 +36,7 @@ import {
 import { groupRowsByOwner, type OwnerRows } from "./owners.ts";
 import { decodeTaken, NO_PAST } from "./past.ts";
 
+/** A parsed zone file: its records, and their index by owner. */
 export interface ScannedFile {
   readonly value: ZoneValue;
   readonly index: ZoneIndex;
@@ -38,8 +48,8 @@ interface ZoneContext extends MergeContext {
 }
 
 /**
- * Yields a verdict for each change of the zone. For the required order of `rows`, see
- * `groupRowsByOwner`.
+ * Yields a verdict for each changed RRset of the zone. `past` is the zone's history (past.ts). For
+ * the required order of `rows`, see `groupRowsByOwner`.
  */
 export function* judgeRows(
   file: ScannedFile,
@@ -54,18 +64,25 @@ export function* judgeRows(
     exportedAt: past.exported.version,
   };
 
-  // A change after the export, or during the rollout, may have deleted its row. It must still be
-  // judged.
+  // `past.exported.later` has the RRsets that were changed after this file was exported, and
+  // `past.later` those changed while it was being rolled out. Such a change may have deleted its
+  // row, and must still be judged.
   const laterKeys = [...past.exported.later.keys(), ...past.later.keys()];
   for (const owner of groupRowsByOwner(rows, past.taken(), laterKeys))
     yield* judgeOwner(context, owner);
 }
 
+/**
+ * Judges one name in three steps: merges each RRset with the file, lets changes from the rollout
+ * delete what clashes with them, and lets the file win all other clashes.
+ */
 function judgeOwner(context: ZoneContext, { owner, rrsets }: OwnerRows): Verdict[] {
   const inFile = listFileRRsetsAt(context.file, owner);
   const merged: Verdict[] = rrsets.map(({ key, type, stored, takenText }) => {
     const { ttl = 0, rdatas = [] } = inFile.find((rrset) => rrset.type === type) ?? {};
-    // `files[0]` is the file in force. Its `lacks` shows which changes are ahead of it.
+    // `takenText` is the stored form of the RRset's remembered changes. `files[0]` is the file that
+    // was in force so far. Its `lacks` lists the store versions of the changes that it is too old
+    // to contain; those are decoded as ahead.
     const remembered = decodeTaken(key, takenText, context.files[0]?.lacks ?? []);
     const verdict = judgeRRset(context, key, stored, remembered, { owner, type, ttl, rdatas });
     return Object.assign(verdict, { stored, takenText });
@@ -79,8 +96,8 @@ function judgeOwner(context: ZoneContext, { owner, rrsets }: OwnerRows): Verdict
 }
 
 /**
- * Deletes the records of a staged (rolled-out) file that cannot coexist with a row that wins
- * against it.
+ * Lets the rows that were written during the rollout of this file win against it. Each RRset of the
+ * file that cannot coexist with such a row gets a verdict that deletes it.
  */
 function deleteStagedClashes(
   context: ZoneContext,
@@ -89,9 +106,12 @@ function deleteStagedClashes(
 ): Verdict[] {
   const byType = new Map(verdicts.map((verdict) => [verdict.row.type, verdict]));
   for (const { row, fate } of verdicts) {
+    // Only a row that is served, has records and was written during the rollout can win.
     if (fate !== "counts" || row.rdatas.length === 0 || !context.later.has(rowKey(row))) continue;
 
-    // A file that has both an ALIAS and what blocks it uses that type number for data of its own.
+    // Two RRsets clash if one is a CNAME that excludes the other, or if one is an ALIAS and the
+    // other has addresses. The second rule is off if the file itself has both at this name: ALIAS
+    // has a private type number, which that file then uses for data of its own.
     const clashes = (rrset: RRset): boolean =>
       excludes(rrset.type, row.type) || (hasBlockedAlias([rrset, row]) && !hasBlockedAlias(inFile));
     for (const rrset of inFile.filter(clashes)) {
@@ -120,24 +140,30 @@ function overrideClashes(
 
   return verdicts.map((verdict): Verdict => {
     const { row, fate, stored } = verdict;
-    // The API has replaced an A by a CNAME, which the file overrides. The deletion of the A is
-    // forgotten: if a rollback repeated only that, the name would be empty.
+    // Example: the API has deleted an A to add a CNAME. The new file lacks the A too, but overrides
+    // the CNAME. Then the deletion of the A is not remembered. Otherwise a rollback would repeat
+    // the deletion without the CNAME, and leave the name empty.
     if (fate === "absorbed" && verdicts.some((other) => hasMadeRoomFor(row, other)))
       return { ...verdict, taken: [] };
     if (fate !== "counts") return verdict;
 
     const clashes = (other: RRset): boolean =>
       row.rdatas.length > 0 && other.rdatas.length > 0 && excludes(other.type, row.type);
-    // A remembered change that is served again has no row, and was not checked against the rows
-    // that were written since.
+    // The change loses if the file is signed, or if it clashes with an RRset that is served from
+    // the file. A remembered change that is served again (it has no `stored` row) also loses
+    // against the stored rows, because those were written without regard to it.
     const isLost =
       isSigned || servedFromFile.some(clashes) || (!stored && servedFromStore.some(clashes));
     if (!isLost) return verdict;
+    // A lost change must not be served again, so the remembered changes that are ahead are dropped.
     return { ...verdict, fate: "overridden", lostTtl: undefined, taken: withoutAhead(verdict) };
   });
 }
 
-/** Whether `deletion` has made room for a change that is overridden. */
+/**
+ * Whether `deletion` removed an RRset that could not coexist with the row of this verdict, and that
+ * row is now overridden.
+ */
 const hasMadeRoomFor = (deletion: RRsetRow, { row, fate }: Verdict): boolean =>
   fate === "overridden" &&
   row.rdatas.length > 0 &&
@@ -161,6 +187,7 @@ export function listFileRRsetsAt({ value, index }: ScannedFile, owner: Uint8Arra
   const rrsets: RRset[] = [];
   if (ownerIndex < 0) return rrsets;
 
+  // The records of an owner are adjacent in the index. Each round takes those of one type.
   for (let from = index.start[ownerIndex]!; from < index.start[ownerIndex + 1]!; ) {
     const to = rrsetEnd(value, index, ownerIndex, from);
     rrsets.push(rrsetValue(value, index, from, to));
@@ -178,14 +205,17 @@ export const rrsetText = ({ owner, type }: Pick<RRset, "owner" | "type">): strin
   `${nameToText(owner)} ${typeText(type)}`;
 
 /**
- * Returns the serial with which a file is served. An unchanged file keeps the zone's current
- * serial. A changed one gets its own serial or the next one, whichever is newer.
+ * Returns the serial with which a file is served. The first argument is the zone as the store has
+ * it, and the second the file. An unchanged file keeps the zone's current serial. A changed one
+ * gets its own serial or the current one plus 1, whichever is newer.
  */
 export function computeServedSerial(
   { file, serial: currentSerial }: Pick<ZoneHead, "file" | "serial">,
   { digest, serial }: { readonly digest: string; readonly serial: number },
 ): number {
   if (file === null) return serial;
+  // A flush writes the served zone into its file. `flushed` is the digest of that file, which is no
+  // change if it has the current serial.
   const isSameFile =
     file.digest === digest || (file.flushed === digest && serial === currentSerial);
   return isSameFile ? currentSerial : laterSerial(serial, nextCount(currentSerial));

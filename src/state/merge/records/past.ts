@@ -59,6 +59,9 @@ export interface TakenRow {
   readonly text: string;
 }
 
+/**
+ * The history of a zone, as it applies to the "changed file": the one that is coming into force.
+ */
 export interface ZonePast {
   /** The TTLs that a base may have. */
   readonly ttls: readonly number[];
@@ -67,18 +70,28 @@ export interface ZonePast {
    * digest (`baseOf`) before that.
    */
   readonly later: ReadonlyMap<string, string | undefined>;
+  /** How the rows relate to the changed file, if that is an export. */
   readonly exported: BesideExport;
   /** Whether an export leaves this row out. */
   readonly isUnexported: (row: RRsetRow) => boolean;
-  /** The remembered changes, in the order of their keys. They are read page by page, since an export may have millions. */
+  /**
+   * The remembered changes (those that files have taken up), in the order of their keys. They are
+   * read page by page, since an export may have millions.
+   */
   readonly taken: () => Iterable<TakenRow>;
-  /** The bytes of all these rows, and of those that are undone. */
+  /**
+   * The bytes of all `taken` rows, and of those whose changes a later file has taken back
+   * ("undone").
+   */
   readonly takenSizes: () => { readonly all: number; readonly undone: number };
-  /** The serial in the file that the rows belong to. Null if the zone has had no file so far. */
+  /**
+   * The serial of the file that was in force so far. Null if the zone had rows but no file, and
+   * undefined if the store records no file at all.
+   */
   readonly fileSerial: number | null | undefined;
   /** The files that have been in force, the latest first. */
   readonly files: readonly KnownFile[];
-  /** The changed file, if it has been in force before. */
+  /** The entry of `files` for the changed file, if that has been in force before. */
   readonly known: KnownFile | undefined;
   /**
    * True if the zone loses its file and is served from the store alone. Its changes then cannot
@@ -87,7 +100,10 @@ export interface ZonePast {
   readonly losesFile: boolean;
   /** In a cluster a changed file need not raise its serial. */
   readonly isCluster: boolean;
-  /** The version of the store that the changed file has seen. The changes that it takes up get it too. */
+  /**
+   * The version of the store that the changed file has seen. It is also stored with each change
+   * that this file takes up.
+   */
   readonly version: number;
 }
 
@@ -107,8 +123,9 @@ export const NO_PAST: ZonePast = {
 };
 
 export interface ChangedFile {
-  /** As in a FileRow. */
+  /** The digest of the file's text; NO_FILE if the zone has no file any more. */
   readonly digest: string;
+  /** Its export line, if it has one. */
   readonly exported?: ZoneExport | undefined;
   readonly isUnexported?: ZonePast["isUnexported"];
 }
@@ -139,7 +156,10 @@ export function readZonePast(
 
   return {
     ttls: [...readRows(TTL_KEYS).map(({ key }) => Number(key)), ...COMMON_TTLS],
-    /** Each row is `digest before`. Only those of the changed file count. */
+    /**
+     * The text of a `staged` row is the digest of the staged file, a space, and the digest of the
+     * RRset before the change. Only rows for the changed file count.
+     */
     later: new Map(
       readRows(STAGED_KEYS).flatMap(({ key, text }) => {
         const [digest, before] = text.split(" ");
@@ -156,8 +176,8 @@ export function readZonePast(
     isCluster: head.file?.revision !== undefined,
     known: changed && files.find(({ digest }) => digest === shortDigest(changed.digest)),
     /**
-     * An export has seen the store as it was when it was written. Any other file counts as having
-     * seen the present store.
+     * A new export (`hasOthers`) has seen the store as it was when the export was written. Any
+     * other file counts as having seen the present store.
      */
     version: exported.hasOthers ? exported.version! : head.version,
   };
@@ -174,6 +194,7 @@ function measureTaken(rows: Iterable<TakenRow>): { all: number; undone: number }
   return sizes;
 }
 
+/** The store points of the exports that have been in force, the latest first. */
 function readAppliedExports(reader: StoreReader, scope: string): string[] {
   const value = reader.get({ scope, key: EXPORTS_KEY })?.value;
   return value ? Buffer.from(value).toString().split(" ") : [];
@@ -195,7 +216,10 @@ export function putAppliedExport(
 export const areUndone = (taken: readonly Taken[]): boolean =>
   taken.every(({ isUndone }) => isUndone);
 
-/** Returns the write that makes the changed file the first of the known ones. */
+/**
+ * Returns the write that puts the changed file at the front of the row `files`. A file that was
+ * known keeps its version. For `lacks`, see `decodeTaken`.
+ */
 export function putKnownFile(scope: string, past: ZonePast, digest: string, lacks: Lacks): Put {
   const file = { digest: shortDigest(digest), version: past.known?.version ?? past.version, lacks };
   return putText(scope, FILES_KEY, encodeKnownFiles(withFile(past.files, file)));
@@ -207,7 +231,8 @@ type EncodedTaken = [serial: number | null, row: string, more?: Partial<Taken>, 
 
 /**
  * Decodes the remembered changes of an RRset, oldest first. `lacks` lists the store versions whose
- * changes the file in force lacks.
+ * changes the file in force lacks. A change with such a version is "ahead" of that file, unless its
+ * stored flags say otherwise.
  */
 export function decodeTaken(key: string, text: string | null, lacks: Lacks): Taken[] {
   if (text === null) return [];
@@ -223,7 +248,11 @@ export function decodeTaken(key: string, text: string | null, lacks: Lacks): Tak
   });
 }
 
-/** Leaves out `isAhead` where `lacks` of the file in force implies it, so that a rollback need not rewrite a whole export. */
+/**
+ * Encodes the remembered changes; null if there are none. `isAhead` is stored only if it differs
+ * from what `lacks` implies. So a rollback changes `lacks` alone, and need not rewrite the rows of
+ * a whole export.
+ */
 export function encodeTaken(taken: readonly Taken[], lacks: Lacks): string | null {
   const list = taken.map(
     ({ serial, row, version, replaced, isChance, isUndone, isAhead = false, result }) => {
@@ -250,7 +279,7 @@ export function putTtls(reader: StoreReader, scope: string, ttls: Iterable<numbe
 
 /**
  * Returns the write that records that an RRset is changed during the rollout of the file with this
- * digest. Only the first change is recorded.
+ * digest. `before` is the digest of the RRset before the change. Only the first change is recorded.
  */
 export function putStaged(
   reader: StoreReader,

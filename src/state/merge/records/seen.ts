@@ -20,10 +20,14 @@ export const FILES_KEY = "files";
 const FILES_MAX = 101;
 
 /**
- * A remembered change of one RRset. A file has "taken it up", which means that it contains the
- * change, or it follows such a change.
+ * A remembered change of one RRset. Either a file has contained it ("taken it up"), or it came
+ * after such a change and no file has had it yet.
  */
 export interface Taken {
+  /**
+   * The new RRset, with its base: the digest of the RRset before the change. `baseOf(row)` is the
+   * digest of the new one.
+   */
   readonly row: RRsetRow;
   /** The serial that is written in the first file that had the change. Null: no file has had it yet. */
   readonly serial: number | null;
@@ -83,7 +87,10 @@ export interface KnownFile {
   readonly digest: string;
   /** The version of the store when the file was exported, or first came into force. */
   readonly version: number;
-  /** The store versions of the changes that were ahead of the file, and that it therefore lacks. */
+  /**
+   * The store versions of the remembered changes that this file has not seen. They were ahead of it
+   * while it was in force.
+   */
   readonly lacks: readonly number[];
 }
 
@@ -91,6 +98,7 @@ export interface KnownFile {
 export interface FileOrigin {
   /** The serial that is written in the file; null for a zone without a file. */
   readonly serial: number | null;
+  /** Set if this very file has been in force before. */
   readonly known: KnownFile | undefined;
   /** The store version in its export line, if it comes from an export of this store. */
   readonly exportedAt: number | undefined;
@@ -104,32 +112,42 @@ export interface FileOrigin {
 export function hasSeen(file: FileOrigin, change: Taken, fileDigest: string): boolean {
   const { serial, known, exportedAt = 0 } = file;
   const { version = Number.POSITIVE_INFINITY, replaced } = change;
+  // A zone without a file has seen nothing, and nobody has seen a change that no file has had.
   if (serial === null || change.serial === null) return false;
 
   // A file that was in force before is judged by the version of the store that it had seen.
   if (known !== undefined && change.version !== undefined) {
+    // The change was taken up no later than this file first came: the file has seen it, unless it
+    // is recorded as lacking it.
     if (version <= known.version) return !known.lacks.includes(version);
     if (change.isChance) return baseOf(change.row) === fileDigest;
-    // With the same serial it may not be a rollback: an edit that takes the change back also
-    // reproduces an earlier file.
+    // The change was taken up later, so the file is older and has not seen it. Only with the same
+    // serial is that uncertain: an edit that takes the change back reproduces an earlier file too.
     if (serial !== change.serial) return false;
   }
 
-  // The file that a rollback has replaced returns, and still has the base of the change.
+  // A rollback took the change up by chance. Now the file that this rollback replaced returns, and
+  // still has the base of the change, so it has not seen it. `isFromBefore`: the serial is at most
+  // that of the file before the uptake.
   const isFromBefore = typeof replaced === "number" && !serialNewer(serial, replaced);
   const isReplacedFile = isFromBefore && serial !== change.serial && change.row.base === fileDigest;
   if (change.isChance && isReplacedFile) return false;
 
-  // A lower serial means an older file. But it may also fall by accident, which must not bring back what was removed.
+  // A serial below that of the uptake means an older file, which has not seen the change. But a
+  // serial may also fall by accident, which must not bring back what was removed. So an undone
+  // change counts as seen, unless the file is from before the uptake.
   if (serialNewer(change.serial, serial)) return change.isUndone === true && !isFromBefore;
 
-  // A higher serial proves nothing for a change that is ahead, since an edit of the older file raises it too.
+  // With the same or a higher serial, the file has seen the change. For a change that is ahead that
+  // proves nothing, since an edit of the older file raises the serial too. The file must then be an
+  // export that is late enough, or contain the change.
   return !change.isAhead || version <= exportedAt || baseOf(change.row) === fileDigest;
 }
 
 /**
- * Returns a test for RRsets that were added and deleted again before all known files. It finds none until the list of
- * files is full, since a revision may still have an older file.
+ * Returns a test for the changes of an RRset that was added and deleted again before all known
+ * files, so that no rollback needs them. The test is false for all until the list of files is full,
+ * since a revision may still have an older file.
  */
 export function createLongGoneTest(
   files: readonly KnownFile[],

@@ -4,11 +4,20 @@
  * change. An export moves the zone into the files, where the API can still change its settings
  * (field-changes.ts) and delete it. After a rollback to files from before the export, it belongs to
  * the API again. Files can also "adopt" the zone, by listing it without an export. To "settle" the
- * zone's row in the store is to update it for the files in force. The row (home.ts) has `settings`
- * while the API owns the zone, and `exported` while the files do. `exported` moves to `wasExported`
- * when older files return, and to `removed` when later files drop the zone. `deletedUntil` is the
- * last export number that a deletion by API holds for, and moves to `wasDeleted` while the files
- * lack the zone.
+ * zone's row in the store is to update it for the files in force.
+ *
+ * The fields of the row (home.ts):
+ *   settings       set while the API owns the zone, and otherwise null
+ *   exported       set while the files have the zone from an export
+ *   wasExported    the former `exported`, after older files have given the zone back to the API
+ *   removed        the former `exported`, after later files have dropped the zone
+ *   deletedUntil   the API has deleted the zone; that holds for all files up to this export number
+ *   wasDeleted     the former `deletedUntil`, while the files lack the zone
+ *   adopted        the revision of a cluster that first had the zone, and its "crossings": the
+ *                  rollbacks past that revision, and the returns (../uptake.ts)
+ *
+ * Exports are numbered from 1, and files that come from none have the number 0. An export has
+ * "taken up" a change of a field if it contains that change (`takenBy`).
  */
 
 import { sameValue } from "../../../base/common/same-value.ts";
@@ -58,12 +67,13 @@ function settleByRevision<T extends ZoneHome>(files: DesiredState, row: T, adopt
 
   // The files are older than the adoption, so the zone returns to the API.
   const { adopted: _, removed, ...rest } = row;
+  // The settings come from the export that was removed, or else from the adoption.
   const { settings } = removed ?? adopted;
-  const { firstNumber = 0, isRolledBack: __, ...earlier } = removed ?? {};
+  const { firstNumber = 0, isRolledBack: __, ...formerExport } = removed ?? {};
   // The zone was first exported with a higher number than these files have, so it resumes when that
   // export returns. Otherwise the rollback is recorded as a crossing (../uptake.ts).
   if (firstNumber > (files.exportNumber ?? 0)) {
-    const wasExported = { ...earlier, exportNumber: firstNumber };
+    const wasExported = { ...formerExport, exportNumber: firstNumber };
     return { ...rest, adopted, settings, wasExported } as T;
   }
   if (settings === undefined) return row;
@@ -73,25 +83,30 @@ function settleByRevision<T extends ZoneHome>(files: DesiredState, row: T, adopt
 const hasSeenAdoption = (files: DesiredState, adopted: Adoption): boolean =>
   !predatesUptake(adopted, files) && !isRolledBack(adopted, files);
 
-/** Whether the files have come forward again after a rollback. */
+/**
+ * Whether the adoption was rolled back, and these files have seen it: they have come forward again.
+ */
 const isAdoptedAgain = (files: DesiredState, adopted: Adoption): boolean =>
   isRolledBack(adopted) && hasSeenAdoption(files, adopted);
 
 /**
- * Makes one state transition, and calls itself until the row fits the export number of the files.
+ * Settles the row by the export number of the files. A branch that only moves a field, such as
+ * `deletedUntil` to `wasDeleted`, calls this function again with the new row.
  */
 function settleByNumber<T extends ZoneHome>(files: DesiredState, apex: string, row: T): T {
   const { exportNumber = 0 } = files;
   const { settings, exported, removed, deletedUntil, wasDeleted } = row;
   const isInFiles = findZoneByApex(files, apex) !== undefined;
 
-  // The files have dropped a deleted zone.
+  // The API has deleted the zone, and now the files lack it too.
   if (!isInFiles && deletedUntil !== undefined && exportNumber <= deletedUntil) {
     const deletion = { until: deletedUntil, after: exportNumber };
     return settleByNumber(files, apex, { ...row, deletedUntil: undefined, wasDeleted: deletion });
   }
 
-  // They have it again. If it is a new zone in a later export, the earlier exports must not replace that.
+  // The files have the deleted zone again. The deletion returns if it applies to these files. It is
+  // also kept if they are a later export with a new zone of that name, so that earlier exports do
+  // not replace the new zone. Otherwise an editor has added the zone, and the deletion ends.
   if (isInFiles && wasDeleted !== undefined) {
     const keepsDeletion = isDeleted(files, row) || exportNumber > wasDeleted.until;
     const until = keepsDeletion ? wasDeleted.until : undefined;
@@ -100,15 +115,17 @@ function settleByNumber<T extends ZoneHome>(files: DesiredState, apex: string, r
 
   if (settings !== null) return settleZoneOfApi(files, apex, row, settings);
 
-  // The files have a removed zone again, or are older than its export. After an edit it is a zone of the files alone.
+  // Files had removed the zone. These files have it again, or are older than its export, so the
+  // removal ends.
   const zone = zoneOfFiles(files, apex, row);
   if (removed !== undefined && (zone !== undefined || exportNumber < removed.exportNumber)) {
-    const { isRolledBack: wasRolledBack, ...earlier } = removed;
+    const { isRolledBack: wasRolledBack, ...formerExport } = removed;
     const isItsExport =
       exportNumber >= removed.exportNumber && exportNumber <= lastNumberIn(removed);
-    // The record of the export returns with a rollback, or if a rollback had removed the zone and
-    // these files have one of its export numbers.
-    const restored = isRollback(files) || (wasRolledBack && isItsExport) ? earlier : undefined;
+    // `exported` is restored if these files are a rollback, or if a rollback had removed the zone
+    // and these files have one of its export numbers. Otherwise an editor has added the zone, and
+    // it belongs to the files alone.
+    const restored = isRollback(files) || (wasRolledBack && isItsExport) ? formerExport : undefined;
     return settleByNumber(files, apex, { ...row, exported: restored, removed: undefined });
   }
 
@@ -129,13 +146,15 @@ function settleZoneOfApi<T extends ZoneHome>(
   const { exportNumber = 0, revision } = files;
   const { wasExported: _, ...rest } = row;
   const zone = zoneOfFiles(files, apex, row);
+  // Set if these files are the zone's export again, or later than it.
   const resumed = resumeExport(files, row);
 
   // Files that have seen its export and lack the zone have removed it.
   if (zone === undefined)
     return resumed ? ({ ...rest, settings: null, removed: asRemoved(files, resumed) } as T) : row;
 
-  // The files name a primary of the API without giving it a file. That mistake must not cost the zone its records.
+  // The API has made the zone a primary, and the files list it without a zone file. The zone stays
+  // with the API, so that this mistake does not cost it its records.
   if (!hasOwnFile(zone) && !hasPrimaries(settings)) return row;
 
   if (resumed)
@@ -144,8 +163,9 @@ function settleZoneOfApi<T extends ZoneHome>(
   // The files get the zone for the first time, by an export or by hand.
   const exported = exportNumber === 0 ? undefined : { exportNumber, settings, changes: [] };
   const { adopted = {} } = row;
-  // In a cluster, record the revision that adopts the zone, or that it has come forward again. The
-  // adoption keeps the settings only if no export does.
+  // Only a cluster has a `revision`. There `adopted` records the revision that takes the zone over,
+  // or that the files have come forward to it again. It keeps the API's settings only if `exported`
+  // does not.
   const uptake = isAdoptedAgain(files, adopted) ? addCrossing(adopted, files) : { revision };
   const adoption = revision && { adopted: { ...uptake, ...(!exported && { settings }) } };
   return { ...rest, settings: null, exported, ...adoption } as T;
@@ -173,6 +193,7 @@ function settleExportedZone<T extends ZoneHome>(
   // the changed fields.
   const lowestNumber = Math.min(exportNumber, exported.exportNumber);
   const lastNumber = Math.max(exportNumber, lastNumberIn(exported));
+  // Files without an export number lower the range to 0. `firstNumber` then keeps its former start.
   const losesNumber = exportNumber === 0 && exported.exportNumber > 0;
   const next = {
     ...exported,
@@ -184,6 +205,7 @@ function settleExportedZone<T extends ZoneHome>(
   return sameValue(next, exported) ? row : { ...row, exported: next };
 }
 
+/** The value for `removed`, which notes whether a rollback has removed the zone. */
 const asRemoved = (files: DesiredState, exported: Exported): Exported =>
   isRollback(files) ? { ...exported, isRolledBack: true } : exported;
 
@@ -201,8 +223,8 @@ function resumeExport(
   const before = decodeApiZoneSettings(wasExported.settings, files);
   const current = decodeApiZoneSettings(settings, files);
   // A field that the API has changed since the rollback becomes a change that no export has taken
-  // up. Other fields keep their earlier change, if any. `said` has the field's value in each
-  // export.
+  // up. Other fields keep their earlier change, if any. `base` is the field's value in the files,
+  // and `said` its value by export number.
   const changes = FIELDS.flatMap((field): FieldChange | [] => {
     const earlier = findChange(wasExported, field);
     if (isAlike(files, before, current, field)) return earlier ?? [];
@@ -216,7 +238,7 @@ function resumeExport(
 
 /**
  * Adjusts the row of a zone that was changed after these files were exported, as if the export had
- * been in force at that time.
+ * been in force at that time. `later.settings` are the zone's settings when the export was written.
  */
 export function withChangesAfterExport<T extends ZoneHome>(
   files: DesiredState,
@@ -233,7 +255,9 @@ export function withChangesAfterExport<T extends ZoneHome>(
   if (wasDeleted) return { ...row, deletedUntil: exportNumber, wasDeleted: undefined };
 
   if (row.settings !== null) {
-    // An earlier export that was rolled back may have had the zone too.
+    // The API still owns the zone. The row is made to look as if this export had been rolled back,
+    // so that settling resumes it. If an earlier export that was rolled back had the zone too, its
+    // record is kept, and its changes count as taken up by this one.
     const hasEarlierExport =
       row.wasExported !== undefined && row.wasExported.exportNumber < exportNumber;
     if (!hasEarlierExport) return { ...row, wasExported: asExported };
@@ -264,8 +288,8 @@ export function isEditedIn(files: DesiredState, zone: Zone | undefined, row: Zon
 }
 
 /**
- * Marks all changes of the row as taken up by the export. It was written with them, even if it has
- * been edited since.
+ * Marks all changes of the row as taken up by the export in `files`, which was written with them,
+ * even if it has been edited since. A change that an earlier export has taken up keeps that number.
  */
 function markAllTaken<T extends ZoneHome>(files: DesiredState, row: T): T {
   const { exportNumber = 0 } = files;
@@ -286,7 +310,8 @@ export function listOverriddenSettings(files: DesiredState, apex: string, row: Z
   const before = row.exported ?? resumeExport(files, row);
   const zone = zoneOfFiles(files, apex, row);
 
-  // A change can end without a loss: the API has restored an edit that these files have too.
+  // A change is lost if the files own the zone, settling has dropped the change, and the files do
+  // not have its value anyway.
   const isInFiles = (field: Field): boolean =>
     zone !== undefined &&
     isAlike(files, zone, decodeApiZoneSettings(before!.settings, files), field);
@@ -334,6 +359,8 @@ export function listSettingsLostToExport(
   const { atExport, inForce, next } = versions;
   const apiZone = decodeApiZoneSettings(exported.settings, files);
   const exportedZone = decodeApiZoneSettings(atExport, files);
+  // Whether the API's value was served so far. If the served zone is unknown, whether the files had
+  // that value.
   const wasServed = ({ field, base }: FieldChange): boolean =>
     inForce ? isAlike(files, inForce, apiZone, field) : base === fieldText(files, apiZone, field);
   // The API has changed the field since the export, and the export removes the zone or has a third

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Records the settings that the API changes while an exported zone is in the configuration files,
- * and merges those changes with later or earlier files. Each field is a separate change, whose base
- * is the value that the files had. Files have "taken up" a change once they contain it. home.ts
- * declares the types.
+ * and merges those changes with later or earlier files. Each field is a separate change
+ * (`FieldChange` in home.ts). Its `base` is the value that the files had, and `said` the value in
+ * each export, by export number. An export has "taken up" a change once it contains it (`takenBy`).
+ * While older files are in force, the change is "ahead" of them and is served again (`wasTakenBy`).
+ * Values are compared as texts from `fieldText`.
  */
 
 import { assert } from "../../../base/common/assert.ts";
@@ -46,8 +48,9 @@ export function hasSameRole(zone: Zone, settings: ZoneSettings): boolean {
 }
 
 /**
- * Updates the changes for these files, and drops those that lose a conflict. All are dropped if the
- * files turn a primary into a secondary, or the reverse.
+ * Updates the changes for these files, and drops those that lose a conflict. `zone` is the zone as
+ * the files have it. All changes are dropped if the files turn a primary into a secondary, or the
+ * reverse.
  */
 export function settleChanges(
   files: DesiredState,
@@ -78,13 +81,15 @@ function settleChange(
 ): FieldChange | null {
   const { exportNumber = 0 } = files;
   const { field, base, said: exportValues = {}, isChance } = change;
+  // The export that has taken the change up, now or before a rollback; Infinity if none has.
   const takenBy = change.takenBy ?? change.wasTakenBy ?? Number.POSITIVE_INFINITY;
   const wasTaken = Number.isFinite(takenBy);
   const inFiles = fieldText(files, zone, field);
   // The files have the value that was recorded for their export, so nobody has edited the field.
   const isKnownValue = findExportValue(exportValues, exportNumber) === inFiles;
 
-  // The files have the value of the API.
+  // The files have the API's value, so they take the change up. That is by chance if they are a
+  // rollback and no export has had the change.
   if (isAlike(files, zone, decodeApiZoneSettings(settings, files), field)) {
     const isUnseen = isChance || (isRollback(files) && !wasTaken);
     return {
@@ -96,7 +101,8 @@ function settleChange(
     };
   }
 
-  // The files have the change's base again. It was taken up only by chance, so it is served again.
+  // The change was taken up only by chance, and these files have its base again. It is served if
+  // they are a rollback, or if it is not taken up at present.
   const mayReturn = isRollback(files) || change.takenBy === undefined;
   if (isChance && inFiles === base && mayReturn)
     return { field, base, said: addExportValue(exportValues, exportNumber, inFiles), isChance };
@@ -114,13 +120,16 @@ function settleChange(
 }
 
 /**
- * Older files take back an edit that the API has only restored. Example: an edit sets `.2`, and the API sets `.3` and
- * then `.2` again. A rollback past that edit removes `.2`. Ends one such edit; returns the same object if there is none.
+ * Lets older files take back an edit of the files that the API has overwritten and then restored.
+ * Example: an edit sets `.2`, and the API sets `.3` and then `.2` again. That `.2` still belongs to
+ * the edit, so a rollback past the edit removes it. One call handles one such edit, and returns the
+ * same object if there is none.
  */
 export function dropRestoredEdit(files: DesiredState, exported: Exported): Exported {
   // `covered` lists the edits of the files that the API has overwritten, each with the API's value
   // and change from before.
   const { settings, changes, covered = [] } = exported;
+  // Whether the API has set the field back to `text`, the value of the edit.
   const wasRestored = (field: Field, text: string): boolean =>
     changes.some(
       (change) => change.field === field && change.takenBy !== undefined && change.base === text,
@@ -154,6 +163,7 @@ export function buildShownSettings(
   const edits = FIELDS.filter((field) => !isAlike(files, zone, apiZone, field)).map(
     (field) => [field, writtenField(files, zone, field)] as const,
   );
+  // The zone is shown as a catalog only while the files make it one.
   const catalog = zone.transfer.catalog === null ? undefined : settings.catalog;
   return withValues({ ...settings, catalog }, edits);
 }
@@ -195,15 +205,16 @@ export function recordSettingsEdit(
     ...newChanges,
   ];
 
-  // `wanted` also has values that come from the files. They are not stored as the API's, so that a
-  // rollback takes them back. But if the files have given the zone another role, the API takes over
-  // their primaries, which decide the role.
-  const apiFields = hasSameRole(zone, exported.settings) ? edited : [...edited, "primaries"];
-  const keptValues = FIELDS.filter((field) => !apiFields.includes(field)).map(
+  // `wanted` also repeats values that come from the files. For those fields the API's earlier value
+  // is kept, so that a rollback takes the files' value back. The exception is `primaries`, which
+  // decides the role: if the files have changed the role, it is taken from `wanted`.
+  const fieldsSetByApi = hasSameRole(zone, exported.settings) ? edited : [...edited, "primaries"];
+  const keptValues = FIELDS.filter((field) => !fieldsSetByApi.includes(field)).map(
     (field) => [field, exported.settings[field]] as const,
   );
 
-  // Remember the edits of the files that this request overwrites.
+  // If the client was shown another value than the API had set, the files have edited that field.
+  // This request overwrites the edit, which is remembered in `covered` for `dropRestoredEdit`.
   const apiZone = decodeApiZoneSettings(exported.settings, files);
   const coveredFields = edited.filter((field) => !isAlike(files, before, apiZone, field));
   const covered = [

@@ -33,6 +33,7 @@ export const FIELDS = [
   "dnssec",
 ] as const;
 export type Field = (typeof FIELDS)[number];
+/** The parts of a zone that hold its settings. Most fields are in `transfer`. */
 type Decoded = Pick<Zone, "transfer" | "strict" | "dnssec">;
 
 /**
@@ -46,6 +47,7 @@ function findEffect(
 ): unknown {
   if (field === "strict") return strict;
   if (field === "dnssec") {
+    // A catalog zone has the setting for its members instead. A signing policy counts by its id.
     const signing = dnssec ?? transfer.catalog?.members.dnssec;
     return typeof signing === "object" ? signing.id : signing;
   }
@@ -65,15 +67,18 @@ export function isAlike(files: DesiredState, a: Decoded, b: Decoded, field: Fiel
   return canonicalText(findEffect(files, a, field)) === canonicalText(findEffect(files, b, field));
 }
 
-/** The stored form of a value. It is "default" for any default, so an edit of `zoneDefaults` is no edit of the zone. */
+/**
+ * The text by which a field's value is stored and compared. It is "default" whenever the value
+ * equals the default, so that an edit of `zoneDefaults` does not look like an edit of the zone.
+ */
 export function fieldText(files: DesiredState, zone: Decoded, field: Field): string {
   const isDefault = isAlike(files, zone, decodeApiZoneSettings({}, files), field);
   return isDefault ? "default" : canonicalText(findEffect(files, zone, field));
 }
 
 /**
- * Lists the fields that both sides set to different values. Without `base`, both sides add the
- * zone.
+ * Lists the fields that `ours` and `theirs` have both changed from `base`, to different values.
+ * Without `base`, both add the zone, and every difference counts.
  */
 export function listContestedFields(
   files: DesiredState,
@@ -134,6 +139,8 @@ export function writtenField(files: DesiredState, zone: Zone, field: Field): unk
     case "catalogGroups":
       return transfer[field] ?? [];
     case "allowQuery":
+      // `writtenLists` has an access list as the operator wrote it, if it names remotes by id. A
+      // zone without `allowQuery` answers any client.
       return zone.writtenLists?.[field] ?? transfer[field]?.map(formatAccessRule) ?? ["any"];
     case "allowTransfer":
     case "allowNotify":
@@ -146,8 +153,9 @@ export function writtenField(files: DesiredState, zone: Zone, field: Field): unk
 }
 
 /**
- * Reconstructs the settings that an exported zone had in the API. The remotes that the export has
- * added become addresses again, since older files lack them.
+ * Reconstructs the settings that an exported zone had in the API. The API names servers by address,
+ * and an export turns these into remotes, whose ids begin with EXPORTED_REMOTES. They become
+ * addresses again, since older files lack those remotes.
  */
 export function reconstructApiSettings(files: DesiredState, zone: Zone): ZoneSettings {
   const fields = FIELDS.map((field) => [field, writtenField(files, zone, field)]);

@@ -2,7 +2,9 @@
 /**
  * The "home" of a zone that was created by API: the part of its row in the store that records
  * whether its settings belong to the configuration files or to the API, and what a rollback needs.
- * Earlier releases have stored all of these fields, so they must not change.
+ * An export writes the zone into the files. Exports are numbered from 1; an edited export keeps its
+ * number, and other files have 0. Earlier releases have stored all of these fields, so they must
+ * not change.
  *
  *   Event                                  Field of the row
  *   the API creates the zone               settings
@@ -20,7 +22,7 @@ import { isRolledBack } from "../uptake.ts";
 import type { Field } from "./fields.ts";
 
 export interface ZoneHome {
-  /** Null for a zone of the files or of a catalog. */
+  /** The settings, while the API owns the zone. Null for a zone of the files or of a catalog. */
   readonly settings: ZoneSettings | null;
   /** The files in force have the zone from an export. */
   readonly exported?: Exported | undefined;
@@ -54,16 +56,22 @@ export interface Adoption extends Uptake {
 interface Deletion {
   /** The former `deletedUntil`. */
   readonly until: number;
-  /** The number of the files that lack the zone. Other exports, up to `until`, were written before the deletion. */
+  /**
+   * The export number of the files that dropped the zone. Other exports, up to `until`, were
+   * written before the deletion.
+   */
   readonly after: number;
 }
 
 export interface Exported {
-  /** The number of the first files that had the zone. */
+  /** The lowest export number of the files that have had the zone. */
   readonly exportNumber: number;
-  /** `exportNumber` before files without a number made it 0. */
+  /** The earlier `exportNumber`, if files without an export number have lowered that to 0. */
   readonly firstNumber?: number;
-  /** The number of the last files that had the zone, if it differs from `exportNumber`. */
+  /**
+   * The highest export number of the files that have had the zone, if it differs from
+   * `exportNumber`.
+   */
   readonly lastNumber?: number;
   /** As the API has set them, before the export and since. */
   readonly settings: ZoneSettings;
@@ -101,7 +109,7 @@ export interface FieldChange {
   readonly field: Field;
   /** The value in the files when the API changed it (`fieldText`). */
   readonly base: string;
-  /** The number of the export that has taken the change up. */
+  /** The number of the export that has "taken the change up", that is, contains it. */
   readonly takenBy?: number;
   /** Replaces `takenBy` while the files in force are older than that export. */
   readonly wasTakenBy?: number;
@@ -129,9 +137,11 @@ export function isDeleted(files: DesiredState, row: ZoneHome | undefined): boole
   const { exportNumber = 0 } = files;
   if (row?.wasDeleted === undefined) return exportNumber <= (row?.deletedUntil ?? -1);
 
-  // An edit of the files that lacked the zone adds a new one, also if it loses their number by accident.
+  // Files have dropped the zone since its deletion. An edit of those files that lists the zone
+  // again adds a new zone. Such an edit has their number, `after`, or 0 if it has lost the export
+  // line.
   const { after, until } = row.wasDeleted;
-  // The deletion holds up to `until`, but only for a rollback or for an export with another number.
+  // So the deletion holds only for a rollback or for another export, and only up to `until`.
   const isOtherExport = exportNumber !== after && exportNumber > 0;
   return exportNumber <= until && (isRollback(files) || isOtherExport);
 }
@@ -153,7 +163,7 @@ export function hasFilePast(row: ZoneHome): boolean {
   );
 }
 
-/** Lists the fields in which the API differs from the files. */
+/** Lists the fields whose value from the API is served in place of that of the files. */
 export function changedFields(exported: Exported | undefined): Field[] {
   return (
     exported?.changes.flatMap(({ field, takenBy }) => (takenBy === undefined ? field : [])) ?? []
@@ -181,8 +191,8 @@ export function recordZoneDeletion(
 ): DeletionFields {
   if (exported) return { deletedUntil: Math.max(exportNumber, lastNumberIn(exported)) };
 
-  // The files in force lack the zone, but files that were rolled back have it. Without those, the
-  // earlier deletion stays as it is.
+  // The files in force lack the zone. If files that were rolled back have it, the deletion must
+  // cover their numbers. Otherwise an earlier deletion stays as it is.
   const isInLaterFiles = wasExported || isRolledBack(adopted ?? {});
   if (!isInLaterFiles) return { deletedUntil, wasDeleted };
 

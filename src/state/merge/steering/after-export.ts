@@ -5,6 +5,11 @@
  * been rolled back. The usual merge then keeps both the later changes by API and the edits of the
  * export. ../after-export.ts has an example. Nothing is written here: the rows reach the store when
  * that merge updates them.
+ *
+ * To adjust a row is to add the export's change to its list of remembered changes, `taken`. That
+ * change is marked as "ahead": the files in force so far have not seen it. A remembered change that
+ * no export contains yet is "open". A `base` is the text of the value before a change; a row whose
+ * base is null has ended. An export's "mark" is its number and its version of the store.
  */
 
 import { isRollback } from "../../../steering/resource/changes.ts";
@@ -55,36 +60,37 @@ export function createOverridesAfterExport(
   let knownExport: KnownExport | undefined;
   let last: { readonly given: Overrides; readonly result: Overrides } | undefined;
 
-  return (given, files) => {
+  return (storedOverrides, files) => {
     if (knownExport === undefined || !isSameExport(knownExport.mark, files)) {
       last = undefined;
       try {
         knownExport = {
           mark: files,
           replaced: findReplacedChanges(reader(), files),
-          edited: findEditedRows(reader(), files, given),
+          edited: findEditedRows(reader(), files, storedOverrides),
         };
       } catch {
         // A store that cannot be read is reported where its rows are read.
-        return given;
+        return storedOverrides;
       }
     }
 
-    if (last?.given !== given) {
+    if (last?.given !== storedOverrides) {
       const result = adjustReplacedRows(
-        adjustEditedRows(given, knownExport.edited, files),
+        adjustEditedRows(storedOverrides, knownExport.edited, files),
         knownExport.replaced,
       );
-      last = { given, result };
+      last = { given: storedOverrides, result };
     }
     return last.result;
   };
 }
 
 /**
- * Predicts how the promotion of the rollout `staged` will adjust the rows that a change by API has
- * `written`. They were made from the `stored` rows, which lack the changes of a staged export.
- * `inForce` is the export mark of the files in force.
+ * Predicts how the rows that a request has just `written` will be adjusted once the files that are
+ * being rolled out (`staged`) come into force. The request made them from the `stored` rows, which
+ * do not remember the changes of a staged export yet. `inForce` is the export mark of the files in
+ * force. A null row is a deletion, and stays null.
  */
 export function adjustWrittenRows(
   written: ReadonlyMap<string, Override | null>,
@@ -101,7 +107,9 @@ export function adjustWrittenRows(
     // The merge with the staged files has already adjusted the remembered changes, so use those.
     if (!isSame(taken, before?.taken ?? [])) return { ...row, taken };
 
-    // So far the row has needed no adjustment, because the export has its value.
+    // If the staged files are a new export that has the row's former value, the row needed no
+    // adjustment so far. The request replaces that value, so the row must now remember it as the
+    // export's change.
     if (!isNewExport || before === undefined || before.base === null) return row;
     if (!isSame(before.value, rowValueIn(staged.files, resourceKeyFromText(key)))) return row;
     const { base, value } = before;
@@ -113,6 +121,8 @@ export function adjustWrittenRows(
 /** Finds the changes in the export that the API has replaced since, by row key. */
 function findReplacedChanges(reader: StoreReader, state: DesiredState): Map<string, TakenChange> {
   const changes = findExportedChanges(reader, readLaterChanges(reader, state), state);
+  // `state.written` has the resources as the files write them. It is missing in a state that an
+  // older release saved.
   if (changes.size === 0 || state.written === undefined || isOwnExport(reader, state))
     return changes;
 
@@ -126,9 +136,9 @@ function findReplacedChanges(reader: StoreReader, state: DesiredState): Map<stri
 }
 
 /**
- * Finds the rows that the export was written with, but has another value for. With a rollback, it
- * finds all rows that the export was written with. Ended rows (base null), and those that the
- * export lists as omitted, are left out.
+ * Finds the rows that the export was written with, and whose value an editor has changed in it. If
+ * the export comes by a rollback, it finds all rows that the export was written with. Rows that
+ * have ended, and those that the export lists as omitted, are left out.
  */
 function findEditedRows(
   reader: StoreReader,
@@ -145,7 +155,8 @@ function findEditedRows(
     const row = rows.get(rowKey);
     if (row === undefined || row.base === null || omitted.has(resourceText(key))) continue;
 
-    // A rollback takes up nothing by itself, and the export may have been in force too briefly for that.
+    // The merge with a rollback does not record changes as taken up. The export may also have been
+    // in force too briefly for them to be recorded then.
     if (isRollback(state) || !isSame(row.value, rowValueIn(files, key))) edited.set(rowKey, row);
   }
   return edited;
@@ -179,7 +190,8 @@ function adjustReplacedRows(overrides: Overrides, replaced: Map<string, TakenCha
   for (const [key, change] of replaced) {
     const { base, exportNumber } = change;
 
-    // Without a row, the later change has led back to the files, or has deleted the pool.
+    // If the row is gone, the later change has either restored the value of the files or deleted
+    // the endpoint's pool. A row with that value stands in for it.
     const pool = overrides.rows.get(keyText(toWholeResourceKey(resourceKeyFromText(key))));
     const isPoolDeleted = pool?.value === null && pool.base !== null;
     const row: Override = overrides.rows.get(key) ?? {
@@ -187,8 +199,9 @@ function adjustReplacedRows(overrides: Overrides, replaced: Map<string, TakenCha
       value: isPoolDeleted ? null : parseBase(base),
     };
 
-    // The export may have been in force, and rolled back. Then the row remembers this very change
-    // as ahead, or one that this export or a later one has taken up.
+    // The export may have been in force before, and rolled back. Then there is nothing to add: the
+    // row remembers this very change as ahead, or a change that this export or a later one has
+    // taken up.
     const isRemembered = row.taken?.some((taken) =>
       taken.isAhead
         ? !taken.isOpen && taken.exportNumber === exportNumber && isSame(taken.value, change.value)
@@ -209,7 +222,8 @@ function rememberExport(row: Override, change: TakenChange): Override {
   const openChange = row.taken?.find(({ isOpen }) => isOpen);
   const earlier = row.taken?.filter((taken) => taken !== openChange) ?? [];
 
-  // If an earlier export was rolled back, this one continues from the value of that export.
+  // The base of the export's change is that of the open change, if there is one. Otherwise, if an
+  // earlier export was rolled back, it is the value of that export.
   const ahead = earlier.findLast(
     ({ isAhead, exportNumber }) => isAhead && exportNumber <= change.exportNumber,
   );

@@ -51,6 +51,10 @@ import {
 } from "../../../steering/resource/written.ts";
 import { type Settled, settleOverrides } from "./settle.ts";
 
+/**
+ * The served resources with their errors (`Combined`), and the rows after settle.ts has updated
+ * them for the files (`Settled`).
+ */
 export interface Merged extends Combined, Settled {
   readonly files: View;
   /** The suspended rows, by key. `rows` has only the others. */
@@ -66,8 +70,9 @@ export interface Merged extends Combined, Settled {
 const TRIES_MAX = 16;
 
 /**
- * Merges files and overrides. `revision` is that of the files, in a cluster. `unfit` has the keys
- * of rows whose mix with fields of the files an earlier pass has found invalid.
+ * Merges files and overrides. `revision` is that of the files, in a cluster. A row is "mixed" if
+ * the merge has combined its fields with edited fields of the files. `unfit` has the keys of mixed
+ * rows that an earlier pass has found invalid; for those the files win.
  */
 export function mergeSteering(
   files: View,
@@ -81,6 +86,8 @@ export function mergeSteering(
   let { rows } = settled;
   const suspended = new Map<string, { row: Override; reason: string }>();
   const held = new Map<string, unknown>();
+  // Validates the files with the present rows and held copies, and with the copies `alsoHeld` on
+  // trial.
   const tryCombining = (alsoHeld: readonly string[] = []): Combined => {
     const allHeld = new Map([
       ...held,
@@ -98,7 +105,8 @@ export function mergeSteering(
       return { ...settled, ...combined, files, rows, suspended, held };
     }
 
-    // Fields that are valid on each side, but not together, are a conflict too.
+    // Fields that are valid on each side, but not together, are a conflict too. If a mixed row
+    // causes an error, the merge starts again with that row as unfit.
     const blamed = blameRows(combined, rows);
     const invalid = [...settled.mixed].filter((rowKey) => blamed.has(rowKey));
     if (invalid.length > 0) {
@@ -156,9 +164,10 @@ function findUsefulCopies(
 }
 
 /**
- * Finds the rows that are nearest to each error, and maps their keys to that error. For a faulty
- * name that is its own row, else the row of its policy, else those of the pools. If no error leads
- * to any row, all rows are blamed.
+ * Finds the rows that are nearest to each error, and maps their keys to the text of that error.
+ * Example: for an error in a steered name, it takes the name's own row, or else the row of its
+ * policy, or else the rows of that policy's pools. If no error leads to any row, all rows are
+ * blamed.
  */
 function blameRows({ errors, view }: Combined, rows: Merged["rows"]): ReadonlyMap<string, string> {
   // `rows.others` has all rows but those of steered names. The rows of endpoints are grouped with
@@ -176,7 +185,7 @@ function blameRows({ errors, view }: Combined, rows: Merged["rows"]): ReadonlyMa
     const nearest = levels.map((level) => level.flatMap(findRows)).find(({ length }) => length > 0);
     for (const rowKey of nearest ?? []) {
       // Of several errors, the alphabetically first is kept, so that the result does not depend on
-      // their order (always-valid).
+      // their order (always-valid). "\uffff" sorts after any text.
       if (detail < (blamed.get(rowKey) ?? "\uffff")) blamed.set(rowKey, detail);
     }
   }
@@ -196,6 +205,7 @@ export function listWantedCopies({
   rows,
   held,
 }: Pick<Merged, "files" | "view" | "rows" | "held">): Overrides["copies"] {
+  // The cached search knows no held copies, so it serves only if there are none.
   const search =
     held.size === 0
       ? findReferenceSearch(files.sections)(files.state.policies)
@@ -208,7 +218,8 @@ export function listWantedCopies({
     if (!isFromFiles) continue;
 
     const value = findValueInView(view, key);
-    // A policy need not name the only map of the files. Its copy must, since that map may be removed too.
+    // A policy may leave out `map` if the files have only one. Its copy must name the map, since
+    // the files may remove that map too.
     const map = key.kind === "policies" && findResource(files.state.policies, key.id)?.map;
     copies.set(keyText(key), map && isMapping(value) ? { map, ...value } : value);
   }
@@ -268,7 +279,8 @@ export function describeSteeringConflicts({
   suspended,
 }: Merged): readonly string[] {
   const heldKeys = [...held.keys()].map(resourceKeyFromText);
-  // Files without `maps` imply the built-in map. Their first map ends that, but the operator has removed nothing.
+  // Files without `maps` imply the built-in map. When the operator adds a first map, the built-in
+  // one disappears and may be held. That is not reported, since the operator has removed nothing.
   const wasImplied = (key: ResourceKey): boolean =>
     key.kind === "maps" &&
     key.id === BUILTIN_MAP.id &&

@@ -2,12 +2,18 @@
 /**
  * Rebases one steering row, a change by API, onto changed configuration files. split.ts finds the
  * change to merge, and three-way.ts merges it. This file decides which changes the row remembers
- * afterwards (`taken`), for the files that may come next. A change has a value and a base: the text
- * of the value before it, or "" if the resource did not exist. Files have "taken up" a change once
- * they contain it. A change is "seen" if the author of the files knew it, and otherwise "unseen"
- * and marked as "ahead". It is "open" while no export contains it, and "undone" once later files
- * have taken it back. A field is "hidden" if the API has set it and the files happen to have the
- * same value. The row then shows no change of it, so it is remembered as an open change.
+ * afterwards (`taken`), for the files that may come next.
+ *
+ * Words
+ *   base       the text of the value before a change, or "" if the resource did not exist
+ *   taken up   files contain the change
+ *   seen       the author of the files knew the change
+ *   ahead      the mark of a change that the files in force have not seen; it is served on top of them
+ *   open       no export contains the change yet
+ *   undone     later files have taken the change back
+ *   hidden     of a field: the API has set it, and the files happen to have the same value. The row
+ *              then shows no change of it, so it is remembered as an open change
+ *   squash     join consecutive changes into one
  *
  * Invariants
  *   unseen-stays  A change that an export has taken up is served again with files from before that export:
@@ -76,7 +82,7 @@ function chooseRemembered(
   // `restores` is the revision that a rollback brings back. Other files stand for their own
   // revision.
   const { exportNumber = 0, revision, restores = revision } = files.state;
-  const isRestored = isRollback(files.state);
+  const comesByRollback = isRollback(files.state);
   const fileValue = rowValueIn(files, key);
   const hasConflict = merged.conflicts.length > 0;
   const hadOpenChange = row.taken?.at(-1)?.isOpen === true;
@@ -85,7 +91,7 @@ function chooseRemembered(
   // Case 1: no export has come or gone, and the files happen to have some fields of the row. These
   // hidden fields become the open change.
   const isBetweenExports = !isForward && !isNewExport(row, exportNumber) && hasSeenAllExports;
-  if (isBetweenExports && (isRestored || hadOpenChange)) {
+  if (isBetweenExports && (comesByRollback || hadOpenChange)) {
     const hidden = rememberHiddenFields(files, key, row, merged.value);
     if (hidden.length > 0) return [...seen, ...hidden];
   }
@@ -96,9 +102,10 @@ function chooseRemembered(
   const takenValue = isEdited ? findTakenPart(change, fileValue, merged) : undefined;
   if (takenValue !== undefined) {
     // The files of a rollback agree with it without having seen it.
-    if (isRestored && !hasConflict) return [...seen, ...unseen];
+    if (comesByRollback && !hasConflict) return [...seen, ...unseen];
 
-    // Without a number or a revision, nothing could show later which files are older.
+    // The change is remembered with the export number and the revision of these files. Without
+    // either, nothing could show later which files are older, so the next cases decide.
     if (exportNumber > 0 || revision !== undefined) {
       const origin = { exportNumber, ...(restores !== undefined && { revision: restores }) };
       return squashToLimit([...seen, { ...origin, base: change.base, value: takenValue }]);
@@ -115,9 +122,9 @@ function chooseRemembered(
   // Case 4: the files are older than an export. The unseen changes are lost if the files win a
   // conflict, or if an edit has replaced one of their fields. The merge reports no conflict for a
   // hidden field, so `containsChanges` checks that.
-  const isLost = hasConflict || (!isRestored && !containsChanges(merged.value, unseen));
-  // Unseen changes that are not lost stay ahead. The exception is files that contain the change,
-  // have neither number nor revision, and have not just gone back.
+  const isLost = hasConflict || (!comesByRollback && !containsChanges(merged.value, unseen));
+  // Unseen changes that are not lost stay ahead. They are dropped only if these files contain the
+  // change, which case 2 could not record, and are not older than the files before them.
   if (!isLost) return takenValue === undefined || isBack ? [...seen, ...unseen] : seen;
   // Lost changes are forgotten. Only the fields that are still hidden stay, unless the files have
   // come forward.
@@ -125,8 +132,10 @@ function chooseRemembered(
 }
 
 /**
- * Rebases a row that was written during the rollout of these files, and has `value` on top of them.
- * They have not seen its change even if they agree with it, so it is remembered for their rollback.
+ * Rebases a row that was written while these files were being rolled out. `value` is the value that
+ * was stored for these files then, so nothing is merged. The files have not seen the change even if
+ * they agree with it, so it is remembered for their rollback. `hasNewPool`: the row is an endpoint
+ * of a pool that the API created during that rollout.
  */
 export function rebaseAfterRollout(
   files: View,
@@ -137,8 +146,9 @@ export function rebaseAfterRollout(
   const { seen, unseen, change, isForward } = splitChanges(files, key, row);
   const hidden = isForward ? [] : rememberHiddenFields(files, key, row, value);
 
-  // A row that has won a conflict has these files as its base, and forgets its earlier bases. The endpoints of a new
-  // pool keep theirs, or a rollback would leave the pool empty.
+  // The unseen changes stay if they fit these files and `value` still contains them. Otherwise the
+  // row has won a conflict, and forgets them. The endpoints of a new pool always keep theirs, or a
+  // rollback would leave the pool empty.
   const keepsUnseen =
     hasNewPool ||
     (mergeChange(files, key, change).conflicts.length === 0 && containsChanges(value, unseen));
@@ -203,7 +213,10 @@ function findTakenPart(change: Change, fileValue: unknown, merged: MergedValue):
   return hasOnlyPart ? fileValue : undefined;
 }
 
-/** The files have seen all these changes. They are undone if the files lack the resource, or have one of their bases again. */
+/**
+ * Updates the flag `isUndone` of changes that the files have all seen. They are undone if the files
+ * lack the resource, or have the base of one of them again.
+ */
 function markUndone(seen: readonly TakenChange[], fileValue: unknown): readonly TakenChange[] {
   // The files have the result of the last change, so none is undone.
   if (seen.length > 0 && isSame(seen.at(-1)!.value, fileValue))

@@ -2,12 +2,27 @@
 /**
  * Settles one override, which is the store's row for a steering resource that the API has changed:
  * brings it up to date with the configuration files. If they have changed its resource, the row is
- * merged with them (rebase.ts) and written again. A field that it has lost in a conflict is then
- * gone from the row, and no rollback brings it back. The exception is a resource that the API has
- * created: the files count as containing that change, so a rollback restores all of it.
+ * merged with them (rebase.ts) and written again.
  *
- * The servers of a cluster load a revision at different times. So there the row keeps its former base and value in
- * `other`, for servers that still have an older revision.
+ * The fields of a row:
+ *   value   what the API has set; null if it has deleted the resource
+ *   base    the text of the resource in the files at that time, or "" if they lacked it. Null: the
+ *           row has "ended". It changes nothing any more, and is kept only for `other`
+ *   taken   earlier changes, which are remembered so that they can be served again after a rollback
+ *   other   a second base and value, for the revisions `from` up to, but not including, `until`.
+ *           The servers of a cluster load a revision at different times, so with `from` 0 it is the
+ *           former row, for servers that lag. With any other `from` the row was written while that
+ *           revision was being rolled out, and `other` is the row for that revision
+ *
+ * Files have "seen" a change if their author knew it. That is usually so if their `exportNumber`,
+ * which counts the runs of `azimuth export`, is at least that of the change. The flags in `taken`:
+ *   isAhead    the files in force have not seen the change, so it is served on top of them
+ *   isOpen     no export contains the change yet. Its `exportNumber` is that of the files in force
+ *   isUndone   files have seen the change, and have taken it back
+ *
+ * A field that loses a conflict is gone from the row, and no rollback brings it back. But if the API
+ * has created a resource and the files add it too, the whole creation is remembered in `taken`. A
+ * rollback then restores all fields.
  */
 import { isRollback } from "../../../steering/resource/changes.ts";
 import {
@@ -63,13 +78,15 @@ const SHOWN_MAX = 200;
 export const poolKeyText = ({ parent }: ResourceKey): string =>
   keyText({ kind: "pools", parent: "", id: parent });
 
-/** Settles one row. An empty outcome means that the row does not apply, and needs no write. */
+/**
+ * Settles one row. The first case that applies decides. An empty outcome means that the row does
+ * not apply, and needs no write. A single server has no revision, and counts as having the latest.
+ */
 export function settleRow(context: RowContext, row: Override): Outcome {
   const { files, key, fits, revision = Number.POSITIVE_INFINITY } = context;
   const { base, other } = row;
 
-  // `other` holds the row's base and value for the revisions from `from` up to, but not including,
-  // `until`.
+  // Whether `other` is meant for this revision, and the files have its base.
   const otherValue = other?.value === undefined ? row.value : other.value;
   const matchesOther =
     fits &&
@@ -86,10 +103,12 @@ export function settleRow(context: RowContext, row: Override): Outcome {
   const isUpToDate =
     base === computeOverrideBase(files, key, row.value) &&
     (isForLaterRevision || hasCurrentFlags(files, row));
+  // Nothing is to be done, unless the row changes the files in a way that does not fit.
   if (isUpToDate && (fits || !isChange(row))) return { row };
   if (isForLaterRevision) return { isEarly: true };
 
-  // The row has ended, and is kept only until no server needs `other` any more.
+  // The row has ended. It is deleted with the revision after the one that ended it, when no server
+  // needs `other` any more.
   if (base === null)
     return revision > (other?.until ?? 0) ? { update: null } : rememberEnded(context, row);
 
@@ -100,12 +119,15 @@ export function settleRow(context: RowContext, row: Override): Outcome {
     return buildOutcome(context, row, rebaseAfterRollout(files, key, { ...row, base }, staged));
   }
 
+  // The files have changed the resource, or have seen other changes than the files before them.
   return buildOutcome(context, row, mergeWithFiles(context, row, base));
 }
 
 /** Whether the row is an endpoint of a pool that the API created during the rollout of revision `from`. */
 function isInNewPool({ key, rows }: RowContext, from: number): boolean {
   const pool = key.kind === "endpoints" ? rows?.get(poolKeyText(key)) : undefined;
+  // The files lacked the pool (base ""), no export has had it, and its row was written during that
+  // rollout.
   return pool?.base === "" && !pool.taken && pool.other?.from === from;
 }
 
@@ -113,8 +135,9 @@ function isInNewPool({ key, rows }: RowContext, from: number): boolean {
 function mergeWithFiles(context: RowContext, row: Override, base: string): Rebased {
   const { files, key, fits } = context;
   const rebased = rebaseSteeringRow(files, key, { ...row, base });
-  const losesDeletion = rebased.conflicts.length > 0 && rebased.wanted === null;
-  if (fits && losesDeletion && staysDeleted(context, row))
+  // The API has deleted the resource (`wanted` is null), and the files have changed it.
+  const wouldLoseDeletion = rebased.conflicts.length > 0 && rebased.wanted === null;
+  if (fits && wouldLoseDeletion && staysDeleted(context, row))
     return { value: null, wanted: null, conflicts: [], taken: markUnseenAhead(files, row) };
 
   const fileValue = rowValueIn(files, key);
@@ -123,7 +146,10 @@ function mergeWithFiles(context: RowContext, row: Override, base: string): Rebas
   return { ...rebased, value: fileValue, conflicts: [[]] };
 }
 
-/** Whether exactly those changes are marked as ahead that these files have not seen. */
+/**
+ * Whether the flags of the remembered changes are right for these files. An open change must have
+ * their export number. Any other change must be ahead if, and only if, they have not seen it.
+ */
 export function hasCurrentFlags({ state }: View, { taken = [] }: Override): boolean {
   const { exportNumber = 0 } = state;
   return taken.every((change) =>
@@ -134,8 +160,9 @@ export function hasCurrentFlags({ state }: View, { taken = [] }: Override): bool
 }
 
 /**
- * Marks the changes that these files have not seen as ahead. It keeps the order and the other flags
- * from the store, so the flags of the result cannot be asserted.
+ * Returns the remembered changes, with those that these files have not seen marked as ahead. Their
+ * order and their other flags stay as stored, perhaps by an older release. So, unlike rebase.ts,
+ * this does not assert that the flags are consistent.
  */
 function markUnseenAhead({ state }: View, { taken = [] }: Override): TakenChange[] {
   const { exportNumber = 0 } = state;
@@ -147,8 +174,10 @@ function markUnseenAhead({ state }: View, { taken = [] }: Override): TakenChange
 }
 
 /**
- * Recovers the remembered change of an ended row. Version 0.3.0 ends a row once files contain its
- * change, but `other` still shows that change until the next revision.
+ * Gives an ended row the `taken` that it lacks. Version 0.3.0 ended a row once files contained its
+ * change, and remembered nothing. `other` still has the old base, so the change can be merged again
+ * here. That is done only in the revision that ended the row, and not if that is a rollback. If the
+ * merge finds nothing to remember, the row stays ended.
  */
 function rememberEnded(context: RowContext, { value, other }: Override): Outcome {
   const { files, key, revision } = context;
@@ -172,8 +201,10 @@ function staysDeleted({ files, key, rows }: RowContext, row: Override): boolean 
 
   const poolInFiles = findValueInView(files, key);
   const endpointsInFiles = readWrittenEndpoints(poolInFiles);
+  // The versions of the pool that the row knows: the one that was deleted, and those in `taken`.
   const knownPools = [parseBase(row.base!), ...listVersions(row)];
-  // Only the base of a deletion has endpoints.
+  // The row of a pool normally leaves out the endpoints, which have their own rows. Only the base
+  // of a deletion lists them.
   const knownEndpoints = knownPools.map(readWrittenEndpoints).filter(({ size }) => size > 0);
   const isKnownEndpoint = (id: string): boolean => {
     const endpointRow = rows?.get(keyText({ kind: "endpoints", parent: key.id, id }));
@@ -204,13 +235,17 @@ function buildOutcome(context: RowContext, before: Override, rebased: Rebased): 
   const { files, key, revision } = context;
   const { value, wanted, conflicts } = rebased;
 
-  // Undone changes and crossings are needed only for rollbacks, which only a cluster has.
+  // Only a cluster has rollbacks. So a single server forgets undone changes. A cluster notes in
+  // each change if this revision is a "crossing": a rollback past the change, or the return from
+  // one.
   const taken =
     revision === undefined
       ? rebased.taken.filter(({ isUndone }) => !isUndone)
       : rebased.taken.map((change) => withCrossing(change, files.state));
-  // In a cluster, the row as it was, for servers that still have an earlier revision.
+  // In a cluster, the row as it was, which becomes `other` for servers that still have an earlier
+  // revision. False on a single server.
   const former = revision !== undefined && { base: before.base!, from: 0, until: revision };
+  // A client's note belongs to the value that it has set, and is dropped if the merge changes that.
   const note = value !== null && isSame(value, before.value) ? before.note : undefined;
   const row: Override = {
     value,

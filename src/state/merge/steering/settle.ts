@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Settles all steering overrides, the store's rows of changes by API: brings them up to date with
- * the configuration files. settle-row.ts decides for each row. This file adds the rules by which an
- * endpoint depends on its pool, and skips the pages of rows that cannot have changed.
+ * the configuration files. settle-row.ts decides for each row, and its head explains the fields
+ * `value`, `base`, `taken` and `other`. This file adds the rules by which an endpoint depends on
+ * its pool. Rows are kept in immutable pages, and pages that cannot be out of date are skipped.
+ * `remembered` caches a function by its argument.
  */
 
 import {
@@ -33,11 +35,15 @@ export interface Settled {
   /** The rows that apply. */
   readonly rows: RowMap<Override>;
   /**
-   * Rows that change nothing, and are kept for a rollback. Those of existing steered names stay in
-   * `rows`, so that its pages can be shared.
+   * Rows that change nothing, and are kept only for a rollback. The exceptions stay in `rows`:
+   * those with a note, and those of existing steered names, so that the pages of `rows` need not be
+   * copied.
    */
   readonly resting: ReadonlyMap<string, Override>;
-  /** The keys of rows that mix fields of the API and of the files, which has not been validated. */
+  /**
+   * The keys of "mixed" rows: the merge has combined fields of the API and of the files, and the
+   * result has not been validated yet.
+   */
   readonly mixed: ReadonlySet<string>;
   /** Rows that have lost a conflict. */
   readonly conflicting: ReadonlySet<string>;
@@ -51,7 +57,8 @@ export interface Settled {
 
 /**
  * Settles the `stored` rows. `revision` is that of the files, in a cluster. `unfit` has the keys of
- * mixed rows that were found invalid, so that the files win. For `inExport`, see `Overrides`.
+ * mixed rows that were found invalid, so that the files win. `inExport` has the keys of the rows
+ * that these files were exported with.
  */
 export function settleOverrides(
   files: View,
@@ -74,11 +81,11 @@ export function settleOverrides(
     early: [],
   };
 
-  // `others` are all rows but those of steered names. An unfit row may look up to date, so none is
-  // skipped then.
-  const others =
+  // `storedRows.others` has all rows but those of steered names. An unfit row may look up to date,
+  // so with unfit rows none is skipped.
+  const staleOthers =
     unfit.size > 0 ? storedRows.others : findStaleRowSearch(files.sections)(storedRows.others.list);
-  const entries = [...others, ...listNamesToSettle(files, storedRows)].sort(endpointsLast);
+  const entries = [...staleOthers, ...listNamesToSettle(files, storedRows)].sort(endpointsLast);
   for (const [rowKey, row] of entries) settleAndRecordRow(settling, rowKey, row);
 
   const { activeRows, resting, updates, conflictMessages, mixed, early } = settling;
@@ -118,6 +125,8 @@ function settleAndRecordRow(settling: Settling, rowKey: string, before: Override
   const { files, revision, unfit, storedRows } = settling;
   const key = resourceKeyFromText(rowKey);
   const poolDeletion = findPoolDeletion(settling, key, before);
+  // The files win if an endpoint has no pool, if the row is an invalid mix, or if the deletion of
+  // its pool has lost a conflict.
   const fits = hasPool(settling, key) && !unfit.has(rowKey) && poolDeletion !== "overridden";
   const context = { files, key, revision, fits, rows: storedRows };
   const { row, update, line, isEarly, isMixed } = settleRow(context, before);
@@ -126,6 +135,7 @@ function settleAndRecordRow(settling: Settling, rowKey: string, before: Override
   settling.activeRows.set(rowKey, rests ? undefined : row);
   if (rests) settling.resting.set(rowKey, row);
   if (update !== undefined) settling.updates.set(rowKey, update);
+  // For an endpoint that was deleted with its pool, the pool's row reports the conflict.
   if (line !== undefined && poolDeletion === null) settling.conflictMessages.set(rowKey, line);
   if (isEarly) settling.early.push(rowKey);
   if (isMixed) settling.mixed.add(rowKey);
@@ -138,8 +148,9 @@ function hasPool({ files, activeRows }: Settling, key: ResourceKey): boolean {
 }
 
 /**
- * An endpoint that was deleted with its pool is not a separate change, and shares the fate of
- * that deletion. Returns that fate, or null for any other row.
+ * An endpoint that was deleted with its pool is not a separate change, and shares the fate of the
+ * pool's deletion. Returns `holds` if the pool stays deleted, `overridden` if the files win against
+ * the deletion, and null for any other row.
  */
 function findPoolDeletion(
   { storedRows, activeRows, resting, conflictMessages }: Settling,
@@ -150,7 +161,8 @@ function findPoolDeletion(
 
   const poolKey = poolKeyText(key);
   const pool = storedRows.get(poolKey);
-  // The pool's row must be a deletion (value null) that has not ended (base null).
+  // The pool's row must be a deletion, which has the value null. It must not have ended, which a
+  // base of null would mean.
   if (pool?.value !== null || pool.base === null) return null;
   if (conflictMessages.has(poolKey)) return "overridden";
   // If settling has given the pool a value again, there is no deletion to share.
@@ -163,7 +175,11 @@ type Entry = readonly [key: string, row: Override];
 const endpointsLast = ([a]: Entry, [b]: Entry): number =>
   Number(a.startsWith("endpoints ")) - Number(b.startsWith("endpoints "));
 
-/** See `Settled.resting`. A row with a note stays too, so that its client can read the note. */
+/**
+ * Whether a row is kept only for a rollback: it was deleted with its pool, or it equals the files
+ * and remembers earlier changes. The row of an existing steered name never rests, nor does a row
+ * with a note, which its client must be able to read.
+ */
 function isResting(key: ResourceKey, row: Override, isDeletedWithPool: boolean): boolean {
   if (row.value !== null && (key.kind === "names" || row.note)) return false;
   return isDeletedWithPool || (row.taken !== undefined && !isChange(row));
@@ -171,7 +187,7 @@ function isResting(key: ResourceKey, row: Override, isDeletedWithPool: boolean):
 
 /**
  * Returns a search for the rows that may be out of date. It skips those whose base matches these
- * files and that have no history.
+ * files and that have neither `other` nor `taken`.
  */
 const findStaleRowSearch = remembered((sections: Sections) => {
   const mayBeStale = ([rowKey, { base, other, taken }]: Entry): boolean => {
@@ -215,6 +231,8 @@ const checkedAgainst = new WeakMap<Page<Override>, WeakRef<SteeredNames>>();
  * are skipped.
  */
 function* listNamesToSettle(files: View, { names }: RowMap<Override>): Generator<Entry> {
+  // Whether the row remembers no changes, or is no deletion and has their flags right for these
+  // files.
   const needsNoNewFlags = (row: Override): boolean =>
     row.taken === undefined || (row.value !== null && hasCurrentFlags(files, row));
 

@@ -2,9 +2,13 @@
 /**
  * Splits the changes by API of one steering row into those that the author of the configuration
  * files has seen and the others, and finds the one change that is to be merged with these files.
- * Usually that is the row itself. After a rollback, or on the way forward again, it is the sum of
- * the unseen changes. A change is *ahead* if the files in force have not seen it, and *open* if no
- * export contains it yet.
+ * Usually that is the row itself. After a rollback, or on the way forward again, it is the *sum* of
+ * the unseen changes: all of them squashed into one.
+ *
+ * A change has a value and a *base*, the text of the value before it. A row remembers its earlier
+ * changes in `taken`. Such a change is *ahead* if the files in force have not seen it, *open* if no
+ * export contains it yet, and *undone* if files have seen it and taken it back. Exports are
+ * numbered, and files have usually seen the changes up to their `exportNumber`.
  *
  * A field is *hidden* if the API has set it and the files in force happen to have the same value. The row then shows
  * no change of it, and only a remembered change that is ahead does.
@@ -51,16 +55,15 @@ export interface SplitChanges {
 
 export function splitChanges(files: View, key: ResourceKey, row: LiveRow): SplitChanges {
   const { exportNumber = 0 } = files.state;
-  const isRestored = isRollback(files.state);
+  const comesByRollback = isRollback(files.state);
 
   const remembered = listRemembered(files, key, row);
   const seen = remembered.filter((taken) => isSeenIn(taken, files.state));
-  const others = remembered.filter((taken) => !seen.includes(taken));
-  // `others` are the remembered changes that the files have not seen. The row's own change is added
-  // as the open one.
-  const unseen = appendOpenChange(others, findOwnChange(key, row), exportNumber);
+  const rememberedUnseen = remembered.filter((taken) => !seen.includes(taken));
+  // The row's own change, which no export has, is added to the unseen ones as the open change.
+  const unseen = appendOpenChange(rememberedUnseen, findOwnChange(key, row), exportNumber);
   const isForward = seen.some(({ isAhead }) => isAhead);
-  const isBack = others.some(({ isAhead }) => !isAhead);
+  const isBack = rememberedUnseen.some(({ isAhead }) => !isAhead);
 
   const fileValue = rowValueIn(files, key);
   // All unseen changes as one. Without any, it is a change that leaves the files as they are.
@@ -68,29 +71,38 @@ export function splitChanges(files: View, key: ResourceKey, row: LiveRow): Split
     unseen.length > 0 ? unseen : [{ base: canonicalText(fileValue), value: fileValue }],
   );
   const baseInFiles = computeOverrideBase(files, key, sum.value);
-  // If a pool was deleted while older files were in force, the base of that deletion lacks the
-  // endpoints.
+  // The base of a pool's deletion must include the pool's endpoints. If the pool was deleted while
+  // older files were in force, it lacks them. So on the way forward, a base that equals the files
+  // without endpoints is replaced by the complete one.
   const sumBase = isForward && sum.base === canonicalText(fileValue) ? baseInFiles : sum.base;
 
-  // The row itself is enough as long as the files have seen the same changes as those before them.
-  const rowChange = isRestored || isNewExport(row, exportNumber) ? revealHiddenFields(row) : row;
+  // The change that the row itself shows. A rollback or a new export may differ in the hidden
+  // fields, so those are then included.
+  const rowChange =
+    comesByRollback || isNewExport(row, exportNumber) ? revealHiddenFields(row) : row;
   // The row shows no change, but unseen ones exist, and a rollback or a new export may reveal them.
   const isWhollyHidden =
-    !isChange(rowChange) && others.some((taken) => isRestored || isOpenBefore(taken, exportNumber));
+    !isChange(rowChange) &&
+    rememberedUnseen.some((taken) => comesByRollback || isOpenBefore(taken, exportNumber));
   // A rollback has led to the very value that the unseen changes began with.
-  const restoresBase = isRestored && sumBase === baseInFiles;
+  const restoresBase = comesByRollback && sumBase === baseInFiles;
+  // The row's change is enough if these files have seen the same changes as the files before them,
+  // and neither case above applies.
   const needsSum = isForward || isBack || isWhollyHidden || restoresBase;
   const change = needsSum ? { base: sumBase, value: sum.value } : rowChange;
 
   return {
     seen: seen.map(({ isAhead: _, ...taken }): TakenChange => taken),
     unseen: unseen.map(({ isUndone: _, ...taken }): TakenChange => ({ ...taken, isAhead: true })),
-    change: isRestored ? withKnownBases(change, others, fileValue) : change,
+    change: comesByRollback ? withKnownBases(change, rememberedUnseen, fileValue) : change,
     isBack,
     isForward,
   };
 }
 
+/**
+ * Whether the change is open, and was stored while files with a lower export number were in force.
+ */
 const isOpenBefore = (change: TakenChange, exportNumber: number): boolean =>
   change.isOpen === true && change.exportNumber < exportNumber;
 
@@ -115,15 +127,17 @@ export function revealFields(change: Change, earlier: Change): Change {
   const earlierBase = parseBase(earlier.base);
   if (![value, base, earlierBase, earlier.value].every(isMapping)) return change;
 
-  // The first merge takes the fields of `earlier` back in `value`. The second copies those fields
-  // into the base.
+  // The first merge undoes the fields of `earlier` in `value`. The second copies the undone fields
+  // into the base. `mergeValues` takes the common base first, then the side that wins conflicts.
   const withoutEarlier = mergeValues(earlier.value, value, earlierBase).value;
   return { base: canonicalText(mergeValues(value, base, withoutEarlier).value), value };
 }
 
 /**
- * A sum has the base of its first part. Where the files have the base of a later part, that would look like a
- * conflict, so the sum gets that field of the files in its base.
+ * Removes false conflicts from a sum, which has the base of its first part. Example: the parts set
+ * weight 1 to 2 and 2 to 3, so the sum sets 1 to 3. A rollback leads to files with weight 2, which
+ * would look like a conflicting edit. But a part began with 2, so the sum gets weight 2 in its
+ * base.
  */
 function withKnownBases(sum: Change, parts: readonly Change[], fileValue: unknown): Change {
   const base = parseBase(sum.base);
@@ -156,11 +170,14 @@ function listRemembered(files: View, key: ResourceKey, row: LiveRow): readonly T
 
   // An undone change returns only with a real rollback.
   const kept = taken.filter((change) => !change.isUndone || isSeenIn(change, files.state));
+  // The changes that the files before these had seen, and that these files seem not to have seen.
   const newlyUnseen = kept.filter((change) => !change.isAhead && !isSeenIn(change, files.state));
   const isEdited = row.base !== computeOverrideBase(files, key, row.value);
+  // The files really are older if they differ from the row's base, or if the changes cancel out.
   if (isEdited || isRoundTrip(newlyUnseen, row)) return kept;
 
-  // The number is lower, but the resource is the same, so the files have seen these changes after all.
+  // The export number is lower, but the resource is the same, so the files have seen these changes
+  // after all. The changes get that lower number, or are forgotten if the files have none.
   if (exportNumber === 0) return kept.filter((change) => !newlyUnseen.includes(change));
   return kept.map((change) =>
     newlyUnseen.includes(change) ? { ...change, exportNumber } : change,
@@ -175,14 +192,14 @@ const isRoundTrip = (unseen: readonly TakenChange[], { base }: Change): boolean 
   unseen.length > 1 && unseen[0]!.base === base;
 
 /**
- * Returns the change of a row without the remembered changes that are ahead, which its value
- * includes.
+ * Returns what the API has changed on top of the remembered changes that are ahead. The row's value
+ * includes those changes, so its base is moved past them.
  */
 function findOwnChange(key: ResourceKey, { base, value, taken = [] }: LiveRow): Change {
   const ahead = taken.filter(({ isAhead }) => isAhead);
   if (ahead.length === 0) return { base, value };
 
-  // The base is what the row would have with only those changes: its base with them applied.
+  // The new base is the row's base with the changes that are ahead applied to it.
   const unchanged = { base, value: toRowValue(key, parseBase(base)) };
   return { base: canonicalText(squashChanges([unchanged, squashChanges(ahead)]).value), value };
 }

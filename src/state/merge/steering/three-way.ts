@@ -35,6 +35,7 @@ export const readField = (value: unknown, name: string): unknown => valueAt(valu
 export function mergeValues(base: unknown, winner: unknown, other: unknown): MergedValue {
   if (isSame(other, base) || isSame(other, winner)) return { value: winner, conflicts: [] };
   if (isSame(winner, base)) return { value: other, conflicts: [] };
+  // Both sides have changed the value. Only mappings can be merged further, field by field.
   if (!isMapping(winner) || !isMapping(other)) return { value: winner, conflicts: [[]] };
 
   const fields = Object.keys({ ...winner, ...other }).map((name) => ({
@@ -42,7 +43,8 @@ export function mergeValues(base: unknown, winner: unknown, other: unknown): Mer
     ...mergeValues(readField(base, name), readField(winner, name), readField(other, name)),
   }));
 
-  // A key that is written without a value may mean something, as in `records`.
+  // A field whose merged value is null is dropped, unless a side has written that key without a
+  // value. Such a key may mean something, as in `records`.
   const kept = fields.filter(
     ({ name, value }) => value !== null || winner[name] === null || other[name] === null,
   );
@@ -68,6 +70,7 @@ export function rowValueIn(files: View, key: ResourceKey): unknown {
 export function mergeChange(files: View, key: ResourceKey, { base, value }: Change): MergedValue {
   const fileValue = rowValueIn(files, key);
   const wholeConflict = { value: fileValue, conflicts: [[]] };
+  // The files still have the base, so they have not touched the resource.
   if (base === computeOverrideBase(files, key, value)) return { value, conflicts: [] };
 
   // The base of a deleted pool includes its endpoints, so an edit of an endpoint is a conflict too.
@@ -78,19 +81,26 @@ export function mergeChange(files: View, key: ResourceKey, { base, value }: Chan
   const isCreation = value !== null && base === "";
   if (!isCreation) return merged;
 
-  // Both sides have added the resource, and may share nothing but its id. So the files must have nothing that the API
-  // lacks. The API may have more, since an export lacks the fields that were set after it. Names must be equal.
+  // Both sides have added the resource, so they have no common base. That is no conflict only if
+  // the merge gives the API's value: the API may have more fields, since an export lacks those that
+  // were set after it, but the files may not. A steered name must be equal on both sides.
   return isSame(key.kind === "names" ? fileValue : merged.value, value) ? merged : wholeConflict;
 }
 
-/** Joins consecutive changes into one. Edits of the files between them are left out. */
+/**
+ * Joins consecutive changes into one, which has the base of the first. Each later change wins for
+ * the fields that it sets. Edits of the files between the changes are left out.
+ */
 export function squashChanges(changes: readonly Change[]): Change {
   return changes.reduce((sum, { base, value }) => {
     return { base: sum.base, value: mergeValues(parseBase(base), value, sum.value).value };
   });
 }
 
-/** Whether a value has every field as these changes have set it. */
+/**
+ * Whether `whole` has every field as these changes have set it, so that applying them changes
+ * nothing.
+ */
 export function containsChanges(whole: unknown, changes: readonly Change[]): boolean {
   if (changes.length === 0) return true;
 
