@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The picker `name` in the XDP program: it answers each name with the same few machines of a group.
-// Each of a name's places has a home machine, and a substitute if the home cannot take all clients.
-// A query for a group that is too large to compare its members is passed to the sockets. Twin of
-// src/serving/answer/affinity.ts.
+// The picker `name` in the XDP program: it answers each name with the same few machines (members)
+// of a group, so that their caches hold its content. A name has `machines` numbered "places", and a
+// hash of the client selects one. The "home" of a place is the member that wins by a hash of name
+// and place, whatever its health. A home that is down or has a reduced weight gets a "substitute"
+// among the working members. A query for a group that is too large to compare its members is passed
+// to the sockets. Twin of src/serving/answer/affinity.ts.
 #pragma once
 #include "xdp/choose.hh"
 
@@ -30,8 +32,10 @@ AZIMUTH_INLINE uint32_t full_weight_of(Lane* lane, uint32_t member) {
 AZIMUTH_STEP ramp_of(Lane* lane, uint32_t member) {
   if (lane == nullptr || member == 0) return 0;
   const uint32_t share = share_of(member);
+  // `share` has a bit for each family that the member answers now. `lane->kind` is the queried one.
   if ((share >> ((answers_shift + lane->kind) & 31) & 1) == 0) return 0;
   const uint32_t full = full_weight_of(lane, member);
+  // The current weight is stored in 16ths (ramp_steps), so this quotient, rounded up, is the step.
   const uint32_t steps = ((share & weight_mask) + full - 1) / full;
   return steps == 0 || steps > ramp_steps ? ramp_steps : steps;
 }
@@ -43,10 +47,13 @@ AZIMUTH_STEP compare_home(Lane* lane, uint32_t member, uint32_t key, uint32_t pl
                           uint32_t shift) {
   if (lane == nullptr) return 0;
   const uint32_t share = share_of(member);
+  // At own_shift, `share` has a bit for each family that the member has; at answers_shift, for each
+  // that it answers now.
   if ((share >> ((shift + lane->kind) & 31) & 1) == 0) return 0;
 
   const uint64_t weight = shift == own_shift ? full_weight_of(lane, member) : share & weight_mask;
   const uint64_t cost = cost_of(member, key);
+  // cost / weight is compared by cross-multiplying, which needs no division.
   if (home_at(lane, place) != 0 && cost * lane->weight[0] >= lane->cost[0] * weight) return 0;
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < 2 * answers_max; i += 1) {
@@ -64,6 +71,7 @@ AZIMUTH_STEP compare_home(Lane* lane, uint32_t member, uint32_t key, uint32_t pl
 // weights. If it is answers_shift, only the working members compete.
 AZIMUTH_STEP find_home(Lane* lane, uint32_t key, uint32_t place, uint32_t shift) {
   if (lane == nullptr) return 0;
+  // The word offset of the group in plan memory. The low half of its first word counts its members.
   const uint32_t group = (lane->groups[0] & row_mask) * row_words;
   const uint32_t members = plan_word(group) & 0xffff;
   const uint32_t first = group + sizeof(Group) / 4;
@@ -76,6 +84,7 @@ AZIMUTH_STEP find_home(Lane* lane, uint32_t key, uint32_t place, uint32_t shift)
   return 0;
 }
 
+// The rendezvous key of one place of a name. `name` is the name's hash.
 AZIMUTH_INLINE uint32_t place_key(uint32_t name, uint32_t place) {
   return mix_hash(name ^ (place + 1) * golden);
 }
@@ -118,6 +127,7 @@ AZIMUTH_STEP take_places(Lane* lane, uint32_t machines, uint32_t answers, uint32
     find_home(lane, place_key(name, place), place, own_shift);
   }
 
+  // The caller lengthens the ECS scope if there were more choices than endpoints in the answer.
   lane->choices = machines;
   AZIMUTH_ROLLED
   for (uint32_t place = 0; place < answers_max; place += 1) {
@@ -125,7 +135,8 @@ AZIMUTH_STEP take_places(Lane* lane, uint32_t machines, uint32_t answers, uint32
     find_substitute(lane, name, place, machines);
   }
 
-  // The high 16 bits of this hash select the place, and the low 16 bits home or substitute.
+  // The high 16 bits of this hash, scaled to [0, machines), are the client's place. The low 16 bits
+  // select home or substitute.
   const uint32_t client_hash = mix_hash(key ^ name);
   const uint32_t first = (client_hash >> 16) * machines >> 16;
   if (take_place(lane, first, machines, client_hash) == 0) return 0;
@@ -138,6 +149,7 @@ AZIMUTH_STEP take_places(Lane* lane, uint32_t machines, uint32_t answers, uint32
 }
 
 // Picks endpoints, like `choose`. `key` is the hash of the client, and `hash` that of the name.
+// With `bundled`, only some sets of endpoints are signed, so the answer gets a single endpoint.
 AZIMUTH_INLINE Reason choose_by_name(Lane* lane, uint32_t key, uint32_t hash, bool bundled) {
   constexpr auto by_client = static_cast<uint32_t>(Picker::Rendezvous);
   // The second octet of the plan's settings is: answers | machines << machines_shift.
@@ -164,6 +176,7 @@ AZIMUTH_INLINE Reason choose_by_name(Lane* lane, uint32_t key, uint32_t hash, bo
   // The group is small, or the client's place has no machine: choose among all working members.
   if (lane->picked_count == 0 && choose(lane, by_client, answers, key) != go_on)
     return passed_steering;
+  // The client's hash has chosen the group, so the ECS scope must cover it.
   if (has_groups) lane->is_keyed = 1;
   return go_on;
 }

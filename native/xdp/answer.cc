@@ -32,6 +32,7 @@
 
 namespace azimuth::xdp {
 
+// `counter` is an octet offset in Counters, whose fields are doubles.
 AZIMUTH_INLINE void count(Lane* lane, uint32_t counter, uint64_t by) {
   lane->counters[counter / sizeof(double)] += by;
 }
@@ -48,6 +49,7 @@ AZIMUTH_INLINE uint32_t counter_of(uint32_t rcode) {
 AZIMUTH_INLINE void count_query(Lane* lane, uint32_t size_in) {
   count(lane, offsetof(Counters, queries_udp), 1);
   count(lane, offsetof(Counters, octets_in), size_in);
+  // Types beyond the counted range share index 0.
   lane->types[below<type_places>(lane->type < type_words_size ? lane->type : 0)] += 1;
 
   // `result` is the offset of the counter of the lookup's result, or 0 if there was no lookup.
@@ -76,6 +78,7 @@ AZIMUTH_INLINE void count_query(Lane* lane, uint32_t size_in) {
   __sync_fetch_and_add(reinterpret_cast<uint64_t*>(tally), 1);
 }
 
+// Counts an answer that is sent.
 AZIMUTH_INLINE uint32_t count_answer(Lane* lane, uint32_t size_out) {
   if (lane == nullptr) return 0;
   count_outcome(lane, first_outcome);
@@ -103,6 +106,8 @@ AZIMUTH_INLINE uint32_t read_settings(Lane* lane) {
   return lane->edns != 0 && (is_stale || has_agent) ? passed_settings : go_on;
 }
 
+// Parses the query and checks its cookie. If both the settings and the cookie are a reason to pass,
+// the settings count.
 AZIMUTH_INLINE Reason read_query(Lane* lane) {
   // A valid cookie will set this: it proves the client's address.
   lane->is_proved = 0;
@@ -113,14 +118,15 @@ AZIMUTH_INLINE Reason read_query(Lane* lane) {
   return settings_reason != go_on ? settings_reason : cookie_reason;
 }
 
+// Builds the sections of the answer in the lane. Returns `go_on`, `is_shed`, or a reason to pass.
 AZIMUTH_INLINE Reason answer(Lane* lane) {
   const auto& control = load<const volatile ControlBlock>(value_of<MapNumber::control>());
   lane->root = control.root;
   lane->epoch = control.epoch;
 
   const Reason query_reason = read_query(lane);
-  // Shed even the queries that would be passed: the way to a socket costs this processor more than
-  // an answer.
+  // The interval is 0 unless this processor has a budget (triage.hh). Shed even the queries that
+  // would be passed: the way to a socket costs this processor more than an answer.
   if (overload_head().xdp_interval_ns != 0 && shed(lane) != 0) return is_shed;
   lane->taken += 1;
 
@@ -145,7 +151,9 @@ AZIMUTH_INLINE bool resize(xdp_md* context, Lane* lane) {
   const uint32_t wanted =
       lane->at + lane->tag_size + (lane->family == 4 ? head_size_of(4) : head_size_of(6));
   const auto more = static_cast<int32_t>(wanted - frame_size(context));
-  // Try the head alone, then the tail alone, then both. `more` is negative if the frame shrinks.
+  // Try the head alone, then the tail alone, then both: first with the room that most drivers have
+  // at the head, then with the room that all have. `more` is negative if the frame shrinks. The
+  // helpers return 0 on success.
   if (more <= front_max && adjust_head(context, -more) == 0) return true;
   if (adjust_tail(context, more) == 0) return true;
   return grow_both_ends(context, more, front_usual) || grow_both_ends(context, more, front_max);
@@ -171,6 +179,7 @@ AZIMUTH_INLINE int conclude(xdp_md* context, Lane* lane) {
   }
 
   const auto& settings = settings_now();
+  // A mode is 0 if that rate limit is off.
   if ((settings.answer_mode | settings.request_mode) != 0) {
     const uint32_t outcome = throttle(lane);
     // The answer has lost its records, so its header, OPT and size are made again.
@@ -218,7 +227,8 @@ extern "C" __attribute__((section("xdp"))) int serve(xdp_md* context) {
   else if (reason == is_shed) action = action_drop;
   else count_outcome(lane, reason);
 
-  // `unsampled` counts down the queries until the next check whether a sample is due.
+  // `unsampled` counts down the queries until the next check whether a sample is due. The arguments
+  // of `sample` are whether the query was answered, and how many queries it stands for.
   if (lane->unsampled != 0) lane->unsampled -= 1;
   else sample(lane, action == action_send ? 1 : 0, action == action_pass ? 0 : 1);
   return action;

@@ -85,16 +85,19 @@ AZIMUTH_INLINE uint8_t* octets_at(uint64_t at) {
   return value_of<map>() + at;
 }
 
+// The T at offset `ref` of the table.
 template <typename T>
 AZIMUTH_INLINE const T& table_at(uint32_t ref) {
   return *reinterpret_cast<const T*>(octets_at<MapNumber::table, table_octets_max>(ref));
 }
 
+// The fields of the segment at `ref`, which follow the header that all segments have.
 template <typename T>
 AZIMUTH_INLINE const T& segment_at(uint32_t ref) {
   return table_at<T>(ref + static_cast<uint32_t>(sizeof(Segment)));
 }
 
+// Element `index` of the list of words at `list` in the table.
 AZIMUTH_INLINE uint32_t table_word(uint32_t list, uint32_t index) {
   return table_at<uint32_t>(list + index * 4);
 }
@@ -120,7 +123,8 @@ AZIMUTH_INLINE uint64_t below(uint64_t index) {
   return index;
 }
 
-// 1 if a <= b, else 0, without a branch that the compiler could see (V2).
+// 1 if a <= b, else 0, without a branch that the compiler could see (V2). So `at_most(x, 0)` tests
+// for 0, `at_most(a, b) ^ 1` is a > b, and `0 - at_most(a, b)` is a mask of all ones or all zeros.
 AZIMUTH_INLINE uint64_t at_most(uint64_t a, uint64_t b) {
   // The top bit of the difference is its sign, so both must be below 2^63. The empty `asm` hides
   // the value from the optimiser.
@@ -131,16 +135,20 @@ AZIMUTH_INLINE uint64_t at_most(uint64_t a, uint64_t b) {
   return less ^ 1;
 }
 
-// One branch-free step of a binary search in [low, high]. `begins` is 1 if the middle entry is at
-// most the sought key.
+// One branch-free step of a binary search for the last entry that is at most the sought key, in
+// [low, high]. `begins` is 1 if the middle entry is such an entry: then low = middle. If it is 0,
+// high = middle - 1.
 AZIMUTH_INLINE void narrow(uint64_t* low, uint64_t* high, uint64_t middle, uint64_t begins) {
+  // All ones or all zeros. `(a & mask) | (b & ~mask)` is then a or b.
   const uint64_t mask = 0 - begins;
   *low = (middle & mask) | (*low & ~mask);
   *high = ((middle - 1) & ~mask) | (*high & mask);
 }
 
-// A mask of the first `count` octets of a word in memory, at least one; without a branch.
+// A mask of the first `count` octets of a word in memory, which are its low ones: 0xffff for 2, and
+// all ones from 8 on. `count` must be at least 1.
 AZIMUTH_INLINE uint64_t first_octets(uint32_t count) {
+  // The number of bits after those octets. The mask makes it 0 if `count` exceeds 8.
   const uint64_t beyond = (64 - uint64_t{count} * 8) & (0 - at_most(count, 8));
   return ~uint64_t{0} >> (beyond & 63);
 }
@@ -218,13 +226,15 @@ constexpr Reason is_shed = 2;
 
 // Counts a frame as passed for a reason, or as answered: `first_outcome`.
 AZIMUTH_INLINE void count_outcome(Lane* lane, Reason reason) {
+  // Each interface has a row of outcomes_max counters.
   const uint32_t place = lane->interface * outcomes_max + reason - first_outcome;
   lane->outcomes[below<interfaces_max * outcomes_max>(place)] += 1;
 }
 
-// A step is a global function, which the verifier checks once and not for each call. Functions that
-// every answer needs are inlined instead, as far as the verifier's limit allows. A step must check
-// its pointer for null. C linkage gives it a readable name in errors.
+// A step is a global function that returns uint32_t, which is 0 if it has no result. The verifier
+// checks it once, not for each call, and assumes that its pointer may be null. So a step must test
+// for null, though that never happens. Functions that every answer needs are inlined instead, as
+// far as the verifier's limit allows. C linkage gives a step a readable name in errors.
 #define AZIMUTH_STEP extern "C" __attribute__((noinline)) uint32_t
 
 // Keeps the compiler from unrolling the next loop.

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Selects the endpoints of an answer among the members of the groups that serve the client, in the
-// XDP program. In a group that is too large to compare its members, it draws them at random. If the
-// draws find too few, all are compared, up to a limit. A member is an endpoint with its weight, as
-// a word offset in plan memory. A group's first word is: number of members | slot bits << 16. An
-// `entry` of a plan has the group's row in its low bits, and in its top bits the `part` of the
-// group's weight that counts. `lane->kind` is the queried family: 0 for A, 1 for AAAA, 2 for CNAME.
-// Steps (AZIMUTH_STEP), their null checks and `below<>` are for the verifier (bpf.hh). Twin of
-// src/serving/answer/choose.ts and draw.ts.
+// XDP program. Start at `choose`. The members of a small group are compared (pick.hh). A large
+// group has a table of "slots", which its members own in proportion to their weights, and a "draw"
+// selects a slot by a hash. If the draws find too few members, all are compared, up to a limit. A
+// member is an endpoint with its weight, as a word offset in plan memory. A group's first word is:
+// number of members | slot bits << 16. An `entry` of a plan has the group's row in its low bits,
+// and in its top bits the `part` of the group's weight that counts. `lane->kind` is the queried
+// family: 0 for A, 1 for AAAA, 2 for CNAME. Steps (AZIMUTH_STEP), their null checks and `below<>`
+// are for the verifier (bpf.hh). Twin of src/serving/answer/choose.ts and draw.ts.
 #pragma once
 #include "xdp/pick.hh"
 
@@ -27,6 +28,7 @@ AZIMUTH_INLINE uint32_t slot_bits_of(uint32_t entry) {
   return plan_word((entry & row_mask) * row_words) >> 16;
 }
 
+// 1 if one of the groups that serve the client has slots for draws.
 AZIMUTH_INLINE uint32_t has_large(Lane* lane) {
   if (lane == nullptr) return 0;
   AZIMUTH_ROLLED
@@ -53,6 +55,8 @@ AZIMUTH_STEP weigh_group(Lane* lane, uint32_t group_index, uint32_t key) {
   if (lane == nullptr) return 0;
   const uint32_t entry = lane->groups[below<plan_entries_max>(group_index)];
   const uint32_t group = (entry & row_mask) * row_words;
+  // Three words, one for each family, have the sum of the working members' weights in their low 24
+  // bits.
   const uint32_t sums = group + offsetof(Group, weight_v4) / 4;
   const uint32_t sum = plan_word(sums + lane->kind) & 0xffffff;
   const bool is_empty = (plan_word(group) & 0xffff) == 0;
@@ -83,7 +87,8 @@ AZIMUTH_STEP pick_group(Lane* lane, uint32_t key) {
   return 0;
 }
 
-// An endpoint that is in two groups of a plan competes twice, as in the other kernels.
+// 1 if the member is already picked. An endpoint that is in two groups of a plan is two members,
+// and competes twice, as in the other kernels.
 AZIMUTH_INLINE uint32_t is_taken(Lane* lane, uint32_t member) {
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < answers_max; i += 1) {
@@ -102,6 +107,7 @@ AZIMUTH_STEP draw_at(Lane* lane, uint32_t point) {
   const uint32_t bits = size >> 16;
   const uint32_t first = group + sizeof(Group) / 4;
   const uint32_t members = size & 0xffff;
+  // The top `bits` bits of `point` are the slot. The slots follow the members.
   const uint32_t slot = static_cast<uint32_t>(uint64_t{point} >> ((32 - bits) & 63));
   const uint32_t slots = first + members * member_words;
   // Two slots share a word. Each holds the number of a member, from 1, or 0 if it is empty.
@@ -113,13 +119,17 @@ AZIMUTH_STEP draw_at(Lane* lane, uint32_t point) {
   // `share` has one bit for each family that the member answers now.
   if ((share >> ((answers_shift + lane->kind) & 31) & 1) == 0) return 0;
 
-  // The next 15 bits of `point` decide whether the member accepts this draw.
+  // The next 15 bits of `point` decide whether the member accepts this draw. It accepts so many of
+  // 32768 draws as the low half of `accept` gives.
   const uint32_t place = point << (bits & 31) >> 17;
   if (place >= (plan_word(member + offsetof(GroupMember, accept) / 4) & 0xffff)) return 0;
   if (is_taken(lane, member) == 0) take_member(lane, member);
   return 0;
 }
 
+// Draws until `answers` members are picked, at most group_draws_max times. Round robin multiplies
+// the cursor by `golden`, which spreads successive steps evenly over the slots. The other pickers
+// hash the key with the number of the draw.
 AZIMUTH_STEP draw_members(Lane* lane, uint32_t is_round_robin, uint32_t answers, uint32_t key) {
   if (lane == nullptr) return 0;
   uint32_t step = is_round_robin != 0 ? first_step(lane) : 0;
@@ -137,13 +147,15 @@ AZIMUTH_STEP draw_members(Lane* lane, uint32_t is_round_robin, uint32_t answers,
 AZIMUTH_STEP compare_member(Lane* lane, uint32_t member, uint32_t part, uint32_t key) {
   if (lane == nullptr) return 0;
   const uint32_t share = share_of(member);
+  // Skip a member that does not answer the queried family now.
   if ((share >> ((answers_shift + lane->kind) & 31) & 1) == 0) return 0;
   // Count the candidates only once: in the pass for the first endpoint.
   if (lane->picked_count == 0) lane->choices += 1;
 
   const uint64_t weight = part_of(share & weight_mask, part);
   const uint64_t cost = cost_of(member, key);
-  // The lowest cost per weight wins. `weight[0]` is 0 until there is a candidate.
+  // The lowest cost per weight wins, compared by cross-multiplying. `weight[0]` is 0 until there is
+  // a candidate.
   if (lane->weight[0] != 0 && cost * lane->weight[0] >= lane->cost[0] * weight) return 0;
   if (is_taken(lane, member) != 0) return 0;
 
@@ -190,7 +202,8 @@ AZIMUTH_INLINE Reason compare_members(Lane* lane, uint32_t answers, uint32_t key
   return lane->picked_count == 0 ? passed_steering : go_on;
 }
 
-// Applies the picker to the members that `gather` has listed.
+// Applies the picker to the members that `gather` has listed. The result means nothing: the picks
+// are in `lane->picked`.
 AZIMUTH_INLINE uint32_t choose_small(Lane* lane, uint32_t picker_number, uint32_t wanted,
                                      uint32_t key) {
   if (lane == nullptr) return 0;
@@ -207,6 +220,7 @@ AZIMUTH_INLINE uint32_t choose_small(Lane* lane, uint32_t picker_number, uint32_
   if (picker == Picker::Wrr) return by_share(lane, wanted, first_step(lane) * golden);
   if (picker == Picker::All && count <= answers_max) return take_all(lane);
   if (picker == Picker::Independent) return independent(lane, key);
+  // `random`, and `all` with more choices than an answer holds.
   return by_share(lane, wanted, key);
 }
 
@@ -223,9 +237,12 @@ AZIMUTH_STEP choose(Lane* lane, uint32_t picker_number, uint32_t answers, uint32
   const uint32_t wanted = takes_all(picker) || answers > answers_max ? answers_max : answers;
   lane->picked_count = 0;
 
-  // If some group is large, there are three cases. A rendezvous among at most compared_max members
-  // compares them all. Otherwise one group is kept: if it is small, it is gathered further below;
-  // if it is large, its members are drawn, or compared for a rendezvous within the limit.
+  // If some group is large, there are three cases.
+  // - The picker is a rendezvous, and all groups together have at most compared_max members: all
+  //   are compared.
+  // - Otherwise one group is kept. If it is large, its members are drawn, unless a rendezvous can
+  //   now compare them.
+  // - If the kept group is small, it is gathered further below, as if no group were large.
   const uint32_t is_large = has_large(lane);
   if (is_large != 0) {
     const bool is_rendezvous = picker == Picker::Rendezvous;
@@ -243,8 +260,8 @@ AZIMUTH_STEP choose(Lane* lane, uint32_t picker_number, uint32_t answers, uint32
         draw_members(lane, picker == Picker::Wrr ? 1 : 0, wanted, key);
         if (lane->picked_count < wanted && count_members(lane) > compared_max)
           return passed_steering;
-        // Endpoints that the draws did not find are compared by their whole weights (V3 of
-        // src/serving/answer/draw.ts).
+        // If the draws found too few, the rest is found by comparing all members, each with its
+        // whole weight (V3 of src/serving/answer/draw.ts).
         lane->groups[0] |= plan_part_all << part_shift;
       }
       return compare_members(lane, wanted, key);
@@ -273,7 +290,8 @@ AZIMUTH_STEP keep_group(Lane* lane) {
     if (i >= lane->group_count) break;
     const uint32_t group = (lane->groups[i] & row_mask) * row_words;
     const uint32_t first = group + sizeof(Group) / 4;
-    // One unsigned comparison covers both ends of the group's members.
+    // Skip the group unless the member lies in it. A member before `first` wraps around to a huge
+    // difference, so one comparison covers both ends.
     if (lane->last_member - first >= (plan_word(group) & 0xffff) * member_words) continue;
     lane->groups[0] = lane->groups[i];
     break;
@@ -314,6 +332,7 @@ AZIMUTH_STEP gather_bundle(Lane* lane, uint32_t start) {
 AZIMUTH_STEP choose_in_bundle(Lane* lane, uint32_t picker_number, uint32_t answers, uint32_t key) {
   if (lane == nullptr) return 0;
   const auto picker = static_cast<Picker>(picker_number);
+  // Keep the number of candidates among all bundles, by which the caller sets the ECS scope.
   const uint32_t choices = lane->choices;
   lane->choices = 0;
   if (takes_all(picker)) gather_member(lane, lane->last_member);

@@ -31,8 +31,8 @@ AZIMUTH_INLINE void sip_round(Sip& s) {
   s.v2 = rotate(s.v2, 32);
 }
 
-// Computes SipHash-2-4 of `lane->hashed` into `lane->sip`. `secret` is the index of the key. With
-// an IPv4 address, the input ends in half a word.
+// Computes SipHash-2-4 of `lane->hashed` into `lane->sip`. `secret` is the index of the key. The
+// input has 20 octets with an IPv4 address, and 32 with IPv6.
 AZIMUTH_STEP hash_cookie(Lane* lane, uint32_t secret) {
   if (lane == nullptr) return 0;
   const uint64_t at = (secret > 2 ? 2 : secret) * cookie_secret_size;
@@ -40,9 +40,12 @@ AZIMUTH_STEP hash_cookie(Lane* lane, uint32_t secret) {
       value_of<MapNumber::settings>() + offsetof(Settings, cookie_secrets) + below<64>(at);
   const uint64_t k0 = *reinterpret_cast<const uint64_t*>(key);
   const uint64_t k1 = *reinterpret_cast<const uint64_t*>(key + 8);
+  // The initial constants of SipHash.
   Sip s = {k0 ^ 0x736f6d6570736575u, k1 ^ 0x646f72616e646f6du, k0 ^ 0x6c7967656e657261u,
            k1 ^ 0x7465646279746573u};
 
+  // The number of whole words of the input. One more word follows them, with the remaining octets,
+  // and the input's length in its top octet.
   const uint32_t whole = lane->family == 4 ? 2 : 4;
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < 5; i += 1) {
@@ -67,7 +70,9 @@ AZIMUTH_STEP hash_cookie(Lane* lane, uint32_t secret) {
 // invalid or expired.
 AZIMUTH_STEP find_secret(Lane* lane, uint32_t age) {
   if (lane == nullptr || lane->cookie_size != cookie_size) return 0;
+  // The three words of a cookie are: client cookie; version, reserved octets and time; hash.
   if ((lane->cookie[1] & 0xff) != cookie_version) return 0;
+  // The age is negative if the cookie was made by a server whose clock is ahead.
   if (static_cast<int32_t>(age) > static_cast<int32_t>(cookie_age_max_secs)) return 0;
   if (static_cast<int32_t>(age) < -static_cast<int32_t>(cookie_ahead_max_secs)) return 0;
 
@@ -101,16 +106,19 @@ AZIMUTH_STEP check_cookie(Lane* lane) {
 
   const uint32_t secret = find_secret(lane, age);
   lane->is_proved = secret != 0 ? 1 : 0;
+  // A client cookie alone is not invalid: it is counted as none.
   const uint32_t failure_counter = lane->cookie_size == cookie_size
                                        ? offsetof(Counters, cookie_invalid)
                                        : offsetof(Counters, cookie_none);
   lane->cookie_counter = secret != 0 ? offsetof(Counters, cookie_valid) : failure_counter;
 
+  // A young cookie that was made with the current secret is returned unchanged.
   if (secret == 1 && static_cast<int32_t>(age) <= static_cast<int32_t>(cookie_renew_secs)) {
     return go_on;
   }
   if (secret == 0 && has(settings.flags, SettingsFlag::DemandCookie)) return passed_option;
 
+  // Make a new server cookie with the current secret, number 0.
   lane->hashed[1] = uint64_t{swap32(now)} << 32 | cookie_version;
   hash_cookie(lane, 0);
   lane->cookie[1] = lane->hashed[1];

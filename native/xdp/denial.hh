@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Writes the NSEC records that prove non-existence, in the XDP program. It turns a name into a
-// search key, finds the covering entry by binary search, and looks up that entry's owner. Twin of
-// src/serving/answer/denial.ts and denial-search.ts.
+// Writes the NSEC records that prove non-existence, in the XDP program. A zone's "denial segments"
+// have a sorted entry for each NSEC. This file turns a name into a search key, finds the covering
+// entry by binary search, and looks up that entry's owner. A `label` is an index into the current
+// name, and stands for the suffix that begins there: 0 is the whole name. `stars` is 1 for the
+// wildcard below that suffix, else 0. Twin of src/serving/answer/denial.ts and denial-search.ts.
 //
 //   write_covering ► put_key ► search_segments ► search_entries ► find_owner ► write_nsec
 //
@@ -35,7 +37,8 @@ AZIMUTH_STEP put_key_word(Lane* lane, uint32_t from, uint32_t to, uint32_t left)
   const uint64_t mask = first_octets(left);
   const uint64_t word = lower_eight(load<uint64_t>(message_at(lane, from)));
   key_word(lane, to) = word & mask;
-  // An octet below 2 gains its top bit when 2 is subtracted. That tests all eight at once.
+  // `each` repeats a value in all eight octets. An octet below 2 gains its top bit when 2 is
+  // subtracted, and `~word` excludes octets that had the bit before. That tests all eight at once.
   return ((word - each * 2) & ~word & each * 0x80 & mask) == 0 ? 1 : 0;
 }
 
@@ -70,6 +73,7 @@ AZIMUTH_STEP put_key(Lane* lane, uint32_t label, uint32_t stars) {
   }
 
   if (stars == 0) return go_on;
+  // The label `*`, and the 0 that ends it.
   key_word(lane, lane->key_size) = star;
   lane->key_size += 2;
   return go_on;
@@ -96,8 +100,10 @@ AZIMUTH_STEP is_at_most_key(Lane* lane, uint32_t segment, uint32_t index) {
     // Both words are padded with zeros.
     const uint64_t entry_word = table_at<uint64_t>(from + i) & first_octets(size - i);
     const uint64_t sought_word = load<uint64_t>(lane->key + i);
+    // Swapped to big-endian, words compare as their octets do.
     if (entry_word != sought_word) return swap64(entry_word) < swap64(sought_word) ? 1 : 0;
   }
+  // One key begins with the other, so the shorter is less.
   return at_most(size, lane->key_size);
 }
 
@@ -113,6 +119,7 @@ AZIMUTH_STEP search_segments(Lane* lane) {
   for (uint32_t step = 0; step < halvings_max; step += 1) {
     if (low >= high) break;
     const uint64_t middle = (low + high + 1) >> 1;
+    // Compare with entry 0 of the middle segment. `narrow` moves low or high without a branch.
     narrow(&low, &high, middle, is_at_most_key(lane, table_word(list, middle), 0));
   }
   return table_word(list, low);
@@ -212,8 +219,9 @@ AZIMUTH_STEP write_nsec(Lane* lane, uint32_t at, uint32_t pos) {
   if (found == 0) return is_missing;
   const auto& ref = table_at<RRsetRef>(found);
 
-  // `lane->nodata` is the NSEC of a steered name without the type that it has no endpoint for. It
-  // replaces the usual one everywhere, since two versions in one answer do not validate.
+  // `lane->nodata` is set if a steered name has no endpoint of the queried type. It is a second
+  // NSEC of that name, which omits the type. It replaces the usual one everywhere, since two
+  // versions in one answer do not validate.
   const uint32_t rrset =
       lane->nodata != 0 && at == lane->node ? lane->nodata : lane->shard + ref.data;
   if (is_proved_by(lane, rrset) != 0) return go_on;
@@ -222,7 +230,8 @@ AZIMUTH_STEP write_nsec(Lane* lane, uint32_t at, uint32_t pos) {
 
   const uint32_t apex = label_pos(lane, lane->apex_label);
   const uint32_t size = pos == 0 ? node.owner_size : 0;
-  // The owner is the labels that are appended here, a name already in the message, or the apex.
+  // The message offset of the owner name. With `pos`, it is there. Otherwise the node's labels are
+  // appended here; the apex has none, and is already in the message.
   const uint32_t owner = size != 0 ? lane->at : pos != 0 ? pos : apex;
   append(lane, at + sizeof(Node) + node.rrset_count * uint32_t{sizeof(RRsetRef)}, size);
   const uint32_t first = lane->at;
@@ -274,6 +283,7 @@ AZIMUTH_STEP prove_negative(Lane* lane) {
   const bool is_synthesized = lane->is_made != 0;
   Reason written = write_nsec(lane, lane->node, is_synthesized ? 0 : label_pos(lane, 0));
   // An empty non-terminal has no NSEC, so the covering NSEC is its proof (RFC 4035 §3.1.3.1).
+  // `encloser` and `is_made` are both 0 for the name itself, and otherwise select the wildcard.
   if (written == is_missing) written = write_covering(lane, lane->encloser, lane->is_made);
   return written == go_on && is_synthesized ? write_covering(lane, 0, 0) : written;
 }
@@ -300,6 +310,7 @@ AZIMUTH_STEP prove_wildcard(Lane* lane, uint32_t number) {
   lane->zone = expansion.zone;
   lane->apex_label = lane->label_count - segment_at<Zone>(expansion.zone).apex_labels;
   lane->is_secure = 1;
+  // Cover the next closer name, which is one label longer than the closest encloser.
   return write_covering(lane, expansion.encloser - 1u, 0);
 }
 

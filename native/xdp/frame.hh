@@ -20,8 +20,9 @@ constexpr uint32_t ethertype_8021ad = 0x88a8;
 constexpr uint32_t protocol_udp = 17;
 // The TTL, or hop limit, of the packets that are sent.
 constexpr uint32_t hops = 64;
-// Octets by which a frame may grow at its head. A driver leaves at least 192 there, usually 256,
-// and 64 of them are needed to send the frame.
+// Octets by which a frame may grow at its head: `front_max` with every driver, `front_usual` with
+// most. A driver leaves at least 192 there, usually 256, and 64 of them are needed to send the
+// frame.
 constexpr int32_t front_max = 128;
 constexpr int32_t front_usual = 192;
 
@@ -37,7 +38,8 @@ AZIMUTH_INLINE const uint8_t* frame_end(xdp_md* context) {
   return reinterpret_cast<const uint8_t*>(static_cast<uint64_t>(context->data_end));
 }
 
-// Octets of the frame. The difference of two pointers must not be narrowed before it is a number.
+// Octets of the frame. The empty `asm` keeps the compiler from narrowing the two pointers to 32
+// bits before it subtracts them, which the verifier forbids.
 AZIMUTH_INLINE uint32_t frame_size(xdp_md* context) {
   uint64_t size = static_cast<uint64_t>(context->data_end) - static_cast<uint64_t>(context->data);
   asm volatile("" : "+r"(size));
@@ -54,6 +56,7 @@ AZIMUTH_INLINE T& octets(uint8_t* at) {
 // Returns the last `rest` octets of a frame of size `frame`, as the first octets of a word.
 AZIMUTH_INLINE uint64_t last_octets(xdp_md* context, uint32_t frame, uint32_t rest) {
   uint8_t* at = frame_begin(context) + below<2048>(frame - 8);
+  // Read the frame's last word, and shift out the octets before those. Words are little-endian.
   return at + 8 > frame_end(context) ? 0 : octets<uint64_t>(at) >> ((64 - rest * 8) & 63);
 }
 
@@ -124,8 +127,8 @@ AZIMUTH_INLINE uint64_t put_message(xdp_md* context, Lane* lane, uint32_t head, 
 
   const uint32_t rest = (size - header_size) & 7;
   if (rest == 0) return sum;
-  // Sum only the last `rest` octets. They are written as the last whole word of the message, which
-  // overlaps the one before.
+  // Sum only the last `rest` octets: the two shifts clear the others. They are written as the last
+  // whole word of the message, which overlaps the one before.
   sum += sum_word(load<uint64_t>(message_of(lane) + i) << ((64 - rest * 8) & 63) >>
                   ((64 - rest * 8) & 63));
   uint8_t* last = frame_begin(context) + below<2048>(head + size - 8);
@@ -146,6 +149,7 @@ AZIMUTH_INLINE bool is_known(Lane* lane, const Door& door, uint32_t turn) {
          known[2] == sought[2] && known[3] == sought[3];
 }
 
+// Returns whether we listen at this door. If so, the lane gets its interface and routing table.
 AZIMUTH_INLINE bool enter_door(Lane* lane, const Door& door) {
   const uint32_t turn = load<const volatile Constants>(value_of<MapNumber::constants>()).door_turn;
   if (is_known(lane, door, turn)) return true;
@@ -176,6 +180,7 @@ AZIMUTH_INLINE bool open_door(Lane* lane, Door& door, uint8_t* frame) {
 
   door.address[0] = family == 4 ? lane->addresses[0] >> 32 : lane->addresses[2];
   door.address[1] = family == 4 ? 0 : lane->addresses[3];
+  // The top 16 bits get the destination port. In `link`, they get the family.
   door.station_port |= uint64_t{ports >> 16} << 48;
   door.link |= uint64_t{family} << 48;
   // Source port 0 cannot be answered.
@@ -214,6 +219,8 @@ AZIMUTH_INLINE bool has_valid_checksum(Lane* lane, uint32_t size, uint32_t recei
   uint64_t pseudo_header = swap16(size) + uint64_t{swap16(protocol_udp)};
   for (uint32_t i = 0; i < (family == 4 ? 1 : 4); i += 1)
     pseudo_header += sum_word(lane->addresses[i]);
+  // With a right checksum, everything adds up to 0xffff. The length counts twice: in the
+  // pseudo-header and in the UDP header.
   if (fold_sum(pseudo_header + sum + lane->ports + swap16(size) + received) == 0xffff) return true;
   return received == fold_sum(pseudo_header);
 }
@@ -225,7 +232,8 @@ AZIMUTH_INLINE bool open_frame(xdp_md* context, Lane* lane) {
   const uint8_t* end = frame_end(context);
   if (frame + head_size_of(4) > end) return false;
   Door door;
-  // The first 6 octets are the destination MAC address, and the next 6 the source.
+  // The first 6 octets are the destination MAC address, and the next 6 the source. Words are
+  // little-endian, so the two shifts keep a word's first 6 octets, and `>> 16` its last 6.
   door.station_port = octets<uint64_t>(frame) << 16 >> 16;
   door.link = context->ingress_ifindex;
   lane->peer_station = octets<uint64_t>(frame + 4) >> 16;
@@ -245,7 +253,8 @@ AZIMUTH_INLINE bool open_frame(xdp_md* context, Lane* lane) {
   if (type == ethertype_ipv4) {
     uint8_t* udp = ip + ipv4_size;
     const uint32_t size = wire16(udp + 4);
-    // Version 4 without options, no fragment, and lengths that agree.
+    // Require version 4 without options (0x45), no fragment (0x3fff is "more fragments" and the
+    // offset), lengths that agree, and a right header checksum.
     if (ip[0] != 0x45 || ip[9] != protocol_udp || (wire16(ip + 6) & 0x3fff) != 0) return false;
     if (wire16(ip + 2) != size + ipv4_size || sum_ipv4(ip) != 0xffff) return false;
     if (size < udp_size || size > udp_size + question_size_max) return false;
@@ -262,6 +271,7 @@ AZIMUTH_INLINE bool open_frame(xdp_md* context, Lane* lane) {
   if (type != ethertype_ipv6 || frame + head_size_of(6) > end) return false;
   uint8_t* udp = ip + ipv6_size;
   const uint32_t size = wire16(udp + 4);
+  // Require version 6, UDP as the next header, and lengths that agree.
   if (ip[0] >> 4 != 6 || ip[6] != protocol_udp || wire16(ip + 4) != size) return false;
   if (size < udp_size || size > udp_size + question_size_max || wire16(udp + 6) == 0) return false;
   if (size + tag_size + ethernet_size + ipv6_size > frame_size(context)) return false;
@@ -277,6 +287,7 @@ AZIMUTH_INLINE bool open_frame(xdp_md* context, Lane* lane) {
 AZIMUTH_INLINE uint8_t* put_ethernet(xdp_md* context, Lane* lane) {
   uint8_t* frame = frame_begin(context);
   if (frame + 16 <= frame_end(context)) {
+    // The 16 octets are: 6 of the destination, 6 of the source, which span both words, and the tag.
     octets<uint64_t>(frame) = lane->peer_station | lane->own_station << 48;
     octets<uint64_t>(frame + 8) = lane->own_station >> 16 | uint64_t{lane->tag} << 32;
   }
@@ -286,6 +297,7 @@ AZIMUTH_INLINE uint8_t* put_ethernet(xdp_md* context, Lane* lane) {
 // Writes the UDP header, with the ports swapped. `sum` covers the message and the addresses.
 AZIMUTH_INLINE void put_udp(Lane* lane, uint8_t* udp, uint32_t size, uint64_t sum) {
   const uint32_t length = swap16(size + udp_size);
+  // The length counts twice: in the pseudo-header and in the UDP header.
   const uint32_t all = fold_sum(sum + lane->ports + 2 * uint64_t{length} + swap16(protocol_udp));
   octets<uint32_t>(udp) = lane->ports << 16 | lane->ports >> 16;
   // A checksum of 0 would mean none, so it is sent as 0xffff (RFC 768).
@@ -324,6 +336,7 @@ AZIMUTH_INLINE void put_ipv6(xdp_md* context, Lane* lane, uint32_t size) {
   octets<uint16_t>(frame + 12) = swap16(ethertype_ipv6);
   // Version 6, without traffic class and flow label.
   octets<uint32_t>(frame + 14) = 0x60;
+  // Payload length, next header and hop limit.
   octets<uint32_t>(frame + 18) = swap16(size + udp_size) | protocol_udp << 16 | hops << 24;
   for (uint32_t i = 0; i < 4; i += 1) {
     const uint64_t word = lane->addresses[i];

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Fills in the address hints of SVCB and HTTPS records, in the XDP program. If the RRset does not
-// fit, the query is passed to the sockets. Twin of src/serving/answer/hints.ts.
+// Fills in the address hints of SVCB and HTTPS records, in the XDP program. A "hint" is a parameter
+// `ipv4hint=auto` or `ipv6hint=auto`. It gets the addresses that this client would get for the
+// record's target; if that name is steered, they need a "pick" of endpoints. A "piece" is one
+// parameter, or a record up to its parameters. If the RRset does not fit, the query is passed to
+// the sockets. Start at `answer_hinted`, at the end. Twin of src/serving/answer/hints.ts.
 //
 // The writer is a state machine in `lane->hints`. It returns to `answer_hinted` whenever a hint
 // needs a pick, and resumes afterwards. eBPF limits the depth of calls, and this way `pick` has as
@@ -25,9 +28,11 @@ constexpr Reason wants_pick = 4;
 constexpr Reason is_written = 5;
 
 AZIMUTH_INLINE uint32_t table_u16(uint32_t ref) { return swap16(table_at<uint16_t>(ref)); }
+// The family of the current hint, numbered like `lane->kind`: 0 for A, 1 for AAAA.
 AZIMUTH_INLINE uint32_t hint_kind(Lane* lane) { return lane->hints.key == key_ipv4hint ? 0 : 1; }
 AZIMUTH_INLINE uint32_t hint_width(Lane* lane) { return lane->hints.key == key_ipv4hint ? 4 : 16; }
 
+// `wire` is a TTL in wire order.
 AZIMUTH_INLINE void lower_hint_ttl(Lane* lane, uint32_t wire) {
   if (swap32(wire) < lane->hints.ttl) lane->hints.ttl = swap32(wire);
 }
@@ -61,7 +66,8 @@ AZIMUTH_STEP put_endpoints(Lane* lane) {
   return go_on;
 }
 
-// Writes the single endpoint of a signed RRset, if it was picked for this family too (hints.ts H4).
+// An RRset that is signed in advance has one endpoint in all its hints. Writes that endpoint,
+// unless the pick for this family did not include it (H4 of src/serving/answer/hints.ts).
 AZIMUTH_INLINE Reason put_single(Lane* lane) {
   if ((lane->hints.given >> hint_kind(lane) & 1) == 0) return go_on;
   lane->picked[0] = lane->hints.endpoint;
@@ -75,6 +81,7 @@ AZIMUTH_STEP put_static_hint(Lane* lane, uint32_t rrset) {
   const uint32_t count = table_at<RRset>(rrset).count;
   const uint32_t width = hint_width(lane);
   uint32_t record = rrset + sizeof(RRset);
+  // The TTL is at octet 6 of a record.
   lower_hint_ttl(lane, table_at<uint32_t>(record + 6));
   if (count > records_max || !put_hint_head(lane, count)) return passed_answer;
   AZIMUTH_ROLLED
@@ -106,14 +113,15 @@ AZIMUTH_INLINE Reason find_target(Lane* lane) {
   return load_name(lane, owner);
 }
 
-// Writes the current hint, or returns `wants_pick` if it needs a pick first.
+// Writes the current hint, or returns `wants_pick` if it needs a pick first. A hint without
+// addresses is left out, and the result is `go_on`.
 AZIMUTH_INLINE Reason put_hint(Lane* lane) {
   Hints& hints = lane->hints;
   if (hints.looked == hints_max) return go_on;
   hints.looked += 1;
 
   if (hints.is_known == 0 && find_target(lane) != go_on) return passed_name;
-  // AliasMode has no parameters (RFC 9460 §2.4.2).
+  // Priority 0 is AliasMode, which has no parameters (RFC 9460 §2.4.2).
   if (hints.node == 0 || message_u16(lane, hints.record + rr_head_size) == 0) return go_on;
 
   if (table_at<Node>(hints.node).rrset_count > rrsets_max) return passed_answer;
@@ -147,8 +155,10 @@ AZIMUTH_STEP begin_service(Lane* lane) {
   hints.left -= 1;
   hints.record = lane->at;
   hints.is_known = 0;
+  // RDLENGTH is at octet 10 of a record.
   hints.end = hints.from + rr_head_size + table_u16(hints.from + 10);
 
+  // Measure the head, the priority and the target's name, which is not compressed.
   uint32_t size = rr_head_size + service_target_at;
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i <= labels_known; i += 1) {
@@ -193,8 +203,8 @@ AZIMUTH_STEP put_pieces(Lane* lane) {
   return passed_answer;
 }
 
-// Writes the picked endpoints as the current hint, and updates the TTL and the scope of the answer
-// (hints.ts H2).
+// Writes the picked endpoints as the current hint. The answer gets the lowest TTL and the longest
+// ECS scope of all picks (H2 of src/serving/answer/hints.ts).
 AZIMUTH_STEP put_picked_hint(Lane* lane) {
   if (lane == nullptr) return passed_answer;
   Hints& hints = lane->hints;
@@ -208,6 +218,8 @@ AZIMUTH_STEP put_picked_hint(Lane* lane) {
     return lane->picked_count == 0 ? go_on : put_endpoints(lane);
   }
 
+  // The RRset is signed in advance, so the first endpoint ever picked is its only one. Note whether
+  // this family's pick includes it.
   const uint32_t family = 1u << hint_kind(lane);
   hints.asked |= family;
   if (hints.endpoint == 0 && lane->picked_count != 0) hints.endpoint = lane->picked[0];
@@ -221,6 +233,7 @@ AZIMUTH_STEP put_picked_hint(Lane* lane) {
   return put_single(lane);
 }
 
+// Starts the state machine at the first record of the RRset that was found.
 AZIMUTH_STEP begin_hints(Lane* lane) {
   if (lane == nullptr) return 0;
   const uint32_t rrset = lane->home + table_at<RRsetRef>(lane->found).data;
@@ -238,7 +251,7 @@ AZIMUTH_STEP end_hints(Lane* lane, uint32_t from) {
   const Hints& hints = lane->hints;
   cap_ttls(lane, from, hints.ttl);
   if (hints.picks == 0) return go_on;
-  // One policy for an answer, as in `steer`.
+  // The lane can count only one steered RRset for an answer, as in `steer`.
   if (lane->steered != 0) return passed_steering;
   lane->steered = 1;
   lane->scope = hints.scope;
@@ -254,6 +267,7 @@ AZIMUTH_INLINE Reason answer_hinted(Lane* lane) {
   for (uint32_t i = 0; i <= hint_picks_max; i += 1) {
     Reason reason = put_pieces(lane);
     if (reason != wants_pick) return reason == is_written ? end_hints(lane, from) : reason;
+    // The last argument says that only one of the picked endpoints will be used.
     reason = pick(lane, lane->hints.policy, lane->hints.name, has_variants(lane));
     if (reason == go_on) reason = put_picked_hint(lane);
     if (reason != go_on) return reason;

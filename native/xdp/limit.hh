@@ -14,7 +14,8 @@
 
 namespace azimuth::xdp {
 
-// A set of the hash table has limit_ways tags, which identify its buckets, and then their times.
+// The hash table is divided into sets. A set has limit_ways tags, which identify its buckets, and
+// then their times.
 constexpr uint32_t set_words = 2 * limit_ways;
 // The largest difference between the clocks of two users of a bucket.
 constexpr uint32_t skew_micros = 1'000'000;
@@ -65,7 +66,8 @@ AZIMUTH_STEP find_bucket(uint32_t base, uint32_t tag, uint32_t now_word) {
     int64_t ahead = now.until(bucket_word(base + limit_ways + i));
     // An unused or wrapped bucket gets the lowest rank, so it is replaced first.
     if (bucket_word(base + i) == 0 || ahead > stale) ahead = -0x80000000ll;
-    // Select by a mask: with a branch, the verifier would walk 256 paths.
+    // `mask` is all ones if ahead < least, because the signed shift spreads the sign. It selects
+    // the new or the old values: with a branch, the verifier would walk 256 paths.
     const uint64_t mask = static_cast<uint64_t>((ahead - least) >> 63);
     idlest = ((base + i) & mask) | (idlest & ~mask);
     least = static_cast<int64_t>((static_cast<uint64_t>(ahead) & mask) |
@@ -84,8 +86,9 @@ AZIMUTH_INLINE uint32_t asker_word(Lane* lane, uint32_t index) {
   return static_cast<uint32_t>((index & 1) == 0 ? half >> 32 : half);
 }
 
-// Finds the bucket of one level, and notes its value after one more `interval`. Returns 0 if it is
-// over its limit, else 1.
+// Finds the bucket of the client's network of prefix length `bits`, and notes in the lane, at index
+// `level`, its time after one more `interval`. Returns 0 if it is over its limit, else 1. The time
+// is stored only by fill_buckets, once all levels conform.
 AZIMUTH_STEP inspect_bucket(Lane* lane, uint32_t level, uint32_t bits, uint32_t interval,
                             uint32_t window) {
   if (lane == nullptr) return 0;
@@ -102,6 +105,8 @@ AZIMUTH_STEP inspect_bucket(Lane* lane, uint32_t level, uint32_t bits, uint32_t 
   const uint32_t place =
       find_bucket(base, mix(h, settings_now().limit_key1) | 1, now.word_after(0));
   int32_t ahead = now.until(bucket_word(place));
+  // A time in the past is an empty bucket. So is one that is further ahead than a bucket can get,
+  // since the clock has then wrapped around.
   if (ahead < 0 || ahead > static_cast<int32_t>(window + interval + skew_micros)) ahead = 0;
 
   lane->limit_places[below<8>(level)] = place;
@@ -131,6 +136,7 @@ AZIMUTH_STEP is_in_row(Lane* lane, uint32_t number) {
   for (uint32_t i = 0; i < 4; i += 1) {
     if (i * 32 >= bits) break;
     const uint32_t word = swap32(*reinterpret_cast<const uint32_t*>(row + i * 4));
+    // The XOR is 0 where the two addresses agree.
     if (keep_prefix(word ^ asker_word(lane, i), bits - i * 32) != 0) return 0;
   }
   return 1;
@@ -151,6 +157,7 @@ AZIMUTH_STEP is_allowed(Lane* lane) {
 // Counts an exceeded limit. Returns 1 to enforce it, or 0 for an allowed client or a dry run.
 AZIMUTH_STEP note_over(Lane* lane, uint32_t kind, uint32_t mode) {
   if (lane == nullptr || is_allowed(lane) != 0) return 0;
+  // The counters are in the order of the classes, so `first + kind` is that of the class `kind`.
   const uint32_t first = offsetof(Counters, limited_positive) / sizeof(double) - class_positive;
   static_assert(offsetof(Counters, limited_network) - offsetof(Counters, limited_positive) ==
                 (class_network - class_positive) * sizeof(double));
@@ -160,6 +167,7 @@ AZIMUTH_STEP note_over(Lane* lane, uint32_t kind, uint32_t mode) {
   return 0;
 }
 
+// Begins the hash that finds the buckets of a class (`kind`) and a name's hash (`subject`, or 0).
 AZIMUTH_INLINE void seed_buckets(Lane* lane, uint32_t kind, uint32_t subject) {
   lane->limit_seed = mix(mix(settings_now().limit_key0, kind << 8 | lane->family), subject);
 }
@@ -171,6 +179,8 @@ AZIMUTH_STEP limit_request(Lane* lane) {
   const uint32_t window = settings.request_window_micros;
   const bool is_v4 = lane->family == 4;
 
+  // Level 0 is the address (/32, or /64 for IPv6), and level 1 its network (/24 or /48). `address`
+  // and `network` are 1 if they are within their limits.
   seed_buckets(lane, class_address, 0);
   const uint32_t address =
       inspect_bucket(lane, 0, is_v4 ? 32 : 64, settings.address_interval_micros, window);
@@ -196,6 +206,7 @@ AZIMUTH_STEP limit_answer(Lane* lane, uint32_t kind, uint32_t subject) {
   seed_buckets(lane, kind, subject);
   uint32_t conforms = 1;
   uint32_t levels = 4;
+  // The numbers are: level, prefix length, and how many times the rate of one address it may have.
   if (lane->family == 4) {
     conforms &= look_at_level(lane, 0, 32, 1);
     conforms &= look_at_level(lane, 1, 24, 32);
@@ -242,7 +253,9 @@ AZIMUTH_INLINE void refuse(Lane* lane) {
 AZIMUTH_INLINE uint32_t class_of(Lane* lane) {
   if (lane->rcode == rcode_nxdomain) return class_denial;
   if (lane->rcode != rcode_noerror) return class_error;
+  // `about_kind` is the class that the lookup noted: positive, wildcard or referral.
   if (lane->answers != 0 || (lane->flags & flag_truncated) != 0) return lane->about_kind;
+  // Without answers, the authority section has a referral, or with AA the SOA of a NODATA.
   if (lane->authorities == 0) return class_error;
   return (lane->flags & flag_authoritative) == 0 ? class_referral : class_denial;
 }
@@ -273,6 +286,7 @@ AZIMUTH_STEP throttle(Lane* lane) {
 
   if (settings.answer_mode == 0) return outcome;
   const uint32_t kind = class_of(lane);
+  // Denials count for their zone, errors for no name, and other answers for their own name.
   const uint32_t about = kind == class_denial ? lane->about_apex : lane->about_name;
   if (limit_answer(lane, kind, kind == class_error ? 0 : about) == 0) return outcome;
 

@@ -38,6 +38,7 @@ AZIMUTH_STEP probe_zone(Lane* lane, uint32_t label) {
   const uint32_t mask = index.slot_count - 1;
   const uint32_t probe_count = index.probe_max;
 
+  // Linear probing: an empty slot ends the search. `mask` wraps around at the end of the slots.
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < probe_max; i += 1) {
     if (i >= probe_count) break;
@@ -82,6 +83,7 @@ AZIMUTH_INLINE uint32_t probe_node_inline(Lane* lane, uint32_t label, uint32_t s
     if (target == 0) break;
     if (slot.hash != hash) continue;
     const auto& node = table_at<Node>(shard + target);
+    // A node's owner is stored without the apex, after its RRsetRefs. The label `*` adds 2 octets.
     if (node.owner_size != size + stars * 2) continue;
     uint32_t owner = shard + target + sizeof(Node) + node.rrset_count * uint32_t{sizeof(RRsetRef)};
     if (stars != 0 && table_at<uint16_t>(owner) != star_label) continue;
@@ -107,10 +109,12 @@ AZIMUTH_INLINE void fetch_name_and_client(Lane* lane) {
       table_at<Slot>(slots + (mixed & lane->last_slot_mask) * sizeof(Slot)).target;
   // All ones for an IPv4 client subnet (family 1), else 0.
   const uint64_t has_subnet = 0 - uint64_t{lane->ecs_family & 1};
+  // The mask selects the subnet or the source address. Its first 16 bits are its bucket in the map.
   const uint64_t client = (lane->ecs_high & has_subnet) | (lane->asker_high & ~has_subnet);
   const uint32_t network = table_word(lane->last_buckets, static_cast<uint32_t>(client >> 48));
   lane->last_slot_mask = segment_at<ZoneShard>(shard).slot_count - 1;
 
+  // Prefetch the node, which may span two cache lines, and the network's key (2 octets) and leaf.
   fetch_word(shard + target, 0);
   fetch_word(shard + target, cache_line_size / 4 - 1);
   fetch_word(lane->last_keys, network / 2);
@@ -171,7 +175,8 @@ AZIMUTH_INLINE uint32_t find_rrset_inline(uint32_t node, uint32_t type) {
 
 AZIMUTH_STEP find_rrset(uint32_t node, uint32_t type) { return find_rrset_inline(node, type); }
 
-// The closest encloser of a name that is not there; 0 for none.
+// Returns the node of the closest encloser of a missing name, or 0. Sets `lane->encloser` to its
+// label.
 AZIMUTH_STEP find_encloser(Lane* lane) {
   if (lane == nullptr) return 0;
   const uint32_t apex = lane->apex_label;
@@ -185,6 +190,7 @@ AZIMUTH_STEP find_encloser(Lane* lane) {
   return 0;
 }
 
+// Whether the node is a zone cut, or is hidden by a cut or DNAME above it.
 AZIMUTH_INLINE bool is_below_cut(uint32_t node) {
   const uint32_t flags = table_at<Node>(node).flags;
   return has(flags, NodeFlag::Cut) || has(flags, NodeFlag::Occluded);
@@ -194,7 +200,8 @@ AZIMUTH_INLINE bool is_below_cut(uint32_t node) {
 // `lane->encloser`.
 constexpr Reason is_delegated = 6;
 
-// Walks from the apex towards the name, until the first cut or DNAME.
+// Walks from the apex towards the name, until the first cut or DNAME. Returns `is_delegated` for a
+// cut, and otherwise passes the query.
 AZIMUTH_STEP find_cut(Lane* lane) {
   if (lane == nullptr) return passed_name;
   const uint32_t apex = lane->apex_label;

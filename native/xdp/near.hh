@@ -7,6 +7,9 @@
 // The cached zone is valid only for the table that it was found in. A new root can reuse the offset
 // of an older one, but only in another epoch. So if both root and epoch match, the zone is still
 // there (answer.cc X3).
+//
+// AZIMUTH_STEP (a function that returns uint32_t), its null check, and `below<n>` (an index masked
+// to less than n) are for the BPF verifier; see bpf.hh.
 #pragma once
 #include "xdp/bpf.hh"
 
@@ -28,11 +31,14 @@ AZIMUTH_STEP is_equal_long(Lane* lane, uint32_t ref, uint32_t at, uint32_t size)
 }
 
 // The same comparison. Most apexes, and most names without their apex, fit into two words and need
-// no call (bpf.hh V5).
+// no call of a step, which is slow.
 AZIMUTH_INLINE uint32_t is_equal(Lane* lane, uint32_t ref, uint32_t at, uint32_t size) {
+  // Size 0 wraps around, so only sizes from 1 to 16 continue below.
   if (size - 1 >= 16) return is_equal_long(lane, ref, at, size);
   const auto* name_octets = reinterpret_cast<const uint64_t*>(lane->name + below<256>(at));
   const uint64_t* table_octets = &table_at<uint64_t>(ref);
+  // The XOR of two words is 0 where they agree. `beyond` counts the bits of the last word that lie
+  // after the name: 24 for 5 or 13 octets. They are its high bits, so a left shift drops them.
   const uint64_t beyond = (0 - size * 8) & 63;
   const uint64_t first = name_octets[0] ^ table_octets[0];
   return (size <= 8 ? first << beyond : first | (name_octets[1] ^ table_octets[1]) << beyond) == 0;
@@ -49,6 +55,8 @@ AZIMUTH_INLINE uint32_t is_near(Lane* lane) {
   const uint32_t size = lane->name_size - at;
   if (size != lane->near_size) return 0;
 
+  // `near_depths` has bit n set if some apex has n labels, and that is more than the cached apex
+  // has. The mask keeps bits 0 to `count`, since an apex with more labels cannot match the name.
   const uint64_t deeper = lane->near_depths & ((uint64_t{1} << (count & 31)) * 2 - 1);
   return deeper == 0 ? is_equal(lane, lane->near_apex, at, size) : 0;
 }
@@ -65,7 +73,7 @@ AZIMUTH_INLINE void keep_near(Lane* lane, uint32_t label, uint32_t depths) {
   lane->near_size = zone.apex_size;
   lane->near_labels = labels;
   lane->near_hash = lane->hash[below<32>(label)];
-  // Keep only the depths greater than that of this apex.
+  // Clear bits 0 to `labels`, which keeps the depths greater than that of this apex.
   lane->near_depths = depths & ~((uint64_t{1} << (labels & 31)) * 2 - 1);
 }
 

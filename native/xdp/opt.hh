@@ -11,7 +11,8 @@ namespace azimuth::xdp {
 // Decimal digits of the largest 32-bit number.
 constexpr uint32_t digits_max = 10;
 
-// Decimal digits of a number, without a branch.
+// Counts the decimal digits of a number: 1, plus 1 for each power of ten that is at most the
+// number.
 AZIMUTH_STEP digits_of(uint32_t value) {
   uint64_t digits = 1;
   uint64_t power = 10;
@@ -72,6 +73,7 @@ AZIMUTH_STEP write_identity(Lane* lane, uint32_t at) {
 // Sets the size limit of an answer with EDNS (RFC 6891 §6.2.3), and reserves the space of OPT.
 AZIMUTH_INLINE void set_opt_limit(Lane* lane) {
   const uint32_t server_limit = load<Constants>(value_of<MapNumber::constants>()).answer_size_max;
+  // `payload_size` is what the client accepts. Less than 512 counts as 512.
   const uint32_t offer =
       lane->payload_size < udp_plain_size_max ? udp_plain_size_max : lane->payload_size;
   const uint32_t limit = offer < server_limit ? offer : server_limit;
@@ -90,6 +92,8 @@ AZIMUTH_INLINE void set_opt_limit(Lane* lane) {
   lane->reserve = opt_head_size + subnet + cookie + identity;
 }
 
+// Sets `lane->limit`, the largest size of the answer, and `lane->reserve`, the part of it that OPT
+// needs.
 AZIMUTH_INLINE void set_limit(Lane* lane) {
   lane->limit = udp_plain_size_max;
   lane->reserve = 0;
@@ -102,13 +106,15 @@ AZIMUTH_INLINE void set_limit(Lane* lane) {
 // RFC 5001).
 AZIMUTH_INLINE void write_opt(Lane* lane) {
   uint32_t at = lane->at;
+  // The octets that the subnet's prefix needs, rounded up.
   const uint32_t octets = (lane->ecs_source + 7) >> 3;
   const uint32_t size = lane->reserve;
   const auto& constants = load<Constants>(value_of<MapNumber::constants>());
   // Of our RCODEs, only BADCOOKIE has more than four bits. `code` is the extended RCODE (1) in the
   // high octet, and the EDNS version (0) in the low one.
   const uint32_t code = lane->rcode == rcode_badcookie ? 0x100 : 0;
-  // The root as owner. `load` returns a reference, so the next statement is a store.
+  // The root as owner; then type, payload size, extended RCODE with version, and flags. `load`
+  // returns a reference, so it can be assigned to.
   *message_at(lane, at) = 0;
   load<uint64_t>(message_at(lane, at + 1)) =
       wire_words(type_opt, constants.answer_size_max, code, lane->dnssec_ok);

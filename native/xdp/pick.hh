@@ -1,9 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The pickers for small groups, in the XDP program. `gather` lists the working members (endpoints)
-// of the client's groups as the lane's "choices". Each picker then takes some of them: by
-// rendezvous hash, by weighted share, independently, or all. Twin of src/serving/answer/members.ts
-// and choose.ts.
+// of the client's groups as the lane's "choices": `lane->choices` counts them, and `lane->member`,
+// `weight` and `cost` describe each. Each picker then "takes" some of them into the answer: by
+// rendezvous hash, by weighted share, independently, or all. In a rendezvous, each choice has a
+// cost from a hash of client and member, and the lowest cost / weight wins. Twin of
+// src/serving/answer/members.ts and choose.ts.
+//
+// Loops avoid branches, because the verifier would walk both ways in each iteration. Instead,
+// `at_most(a, b)` is 1 if a <= b, else 0, and `^ 1` negates that. `0 - bit` is a mask of all ones
+// or all zeros, with which `(a & mask) | (b & ~mask)` selects a or b.
 #pragma once
 #include "src/codes.hh"
 #include "src/mix.hh"
@@ -21,10 +27,12 @@ constexpr uint32_t weight_mask = 0x1fffff;
 constexpr uint32_t answers_shift = 21;
 constexpr uint32_t own_shift = 24;
 
-// −log2((h or 1) / 2^32) × 2^24. The leading zeros are counted by a binary search without branches.
+// Returns −log2(h / 2^32) × 2^24, which is small for a high hash. An `h` of 0 counts as 1.
 AZIMUTH_INLINE uint32_t negative_log2(uint32_t h) {
   uint64_t x = h;
   x |= at_most(x, 0);
+  // Shift x left until bit 31 is set: by 16, 8, 4, 2 and 1 bits, each time only if so many top bits
+  // are zero. `zeros` is the total.
   uint64_t zeros = 0;
   _Pragma("clang loop unroll(full)")
   for (uint32_t step = 16; step != 0; step >>= 1) {
@@ -41,6 +49,7 @@ AZIMUTH_INLINE uint32_t negative_log2(uint32_t h) {
   const auto low = static_cast<uint32_t>(steps[step]);
   const auto high = static_cast<uint32_t>(steps[step + 1]);
   const uint32_t interpolated = (high - low) * (mantissa >> 5 & 0xffff) >> 16;
+  // h / 2^32 is 1.fraction × 2^−(zeros + 1), and low + interpolated is the logarithm of 1.fraction.
   return (static_cast<uint32_t>(zeros) + 1) * 0x1000000 - low - interpolated;
 }
 
@@ -53,6 +62,7 @@ AZIMUTH_INLINE uint32_t client_key(Lane* lane, uint32_t bits, uint32_t seed) {
                                    : client & ~uint64_t{0} << ((64 - bits) & 63);
   const uint32_t first = mix_hash(static_cast<uint32_t>(cut >> 32) ^ seed);
   if (lane->client_family == 4) return first;
+  // The constant is "v6" in ASCII, a salt for the second word.
   return mix_hash(first ^ static_cast<uint32_t>(cut) ^ 0x76360000);
 }
 
@@ -74,18 +84,21 @@ AZIMUTH_INLINE uint32_t cost_of(uint32_t member, uint32_t key) {
   return negative_log2(hash_member(member, key));
 }
 
-// Adds a group's working members to the choices, or with `dead` all that have the family. To avoid
-// a branch, each member is written after the last choice, and counted only if it qualifies (bpf.hh
-// V4).
+// Adds a group's working members to the choices. `dead` is 0, or 1 for the fallback when none
+// works: then all members that have the queried family (`lane->kind`) are added, with equal
+// weights. To avoid a branch, each member is written after the last choice, and counted only if it
+// qualifies.
 AZIMUTH_INLINE Reason gather_group_inline(Lane* lane, uint32_t entry, uint32_t dead) {
+  // The bit of a member's `share` that is 1 if it qualifies.
   const uint32_t bit = ((dead != 0 ? own_shift : answers_shift) + lane->kind) & 31;
   const uint32_t part = entry >> part_shift;
   const uint32_t group = (entry & row_mask) * row_words;
   const uint32_t size = plan_word(group);
-  // The word has the slot bits above the number of members, so this also refuses a large group.
+  // `size` is: number of members | slot bits << 16. Only a large group has slot bits, so this one
+  // test refuses both a large group and too many members.
   if (size > group_scan_max) return passed_steering;
 
-  // With `dead` (1), the weight is masked out and every member gets the weight 1.
+  // `(share & kept) | dead` below is the member's weight if `dead` is 0, and 1 if `dead` is 1.
   const uint32_t kept = dead != 0 ? 0 : weight_mask;
   uint32_t member = group + sizeof(Group) / 4;
   AZIMUTH_ROLLED
@@ -104,8 +117,8 @@ AZIMUTH_STEP gather_group(Lane* lane, uint32_t entry, uint32_t dead) {
   return lane == nullptr ? passed_steering : gather_group_inline(lane, entry, dead);
 }
 
-// Fills the choices from the groups that serve. Usually there is one, which needs no call (bpf.hh
-// V5).
+// Fills the choices from the groups that serve. The usual single group is handled inline, because
+// the call of a step is slow.
 AZIMUTH_INLINE Reason gather(Lane* lane, uint32_t dead) {
   lane->choices = 0;
   if (dead == 0 && lane->group_count == 1) return gather_group_inline(lane, lane->groups[0], 0);
@@ -143,7 +156,8 @@ AZIMUTH_STEP find_best(Lane* lane, uint32_t count) {
     if (i >= count) break;
     const uint64_t cost = lane->cost[i];
     const uint64_t weight = lane->weight[i];
-    // cost / weight < best_cost / best_weight, or the first of any weight; as a mask, not a branch.
+    // Choice i becomes the best in two cases. `first`: there is no best yet, and its weight is not
+    // 0. `less`: cost / weight < best_cost / best_weight, compared by cross-multiplying.
     const uint64_t first = at_most(best_weight, 0) & (at_most(weight, 0) ^ 1);
     const uint64_t less = at_most(best_cost * weight, cost * best_weight) ^ 1;
     const uint64_t mask = 0 - (first | less);
@@ -182,10 +196,13 @@ AZIMUTH_INLINE bool take_highest(Lane* lane, uint32_t key) {
   for (uint32_t i = 0; i < choices_max; i += 1) {
     if (i >= count) break;
     const uint32_t hash = hash_member(lane->member[i], key);
+    // The XOR is 0 for equal weights. With 32-bit wrap-around, difference + gap <= 2 × gap holds
+    // just if the difference is between −gap and gap.
     doubt |= (lane->weight[i] ^ weight) |
              at_most(hash - static_cast<uint32_t>(best >> 8) + hash_gap, 2 * hash_gap);
     const uint64_t numbered = uint64_t{hash} << 8 | i;
-    // best = max(best, numbered), without a branch.
+    // best = max(best, numbered): the XOR turns `best` into `numbered` only if the mask is all
+    // ones.
     best ^= (best ^ numbered) & (0 - at_most(best, numbered));
   }
   if (doubt == 0) take(lane, best & 0xff);
@@ -226,6 +243,8 @@ AZIMUTH_STEP take_share(Lane* lane, uint32_t point) {
     sum += lane->weight[i];
   }
 
+  // The top 23 bits of `point` are a fraction of 1, so this is in [0, sum). Each choice then uses
+  // up its weight, until the remainder is less than the next weight.
   uint64_t remainder = (point >> 9) * sum >> 23;
   uint32_t chosen = 0;
   AZIMUTH_ROLLED
@@ -260,6 +279,7 @@ AZIMUTH_STEP take_by_chance(Lane* lane, uint32_t number, uint32_t key, uint32_t 
   const uint32_t choice = number < lane->choices ? number : number - lane->choices;
   const uint64_t chance = mix_hash(key ^ (choice + 1) * golden) >> 16;
   const uint64_t weight = lane->weight[below<choices_max>(choice)];
+  // `chance` has 16 bits, so this is chance / 2^16 < weight / heaviest.
   if (chance * heaviest < weight << 16) take(lane, choice);
   return 0;
 }
@@ -273,6 +293,7 @@ AZIMUTH_STEP independent(Lane* lane, uint32_t key) {
   for (uint32_t i = 0; i < choices_max; i += 1) {
     if (i >= count) break;
     const uint64_t weight = lane->weight[i];
+    // heaviest = max(heaviest, weight).
     const uint64_t mask = 0 - (at_most(weight, heaviest) ^ 1);
     heaviest = (weight & mask) | (heaviest & ~mask);
   }
@@ -305,7 +326,8 @@ AZIMUTH_INLINE uint32_t next_step(Lane* lane) {
   return lane->step;
 }
 
-// All hints of one answer share a step (H3 of src/serving/answer/hints.ts).
+// Advances the cursor only if this answer has not yet done so. Then all address hints of an SVCB or
+// HTTPS answer name the same endpoint (H3 of src/serving/answer/hints.ts).
 AZIMUTH_INLINE uint32_t first_step(Lane* lane) {
   return lane->stepped != 0 ? lane->step : next_step(lane);
 }

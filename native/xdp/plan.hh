@@ -1,9 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Finds the groups of endpoints that serve a client, in the XDP program. The policy's map gives the
-// client's region, and the region selects a plan row. A staged change, or a policy with shares, may
-// lead on to another row. If all endpoints are down and the rule is SERVFAIL, the query is passed
-// to the sockets. Twin of src/serving/answer/pick.ts, whose invariants D1 to D8 are cited here.
+// client's region, and the region selects a plan row. Start at `find_plan`, at the end. Three
+// things can divert a client, usually by a hash of its subnet:
+//
+// - A staged change gives a share of the clients a new policy.
+// - A row with shares lists "branches" instead of groups: other policies, of which one is followed.
+// - A "trial" gives one group a small part of the clients, those of one hash bucket.
+//
+// If all endpoints are down and the rule is SERVFAIL, the query is passed to the sockets. Twin of
+// src/serving/answer/pick.ts, whose invariants D1 to D8 are cited here.
 #pragma once
 #include "xdp/locate.hh"
 #include "xdp/pick.hh"
@@ -32,11 +38,13 @@ AZIMUTH_STEP enter_row(Lane* lane, uint32_t policy_index) {
       table_word(lane->root + segment_at<Directory>(lane->root).plan_rows, policy_index) +
       lane->region;
   lane->branch = policy_index;
-  // From plan_index_base on, the value is the place of a word in plan memory that holds the row.
+  // A value below plan_index_base is the row itself. A higher one, less that base, is the offset of
+  // a word in plan memory that holds the row.
   lane->row = row < plan_index_base ? row : plan_word(row - plan_index_base);
   return 0;
 }
 
+// The word at octet `offset` of the current row.
 AZIMUTH_INLINE uint32_t row_word(Lane* lane, uint32_t offset) {
   return plan_word(lane->row * row_words + offset / 4);
 }
@@ -51,7 +59,8 @@ AZIMUTH_INLINE uint32_t sticky_key(Lane* lane) {
   return client_key(lane, sticky_bits(lane), table_at<Policy>(lane->policy).hash_seed);
 }
 
-// The ECS scope that an answer needs if it depends on the client's hash.
+// The ECS scope that an answer needs if it depends on the client's hash. It is 0 if the resolver's
+// address was hashed, not a client subnet.
 AZIMUTH_INLINE uint32_t keyed_scope(Lane* lane) {
   return lane->is_tailored != 0 ? sticky_bits(lane) + lane->scope_base : 0;
 }
@@ -78,8 +87,9 @@ AZIMUTH_INLINE uint32_t find_region(Lane* lane, const Policy& policy) {
 
   lane->is_tailored = 0;
   const uint32_t leaf = locate_resolver(lane, map);
-  // The operator's networks, AS numbers and list of resolvers take precedence over this server's
-  // site (D4).
+  // With the flag Site, a resolver is put in the policy's last region, that of this server. The
+  // exceptions are those that the operator has placed, by network, AS number or list of resolvers
+  // (D4).
   const uint32_t layer = leaf >> 24;
   const bool is_placed_by_operator = layer > static_cast<uint32_t>(LeafLayer::City) &&
                                      layer != static_cast<uint32_t>(LeafLayer::Private);
@@ -99,6 +109,7 @@ AZIMUTH_INLINE void enter_policy(Lane* lane, uint32_t policy_index) {
 AZIMUTH_STEP take_stage(Lane* lane, uint32_t stage) {
   if (lane == nullptr) return 0;
   const uint32_t hashed_scope = keyed_scope(lane);
+  // The top octet of the hash puts the client into one of 256 parts.
   if (mix_hash(sticky_key(lane) ^ stage_salt) >> 24 < (stage & 0xff))
     enter_policy(lane, stage >> 8);
   narrow_scope(lane, hashed_scope);
@@ -123,6 +134,8 @@ AZIMUTH_STEP compare_branch(Lane* lane, uint32_t entry, uint32_t key) {
   const uint64_t cost = negative_log2(mix_hash(key ^ branch_salt ^ seed * golden));
   const uint64_t scaled_cost = cost * (lane->member[0] & branch_weight_max);
   lane->choices += 1;
+  // The first entry with the family always wins. A later one needs a lower cost / weight, compared
+  // by cross-multiplying.
   if (lane->choices > 1 && scaled_cost >= lane->cost[0] * (entry & branch_weight_max)) return 0;
   lane->member[0] = entry;
   lane->cost[0] = cost;
@@ -132,6 +145,8 @@ AZIMUTH_STEP compare_branch(Lane* lane, uint32_t entry, uint32_t key) {
 // Selects a branch of a policy with shares, and moves to its row (D6).
 AZIMUTH_STEP take_branch(Lane* lane) {
   if (lane == nullptr) return passed_steering;
+  // The low octet of the settings is the picker, and the top octet the number of entries. The
+  // picker `Shares` keeps a client on one branch; the other picker of branches is random.
   const uint32_t is_sticky = (lane->settings & 0xff) == static_cast<uint32_t>(Picker::Shares);
   const uint32_t key = is_sticky != 0 ? sticky_key(lane) : lane->random;
   const uint32_t hashed_scope = is_sticky * keyed_scope(lane);
@@ -154,6 +169,8 @@ AZIMUTH_STEP take_branch(Lane* lane) {
 // Replaces the groups by a trial group if the client is in its bucket (D7).
 AZIMUTH_STEP take_trial(Lane* lane) {
   if (lane == nullptr) return 0;
+  // The trials follow the regular entries, whose number is the top octet of the settings. The first
+  // entry that does not serve the queried family ends them.
   const uint32_t used = lane->settings >> 24;
   const uint32_t first = used < plan_families ? plan_families : used;
   for (uint32_t i = 0; i < trials_max; i += 1) {
@@ -185,6 +202,7 @@ AZIMUTH_INLINE Reason read_groups(Lane* lane) {
   const uint32_t first = row_word(lane, sizeof(Plan) + kind * 4);
   const uint32_t state = row_word(lane, offsetof(Plan, state)) & 0xff;
   const bool is_all_down = state == static_cast<uint32_t>(PlanState::AllDown);
+  // The policy's rule for the case that all endpoints are down.
   const auto rule = static_cast<AllDown>(lane->settings >> 16 & 0xf);
   if (is_all_down && rule == AllDown::Servfail) return passed_steering;
   if (first == 0) return go_on;
@@ -217,11 +235,13 @@ AZIMUTH_INLINE Reason find_plan(Lane* lane, uint32_t policy_index) {
   const uint32_t stage = row_word(lane, offsetof(Plan, state)) >> 8;
   if (stage != 0) take_stage(lane, stage);
 
-  // `settings` is: picker | answers << 8 | all-down rule << 16 | withheld kinds | number of regular
-  // entries << 24. A kind is withheld if other clients may get it, so that a denial keeps its scope
-  // (D8). The two pickers of branches have the highest numbers.
+  // `settings` is: picker | answers << 8 | all-down rule << 16 | withheld kinds << 20 | number of
+  // regular entries << 24. A kind (family) is withheld if this client may be denied it while others
+  // get it. Such a denial keeps its ECS scope (D8). During a staged change, all kinds count as
+  // withheld.
   lane->settings = row_word(lane, offsetof(Plan, settings));
   lane->withheld = stage != 0 ? ~0u : lane->settings >> plan_withheld_shift;
+  // Follow branches until a row has groups. The pickers from `Shares` on are those of branches.
   AZIMUTH_ROLLED
   for (uint32_t depth = 0; (lane->settings & 0xff) >= static_cast<uint32_t>(Picker::Shares);
        depth += 1) {

@@ -27,6 +27,10 @@ AZIMUTH_INLINE uint32_t message_u16(Lane* lane, uint32_t at) {
 // Lower-cases eight octets at once, as src/kernel/parse.cc does. Label lengths are less than any
 // letter, so they stay unchanged.
 AZIMUTH_INLINE uint64_t lower_eight(uint64_t octets) {
+  // `each` repeats a value in all eight octets. The two sums set an octet's top bit if its low 7
+  // bits are at least 'A', and if they are beyond 'Z'. So the sums differ in that bit just for
+  // capitals. `~octets` excludes octets above 127, and `>> 2` turns 0x80 into 0x20, the bit of
+  // lower case.
   constexpr uint64_t each = 0x0101010101010101u;
   const uint64_t low = octets & each * 0x7f;
   const uint64_t from_a = low + each * (0x80 - 'A');
@@ -53,6 +57,7 @@ AZIMUTH_INLINE void hash_labels_inline(Lane* lane) {
   const uint32_t count = lane->label_count;
   lane->is_near = is_near(lane);
   uint32_t hash = lane->is_near != 0 ? lane->near_hash : name_hash_root;
+  // `i` counts the labels that are hashed already. `hash[n]` is that of the suffix from label n on.
   uint32_t i = lane->is_near != 0 ? lane->near_labels : 0;
   lane->hash[below<32>(count - i)] = hash;
   AZIMUTH_ROLLED
@@ -91,6 +96,7 @@ AZIMUTH_INLINE Reason read_name(Lane* lane) {
   if (name_size > name_size_max) return passed_message;
   lane->label_count = count;
   lane->name_size = name_size;
+  // Type and class follow the name.
   lane->end = at + 4;
 
   AZIMUTH_ROLLED
@@ -171,7 +177,8 @@ AZIMUTH_INLINE Reason read_subnet(Lane* lane, uint32_t at, uint32_t size) {
   const uint32_t octets = (source + 7) >> 3;
   // The scope of a query must be 0, and the address no longer than the prefix needs.
   if (message_u8(lane, at + 3) != 0 || size != 4 + octets) return passed_option;
-  // Bits behind the prefix must be zero. They are all in the last octet.
+  // Bits behind the prefix must be zero. They are the low `-source & 7` bits of the last octet: 4
+  // for a /20, none for a /24.
   if ((message_u8(lane, at + 3 + octets) & ((1u << (-source & 7)) - 1)) != 0) return passed_option;
 
   const uint64_t high = swap64(load<uint64_t>(message_at(lane, at + 4))) & first_bits(source);
@@ -241,6 +248,7 @@ AZIMUTH_INLINE Reason read_opt(Lane* lane) {
 
   lane->edns = 1;
   lane->payload_size = message_u16(lane, at + 3);
+  // DO is kept as 0x8000, its place in the flags of OPT.
   lane->dnssec_ok = (message_u8(lane, at + 7) & 0x80) << 8;
 
   if (data_size == 0) return go_on;
@@ -256,6 +264,7 @@ AZIMUTH_INLINE bool is_plain(uint32_t type) {
   return type != type_opt && type != type_ds && type != type_rrsig && type != type_nsec;
 }
 
+// Parses the whole query. Returns `go_on`, or the reason to pass it.
 AZIMUTH_INLINE uint32_t read_question(Lane* lane) {
   if (lane == nullptr) return passed_message;
   lane->edns = 0;

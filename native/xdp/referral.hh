@@ -11,7 +11,8 @@ namespace azimuth::xdp {
 
 constexpr uint32_t servers_max = 16;
 
-// Where the name in the RR at `record` has its pointer or root label; 0 if that does not end the RR.
+// Returns the message offset of the pointer or root label that ends the name in the RDATA of the RR
+// at `record`. Returns 0 if the name does not end with the RR.
 AZIMUTH_STEP end_of_labels(Lane* lane, uint32_t record) {
   if (lane == nullptr) return 0;
   const uint32_t next = next_record(lane, record);
@@ -26,6 +27,7 @@ AZIMUTH_STEP end_of_labels(Lane* lane, uint32_t record) {
   return 0;
 }
 
+// Whether the `size` octets at the message offsets `a` and `b` are equal, ignoring case.
 AZIMUTH_STEP same_labels(Lane* lane, uint32_t a, uint32_t b, uint32_t size) {
   if (lane == nullptr) return 0;
   AZIMUTH_ROLLED
@@ -38,7 +40,9 @@ AZIMUTH_STEP same_labels(Lane* lane, uint32_t a, uint32_t b, uint32_t size) {
   return 1;
 }
 
-// Corrects the pointer of the RR at `later` for what replace_end does to the RR that ends at `next`.
+// Corrects the compression pointer in the RDATA of the RR at `later`, before replace_end shortens
+// the earlier RR that ends at `next`. The octets from `server_at` to `next` will become one pointer
+// of 2 octets.
 AZIMUTH_STEP move_pointer(Lane* lane, uint32_t later, uint32_t next) {
   if (lane == nullptr) return 0;
   const uint32_t end = end_of_labels(lane, later);
@@ -67,6 +71,7 @@ AZIMUTH_STEP replace_end(Lane* lane, uint32_t record) {
   const uint32_t to = lane->server_at + 2;
   const uint32_t size = lane->at - next;
   write_u16(lane, lane->server_at, pointer | lane->question_at);
+  // RDLENGTH is at octet 10.
   write_u16(lane, record + 10, to - record - rr_head_size);
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < answer_size_max; i += 8) {
@@ -77,8 +82,9 @@ AZIMUTH_STEP replace_end(Lane* lane, uint32_t record) {
   return 0;
 }
 
-// Returns 1 if the server's labels up to `end` equal the question's up to `rest`. Otherwise it
-// drops the first label of the longer one, or of both.
+// One step of the search for a common suffix. Returns 1 if the server's labels from `server_at` to
+// `end` equal the question's from `question_at` to `rest`. Otherwise it skips the first label of
+// the longer run, or of both if their sizes are equal, and returns 0.
 AZIMUTH_STEP compare_ends(Lane* lane, uint32_t end, uint32_t rest) {
   if (lane == nullptr) return 0;
   const uint32_t server_size = end - lane->server_at;
@@ -98,6 +104,7 @@ AZIMUTH_STEP shorten_server(Lane* lane, uint32_t record) {
   if (lane == nullptr) return passed_answer;
   const uint32_t end = end_of_labels(lane, record);
   if (end == 0) return go_on;
+  // The message offset of the root label of the question.
   const uint32_t root = header_size + lane->name_size - 1;
   // The server's name is the labels up to `end`, and then the suffix at `rest`. That suffix must be
   // part of the question.

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Builds the sections of an answer in the lane, in the XDP program: it follows aliases, and writes
-// data, a denial or a referral. A function returns `go_on`, or the reason to pass the query to the
-// sockets. Twin of src/serving/answer/answer.ts and respond.ts.
+// data, a denial or a referral. Start at `resolve`, at the end. The "current name" is the queried
+// name, and then each alias's target; `lane->depth` counts the aliases before it. A function
+// returns `go_on`, `is_full` if records do not fit, or the reason to pass the query to the sockets.
+// Twin of src/serving/answer/answer.ts and respond.ts.
 //
 //   resolve ► answer_name: find_answer, then steer or answer_static ► answer_hinted, write_servers or write_soa
 //      ▲ load_name ◄──┘ once more for each alias                      ► proofs ► add_addresses
@@ -21,22 +23,25 @@ namespace azimuth::xdp {
 constexpr uint32_t aliases_max = 8;
 // Each name of a chain may need a proof, and the last one two more.
 static_assert(aliases_max + 3 <= proofs_max);
-// Values of `lane->task`: what is to be written for the current name.
+// Values of `lane->task`, which is what to write for the current name: nothing, a denial, a
+// referral, or SVCB or HTTPS records whose address hints must be filled in.
 constexpr uint32_t task_none = 0;
 constexpr uint32_t task_deny = 1;
 constexpr uint32_t task_refer = 2;
 constexpr uint32_t task_hints = 3;
-// These two may write an alias.
+// A static RRset, or a steered one. Only these two may write an alias.
 constexpr uint32_t task_copy = 4;
 constexpr uint32_t task_steer = 5;
 
-// Which targets get addresses: all; those at or below the cut; those that are not. The last two
-// equal the results of is_glue.
+// Values of `selection`, which says whose addresses are added: those of all targets, of the targets
+// at or below the cut (glue), or of the others (siblings). The last two equal the results of
+// is_glue.
 constexpr uint32_t targets_all = 2;
 constexpr uint32_t targets_glue = 1;
 constexpr uint32_t targets_siblings = 0;
 
-// Writes the SOA of the zone. For a steered name, the policy caps its TTL.
+// Writes the SOA of the zone. `has_cap` means that a policy had nothing for this client; the policy
+// then caps the TTL.
 AZIMUTH_STEP write_soa(Lane* lane) {
   if (lane == nullptr) return passed_answer;
   const uint32_t to = lane->at;
@@ -63,6 +68,7 @@ AZIMUTH_STEP add_family(Lane* lane, uint32_t node, uint32_t type, uint32_t owner
   return copied;
 }
 
+// Whether the addresses of this node were already added.
 AZIMUTH_STEP is_seen(Lane* lane, uint32_t node) {
   if (lane == nullptr) return 1;
   AZIMUTH_ROLLED
@@ -88,6 +94,8 @@ AZIMUTH_STEP add_target(Lane* lane, uint32_t at, uint32_t pos, uint32_t owner, u
   const Reason loaded = load_name(lane, pos);
   if (loaded != go_on) return loaded;
 
+  // The target `.` stands for the answered name, whose node is known. Any other target must be in
+  // the zone and match `selection`, and is looked up.
   const bool is_owner = lane->label_count == 0 && targets_owner(lane, at);
   uint32_t node = lane->node;
   if (is_owner) {
@@ -105,7 +113,7 @@ AZIMUTH_STEP add_target(Lane* lane, uint32_t at, uint32_t pos, uint32_t owner, u
   const uint32_t name = is_owner ? owner : pos;
   Reason added = add_family(lane, node, type_a, name);
   if (added == go_on) added = add_family(lane, node, type_aaaa, name);
-  // Only glue must not be left out (RFC 9471 §3.1).
+  // Addresses that do not fit are left out. Only missing glue truncates the answer (RFC 9471 §3.1).
   return added == is_full && selection != targets_glue ? go_on : added;
 }
 
@@ -136,7 +144,8 @@ AZIMUTH_INLINE uint32_t answer_static(Lane* lane, uint32_t found) {
   const Reason copied =
       copy_records(lane, lane->home + ref.data, ref.flags, label_pos(lane, 0), apex);
   if (copied == go_on) lane->answers += lane->copied;
-  // This may be a loop of aliases, which the other kernels stop before the answer is full.
+  // If a later alias of the chain does not fit, the query is passed and not truncated. It may be a
+  // loop of aliases, which the other kernels stop before the answer is full.
   return copied == is_full && lane->is_alias != 0 && lane->depth != 0 ? passed_name : copied;
 }
 
@@ -208,6 +217,7 @@ AZIMUTH_INLINE uint32_t find_answer(Lane* lane) {
   if (node_reason == is_delegated) return take_referral(lane);
 
   const uint32_t node = lane->node;
+  // The task stays a denial unless an RRset is found below.
   lane->task = task_deny;
   if (node == 0) {
     lane->result = offsetof(Counters, nxdomain);
@@ -229,8 +239,9 @@ AZIMUTH_INLINE uint32_t find_answer(Lane* lane) {
   return go_on;
 }
 
-// In a signed zone: adds the signatures of a steered RRset written at `from`, and notes the proofs
-// that the answer needs.
+// In a signed zone: adds the signatures of a steered or hinted RRset written at `from`, and notes
+// the proofs that the answer needs. The task is a denial here only if a policy had nothing for this
+// client.
 AZIMUTH_STEP secure_answer(Lane* lane, uint32_t from) {
   if (lane == nullptr) return passed_signed;
   if (lane->task == task_deny) return note_nodata(lane);
@@ -281,6 +292,7 @@ AZIMUTH_INLINE Reason follow_chain(Lane* lane) {
   return passed_name;
 }
 
+// Writes a referral: NS records, the DS or its denial, and addresses.
 AZIMUTH_INLINE Reason refer(Lane* lane) {
   Reason reason = write_servers(lane);
   if (reason == go_on && lane->dnssec_ok != 0) reason = secure_referral(lane);

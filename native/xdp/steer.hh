@@ -2,7 +2,11 @@
 //
 // Answers a steered name in the XDP program: it finds the policy's plan for the client (plan.hh),
 // picks endpoints (choose.hh), and writes their A, AAAA or CNAME records. Other types are passed to
-// the sockets.
+// the sockets. Start at `steer`, at the end.
+//
+// In a signed zone, each RRset that a policy can give, a "variant", is signed in advance. To keep
+// the variants few, the endpoints are divided into small sets, "bundles", and an answer takes all
+// its endpoints from one bundle. `load<T>(at)` is a reference, so assigning to it stores.
 #pragma once
 #include "xdp/affinity.hh"
 #include "xdp/plan.hh"
@@ -55,6 +59,7 @@ AZIMUTH_STEP is_repeated(Lane* lane, uint32_t ref, uint32_t count) {
   for (uint32_t i = 0; i < answers_max; i += 1) {
     if (i >= count) break;
     const uint64_t* other = &table_at<uint64_t>(lane->picked[i] + at);
+    // The XOR is 0 where the addresses agree. For IPv4 the masks keep only the first 4 octets.
     if ((((address[0] ^ other[0]) & masks[0]) | ((address[1] ^ other[1]) & masks[1])) == 0)
       return 1;
   }
@@ -72,7 +77,8 @@ AZIMUTH_INLINE bool may_repeat(Lane* lane) {
     if (i >= lane->picked_count) break;
     const uint64_t* words = &table_at<uint64_t>(lane->picked[i] + at);
     const uint64_t folded = (words[0] & masks[0]) ^ (words[1] & masks[1]);
-    // The top 6 bits of the product select one of 64 bits.
+    // Multiplying by `golden` hashes the address. The top 6 bits of the product select one of 64
+    // bits, and `twice` collects the bits that were selected before.
     const uint64_t bit = uint64_t{1}
                          << (static_cast<uint32_t>(folded ^ folded >> 32) * golden >> 26);
     twice |= seen & bit;
@@ -147,9 +153,11 @@ AZIMUTH_INLINE uint32_t find_tally(Lane* lane) {
   return word - policy_tallies_at + 1;
 }
 
-// Whether the answer must stay within one bundle (choose.ts R5), which matters only if its variants
-// are signed. A CNAME, and a hint in such a zone, has only one endpoint anyway.
+// Whether the answer must stay within one bundle. That is so if the policy has bundles for the
+// queried family, and the RRset has signed variants. A CNAME, and a signed address hint of SVCB or
+// HTTPS, has only one endpoint anyway.
 AZIMUTH_INLINE bool is_bundled(Lane* lane) {
+  // The flag for IPv6 is the bit after that for IPv4.
   const uint32_t bundled = static_cast<uint32_t>(PolicyFlag::BundledV4) << (lane->kind & 31);
   if ((table_at<Policy>(lane->policy).flags & bundled) == 0 || lane->kind == kind_cname)
     return false;
@@ -157,7 +165,8 @@ AZIMUTH_INLINE bool is_bundled(Lane* lane) {
   return has(flags, RRsetFlag::Steered) && has(flags, RRsetFlag::Variants);
 }
 
-// The hash of the name whose machines answer (N4 of src/serving/answer/affinity.ts).
+// Returns the hash by which the picker `name` assigns endpoints to a name. It is `hash`, that of
+// the owner, except that an ALIAS uses its target's, so that both get the same endpoints.
 AZIMUTH_INLINE uint32_t find_name_hash(Lane* lane, uint32_t policy_index, uint32_t hash) {
   const auto& policy = table_at<Policy>(policy_ref(lane, policy_index));
   if (!has(policy.flags, PolicyFlag::TargetHash)) return hash;
@@ -165,7 +174,9 @@ AZIMUTH_INLINE uint32_t find_name_hash(Lane* lane, uint32_t policy_index, uint32
   return table_at<uint32_t>(segment_at<Directory>(lane->root).steering + policy.name - 4);
 }
 
+// Runs any picker but `name`. `key` is the client's hash, or a random number.
 AZIMUTH_INLINE Reason choose_by_client(Lane* lane, uint32_t picker, uint32_t key, bool bundled) {
+  // The second octet of the plan's settings is the number of endpoints in an answer.
   const uint32_t answers = lane->settings >> 8 & 0xff;
   if (!bundled) return choose(lane, picker, answers, key);
   // Pick one endpoint, whose bundle supplies the others. For `all` and `independent`, a random pick
@@ -187,6 +198,8 @@ AZIMUTH_INLINE uint32_t pick_inline(Lane* lane, uint32_t local_policy, uint32_t 
       table_word(lane->zone + segment_at<Zone>(lane->zone).policies, local_policy);
   lane->endpoints = steering + segment_at<Steering>(steering).endpoints;
   lane->picked_count = 0;
+  // The pickers set `is_keyed` if the client's hash decides in a way that `lane->choices`, the
+  // number of candidates, does not show: by a draw, or by the choice of a group.
   lane->is_keyed = 0;
 
   const Reason planned = find_plan(lane, policy_index);
@@ -196,6 +209,7 @@ AZIMUTH_INLINE uint32_t pick_inline(Lane* lane, uint32_t local_policy, uint32_t 
   if (picker == Picker::Wrr && lane->stepped != 0 && lane->stepped_row != lane->row)
     return passed_steering;
 
+  // A sticky picker hashes the client's subnet, so that a client keeps its endpoints.
   const bool is_sticky = picker == Picker::Rendezvous || picker == Picker::Name;
   const uint32_t key = is_sticky ? sticky_key(lane) : lane->random;
   const bool bundled = is_bundled(lane);
@@ -205,7 +219,7 @@ AZIMUTH_INLINE uint32_t pick_inline(Lane* lane, uint32_t local_policy, uint32_t 
           : choose_by_client(lane, static_cast<uint32_t>(picker), key, bundled);
 
   const uint32_t used = is_single ? 1 : lane->picked_count;
-  // If the client's hash has excluded some endpoints, the scope must cover the hashed bits.
+  // If the client's hash has excluded some endpoints, the ECS scope must cover the hashed bits.
   if (is_sticky && (lane->is_keyed != 0 || lane->choices > used))
     narrow_scope(lane, keyed_scope(lane));
   return chosen;
@@ -216,8 +230,9 @@ AZIMUTH_STEP pick(Lane* lane, uint32_t local_policy, uint32_t hash, uint32_t is_
 }
 
 // Picks and writes the records of the zone's policy `local_policy`. An answer can use only one
-// policy, because the lane keeps the counts of only one. If it has nothing for this client, nothing
-// is written and `lane->has_cap` is set.
+// policy, because the lane keeps the counts of only one. If the policy has nothing for this client,
+// nothing is written, and `lane->has_cap` makes the caller write NODATA with a TTL that the policy
+// caps.
 AZIMUTH_INLINE Reason steer(Lane* lane, uint32_t local_policy) {
   if (lane->steered != 0) return passed_steering;
   const uint32_t type = lane->is_alias != 0 ? type_cname : lane->type;
@@ -230,7 +245,8 @@ AZIMUTH_INLINE Reason steer(Lane* lane, uint32_t local_policy) {
   if (picked != go_on) return picked;
 
   if (lane->picked_count == 0) {
-    // A denial holds for all clients, unless others may get this kind (`withheld`).
+    // `withheld` has a bit for each family that other clients may get although this one does not.
+    // Without that bit, the denial holds for all clients, and so has scope 0.
     if ((lane->withheld >> (lane->kind & 31) & 1) == 0) lane->scope = 0;
     lane->result = offsetof(Counters, nodata);
     lane->has_cap = 1;

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Drops queries of unknown clients while a processor gets more than it can answer, so that the queue of
-// the network card has room for the others. Also takes samples, as native/src/udp/sampler.hh does.
+// Drops queries of unknown clients while a processor gets more than it can answer, so that the
+// queue of the network card has room for the others. Also takes samples, as
+// native/src/udp/sampler.hh does: it copies the source network and name of an occasional query into
+// a ring in shared memory.
 //
 // An XDP program sees no queue and cannot put a frame aside. So each processor has a budget of
 // queries per second, which src/runtime/dataplane/xdp/budget.ts sets. All queries are charged to
@@ -13,7 +15,8 @@
 
 namespace azimuth::xdp {
 
-// Queries by which a processor may be ahead of its budget. The queue of a card has 512 frames or more.
+// Queries by which a processor may be ahead of its budget before it drops those of unknown clients,
+// and those with a valid cookie. The queue of a card has 512 frames or more.
 constexpr uint64_t ahead_unknown_max = 128;
 constexpr uint64_t ahead_cookie_max = 256;
 // Regular networks cause no more debt than this, so it is paid soon after they pause.
@@ -36,6 +39,8 @@ AZIMUTH_INLINE const volatile OverloadHead& overload_head() {
 // be checked.
 AZIMUTH_STEP shed(Lane* lane) {
   if (lane == nullptr) return 0;
+  // Each query costs `interval`, and the budget is spent until `budget_ns`. So `ahead` is the debt,
+  // as a time.
   const uint64_t interval = overload_head().xdp_interval_ns;
   const uint64_t now = fine_clock_ns();
   uint64_t ahead = lane->budget_ns > now ? lane->budget_ns - now : 0;
@@ -67,6 +72,9 @@ AZIMUTH_STEP sample(Lane* lane, uint32_t is_answered, uint32_t queries) {
   const uint32_t at = ring_at(load<const Constants>(value_of<MapNumber::constants>()).worker);
   auto& ring = overload_at<volatile SampleRing>(at);
 
+  // Time is divided into steps of about 2 ms, with at most one sample each. If this step has its
+  // sample, the gap until the next check doubles. Otherwise it shrinks, the more so the more steps
+  // have gone by.
   const uint32_t step = sample_step(clock_ns());
   const uint32_t steps = step - ring.taken_at;
   const uint32_t gap = steps == 0 ? lane->sample_gap * 2 + 1 : lane->sample_gap / steps / 2;

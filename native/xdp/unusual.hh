@@ -15,9 +15,11 @@ constexpr uint32_t extension_destination = 60;
 // These two put the destination address into `door`, the key of a listener (frame.hh). They return
 // the offset of the UDP header in the IP packet, or 0 if it has none.
 AZIMUTH_INLINE uint32_t find_udp_in_ipv4(uint8_t* ip, Door& door) {
+  // 0x1fff is the fragment offset. Only the first fragment has the UDP header.
   if (ip[9] != protocol_udp || (wire16(ip + 6) & 0x1fff) != 0) return 0;
   door.address[0] = octets<uint32_t>(ip + 16);
   door.link = uint64_t{4} << 48;
+  // The low 4 bits are the header's length in words.
   return (ip[0] & 15) * 4;
 }
 
@@ -28,6 +30,8 @@ AZIMUTH_INLINE uint32_t find_udp_in_ipv6(uint8_t* ip, Door& door) {
   const uint32_t next = ip[6];
   if (next == protocol_udp) return ipv6_size;
 
+  // One extension header is skipped. In a fragment header, the offset is above 3 low bits, so a
+  // value below 8 is the first fragment. The others give their length in units of 8 octets, less 1.
   uint8_t* extension = ip + ipv6_size;
   if (extension[0] != protocol_udp) return 0;
   if (next == extension_fragment) return wire16(extension + 2) < 8 ? ipv6_size + 8 : 0;
@@ -56,6 +60,7 @@ AZIMUTH_INLINE void count_unusual(xdp_md* context, Lane* lane) {
   uint8_t* udp = frame + below<4096>(ethernet_size + udp_at);
   if (udp + udp_size > end) return;
 
+  // The key has the destination port, but no MAC address and no VLAN, so it matches any of them.
   door.station_port = uint64_t{octets<uint16_t>(udp + 2)} << 48;
   door.link |= context->ingress_ifindex;
   const DoorValue* value = find_door(door);

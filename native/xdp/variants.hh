@@ -13,10 +13,13 @@ namespace azimuth::xdp {
 // Offset of the original TTL in the RDATA of an RRSIG (RFC 4034 §3.1).
 constexpr uint32_t original_ttl_at = 4;
 
-// Returns the block of signatures of the found RRset, or 0 (T10 of src/base/layout/table.ts).
+// Returns the absolute ref of the block with the signed variants of the found RRset, or 0 if it has
+// none (T10 of src/base/layout/table.ts).
 AZIMUTH_INLINE uint32_t find_variants(Lane* lane) {
   if (!has(table_at<RRsetRef>(lane->found).flags, RRsetFlag::Variants)) return 0;
   const auto& node = table_at<Node>(lane->node);
+  // A node is followed by its RRsetRefs, its owner, and then, aligned to 4, a list with the offset
+  // of a block for each RRsetRef.
   const uint32_t refs = lane->node + sizeof(Node);
   const uint32_t list =
       (refs + node.rrset_count * uint32_t{sizeof(RRsetRef)} + node.owner_size + 3) & ~3u;
@@ -32,6 +35,7 @@ AZIMUTH_STEP hash_record(Lane* lane, uint32_t at, uint32_t seed) {
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < 512; i += 4) {
     if (i >= size) break;
+    // The mask clears the octets after the end of the RDATA.
     hash = hash_word(hash, load<uint32_t>(message_at(lane, from + i)) & first_octets(size - i));
   }
   lane->variant = add_record(lane->variant, hash);
@@ -55,6 +59,9 @@ AZIMUTH_STEP find_variant(Lane* lane, uint32_t block, uint32_t from) {
   }
 
   const VariantHash hash = lane->variant;
+  // The block has a head, the keys, a "pilot" for each hash bucket, and entries of `stride` octets.
+  // A pilot is a number chosen so that no two variants get the same place. Records that were never
+  // signed get some place too, so the entry's hash is compared.
   const uint32_t pilots = block + sizeof(Variants) + head.key_count * uint32_t{sizeof(VariantKey)};
   const uint32_t place =
       place_of(hash.low, table_word(pilots, hash.high & head.bucket_mask), count);
@@ -72,10 +79,13 @@ AZIMUTH_STEP write_signature(Lane* lane, uint32_t covered, uint32_t key, uint32_
   if (!fits(lane, rr_head_size + size)) return lacks_room(lane);
 
   const uint32_t to = lane->at;
+  // The first 10 octets are owner pointer, type, class and TTL.
   __builtin_memcpy(message_at(lane, to), message_at(lane, covered), 10);
   write_u16(lane, to + 2, type_rrsig);
   write_u16(lane, to + 10, size);
   lane->at = to + rr_head_size;
+  // A VariantKey begins with the fixed fields of the RRSIG. The signer's name and the signature
+  // follow.
   append(lane, key, rrsig_fields_size);
   append(lane, lane->zone + zone.apex, zone.apex_size);
   append(lane, signature, signature_size);
@@ -93,6 +103,7 @@ AZIMUTH_STEP sign_steered(Lane* lane, uint32_t from) {
   const uint32_t keys = table_at<Variants>(block).key_count;
   uint32_t key = block + sizeof(Variants);
   uint32_t signature = entry + sizeof(VariantEntry);
+  // The TTL must not exceed the original TTL that was signed.
   cap_ttls(lane, from, swap32(table_at<uint32_t>(key + original_ttl_at)));
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < variant_keys_max; i += 1, key += sizeof(VariantKey)) {
@@ -104,7 +115,8 @@ AZIMUTH_STEP sign_steered(Lane* lane, uint32_t from) {
   return go_on;
 }
 
-// Notes the record that denies the steered type found.
+// For a policy that has nothing for this client: notes the name's second NSEC, which omits the
+// queried type. In the block, it follows a field for an NSEC3 hash.
 AZIMUTH_INLINE Reason note_nodata(Lane* lane) {
   const uint32_t block = find_variants(lane);
   if (block == 0) return passed_signed;

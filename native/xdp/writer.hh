@@ -9,8 +9,10 @@ namespace azimuth::xdp {
 
 // Octets of an RR in front of its RDATA: owner pointer, type, class, TTL (at 6), RDLENGTH (at 10).
 constexpr uint32_t rr_head_size = 12;
+// The two top bits that mark a compression pointer, and the mask of its offset.
 constexpr uint32_t pointer = 0xc000;
 constexpr uint32_t pointer_max = 0x3fff;
+// A fixup is a compression pointer in stored RDATA, which must be set after the copy.
 constexpr uint32_t fixups_max = 64;
 // RRs that an answer has room for, each with a pointer and its head.
 constexpr uint32_t records_max = answer_size_max / rr_head_size;
@@ -25,6 +27,7 @@ AZIMUTH_INLINE uint64_t wire_words(uint32_t a, uint32_t b, uint32_t c, uint32_t 
   return swap64(uint64_t{a << 16 | b} << 32 | (c << 16 | d));
 }
 
+// Whether `size` more octets fit, with room left for OPT (`reserve`).
 AZIMUTH_INLINE bool fits(Lane* lane, uint32_t size) {
   return lane->at + size + lane->reserve <= lane->limit;
 }
@@ -64,7 +67,8 @@ AZIMUTH_STEP cap_ttls(Lane* lane, uint32_t from, uint32_t cap) {
     if (at >= lane->at) break;
     uint32_t& ttl = load<uint32_t>(message_at(lane, at + 6));
     const uint64_t record_ttl = swap32(ttl);
-    // As a mask: with a branch the verifier would walk both ways for each record.
+    // min(record_ttl, cap): `mask` is all ones if the TTL is at most the cap, else 0. With a branch
+    // the verifier would walk both ways for each record.
     const uint64_t mask = 0 - at_most(record_ttl, cap);
     ttl = swap32(static_cast<uint32_t>((record_ttl & mask) | (cap & ~mask)));
     at = next_record(lane, at);
@@ -72,7 +76,8 @@ AZIMUTH_STEP cap_ttls(Lane* lane, uint32_t from, uint32_t cap) {
   return 0;
 }
 
-// Appends octets of the table. Whether they fit is for the caller to check.
+// Appends octets of the table. The caller must check that they fit. It copies whole words, so up to
+// 7 octets after the end are overwritten too.
 AZIMUTH_STEP append(Lane* lane, uint32_t from, uint32_t size) {
   if (lane == nullptr) return 0;
   const uint32_t to = lane->at;
@@ -124,6 +129,8 @@ AZIMUTH_STEP copy_rrset(Lane* lane, uint32_t rrset, uint32_t owner, uint32_t ape
 // The RRset of signatures that follows an RRset (T5 of src/base/layout/table.ts).
 AZIMUTH_INLINE uint32_t signatures_at(uint32_t rrset) {
   const auto& head = table_at<RRset>(rrset);
+  // The RRs are padded to an even size, each fixup has 2 octets, and the next RRset is aligned to
+  // 4.
   const uint32_t size = head.length + (head.length & 1u) + head.fixup_count * 2u;
   return (rrset + uint32_t{sizeof(RRset)} + size + 3) & ~3u;
 }
