@@ -43,7 +43,10 @@ export function isCheckout(config: string, namesRemoteServer: boolean): boolean 
   }
 }
 
-/** Limits the files that may be read. Undefined allows all. */
+/**
+ * The folders and files that a configuration from an untrusted source may read. Undefined allows
+ * all.
+ */
 type Bounds = FileBounds | undefined;
 
 /** Checks those secrets and certificates of the shared sections that exist on this machine. */
@@ -57,6 +60,7 @@ export function findPresentFileFaults({ state }: Loaded, bounds: Bounds): readon
   const faults = sharedFileFaults({
     keys: state.keys.filter(({ secretFile }) => present.has(secretFile)),
     remotes: state.remotes.map(({ tls, ...remote }) => {
+      // `own` is the client certificate that this server presents to the remote.
       const hasCertificateAndKey =
         tls?.own && present.has(tls.own.certificate) && present.has(tls.own.key);
       const own = hasCertificateAndKey ? tls.own : undefined;
@@ -87,6 +91,8 @@ export function listLeftToServers(loaded: Loaded, bounds: Bounds): string[] {
   if (!hasStrategies(loaded)) {
     for (const { strategy } of state.policies) if (strategy) unchecked.push(`strategy ${strategy}`);
   }
+  // A map that learns resolvers needs `node.reportAgent`, and each server has its own `node`
+  // section.
   if (node.edns.reportAgent === "" && state.maps.some((map) => map.learnsResolvers))
     unchecked.push("node.reportAgent");
   return [...new Set(unchecked)];
@@ -118,6 +124,7 @@ export function withoutAbsentFiles(map: GeoMap, bounds: Bounds): GeoMap {
     cityFile: keepIfPresent(map.cityFile),
     countryFile: keepIfPresent(map.countryFile),
     asnFile: keepIfPresent(map.asnFile),
+    /** Rules by AS number cannot be compiled without the ASN database. */
     asns: isPresent(map.asnFile) ? map.asns : [],
     latencyFile: keepIfPresent(map.latencyFile),
     resolverFile: keepIfPresent(map.resolverFile),

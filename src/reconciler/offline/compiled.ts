@@ -44,13 +44,18 @@ import { expiryFaults } from "../reload/expiries.ts";
 import { findPresentFileFaults, withoutAbsentFiles } from "./checkout-check.ts";
 
 export interface Compiled {
+  /** The configuration that was compiled. */
   readonly loaded: Loaded;
   readonly core: ControlCore;
+  /** The memory that holds the compiled table. */
   readonly memory: Memory;
   readonly publisher: Publisher;
   /** Passes a further event to the core, such as a forced state, and runs its effects. */
   feed(event: ControlEvent): void;
-  /** Adds the hidden policies that the ALIAS records of its zones need. */
+  /**
+   * Adds the hidden policies that the ALIAS records of its zones need. Each ALIAS is answered by
+   * such a policy, which the server generates.
+   */
   withAliases(state: DesiredState): DesiredState;
 }
 
@@ -98,6 +103,9 @@ export function compileAll(
   // A checkout is a copy of a cluster's shared configuration, on a machine that is none of its
   // servers.
   const isCheckout = anywhere || (!served && isCheckoutFile(config));
+  // Bounds limit the files that a configuration may read. Those of a checkout are known before
+  // loading. Those of a cluster's revision come from the loaded configuration. The operator's own
+  // configuration has none.
   const checkoutBounds = options.bounds ?? findCheckoutBounds(config);
   const loadOptions = { defaultCountryFile: defaultCountryFile(), served, anywhere, isCheckout };
   const loadResult = loadConfig(resolve(config), { ...loadOptions, bounds: checkoutBounds });
@@ -107,15 +115,15 @@ export function compileAll(
   const { stateFolder = loadResult.value.node.stateFolder } = options;
   // Two things are added from the state folder: the changes of steering through the API, and the
   // saved results of lookups.
-  const stored = anywhere ? null : applyStoredChanges(config, loadResult.value, stateFolder);
-  const mergedState = stored?.state ?? loadResult.value.state;
-  const resolved = addStoredLookups(
+  const storedChanges = anywhere ? null : applyStoredChanges(config, loadResult.value, stateFolder);
+  const mergedState = storedChanges?.state ?? loadResult.value.state;
+  const withLookups = addStoredLookups(
     resolve(config),
     mergedState,
     loadResult.value.node,
     stateFolder,
   );
-  const loaded = { ...loadResult.value, state: resolved.state };
+  const loaded = { ...loadResult.value, state: withLookups.state };
 
   const faultsOfFiles = isCheckout
     ? findPresentFileFaults(loaded, bounds)
@@ -125,7 +133,7 @@ export function compileAll(
   const { compiled, faults } = compileLoaded(compilable, { ...options, bounds });
 
   // Loading has checked the signature budget for the files alone. The changes from the store may
-  // exceed it.
+  // exceed it. Without a `node` section the limit is unknown, so nothing is checked.
   const { variantsMax } = signingOf(loaded.node);
   const faultsOfBudget = loaded.lacksNode
     ? []
@@ -136,8 +144,8 @@ export function compileAll(
     compiled: anywhere ? { ...compiled, loaded } : compiled,
     faults: [
       ...loadResult.faults,
-      ...(stored?.faults ?? []),
-      ...(anywhere ? [] : resolved.faults),
+      ...(storedChanges?.faults ?? []),
+      ...(anywhere ? [] : withLookups.faults),
       ...faultsOfBudget,
       ...faultsOfFiles,
       ...(isCheckout ? [] : expiryFaults(loaded.node, faultsOfFiles)),
@@ -146,6 +154,10 @@ export function compileAll(
   };
 }
 
+/**
+ * Compiles a loaded configuration in two steps: first its zones, maps and policies, and then the
+ * hidden policies of the ALIAS records that were found in the zones.
+ */
 export function compileLoaded(
   original: Loaded,
   options: CompileOptions,
@@ -206,7 +218,8 @@ export function compileLoaded(
   };
   const withAliases = (plain: DesiredState) => aliases.expand(plain, lookupContext);
 
-  // The subnets of regions come from maps that are in the table, so there may be two rounds.
+  // An ALIAS may need the subnets of a map's regions, which are known only once the map is in the
+  // table. So a second round may be needed.
   for (let round = 0; round < 2 && aliases.isOutdated(atMs); round += 1) {
     feed({ kind: "configured", now: 0, state: withAliases(state), ends, tableInForce: false });
   }
@@ -215,6 +228,9 @@ export function compileLoaded(
   return { compiled: { loaded, core, memory, publisher, feed, withAliases }, faults };
 }
 
+/**
+ * Returns a fault for each ALIAS that is answered with SERVFAIL. Its first note gives the reason.
+ */
 function findBrokenAliasFaults({ zones }: ControlCore, aliases: Aliases): Fault[] {
   return [...aliases.zones].flatMap(([apex, ids]) => {
     const details = ids.flatMap((id) => {
@@ -234,8 +250,11 @@ function findStore(stateFolder: string): StoreJob | undefined {
   return sizeOf(join(stateFolder, STORE_FILE)) > 0 ? { stateFolder } : undefined;
 }
 
+/** The inputs of the compilers that the core's effects do not carry. See also `CompileOptions`. */
 interface Sources {
+  /** Undefined if no rows of the store are to be applied. */
   readonly store: StoreJob | undefined;
+  /** Finds the file with the saved dynamic updates of a zone. */
   readonly updatesOf: UpdatesFinder;
   readonly isCheck: boolean;
   readonly zoneText: Uint8Array | undefined;
@@ -265,6 +284,7 @@ function runEffect(
         isSecondary: !isPrimary(zone),
         verifiesZonemd: verifiesZonemd(zone),
         isCheck,
+        /** No earlier version of the zone is in the table, so the result must be complete. */
         known: null,
         store: isPrimary(zone) ? store : undefined,
         updates: updatesOf(zone),

@@ -22,10 +22,12 @@ import type { StrategyAnswer, StrategyInput } from "../../steering/plugins/strat
 import { suggestionText } from "../../steering/resource/suggest.ts";
 import type { Compiled } from "./compiled.ts";
 
+/** The scores of the POPs, with one entry for each `StrategyInput`, in the same order. */
 type Scores = readonly StrategyAnswer["scores"][];
 
 /** A thread that has loaded the strategies. */
 interface StrategyRunner {
+  /** The names of the loaded strategies. */
   readonly names: readonly string[];
   score(inputs: readonly StrategyInput[]): Promise<Scores | { readonly error: string }>;
   close(): Promise<void>;
@@ -42,7 +44,7 @@ export interface Scorer {
 
 /**
  * Creates the scorer of a compiled configuration. Its thread starts only when there is something to
- * score.
+ * score. `now` reads the core's clock, and `answerMs` is how long the thread may take to answer.
  */
 export function createScorer(
   compiled: Compiled,
@@ -51,15 +53,16 @@ export function createScorer(
 ): Scorer {
   const { core, loaded } = compiled;
   const folder = loaded.node.strategiesFolder;
-  let opened: ReturnType<typeof openStrategies> | null = null;
+  let opening: ReturnType<typeof openStrategies> | null = null;
   return {
     async score() {
+      // A question is the input for one call of a strategy.
       const questions = listStrategyQuestions(core);
       // Without a folder of strategies, a server ranks by distance too.
       if (questions.length === 0 || folder === null) return null;
 
-      opened ??= openStrategies(folder, answerMs);
-      const strategies = await opened;
+      opening ??= openStrategies(folder, answerMs);
+      const strategies = await opening;
       const refuse = (error: string) => ({ refusal: `strategies in ${folder}: ${error}` });
       if ("error" in strategies) return refuse(strategies.error);
 
@@ -69,7 +72,7 @@ export function createScorer(
       return null;
     },
     async close() {
-      const strategies = await opened;
+      const strategies = await opening;
       if (strategies !== null && !("error" in strategies)) await strategies.close();
     },
   };
@@ -81,9 +84,9 @@ export async function checkStrategies({ core, loaded }: Compiled): Promise<reado
   const folder = node.strategiesFolder;
   const policiesWithStrategy = state.policies.filter(({ strategy }) => strategy !== undefined);
   // Returns one fault for each policy with a strategy, in the order of `policiesWithStrategy`.
-  const createReferenceFaults = (why: (name: string) => string): readonly Fault[] =>
+  const createReferenceFaults = (explainCause: (name: string) => string): readonly Fault[] =>
     policiesWithStrategy.map(({ id, strategy }) => {
-      const detail = `policy ${id}: strategy ${strategy} cannot run, because ${why(strategy!)}`;
+      const detail = `policy ${id}: strategy ${strategy} cannot run, because ${explainCause(strategy!)}`;
       return fault("CONFIG_REFERENCE", placeOf(["policies", id, "strategy"]), detail);
     });
 
@@ -101,10 +104,12 @@ export async function checkStrategies({ core, loaded }: Compiled): Promise<reado
   try {
     const { names } = strategies;
     // A fault is made for every policy, and kept only if its strategy is not among the loaded ones.
-    const unknown = createReferenceFaults(
+    const faultsOfAllPolicies = createReferenceFaults(
       (name) => `${folder} has no strategy of that name${suggestionText(name, names)}`,
     );
-    const missing = unknown.filter((_, i) => !names.includes(policiesWithStrategy[i]!.strategy!));
+    const missing = faultsOfAllPolicies.filter(
+      (_, i) => !names.includes(policiesWithStrategy[i]!.strategy!),
+    );
     if (missing.length > 0) return missing;
 
     const scores = await strategies.score(listStrategyQuestions(core));
@@ -144,8 +149,8 @@ async function openStrategies(
 }
 
 /**
- * Returns the scores, or the first error. An error for an overflow pool is ignored, because the
- * built-in scorer then orders its POPs.
+ * Returns the scores, or the first error. An overflow pool takes the clients that full POPs cannot
+ * take. An error for such a pool is ignored, because the built-in scorer then orders its POPs.
  */
 function extractScores(
   inputs: readonly StrategyInput[],

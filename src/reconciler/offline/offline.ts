@@ -67,8 +67,8 @@ export interface CompileReport {
 /**
  * `azimuth check`: reads everything that a server would read, and reports all faults at once.
  * `anywhere` is set for a checkout: a copy of a cluster's configuration, whose servers are on other
- * machines. `distrust` helps to decide whether the check has `bounds`, which limit the files that
- * it may read.
+ * machines. `distrust` has the command's reasons to distrust the configuration, as in the check of
+ * a pull request. A distrusted configuration gets `bounds`, which limit the files that it may read.
  */
 export async function checkConfig(
   config: string,
@@ -82,14 +82,15 @@ export async function checkConfig(
   const { loaded } = compiled;
   const { state, placeOf } = loaded;
 
-  // The built-in database replaces a missing one. Advice on the regions of such a map would be
-  // wrong.
+  // If the database of a map is missing here, the map is compiled with the built-in one. Advice on
+  // its regions would be wrong, so it gets none.
   const incompleteMaps = anywhere ? state.maps.filter((map) => lacksMapFiles(map, bounds)) : [];
   const incompleteMapIds = new Set(incompleteMaps.map(({ id }) => id));
   const maps = new Map([...compiled.core.maps].filter(([id]) => !incompleteMapIds.has(id)));
 
-  // Without a `node` section the default limit applies, and only the servers know whether theirs is
-  // higher. Signing is not tried then.
+  // Without a `node` section, the default limit of signatures applies here, and only the servers
+  // know whether theirs is higher. So a configuration above that limit is no error, but signing is
+  // not tried.
   const isOverBudget =
     loaded.lacksNode &&
     computeSignatureBudget(state).signatures > signingOf(loaded.node).variantsMax;
@@ -106,6 +107,8 @@ export async function checkConfig(
   const faultsOfStrategies = skipsStrategies ? [] : await checkStrategies(compiled);
   const allFaults = [...faults, ...(signing?.faults ?? []), ...faultsOfStrategies];
 
+  // A map is coarse if it has a database file and one region for each country, and its distances do
+  // not follow the cables (`isRouted`).
   const coarseMaps = state.maps
     .filter(
       ({ isRouted, granularity, cityFile, countryFile }) =>
@@ -124,6 +127,7 @@ export async function checkConfig(
     summary: {
       zones: state.zones.length,
       pools: state.pools.length,
+      /** Hidden endpoints are generated for ALIAS records, and are not counted. */
       endpoints: compiled.core.endpoints.endpoints.filter(({ id }) => !isHidden(id)).length,
       maps: state.maps.length,
       policies: state.policies.length,
@@ -232,16 +236,19 @@ export async function explainConfig(
 
   // The core's clock stands at 0 until the tick below.
   const scorer = createScorer(compiled, () => 0);
-  const refused = await scorer.score();
+  const failure = await scorer.score();
   await scorer.close();
-  if (refused !== null) return { error: refused.refusal };
+  if (failure !== null) return { error: failure.refusal };
 
   compiled.feed({ kind: "tick", now: SCORED_AFTER_MS });
   const { memory, core, loaded } = compiled;
-  const signed = createToBeSignedPredicate(loaded.state.zones);
-  const explanation = createExplainer(memory, core, loaded.node.udpPayloadSizeMax, signed).explain(
-    query,
-  );
+  const isZoneToBeSigned = createToBeSignedPredicate(loaded.state.zones);
+  const explanation = createExplainer(
+    memory,
+    core,
+    loaded.node.udpPayloadSizeMax,
+    isZoneToBeSigned,
+  ).explain(query);
   return "error" in explanation ? explanation : { ...explanation, ...pickLookupWarnings(faults) };
 }
 
@@ -273,8 +280,10 @@ export async function explainPast(
   const memory = createMemory(
     Math.max(node.limits.tableMiB, Math.ceil(savedTable.octets / 2 ** 20)),
   );
-  const { header, ...read } = readTableFile(memory, savedTable.file, atSecs);
-  if (header === null) return { error: `${savedTable.file} cannot be read`, ...read };
+  // The other fields of the result explain why the file cannot be read.
+  const { header, ...failureDetails } = readTableFile(memory, savedTable.file, atSecs);
+  if (header === null) return { error: `${savedTable.file} cannot be read`, ...failureDetails };
   publishTable(memory, header);
+  // The null stands for the core, which a saved table does not have.
   return createExplainer(memory, null, node.udpPayloadSizeMax).explain(query);
 }

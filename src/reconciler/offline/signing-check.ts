@@ -50,15 +50,20 @@ export interface ZoneBudget {
   readonly steeredSignatures: number;
   /** The largest contributions to `steeredSignatures`. */
   readonly largestTerms: readonly BudgetTerm[];
-  /** The policies whose answers are bundled, so that fewer combinations need a signature. */
+  /**
+   * The policies whose answers are bundled: only endpoints of one fixed group can share an answer,
+   * so that fewer combinations need a signature.
+   */
   readonly bundledPolicies: readonly string[];
 }
 
 export interface SigningReport {
+  /** `node.signing.variantsMax`: the most signatures of steered answers. */
   readonly variantsMax: number;
   readonly zones: readonly ZoneBudget[];
 }
 
+/** The length of `largestTerms`. A term counts the signatures of one policy and record type. */
 const TERMS_MAX = 3;
 
 export function checkSigning(
@@ -69,6 +74,7 @@ export function checkSigning(
   const { image } = compiled.publisher;
   const { variantsMax } = signingOf(node);
   const faults: Fault[] = [];
+  // By algorithm number.
   const blankSigners = new Map<number, BlankSigner>();
   const placeOfZone = ({ file }: Zone): Fault["place"] =>
     file === "" ? placeOf(["zones"], "key") : { file, line: 0, column: 0 };
@@ -84,9 +90,12 @@ export function checkSigning(
     const { key, signer } = blankSigners.get(algorithm) ?? createBlankSigner(algorithm);
     blankSigners.set(algorithm, { key, signer });
 
+    // The zone is signed as with its first key, at time 0.
     const spec = signingSpecFromState(createFirstKeyState(policy, [key], 0));
     const tools = { signer, digest: sha256, createHash };
     const input = { inForce, source: null, spec, states: [state], nowSecs: 0, variantsMax };
+    // Signing has three steps. `prepareSigning` divides the work into parts. The callback signs
+    // them, and `finish` assembles the zone.
     const finish = prepareSigning(
       { ...input, isFlattened: sendsFlattened(zone, entry.policies) },
       tools,
@@ -97,6 +106,8 @@ export function checkSigning(
     for (const finding of signed.faults) faults.push({ ...finding, place: placeOfZone(zone) });
     if (signed.value === null) return null;
 
+    // `shards` has the signed records, `denial` the proofs of non-existence, and `signing.made` the
+    // number of signatures.
     const { shards, denial, signing } = signed.value;
     const signatures = signing!.made ?? 0;
     // The sum begins with the size of the signed shards, which is their last offset.
@@ -149,6 +160,9 @@ function createBlankSigner(algorithm: number): BlankSigner {
   return { key, signer: { sign, verify: () => true } };
 }
 
+/**
+ * Returns a fault if the used part of the table, plus the cost of all signing, exceeds `tableMiB`.
+ */
 function checkTableRoom({ loaded, publisher }: Compiled, budgets: readonly ZoneBudget[]): Fault[] {
   const { total, free } = arenaUse(publisher.image.arena);
   const neededMiB =
