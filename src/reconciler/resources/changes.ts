@@ -2,7 +2,8 @@
 /**
  * Carries out changes of steering resources (POPs, pools, policies and so on) for the API.
  * `prepare` checks a change and builds its transaction, `change` also commits it, and `dryRun` only
- * reports its effects. The module is imported at the first change.
+ * reports its effects. The module is imported at the first change. In a cluster, a *rollout* serves
+ * a new revision of the files, the *staged* one, to a part of the clients.
  */
 
 import { listText } from "../../base/common/list-text.ts";
@@ -51,7 +52,10 @@ type ChangeMethod<T> = (
 ) => Promise<T | Refused>;
 
 export interface Changes {
-  /** Commits nothing. The result is for `host.store.commit`, or for `also` of a change of a zone. */
+  /**
+   * Commits nothing. The caller passes the result to `host.store.commit`, or adds it to a change of
+   * a zone (in its field `also`), so that both are stored together.
+   */
   readonly prepare: ChangeMethod<PreparedChange>;
   /** Resolves when the change is served. */
   readonly change: ChangeMethod<Changed>;
@@ -60,17 +64,19 @@ export interface Changes {
 
 export interface ChangesOptions {
   /**
-   * Returns the state that a change is checked against, or null if the configuration in force lacks
-   * its written form.
+   * Returns the state that a change is checked against. Null if the stored rows cannot be read, or
+   * if the resources are not known as the files spell them.
    */
   present(): Present | null;
   /** Resolves when the store next delivers steering rows. */
   nextRows(): Promise<void>;
+  /** Aborted when the server stops. It ends the thread of a dry run. */
   readonly stop: AbortSignal;
 }
 
 export function createChanges(host: Host, { present, nextRows, stop }: ChangesOptions): Changes {
   const { store, data } = host;
+  // `inTurn(name, work)` runs the work of one name one at a time, in order.
   const inTurn = createTurns();
 
   // Checks a change against the present state. The result has `states` (before and after), and the
@@ -89,6 +95,7 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
     });
     if ("refusal" in checked) return checked;
 
+    // Null if the memory suffices to plan the policies after the change.
     const shortage = explainSteeringShortage(...checked.states);
     if (shortage !== null)
       return refused(422, `Nothing has changed: to plan the policies, ${shortage}.`);
@@ -96,6 +103,8 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
     const revision = data.node.cluster ? { revision: current.revision ?? 0 } : {};
     // An undo gets an entry in the history even if it writes nothing else.
     const needsHistory = checked.writes.length > 0 || options.author?.undoes !== undefined;
+    // An export writes the served configuration as new files. The history notes from which export
+    // the files in force come.
     const { exportNumber = 0, exportPoint } = current.merged.files.state;
     const resources = listFormerResources(current, checked);
     const entry = { by: "", ...options.author, exportNumber, exportPoint, resources };
@@ -120,8 +129,9 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
       const prepared = prepare(changes, options);
       return "refusal" in prepared ? prepared : addRolloutWarnings(host, prepared.states, prepared);
     },
-    // Any two changes conflict, so each begins only when the previous one is stored. The steps are
-    // to commit, to add the warnings of a rollout, and to raise serials.
+    // Changes run one at a time, because any two conflict in the store. Each is committed, gets the
+    // warnings of a rollout, and then raises serials. The caller waits for all of that. The next
+    // change waits only until this one is stored.
     change: (changes, options) =>
       new Promise((resolve) => {
         void inTurn("change", async () => {
@@ -138,7 +148,7 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
                 commitChange(host, prepareAgain, present),
               )
             : commitChange(host, prepareAgain, present);
-          // The caller gets the result once the change is served. The `true` is `isCommitted`.
+          // `committing` resolves once the change is served. The `true` below is `isCommitted`.
           resolve(
             committing.then(async (result) =>
               "refusal" in result
@@ -151,14 +161,15 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
             ),
           );
 
-          // The turn ends earlier, as soon as the store delivers rows. A failure reaches the caller
-          // through `resolve`.
+          // The next change may begin as soon as the store delivers rows, or the commit ends. A
+          // failure is ignored here, because it reaches the caller through `resolve`.
           await Promise.race([committing, nextRows()]).catch(() => {});
         });
       }),
     async dryRun(changes, options) {
       let states: Checked["states"] | undefined;
       const result = await inTurn("dry run", async () => {
+        // Takes in the latest rows of the store first.
         store.poll();
         const prepared = prepare(changes, options);
         if ("refusal" in prepared) return prepared;
@@ -189,6 +200,7 @@ function prepareWithOrphans(
 ): Checked | Refused {
   if (!options.prunes) return prepareChange(present, changes, options);
 
+  // The first pass is forced, because only the second one decides whether harm refuses the change.
   const unpruned = prepareChange(present, changes, { ...options, force: true });
   if ("refusal" in unpruned) return unpruned;
 
@@ -210,7 +222,8 @@ async function withTriedProbes(
   if (addresses.length > 0) log.info({ by: author?.by, addresses }, "a dry run has sent probes");
   if (failing.size === 0) return probes.length === 0 ? dryRun : { ...dryRun, probes };
 
-  // The first prediction assumed that these endpoints are healthy, so it is repeated.
+  // The first prediction assumed that these endpoints are healthy, so it is repeated. Its `impact`
+  // is dropped, because the new prediction may have none.
   const { impact: _, ...rest } = dryRun;
   const predicted = await services.get(impactService).predict({ states, tried: failing });
   const warnings = [...new Set([...dryRun.warnings, ...predicted.warnings])];
@@ -271,14 +284,15 @@ function warnOfLostTargets(
   host: Host,
   { states: [before], steered: changed, resources }: Checked,
 ): string[] {
-  const put = [...changed].flatMap(([apex, steered]) => {
+  // The zones whose steered names change, each with its new names.
+  const changedZones = [...changed].flatMap(([apex, steered]) => {
     const zone = findZoneByApex(before, apex);
     return zone ? { ...zone, steered } : [];
   });
   const owners = resources.filter(({ kind }) => kind === "names").map(({ id }) => id);
   return [
-    ...reviewAliasesOfZones(host, before, { removed: [], put }),
-    ...reviewCnames(host.memory, host.loop.core.desired, put, owners),
+    ...reviewAliasesOfZones(host, before, { removed: [], put: changedZones }),
+    ...reviewCnames(host.memory, host.loop.core.desired, changedZones, owners),
   ];
 }
 
@@ -287,8 +301,8 @@ function listFormerResources({ merged }: Present, { resources }: Checked): Forme
   return resources.map((after) => {
     const { kind, parent, id, value, note } = readResource(merged, after);
     const inFiles = findValueInView(merged.files, after);
-    // The ETag is that of the value after the change. `inFiles` is kept only if the files differ
-    // from the former value.
+    // The ETag is that of the value after the change, or null after a deletion. `inFiles` is kept
+    // only if the files differ from the former value.
     const etag = after.value === null ? null : after.etag;
     return { kind, parent, id, value, note, etag, ...(!isSame(inFiles, value) && { inFiles }) };
   });
@@ -303,6 +317,7 @@ async function tryChange(
   stop: AbortSignal,
   shownPolicy: string | undefined,
 ): Promise<DryRun | Refused> {
+  // Null if the change affects no steered name. There is no report then.
   const job = createTrialJob(configuration.state.loaded.node, states);
   const predicting = services.get(impactService).predict({ states });
   // Each comparison has a thread with its own copy of the maps. If memory is tight, they run one
@@ -358,7 +373,9 @@ async function commitChange(
         : prepared.keys.flatMap((key) => store.reader.get({ scope, key }) ?? []);
     if (writes.length > 0)
       return { transaction: { reads, writes, ...(revision !== undefined && { revision }) } };
-    // Writing the rows again would make them newer than an export that has them.
+    // Nothing is written, and the caller waits for the newest of these rows instead. Writing them
+    // again would make them newer than an export that has them. Version 0 means that there is no
+    // such row.
     const version = unchangedRows.reduce((latest, row) => Math.max(latest, row.version), 0);
     return version === 0 ? { declined: null } : { repeats: { version, scopes: [scope] } };
   });
@@ -367,6 +384,7 @@ async function commitChange(
   if (result.kind === "declined" && result.value !== null) return result.value;
 
   const { resources, warnings } = lastPrepared!;
+  // The servers that do not serve the change, by their own reports.
   const reported = result.kind === "done" ? result.unserved : [];
   const unserved =
     unchangedRows.length > 0
@@ -376,9 +394,10 @@ async function commitChange(
 }
 
 /**
- * Lists the servers that do not serve rows which were stored earlier. Servers report only their
- * latest failure, which may belong to other rows. So this server checks the rows itself, for the
- * failures that all servers share.
+ * For a change that only repeats stored `rows`: lists the servers that do not serve them. Servers
+ * report only their latest failure, which may belong to other rows. So this server checks the rows
+ * itself. If they fail here, this server alone is listed. Otherwise the result is `reported`,
+ * without the failures of other rows.
  */
 function listUnservedForRepeat(
   { data, loop }: Host,
@@ -391,6 +410,7 @@ function listUnservedForRepeat(
 
   const [reason] = listRowFailures(rows.map(({ key }) => key));
   if (reason !== undefined) return [{ name: data.node.name, reason, isAbsent: false }];
+  // Servers that are absent have reported no failure, so there is nothing to filter.
   if (reported.every(({ isAbsent }) => isAbsent)) return reported;
 
   // A server that only reports the failure of other rows does serve these, so it is left out.
@@ -411,7 +431,9 @@ async function raiseSerials(
   const raise = async (apex: string): Promise<readonly string[]> => {
     const serialAbove = loop.signing.sourceSerial(apex);
     if (serialAbove === null) return [];
+    // An empty change of the zone, which only raises its serial above the served one.
     const change = { serial: null, sets: [], records: [], by: "API", serialAbove };
+    // `isSaved` means that the change is stored, even if it is not served everywhere yet.
     const { outcome, isSaved, reason } = await transfer.change(apex, change);
     if (outcome === "done" || isSaved) return [];
     return [
@@ -458,6 +480,8 @@ async function commitReplacing(
       return replaceRefusal("One change can replace records of one zone only.");
 
     const { apex, steered, sets } = zone;
+    // `sets` has the RRsets to delete, which have no RDATA. `steered` has the zone's new steered
+    // names.
     const change = {
       steered,
       sets,
@@ -503,6 +527,7 @@ function listReplacedRecords(
   });
 }
 
+/** The most RRsets that a warning lists. */
 const NAMED_MAX = 10;
 
 function describeReplacement(zone: { sets: readonly RRset[]; isCovered: boolean }): string {

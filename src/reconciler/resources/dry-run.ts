@@ -22,8 +22,9 @@ import type { TrialReport } from "./types.ts";
 type States = readonly [before: DesiredState, after: DesiredState];
 
 /**
- * The input of workers/trial.ts. The states have no zones: `homes` has their apexes and DNSSEC
- * settings.
+ * The input of workers/trial.ts. Each version has some steered `names`, and a `state` with only the
+ * resources that they depend on. That state has no zones: `homes` has the apex and DNSSEC settings
+ * of each zone.
  */
 export interface TrialJob {
   readonly node: NodeConfig;
@@ -42,7 +43,10 @@ export interface TrialJob {
  * Each takes a fraction of a second.
  */
 const CASES_MAX = 20;
-/** The most unchanged names of one zone and policy that the report lists. */
+/**
+ * Of the names that keep their steering, the most that are sampled for one zone and one kind of
+ * steering.
+ */
 const ALIKE_MAX = 10_000;
 /** The thread has the lowest priority, so it is slow on a busy server. */
 const DEADLINE_MS = 300_000;
@@ -55,12 +59,15 @@ export function createTrialJob(
   node: NodeConfig,
   states: States,
 ): (TrialJob & { leftOut: number }) | null {
-  // If POPs, maps or loads differ, any policy may be affected, and `changedPolicies` is null.
+  // One function for the state before the change, and one for the state after it.
   const extractors = states.map(createStateExtractor);
+  // If POPs, maps or loads differ, any policy may be affected, and `changedPolicies` is null.
   const [old, next] = states.map(({ pops, maps, loads = [] }) => [pops, maps, loads]);
   const changedPolicies = sameLargeValues(old!, next!) ? findChangedPolicies(...states) : null;
-  // `sample.names` has the steered names before and after. `sample.more` counts, for a sampled
-  // owner, the unchanged names that it stands for.
+  // A zone may have a huge number of names, so a sample is taken: all names whose steering changes,
+  // and some of those that use a changed policy, which the callback selects. `sample.names` has two
+  // lists: before and after. `sample.more` counts, for a sampled owner, the further names that it
+  // stands for.
   const sample = sampleNames(states[0].zones, states[1].zones, ALIKE_MAX, (steering) =>
     steering.some(({ policy }) => changedPolicies?.has(policy) ?? true),
   );

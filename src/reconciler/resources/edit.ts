@@ -4,8 +4,10 @@
  * resource, and its base: the value that the configuration files had at that time. A pool has one row for its
  * settings, and one for each endpoint.
  *
- * The changes are first applied to a draft of the served values, and the rows are derived from that. prepare.ts
- * checks whether the result is valid.
+ * The changes are first applied to a draft of the served values, and the rows are derived from
+ * that. prepare.ts checks whether the result is valid. An *export* writes the served configuration
+ * as new files, which so *take up* the changes of the rows. A *rollout* serves a new revision of
+ * the files, the *staged* one, beside the one in force.
  */
 import { parseEntityTags } from "../../runtime/http/condition.ts";
 import type { Merged } from "../../state/merge/steering/merge.ts";
@@ -73,7 +75,7 @@ export interface Edit {
 /** The served values, with the changes of the request applied so far. */
 interface Draft extends Values {
   sections: Sections;
-  /** The steered names of this request. */
+  /** The new values of the steered names that this request changes, by `keyText`. */
   readonly edited: Map<string, unknown>;
 }
 
@@ -119,8 +121,10 @@ function deriveRows(
   const rows = new Map<string, Override | null>();
   const held = new Map(input.held);
   // A changed endpoint is handled with its whole pool, so each resource is visited once.
-  for (const text of new Set(changes.map((change) => keyText(toWholeResourceKey(change))))) {
-    const key = resourceKeyFromText(text);
+  for (const resourceKeyText of new Set(
+    changes.map((change) => keyText(toWholeResourceKey(change))),
+  )) {
+    const key = resourceKeyFromText(resourceKeyText);
     const poolValues = key.kind === "pools" ? listPoolValues(input, draft, key, requested) : null;
     const values = poolValues ?? [[key, normalizeValue(input, draft, key)] as const];
 
@@ -128,13 +132,14 @@ function deriveRows(
       const change = requested.get(keyText(rowKey));
       // A reset returns to the value of the files, so it deletes the row. The reset of a pool
       // covers its endpoints. A value of null is a deletion, which needs a row.
-      const isReset = (change ?? requested.get(text))?.reset === true;
+      const isReset = (change ?? requested.get(resourceKeyText))?.reset === true;
       const needsRow = !isReset && value !== undefined;
       rows.set(keyText(rowKey), needsRow ? createOverride(input, rowKey, value, change) : null);
     }
 
     if (poolValues !== null) forgetDeletion(input, key, rows);
-    held.delete(text);
+    // A resource that the request changes is no longer served from a held copy.
+    held.delete(resourceKeyText);
   }
   return { rows, held };
 }
@@ -144,17 +149,19 @@ const findStoredRow = ({ rows, resting }: EditInput, key: ResourceKey): Override
 
 /**
  * Handles a change of a pool that the API once deleted and the files have added again. A row's
- * `taken` lists its earlier changes that the files have taken over. The deletion is dropped from
- * that list, so that no rollback repeats it. The rows of the pool's endpoints are treated alike.
+ * `taken` lists its earlier changes that exported files have taken up, so that a rollback of the
+ * files can serve them again. The deletion is dropped from that list, so that no rollback repeats
+ * it. The rows of the pool's endpoints are treated alike. The altered rows are put into `rows`.
  */
 function forgetDeletion(
   input: EditInput,
   pool: ResourceKey,
   rows: Map<string, Override | null>,
 ): void {
-  // Returns true if it has dropped a deletion. It does so if the row has a value, does not differ
-  // from its base, and its last taken change is a deletion that is not marked `isAhead`.
-  const forget = (key: ResourceKey): boolean => {
+  // Drops the deletion from one row, and returns whether it has. It does so if the row has a value
+  // that equals the files, and the last change in `taken` is a deletion that the files in force
+  // have seen (not `isAhead`).
+  const dropDeletion = (key: ResourceKey): boolean => {
     const row = rows.has(keyText(key)) ? rows.get(keyText(key)) : findStoredRow(input, key);
     const lastTaken = row?.taken?.at(-1);
     if (
@@ -170,7 +177,8 @@ function forgetDeletion(
     return true;
   };
 
-  if (forget(pool)) for (const key of listResourceKeys(input, "endpoints", pool.id)) forget(key);
+  if (dropDeletion(pool))
+    for (const key of listResourceKeys(input, "endpoints", pool.id)) dropDeletion(key);
 }
 
 /**
@@ -181,6 +189,7 @@ function fieldRefusal(status: 400 | 404, key: ResourceKey, detail: string, ...be
   return refused(status, detail, [{ field, detail }]);
 }
 
+/** Refuses a malformed id, and a resource that is already in `requested`. */
 function refuseKey(
   change: ResourceChange,
   requested: ReadonlyMap<string, unknown>,
@@ -248,8 +257,9 @@ function computeNextValue(
   const current = findValueInView(draft, change);
   const value = set === undefined ? (change.value ?? null) : mergePatch(current, set);
 
-  // A patch needs an existing value. A deletion or reset may also concern a row that is not served.
-  // With `ifExists`, it may concern nothing at all.
+  // When the resource counts as missing depends on the change. A patch needs a served value. A
+  // deletion needs a served value or a suspended row, and for a reset any stored row will do. With
+  // `ifExists`, a deletion or reset needs nothing. A whole value may always create the resource.
   const isStored = [input.rows, input.suspended].some((rows) => rows.has(keyText(change)));
   const isKnown = current !== null || input.suspended.has(keyText(change)) || (reset && isStored);
   const isMissing = set !== undefined ? current === null : value === null && !isKnown && !ifExists;
@@ -257,6 +267,7 @@ function computeNextValue(
 
   if (reset) return { value: findValueInView(input.files, change) };
   if (value === null) return { value };
+  // An endpoint needs its pool.
   if (findValueInView(draft, toWholeResourceKey(change)) === null && kind === "endpoints") {
     return refuseMissingResource(input, toWholeResourceKey(change));
   }
@@ -297,6 +308,10 @@ function refuseShape(view: View, key: ResourceKey, value: unknown): Refused | nu
   );
 }
 
+/**
+ * Sets the value of a resource in the draft; null removes it. An endpoint is set by replacing its
+ * pool.
+ */
 function putIntoDraft(draft: Draft, key: ResourceKey, value: unknown): void {
   const { kind, parent, id } = key;
   if (kind === "names") draft.edited.set(keyText(key), value);
@@ -345,24 +360,28 @@ function listPoolValues(
 ): (readonly [ResourceKey, unknown])[] {
   const [before, pool] = [findValueInView(input.view, key), findValueInView(draft, key)];
   // If the pool is deleted, the endpoints that the staged revision gives it are deleted too.
-  const staged = pool === null && input.staged ? findValueInView(input.staged.files, key) : null;
+  const stagedPool =
+    pool === null && input.staged ? findValueInView(input.staged.files, key) : null;
+  // The ids of all endpoints that the pool has in any version: served or stored, after the change,
+  // in the files, or staged.
   const ids = new Set([
     ...listResourceKeys(input, "endpoints", key.id).map(({ id }) => id),
-    ...[pool, findValueInView(input.files, key), staged].flatMap((version) => [
+    ...[pool, findValueInView(input.files, key), stagedPool].flatMap((version) => [
       ...readWrittenEndpoints(version).keys(),
     ]),
   ]);
   const endpoints = [...ids].map((id) => ({ kind: "endpoints", parent: key.id, id }) as const);
 
   if (pool === null) {
-    // Endpoints that any files have had get a deletion row. Otherwise older files would bring them
-    // back, if an export takes up the deletion and the pool is then added again.
-    const isWritten = (endpoint: ResourceKey): boolean =>
+    // An endpoint gets a deletion row if the files in force or the staged ones have it, or if an
+    // export once took it up. Without that row, older files could bring it back after the pool is
+    // added again. Other endpoints need no row.
+    const wasEverInFiles = (endpoint: ResourceKey): boolean =>
       findValueInView(input.files, endpoint) !== null ||
-      readWrittenEndpoints(staged).has(endpoint.id) ||
+      readWrittenEndpoints(stagedPool).has(endpoint.id) ||
       findStoredRow(input, endpoint)?.taken !== undefined;
     const rows = endpoints.map(
-      (endpoint) => [endpoint, isWritten(endpoint) ? null : undefined] as const,
+      (endpoint) => [endpoint, wasEverInFiles(endpoint) ? null : undefined] as const,
     );
     return [[key, null], ...rows];
   }
@@ -370,6 +389,7 @@ function listPoolValues(
   // All rows are written if the pool is new, is served only as a held copy, or is reset.
   const rewritesAllRows =
     before === null || input.held.has(keyText(key)) || requested.get(keyText(key))?.reset;
+  // The first entry is for the settings of the pool, without its endpoints.
   const rows = [
     { key, old: omitPoolEndpoints(before), value: omitPoolEndpoints(pool) },
     ...endpoints.map((endpoint) => {
@@ -401,7 +421,7 @@ function createOverride(
   const { files, revision } = input;
   const old = findStoredRow(input, key);
   const note = change?.note;
-  // The value for the revision that is being rolled out, if that needs another one.
+  // Set only if the staged revision needs another base or value than the one in force.
   const other = applyToStagedRevision(input, key, { old, value, set: change?.set });
 
   const row: Override = {
@@ -420,9 +440,10 @@ function createOverride(
 }
 
 /**
- * Applies the same change to the revision that is being rolled out, and returns the result as
- * `Override.other`. The change is newer than that revision, so it wins conflicts. Returns undefined
- * if there is no rollout, or one row serves both versions.
+ * Applies the same change to the staged revision, and returns the result as `Override.other`. The
+ * change is newer than that revision, so it wins conflicts. Returns undefined if there is no
+ * rollout, or one row serves both versions. `old` is the stored row, `value` the new value for the
+ * revision in force, and `set` the patch of the request, if it has one.
  */
 function applyToStagedRevision(
   { files, view, staged }: EditInput,
@@ -436,26 +457,30 @@ function applyToStagedRevision(
   if (staged === null) return undefined;
 
   const base = computeOverrideBase(staged.files, key, value);
-  // An export that equals the files in force may have been edited to undo a change.
-  const mayUndo =
+  // With equal bases, one row serves both revisions, with one exception: the staged files are
+  // another export, and the operator may have edited it to undo the stored row.
+  const exportMayUndoRow =
     old !== undefined &&
     value !== null &&
     staged.files.state.exportNumber !== files.state.exportNumber;
-  if (base === computeOverrideBase(files, key, value) && !mayUndo) return undefined;
+  if (base === computeOverrideBase(files, key, value) && !exportMayUndoRow) return undefined;
 
-  // `stagedValue` is what the staged revision would serve without this change.
+  // `stagedValue` is what the staged revision would serve without this change. `settleRow` decides
+  // between the stored row and the staged files, and gives no row if the files win.
   const stored = staged.overrides.rows.get(keyText(key));
   const row = stored && settleRow({ ...staged, key, fits: true }, stored).row;
   const stagedValue = row === undefined ? rowValueIn(staged.files, key) : row.value;
   const valueInForce = rowValueIn(view, key);
-  // The values in force and staged before the first change during this rollout.
+  // The pair [value in force, staged value] before the first change during this rollout. Later
+  // changes take it over from the stored row.
   const began =
     (old?.other?.from === staged.revision && old.other.began) ||
     ([valueInForce, stagedValue] as const);
   // The result holds for the staged revision only.
   const span = { from: staged.revision, until: staged.revision + 1, began };
 
-  // An undo takes the change back in both versions.
+  // A whole value that returns to the one from before the first change is an undo. The staged
+  // revision then returns to its own former value.
   if (set === undefined && isSame(value, began[0]) && !isSame(value, valueInForce))
     return { ...span, base: computeOverrideBase(staged.files, key, began[1]), value: began[1] };
 
@@ -467,5 +492,6 @@ function applyToStagedRevision(
   const patch = key.kind === "pools" ? omitPoolEndpoints(set) : set;
   const isPatched = set !== undefined && key.kind !== "names" && merged !== null;
   if (value === null) return { ...span, base, value: null };
+  // `merged` is null if the merge leaves no resource. The new value is then used as it is.
   return { ...span, base, value: isPatched ? mergePatch(merged, patch) : (merged ?? value) };
 }

@@ -46,6 +46,7 @@ export function findSteeredNameErrors(
   states: readonly [before: DesiredState, after: DesiredState],
   replacesRecords: boolean,
 ): FieldError[] {
+  // The served zone without its signing, or null if the table does not have it.
   const header = sourceZone(table, currentRoot(control), nameFromText(key.parent)!);
   if (header === null) return [];
 
@@ -54,7 +55,8 @@ export function findSteeredNameErrors(
   const dropsAlias =
     replacesRecords &&
     replacesAlias(findSteeredRows(findZoneByApex(states[1], key.parent)?.steered ?? [], key.id));
-  // Each step drops the first label of the name, which is in wire format.
+  // Collects the RRsets of the name and of its ancestors up to the apex, except an ALIAS that the
+  // change deletes. Each step drops the first label of the name, which is in wire format.
   for (let name = owner; name.length >= header.apex.length; name = name.subarray(1 + name[0]!)) {
     const node = zoneNode(table, header, name);
     const isKept = ({ type }: RRset): boolean =>
@@ -144,6 +146,7 @@ export function findMapAndPlanErrors(
     const { id, granularity, networks, defaultLocation } = map;
     const files = { cityFile: "", countryFile: "", asnFile: "" };
     const bare: GeoMap = { id, ...files, granularity, networks, asns: [], defaultLocation };
+    // `placeNowhere` gives the faults an empty place, since the map is in no file.
     const { faults, regions } = compileMap({ map: bare, pops, place: placeNowhere("")([]) });
     report(pathText(["maps", id]), faults);
     const providers = map.splitsProviders ? PROVIDERS_MAX : 0;
@@ -171,7 +174,11 @@ export function findSignatureBudgetErrors(
   return [{ field: pathText(["policies", budget.largest!.policy]), detail }];
 }
 
-/** Estimates the regions that a database adds, from the compiled maps that use the same one. */
+/**
+ * Estimates the regions that a database adds. The built-in one adds one for each country, or two if
+ * the map is finer. A country file adds one for each country. For a city file, the compiled maps
+ * that use the same one are the guide.
+ */
 function estimateDatabaseRegions({ maps }: Pick<CoreView, "maps">, map: GeoMap): number {
   if (map.isBuiltin) return (map.granularity === "country" ? 1 : 2) * COUNTRIES_MAX;
   if (map.cityFile === "") return map.countryFile === "" ? 0 : COUNTRIES_MAX;

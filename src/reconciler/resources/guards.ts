@@ -27,16 +27,17 @@ const FILE_KEYS: Partial<Record<ResourceKind, readonly string[]>> = {
   policies: ["strategy"],
 };
 
-/** Values that name no file. */
+/** By key: the value that selects something built in, and so names no file. */
 const BUILTIN_VALUES: Readonly<Record<string, string>> = {
   country: "default",
   database: "builtin",
 };
 
 /**
- * Refuses command probes, and file names that the configuration does not use already. `views` are
- * the versions of the configuration in which a use counts. This holds for all roles, because only
- * the operator knows which files exist on every server and are meant for this purpose.
+ * Refuses rows that define a command probe, or name a file that the configuration does not already
+ * use under the same key. `views` are the versions of the configuration that are searched for such
+ * a use. This holds for all roles, because only the operator knows which files exist on every
+ * server and are meant for this purpose.
  */
 export function refuseFiles(
   views: readonly View[],
@@ -49,16 +50,16 @@ export function refuseFiles(
       return refused(403, detail, [{ field: pathText([...pathOfKey(key), "command"]), detail }]);
     }
 
-    for (const name of FILE_KEYS[key.kind] ?? []) {
-      const file = valueAt(row?.value, [name]);
-      if (file === undefined || file === BUILTIN_VALUES[name]) continue;
+    for (const fileKey of FILE_KEYS[key.kind] ?? []) {
+      const file = valueAt(row?.value, [fileKey]);
+      if (file === undefined || file === BUILTIN_VALUES[fileKey]) continue;
       const resources = views.flatMap((view) => [
         ...view.sections[key.kind as WrittenSection].values(),
       ]);
-      if (resources.some((other) => sameValue(valueAt(other, [name]), file))) continue;
+      if (resources.some((other) => sameValue(valueAt(other, [fileKey]), file))) continue;
 
-      const field = pathText([...pathOfKey(key), name]);
-      const detail = `${field} names a file on the server. The API accepts only files that the configuration already uses as ${name}. Add a new one in the configuration files.`;
+      const field = pathText([...pathOfKey(key), fileKey]);
+      const detail = `${field} names a file on the server. The API accepts only files that the configuration already uses as ${fileKey}. Add a new one in the configuration files.`;
       return refused(403, detail, [{ field, detail }]);
     }
   }
@@ -69,7 +70,10 @@ function isCommand(probe: unknown): boolean {
   return valueAt(probe, ["kind"]) === "command" || valueAt(probe, ["command"]) !== undefined;
 }
 
-/** The parts of the state that make the server send requests. */
+/**
+ * The parts of the state that make the server send requests. An entry of `loads` describes how the
+ * server reads the load of an endpoint.
+ */
 type Requests = Pick<DesiredState, "probes" | "pools" | "loads">;
 
 /**
@@ -91,10 +95,11 @@ export function refuseRequests(role: Role, before: Requests, after: Requests): R
   );
 }
 
+/** Refuses the first guarded use of a probe that did not exist before the change. */
 function refuseProbeUses(before: Requests, after: Requests): Refused | null {
   const known = listGuardedProbeUses(before);
-  for (const [text, { path, why }] of listGuardedProbeUses(after)) {
-    if (known.has(text)) continue;
+  for (const [useKey, { path, why }] of listGuardedProbeUses(after)) {
+    if (known.has(useKey)) continue;
     const field = pathText(path);
     const detail = `The role admin is needed for ${field}, because ${why}.`;
     return refused(403, detail, [{ field, detail }]);
@@ -103,8 +108,9 @@ function refuseProbeUses(before: Requests, after: Requests): Refused | null {
 }
 
 /**
- * Lists the uses of probes that need the role admin: those that send a secret, and those that an
- * endpoint overrides. The key identifies the destination and the request.
+ * Lists the uses of probes that need the role admin: those that send a secret, and those whose
+ * settings an endpoint overrides. The key is a JSON text of the probe's id, the destination and the
+ * overrides, so a use that differs in any of them is new.
  */
 function listGuardedProbeUses({ probes, pools }: Requests): ReadonlyMap<string, GuardedUse> {
   const byId = new Map(probes.map((probe) => [probe.id, probe]));
@@ -154,13 +160,16 @@ function addEndpointUses(
 
     const { v4, v6, host, target, probeAddress, probePort } = endpoint;
     const destination = [v4, v6, host, target, probeAddress, probePort];
-    const text = JSON.stringify([id, ...destination, endpoint.probe]);
+    const useKey = JSON.stringify([id, ...destination, endpoint.probe]);
     const path = ["pools", pool.id, "endpoints", endpoint.id];
-    uses.set(text, { path, why: hasSecrets ? describeSecretRisk(id) : READ_RISK });
+    uses.set(useKey, { path, why: hasSecrets ? describeSecretRisk(id) : READ_RISK });
   }
 }
 
-/** A discovery source may list any address later, so it is guarded like a new endpoint. */
+/**
+ * Refuses a new pair of a discovery source and the secrets of a probe or load. A source may list
+ * any address later, so it is guarded like a new endpoint.
+ */
 function refuseSourceUses(before: Requests, after: Requests): Refused | null {
   // Lists each pair of a discovery source and a secret. The text `why` also identifies the pair.
   const listSecretUses = ({ pools, probes, loads = [] }: Requests) =>
@@ -197,15 +206,16 @@ function refuseSourceUses(before: Requests, after: Requests): Refused | null {
  * address.
  */
 function refuseLoads(before: Requests, after: Requests): Refused | null {
+  // "" means no file, so the joined names are empty only if both files are unset.
   const hasSecret = after.loads?.some(({ tokenFile, key }) => tokenFile + key !== "");
   if (!hasSecret) return null;
 
-  const [known, next] = [planLoads([before]).targets, planLoads([after])];
+  const [knownTargets, newPlan] = [planLoads([before]).targets, planLoads([after])];
   // A target is an address and port from which load is read. Only a new target whose load has
   // credentials is refused.
-  for (const [id, use] of next.endpoints) {
-    const target = next.targets.get(use.key ?? "");
-    if (target === undefined || target.address === "" || known.has(target.key)) continue;
+  for (const [id, use] of newPlan.endpoints) {
+    const target = newPlan.targets.get(use.key ?? "");
+    if (target === undefined || target.address === "" || knownTargets.has(target.key)) continue;
     if (!target.load?.tokenFile && !target.load?.key) continue;
 
     const [pool, endpoint] = id.split("/") as [string, string];

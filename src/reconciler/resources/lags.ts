@@ -24,15 +24,22 @@ import { faultText } from "../desired/unserved-text.ts";
 
 export const NOT_COMBINED = "the server has no usable configuration or store, see `azimuth status`";
 
-/** A start reads all rows. Beyond this many keys, steered names are tracked by their zone alone. */
+/**
+ * Beyond this many keys, steered names are tracked by their zone alone. That happens at a start,
+ * which reads all rows.
+ */
 const KEYS_MAX = 20_000;
 /** Matches the key of a steered name, `names <apex> <owner>`, and captures all but the owner. */
 const OWNER_IN_KEY = /^(names \S+ ).*/;
-/** Each report goes to all servers, and has room for 50 lags of all kinds. */
+/**
+ * The most failures that get a lag of their own. A server's report of its lags goes to all servers,
+ * and has room for 50 lags of all kinds.
+ */
 const OWN_FAILURES_MAX = 20;
 /**
- * The most versions that are tracked for one key. If the key fails, they are too many for separate
- * lags, so one lag covers the dropped versions too.
+ * The most versions that are tracked for one key; older ones are merged. It is above
+ * OWN_FAILURES_MAX, so if such a key fails, its failures share one lag, which covers the merged
+ * versions too.
  */
 const VERSIONS_MAX = OWN_FAILURES_MAX + 1;
 
@@ -42,12 +49,19 @@ const VERSIONS_MAX = OWN_FAILURES_MAX + 1;
  */
 type MergedRows = Pick<Merged, "suspended" | "early"> | null;
 
+/** One transaction, by its version of the store, with the keys of its rows that have failed. */
 interface FailedChange {
   readonly version: number;
   readonly keys: string[];
   reason: string;
 }
 
+/**
+ * A change is first pending (`#pendingVersions`), and is forgotten once it is served. If it fails,
+ * it is also in `#lastFailures`, which share one open-ended lag: "all versions since N have
+ * failed". When a newer change follows, it moves to `#earlierFailures`, and has a lag for its
+ * version alone until `untilMs`.
+ */
 export class SteeringLags {
   readonly #serving: ServingView;
   readonly #now: () => number;
@@ -68,6 +82,7 @@ export class SteeringLags {
 
   /** Starts to track rows that have arrived from the store. */
   note(rows: Iterable<Pick<Row, "key" | "version">>): void {
+    // The open-ended lag would make the new rows look failed too.
     this.#moveToEarlierFailures(this.#lastFailures);
     this.#lastFailures = [];
 
@@ -109,7 +124,8 @@ export class SteeringLags {
   #listPendingLags(merged: MergedRows): Lag[] {
     const verdict = judgeRows(merged, this.#pendingVersions, this.#serving);
     const failed = findFailedChanges(this.#pendingVersions, verdict);
-    // The keys with a version that has not failed, and the range of such versions.
+    // The keys that have a version which has not failed, each with the last such version.
+    // `firstUnfailed` and `lastUnfailed` are the range of all these versions.
     const unfailed = new Map<string, number>();
     let [firstUnfailed, lastUnfailed] = [Number.POSITIVE_INFINITY, 0];
     for (const [key, versions] of this.#pendingVersions) {
@@ -122,11 +138,11 @@ export class SteeringLags {
     }
 
     // The latest failures share one open-ended lag. That fits any number of them, and release 0.4.0
-    // knows no other kind. With too many failures, that lag begins at the first one, because a
-    // false failure is better than a false success.
+    // knows no other kind.
     const ordered = [...failed.values()].sort((a, b) => a.version - b.version);
     // A failure is overtaken if a newer change has not failed. It leaves the shared lag, which
-    // would make that change look failed too.
+    // would make that change look failed too. With too many failures for separate lags, all stay in
+    // the shared one, because a false failure is better than a false success.
     const overtakenCount = ordered.findLastIndex(({ version }) => version < lastUnfailed) + 1;
     if (ordered.length <= OWN_FAILURES_MAX)
       this.#moveToEarlierFailures(ordered.splice(0, overtakenCount));
@@ -137,10 +153,10 @@ export class SteeringLags {
     if (first) lags.push({ scope: STEERING_SCOPE, since: first.version, reason: first.reason });
 
     // If some changes have failed, the others are judged again without them.
-    const isLate =
+    const hasPendingChanges =
       unfailed.size > 0 &&
       (failed.size === 0 ? verdict : judgeRows(merged, unfailed, this.#serving)).isLate;
-    if (isLate) lags.push({ scope: STEERING_SCOPE, since: firstUnfailed });
+    if (hasPendingChanges) lags.push({ scope: STEERING_SCOPE, since: firstUnfailed });
     else this.#stopTracking((version) => !failed.has(version));
 
     // The lowest version comes last, because `narrowed` of src/cluster/publish/follower-progress.ts
@@ -186,12 +202,12 @@ export class SteeringLags {
 
 /** Returns the failed changes, by version. */
 function findFailedChanges(
-  followed: ReadonlyMap<string, readonly number[]>,
+  pendingVersions: ReadonlyMap<string, readonly number[]>,
   { reasons, reasonForAll }: Verdict,
 ): ReadonlyMap<number, FailedChange> {
   const failed = new Map<number, FailedChange>();
   const add = (key: string, reason: string): void => {
-    for (const version of followed.get(key)!) {
+    for (const version of pendingVersions.get(key)!) {
       const change = failed.get(version) ?? { version, keys: [], reason };
       change.keys.push(key);
       failed.set(version, change);
@@ -199,7 +215,7 @@ function findFailedChanges(
   };
 
   for (const [key, reason] of reasons) add(key, reason);
-  if (reasonForAll !== null) for (const key of followed.keys()) add(key, reasonForAll);
+  if (reasonForAll !== null) for (const key of pendingVersions.keys()) add(key, reasonForAll);
   return failed;
 }
 
@@ -246,7 +262,8 @@ function judgeRows(
     if (kind === "maps") rowServing = serving.ofMap(id);
     if (kind === "names") rowServing = serving.ofSteeredName(parent, id, steering);
 
-    // The state of the steering as a whole is reported once, in `reasonForAll` and `isLate`.
+    // `ofSteeredName` may return the state of the whole steering itself. That is reported only
+    // once, in `reasonForAll` and `isLate`.
     if (rowServing === steering) rowServing = null;
 
     isLate ||= rowServing?.kind === "pending";
@@ -270,7 +287,10 @@ export function readMapFailure(serving: Serving | null): string | null {
   return serving?.kind === "failed" ? faultText(serving.faults[0]!) : null;
 }
 
-/** Returns the reason of a failure, or null if there is none. */
+/**
+ * Returns the reason of a failure, or null if there is none. `defaultReason` is for a failure
+ * without faults.
+ */
 function readReason(serving: Serving | null, defaultReason: string): string | null {
   return serving?.kind === "failed" ? (serving.faults[0]?.detail ?? defaultReason) : null;
 }

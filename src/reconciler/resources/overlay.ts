@@ -36,22 +36,31 @@ export function createOverlay(context: CombineContext): Overlay {
     [...filterSteeredZones(zones).values()].sort((a, b) => compareByCodeUnits(a.apex, b.apex)),
   );
 
-  let last: {
+  // The cache of `merged`: its last arguments and result.
+  let lastMerge: {
     readonly overrides: Overrides;
     readonly revision: number | undefined;
     /** The keys are the apexes of the zones in which overrides have steered names. */
     readonly apexes: ReadonlyMap<string, unknown>;
     readonly merged: Merged;
   } | null = null;
-  let earlier: (Earlier & { readonly merged: Merged }) | undefined;
+  // The cache of `extend`: its last result, and the merge that it was made from. `withCombined`
+  // reuses the unchanged parts.
+  let lastExtended: (Earlier & { readonly merged: Merged }) | undefined;
 
   const merged: Overlay["merged"] = (state, overrides, revision) => {
-    if (last?.overrides === overrides && last.revision === revision) {
-      const { files, view } = last.merged;
-      if (files.state === state) return last.merged;
-      if (hasSameSteeringInput(files.state, state, last.apexes)) {
-        const reused = { ...last.merged, files: { ...files, state }, view: { ...view, state } };
-        last = { ...last, merged: reused };
+    // With the same overrides and revision, the last merge is reused: as it is for the same state,
+    // or with the new state put in if only unsteered zones differ.
+    if (lastMerge?.overrides === overrides && lastMerge.revision === revision) {
+      const { files, view } = lastMerge.merged;
+      if (files.state === state) return lastMerge.merged;
+      if (hasSameSteeringInput(files.state, state, lastMerge.apexes)) {
+        const reused = {
+          ...lastMerge.merged,
+          files: { ...files, state },
+          view: { ...view, state },
+        };
+        lastMerge = { ...lastMerge, merged: reused };
         return reused;
       }
     }
@@ -59,25 +68,29 @@ export function createOverlay(context: CombineContext): Overlay {
     const zones = listSteeredZones(state.zones);
     const apexes = RowMap.from(overrides.rows).names;
     const result = mergeSteering(viewOfFiles(state, zones), overrides, revision, context);
-    last = { overrides, revision, apexes, merged: result };
+    lastMerge = { overrides, revision, apexes, merged: result };
     return result;
   };
 
   return {
     merged,
     extend(state, overrides, revision) {
+      // `written` has the resources as the files spell them. Without it, nothing can be merged.
       if (overrides.rows.size === 0 || state.written === undefined) return state;
       const current = merged(state, overrides, revision);
-      if (earlier?.merged !== current) {
-        const result = withCombined(state, current, earlier);
-        earlier = { state, names: current.names, merged: current, result };
+      if (lastExtended?.merged !== current) {
+        const result = withCombined(state, current, lastExtended);
+        lastExtended = { state, names: current.names, merged: current, result };
       }
-      return earlier.result;
+      return lastExtended.result;
     },
   };
 }
 
-/** Whether two states differ only in zones that have nothing to do with steering. */
+/**
+ * Whether two states differ only in zones that have nothing to do with steering. `apexes` has the
+ * zones in which overrides have steered names.
+ */
 function hasSameSteeringInput(
   before: DesiredState,
   state: DesiredState,

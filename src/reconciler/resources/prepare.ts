@@ -3,6 +3,15 @@
  * Validates a change of steering resources, and builds its transaction for the store. The change is
  * merged with the files and the stored rows. The result is then checked for permissions, errors,
  * room in the table, and harm to clients. Nothing is written here.
+ *
+ * These sets of rows occur:
+ *   overrides        all rows as they are stored
+ *   merged.rows      the stored rows that apply to the files in force
+ *   merged.updates   rewrites and deletions of stored rows that an edit of the files has made necessary
+ *   edit.rows        the rows that this request writes or deletes
+ *
+ * Beside the rows, the store keeps a copy of each resource of the files that a row needs, in case
+ * the files drop it. `listWantedCopies` lists those copies.
  */
 
 import { listText } from "../../base/common/list-text.ts";
@@ -67,6 +76,7 @@ export interface Present extends Pick<EditInput, "revision" | "staged"> {
   readonly merged: Merged;
   /** The stored rows: the changes made through the API. */
   readonly overrides: Overrides;
+  /** What is needed to decode and check the merged resources, with a cache. */
   readonly context: CombineContext;
   readonly core: CoreView;
   readonly memory: Pick<Memory, "table" | "control">;
@@ -99,6 +109,8 @@ export function prepareChange(
   const edit = editResources({ ...present, ...merged, files }, changes);
   if ("refusal" in edit) return edit;
 
+  // `refuseFiles` refuses rows that name new files of the server, or commands. `next` is what will
+  // be served after the change.
   const next =
     refuseFiles([files, merged.view], edit.rows) ?? mergeEdit(present, files, edit, changes);
   if ("refusal" in next) return next;
@@ -106,24 +118,27 @@ export function prepareChange(
   // The steering before and after, as it is written. `states` below also has the endpoints from
   // outside.
   const written = [extractSteeredState(merged), extractSteeredState(next)] as const;
+  // Only an admin may make the server send new probes, or send secrets to new addresses.
   const forbidden = refuseRequests(options.role ?? "operate", ...written);
   if (forbidden !== null) return forbidden;
 
   const { expand = (state) => state } = present;
   const states = [expand(written[0]), expand(written[1])] as const;
-  const names = changes.filter(({ kind }) => kind === "names");
-  const unfit = refuseUncompilable(present, states, names, options);
-  if (unfit !== null) return unfit;
+  const nameChanges = changes.filter(({ kind }) => kind === "names");
+  const uncompilable = refuseUncompilable(present, states, nameChanges, options);
+  if (uncompilable !== null) return uncompilable;
 
   const served = readServedNames(present.memory);
-  const apexes = [...new Set(names.map(({ parent }) => parent))];
+  const apexes = [...new Set(nameChanges.map(({ parent }) => parent))];
   const existingApexes = apexes.filter((apex) => !options.newZones?.includes(apex));
-  // Two kinds of damage are told apart. `lost` has the steered names that lose addresses, which
-  // always needs `force`. `harms` has all others.
+  // Two kinds of damage are told apart. `lost` has the names that stay steered and lose addresses,
+  // which always needs `force`. `harms` has all other damage, which needs it only if
+  // `node.requireForce` is set (`refusesHarm`).
   const harms = listZoneHarms(files, states, existingApexes, served, core.desired);
   const lost = listAddressLosses(core, states, served.hasAddress);
-  // If the same transaction also sets records, the table does not show what these names will have.
-  if (names.length > 0 && !options.setsRecords) {
+  // With `setsRecords`, the same transaction also changes records. The table then does not show
+  // what these names will have, and the review of those records reports the losses instead.
+  if (nameChanges.length > 0 && !options.setsRecords) {
     const indirect = listIndirectLosses(core, states, served, !!options.replacesRecords);
     harms.push(...indirect.filter((loss) => !lost.includes(loss)));
   }
@@ -131,15 +146,15 @@ export function prepareChange(
   if (unforced !== null) return unforced;
 
   // The transaction also carries the updates of rows that the merge with the files has asked for.
-  const rows = new Map([...merged.updates, ...edit.rows]);
+  const rowsToWrite = new Map([...merged.updates, ...edit.rows]);
   // The rows of the names' zones count as read, so that the transaction conflicts with a deletion
   // of such a zone. Otherwise the deleted zone would keep its names.
-  const zones = apexes.map((key): Range => ({ scope: "zones", key }));
-  const writes = planSteeringWrites(overrides, rows, listWantedCopies(next));
+  const zoneReads = apexes.map((key): Range => ({ scope: "zones", key }));
+  const writes = planSteeringWrites(overrides, rowsToWrite, listWantedCopies(next));
   const oldWarnings = new Set(merged.warnings.map(({ detail }) => detail));
   return {
     states,
-    reads: [{ scope: STEERING_SCOPE, prefix: "" }, ...zones],
+    reads: [{ scope: STEERING_SCOPE, prefix: "" }, ...zoneReads],
     writes,
     steered: new Map(apexes.map((apex) => [apex, findZoneByApex(states[1], apex)?.steered ?? []])),
     keys: [...edit.rows.keys()],
@@ -148,7 +163,7 @@ export function prepareChange(
       ...lost,
       ...harms,
       ...warnOfForcedStates(written, core.forced),
-      ...warnOfRolloutLosses(present, changes, next, rows),
+      ...warnOfRolloutLosses(present, changes, next, rowsToWrite),
       ...next.warnings.map(({ detail }) => detail).filter((detail) => !oldWarnings.has(detail)),
     ],
   };
@@ -174,7 +189,10 @@ function refuseUncompilable(
   return shortages.length > 0 ? refused(422, NO_ROOM, shortages) : null;
 }
 
-/** Lost addresses always need `force`. Other harms need it only with `refusesHarm`. */
+/**
+ * Lost addresses always need `force`. Other harms need it only with `refusesHarm`, which is
+ * `node.requireForce`.
+ */
 function refuseWithoutForce(
   lost: readonly string[],
   harms: readonly string[],
@@ -195,8 +213,9 @@ function refuseWithoutForce(
 }
 
 /**
- * Merges the rows with the staged revision, and warns of each change that would be lost once that
- * revision is in force. `rows` are the rows to be written.
+ * Merges the rows with the staged revision, the one that is being rolled out. Warns of each change
+ * that would be lost once that revision is in force. `next` is what will be served now, and `rows`
+ * are the rows to be written.
  */
 function warnOfRolloutLosses(
   { staged, context, overrides }: Present,
@@ -225,6 +244,8 @@ function warnOfRolloutLosses(
     },
   );
 
+  // The staged revision undoes a change in three ways: it restores a deleted resource, removes the
+  // resource, or replaces its value because the row conflicts or cannot be served.
   return keys.flatMap((key) => {
     const subject = `the ${resourceText(key)}`;
     const willExist = findValueInView(after.view, key) !== null;
@@ -238,8 +259,11 @@ function warnOfRolloutLosses(
 }
 
 /**
- * Lists the names that lose addresses because their steering is removed, or replaces a CNAME, ALIAS
- * or wildcard. These count as ordinary harms, which need `force` only with `refusesHarm`.
+ * Lists the names that lose addresses because their steering is removed, or because it replaces a
+ * CNAME, ALIAS or wildcard. These count as ordinary harms. The change is not served yet, so both
+ * versions are described with the records of the present table (`served`). `endOf` follows the
+ * CNAME and ALIAS records of a name to the end of their chain. `replacesRecords` means that the
+ * change deletes the records that conflict with its steered names.
  */
 function listIndirectLosses(
   core: CoreView,
@@ -254,18 +278,22 @@ function listIndirectLosses(
     if (!records.includes(Type.ALIAS)) return records.includes(Type.CNAME);
     return listSteeredTypesAt(findEnclosingZone(newState, owner), owner).some(givesAddress);
   };
-  // A zone that has lost its last steered name is in the first state only.
+  // Returns the steered names of a zone after the change. The states have only zones with steered
+  // names, so a zone that is in the old state alone has none left. Undefined keeps those of the
+  // table.
   const findNewSteering = (apex: string) =>
     findZoneByApex(newState, apex) ?? (findZoneByApex(oldState, apex) && { steered: [] });
 
-  // A name whose chain could not be followed before the change counts as unknown, and so loses
-  // nothing. After the change, the chain of a replaced name ends without records.
+  // If the chain of a name leads to an unknown end, as in a foreign zone, the name may have had no
+  // address anyway. Its types are given as null (unknown), so that no loss is reported.
   const before = {
     state: oldState,
     recordTypes: (owner: string) =>
       "unknown" in served.endOf(owner) ? null : served.recordTypes(owner),
     endOf: served.endOf,
   };
+  // The chain of a replaced name ends at once, without records. Other chains are followed through
+  // the new steered names.
   const after = {
     state: newState,
     recordTypes: served.recordTypes,
@@ -276,8 +304,8 @@ function listIndirectLosses(
 }
 
 /**
- * Reviews the zones whose steered names change. A zone that a state lacks has no steered names in
- * it, and is taken from the files.
+ * Reviews the zones whose steered names change. The states have only zones with steered names, so a
+ * zone that one of them lacks is taken from the files.
  */
 function listZoneHarms(
   files: View,
@@ -286,12 +314,12 @@ function listZoneHarms(
   served: ServedNames,
   desired: DesiredState,
 ): string[] {
-  const [zones, put] = states.map((state) =>
+  const [oldZones, newZones] = states.map((state) =>
     apexes
       .toSorted()
       .flatMap((apex) => findZoneByApex(state, apex) ?? findZoneByApex(files.state, apex) ?? []),
   );
-  return reviewZones({ zones: zones! }, { removed: [], put: put! }, served, desired);
+  return reviewZones({ zones: oldZones! }, { removed: [], put: newZones! }, served, desired);
 }
 
 /**
@@ -316,6 +344,7 @@ function mergeEdit(
   changes: readonly ResourceChange[],
 ): Merged | Refused {
   const { merged, overrides, revision, context } = present;
+  // In `edited` a null deletes a row; `with` takes undefined for that.
   const rows = merged.rows.with([...edited].map(([text, row]) => [text, row ?? undefined]));
   const suspended = new Map(merged.suspended);
   for (const text of edited.keys()) suspended.delete(text);
@@ -395,7 +424,8 @@ export function extractSteeredState({ files, parts, steeredZones }: Merged): Des
 
 /**
  * Lists the steered names that lose addresses. A name or type that the request itself removes is
- * not listed, because that is intended.
+ * not listed, because that is intended. `hadRecords` answers whether a name had address records
+ * before it was steered; by default none had.
  */
 export function listAddressLosses(
   core: CoreView,
@@ -403,8 +433,8 @@ export function listAddressLosses(
   hadRecords: Version["answerOf"] = () => false,
 ): readonly string[] {
   const [before, after] = states.map((state) => applyPeriods(state, Date.now()).state);
-  // A name without steering counts as answered afterwards, so only names that are still steered can
-  // lose addresses.
+  // `answerOf` is asked about names that a version does not steer. Afterwards all of them count as
+  // answered, so only names that are still steered can lose addresses.
   const losses = findLostAddresses(
     { state: before!, answerOf: hadRecords },
     { state: after!, answerOf: () => true },

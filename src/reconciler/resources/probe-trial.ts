@@ -37,6 +37,7 @@ const RETRIED_TIMEOUT_MS_MAX = 5000;
 
 /** One probe of one endpoint. A target is a probe together with the address that it is sent to. */
 interface ProbeUse {
+  /** As `pool/endpoint`. */
   readonly endpoint: string;
   readonly target: ProbeTarget;
   /** All probe targets of the endpoint. */
@@ -67,7 +68,8 @@ export async function tryProbes(states: States, role: Role): Promise<ProbeTrial>
 
 /**
  * Computes the verdicts of the endpoints with a failed probe. Their other probes count as passing,
- * so that `upMin` and probes that only observe work as usual.
+ * so that the usual rules apply: `upMin` passing probes are enough, and probes that only observe do
+ * not count.
  */
 function judgeFailures(failed: readonly ProbeUse[]): ProbeTrial["failing"] {
   const failedKeys = new Set(failed.map(({ target }) => target.key));
@@ -112,6 +114,7 @@ function listNewUses(states: States): ProbeUse[] {
     [...plan.targets, ...plan.observed].map((target) => [target.key, target]),
   );
 
+  // The old plan is made only for the endpoints of the new one.
   const keepPlanned = (pool: Pool): Pool => ({
     ...pool,
     endpoints: pool.endpoints.filter(({ id }) => plan.endpoints.has(`${pool.id}/${id}`)),

@@ -39,12 +39,14 @@ export function listOrphans(
   if (!after.sources?.length) kinds.push("pops");
 
   const usedBefore = listUsed(before, new Set());
+  // Hidden resources are generated for ALIAS records, and cannot be deleted.
   const candidates = kinds
     .flatMap((kind) => after[kind].map(({ id }) => toKey(kind, id)))
     .filter((key) => !isHidden(key.id))
     .filter((key) => usedBefore.has(keyText(key)) && !named.has(keyText(key)));
 
-  // Each round adds the resources that only the orphans of the previous round used.
+  // Each round adds the resources that only the orphans of the previous round used. The loop ends
+  // when a round adds none. A value of null makes each change a deletion.
   let orphans: ResourceKey[] = [];
   for (;;) {
     const used = listUsed(after, new Set(orphans.map(keyText)));
@@ -63,7 +65,8 @@ const toKey = (kind: Kind, id: string): ResourceKey => ({ kind, parent: "", id }
 function listUsed(state: DesiredState, deleted: ReadonlySet<string>): ReadonlySet<string> {
   const used = new Set<string>();
   const markUsed = (kind: Kind, id: string): void => void used.add(keyText(toKey(kind, id)));
-  // The hidden resources of an ALIAS only follow its target.
+  // Whether the references of a resource count. Those of the hidden resources of an ALIAS do not,
+  // because they only repeat those of its target.
   const stays = (kind: Kind) => (resource: Policy | Pool) =>
     !isHidden(resource.id) && !deleted.has(keyText(toKey(kind, resource.id)));
 
@@ -72,6 +75,7 @@ function listUsed(state: DesiredState, deleted: ReadonlySet<string>): ReadonlySe
 
   for (const { match } of state.policies.filter(stays("policies"))) {
     for (const entry of match.flatMap((row) => row.pools)) {
+      // An entry names a pool, or another policy; `policy` is null for a pool.
       const policy = policyIdFromEntry(entry);
       markUsed(policy === null ? "pools" : "policies", policy ?? entry);
     }
@@ -84,6 +88,8 @@ function listUsed(state: DesiredState, deleted: ReadonlySet<string>): ReadonlySe
   }
 
   for (const { networks, asns, reachability } of state.maps) {
+    // A map's rule may place its clients at a POP. Other locations match no POP, so marking them
+    // does no harm.
     for (const { location } of [...networks, ...asns]) markUsed("pops", location ?? "");
     for (const id of reachability?.pools ?? []) markUsed("pools", id);
   }

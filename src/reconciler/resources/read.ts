@@ -24,6 +24,11 @@ import { toPackedNames } from "../../steering/resource/steered-names.ts";
 import { canonicalText } from "../../steering/resource/written.ts";
 import type { Resource } from "./types.ts";
 
+/**
+ * `files` has the values of the configuration files, and `view` the served ones. `rows` has the
+ * changes by API that are served, and `suspended` those that cannot be. `held` has copies of
+ * resources that the files have dropped or changed, which are served because a row needs them.
+ */
 export type Readable = Pick<Merged, "files" | "view" | "rows" | "held" | "suspended">;
 
 export const computeResourceEtag = (value: unknown): string => digestTag(canonicalText(value));
@@ -72,6 +77,7 @@ export function* listResourceKeys(
   parent?: string,
 ): Generator<ResourceKey> {
   if (kind === "names") {
+    // The "" starts at the first name of the zone.
     for (const listZoneKeys of listSteeredNamesByZone(merged, false, parent))
       yield* listZoneKeys("");
     return;
@@ -98,6 +104,7 @@ export function listSteeredNamesByZone(
   onlyApex?: string,
 ): ZoneKeys[] {
   const { view, rows } = merged;
+  // `names` has the rows of steered names, by apex and then by owner.
   const suspended = RowMap.from(merged.suspended).names;
   const steeredApexes = isStoredOnly ? [] : view.steeredZones.map(({ apex }) => apex);
   const apexes =
@@ -106,10 +113,10 @@ export function listSteeredNamesByZone(
       : [onlyApex];
 
   return [...new Set(apexes)].sort(compareByCodeUnits).map((parent) => (from) => {
-    const files = isStoredOnly
+    const namesInFiles = isStoredOnly
       ? []
       : toPackedNames(findZoneByApex(view.state, parent)?.steered ?? []);
-    const maps = [files, rows.names.get(parent) ?? [], suspended.get(parent) ?? []];
+    const maps = [namesInFiles, rows.names.get(parent) ?? [], suspended.get(parent) ?? []];
     return mergeSortedKeys(maps, from).map((id) => ({ kind: "names", parent, id }) as const);
   });
 }

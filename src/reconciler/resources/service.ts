@@ -39,8 +39,8 @@ export interface Resources extends Service, Changes, Pick<Host, "store"> {
    */
   findEndpointsAt(address: string): readonly string[];
   /**
-   * Sets the staged revision, and returns it with the overrides applied. Null means that there is
-   * none.
+   * Sets the revision that is being rolled out, and returns it with the changes by API applied.
+   * Null means that there is none.
    */
   stage(staged: Staged | null): Staged | null;
 }
@@ -51,6 +51,7 @@ export function createResourceService(host: Host): Resources {
   const { configuration, loop } = host;
   const stored = createStoredSteering(host);
   const upkeep = createUpkeep(host, stored);
+  // A copy of the rows on disk, for a start at which the store cannot be read.
   const lastRows = createLastRows(host.stateFolder, stored.rows);
   const stop = new AbortController();
 
@@ -71,8 +72,9 @@ export function createResourceService(host: Host): Resources {
   const readExisting = (merged: Readable, keys: readonly ResourceKey[]): Resource[] =>
     keys.map((key) => readResource(merged, key)).filter(({ value }) => value !== null);
 
-  // New rows arrive in two steps. The composer calls `takeRows` before it rebuilds the desired
-  // state, and `onStore` follows afterwards.
+  // New rows arrive in two steps. The composer, which builds the desired state from all sources,
+  // calls `takeRows` before it builds. `onStore` follows afterwards. `takeRows` returns whether
+  // steering rows have changed, and also notes that in `hasNewRows`.
   let hasNewRows = false;
   const takeRows = (rows: StoreChanges): boolean => (hasNewRows = stored.take(rows));
   const onStore = (): void => {
@@ -80,7 +82,8 @@ export function createResourceService(host: Host): Resources {
     hasNewRows = false;
     nextArrival.resolve();
     nextArrival = Promise.withResolvers();
-    // A drain changes only the plans, and publishes no new steering. An extra tick writes them now.
+    // A change such as a drain alters only the plans, and publishes no new steering. An extra tick
+    // writes these plans now.
     if (configuration.state.isConfigured && !loop.serving.hasNewSteering())
       loop.feed({ kind: "tick", now: host.now() });
   };
@@ -105,8 +108,10 @@ export function createResourceService(host: Host): Resources {
     },
     onStore,
     storeLags: stored.lags,
+    /** Reports which changes by API the revision `next` would override or break. */
     previewRevision(next) {
-      // A revision made by an export may get rows from the history, even if the store has none now.
+      // An export writes the served configuration as new files. A revision made by one
+      // (`exportPoint`) may get rows from the history, even if the store has none now.
       const mayHaveRows = stored.hasRows() || next.state.exportPoint !== undefined;
       const present = mayHaveRows ? stored.present() : null;
       if (present === null) return { overridden: [], broken: [] };

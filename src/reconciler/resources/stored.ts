@@ -41,6 +41,7 @@ export interface Stored {
   take(changes: StoreChanges): boolean;
   /** Why the rows could not be read; null if they could. */
   trouble(): string | null;
+  /** Whether there are any rows, or stored copies of resources that rows need. */
   hasRows(): boolean;
   /** Returns null while the rows cannot be read. */
   rows(): Overrides | null;
@@ -56,8 +57,9 @@ export interface Stored {
   /** Null while the rows or the written form of the files are not known. */
   present(): Present | null;
   /**
-   * Ends the rows that the files have overridden, in memory. This takes effect at once, before the
-   * store is written.
+   * Ends the rows that an edit of the files has overridden, so that they are never served again.
+   * They are those with a null in `updates`. This changes only the memory, and takes effect before
+   * the store is written.
    */
   end(updates: Merged["updates"]): void;
 }
@@ -73,6 +75,8 @@ function applyNewRows(
   lags: SteeringLags,
 ): Overrides {
   let count = 0;
+  // The rows may be read only once, so they are counted and noted while `applySteeringRows`
+  // consumes them.
   const noted = Iterator.from(rows).map((row) => {
     count += 1;
     lags.note([row]);
@@ -100,7 +104,8 @@ export function createStoredSteering({
   const context = createContext();
   const [overlay, stagedOverlay] = [createOverlay(context), createOverlay(createContext())];
   const createAdjuster = () => createOverridesAfterExport(() => store.reader);
-  // These adapt the rows to files that were written by an export.
+  // An export writes the served configuration as new files. These two adapt the stored rows to such
+  // files: to those in force, and to those of the staged revision. Each has its own cache.
   const [adjustToFiles, adjustToStaged] = [createAdjuster(), createAdjuster()];
   const lags = new SteeringLags(loop.serving, now);
 
@@ -112,6 +117,7 @@ export function createStoredSteering({
 
   const stored: Stored = {
     take(changes) {
+      // After a failed read, changes may have been missed, so all rows are read.
       const isWhole = changes === null || trouble !== null;
       try {
         const steeringChanges = changes?.filter(({ scope }) => scope === STEERING_SCOPE) ?? [];
@@ -137,6 +143,7 @@ export function createStoredSteering({
     hasRows: () =>
       (files ? adjustToFiles(overrides, files) : overrides).rows.size + overrides.copies.size > 0,
     lags() {
+      // Without readable rows, all changes count as failed: 1 is the earliest version.
       if (trouble !== null) return [{ scope: STEERING_SCOPE, since: 1, reason: trouble }];
       return lags.list(() => stored.present()?.merged ?? null);
     },
@@ -155,22 +162,22 @@ export function createStoredSteering({
       return { ...next, state: stagedOverlay.extend(next.state, rows, next.revision) };
     },
     present() {
-      // This calls `extend` and so updates `files`, which may hold a configuration that was
-      // refused.
+      // This call is made for its side effect: it runs `extend` with the configuration in force.
+      // Before it, `files` may hold a configuration that was refused.
       configuration.desired();
       const { isConfigured, loaded } = configuration.state;
       if (files?.written === undefined || !isConfigured || trouble !== null) return null;
 
       const { revision } = loaded;
       const merged = overlay.merged(files, adjustToFiles(overrides, files), revision);
-      const next = staged && {
+      const stagedInput = staged && {
         revision: staged.revision,
         files: viewOfFiles(staged.state, []),
         overrides: adjustToStaged(overrides, staged.state),
       };
       const { variantsMax } = signingOf(loaded.node);
       const served = { core: loop.core, image: loop.publisher.image, memory };
-      return { merged, overrides, revision, staged: next, context, variantsMax, ...served };
+      return { merged, overrides, revision, staged: stagedInput, context, variantsMax, ...served };
     },
     end(updates) {
       // An update of null deletes a row. Until that is stored, the row stays with a `base` of null,

@@ -32,15 +32,19 @@ export function findRoomErrors(
   const sizes = new Map(image.maps.map(({ id, size }) => [id, size]));
   const changed = after.maps.filter((map) => !sameValue(map, findResource(before.maps, map.id)));
   const replaced = before.maps.filter((map) => !sameValue(map, findResource(after.maps, map.id)));
+  // Changed maps and the whole segment of steering are written anew, and their old versions are
+  // freed afterwards.
   const written = sum(changed, (map) => estimateMap(core, sizes, map)) + estimateSteering(after);
   const freed = sum(replaced, ({ id }) => sizes.get(id) ?? 0) + estimateSteering(before);
 
   const growth = written - freed;
   if (growth <= 0 && changed.length === 0) return [];
 
-  // Records and new maps must leave the whole reserve free, other steering only half of it. So
-  // policies and endpoints can still be added when the former are refused.
+  // The table keeps a reserve of free room. Records and new maps must leave all of it free, other
+  // steering only half. So policies and endpoints can still be added when records and maps are
+  // refused.
   const addsMap = after.maps.length > before.maps.length;
+  // `copies` is the size of the old versions, which stay in the table until the publication.
   const need = { growth, copies: freed, reserveShare: addsMap ? 1 : 0.5 };
   const detail = describeShortage(measureRoom(image), need);
   return detail === null ? [] : [{ field: changed.length > 0 ? "maps" : "policies", detail }];
@@ -65,10 +69,13 @@ function estimateMap(
     isBuiltin ? "builtin" : cityFile || countryFile;
   if (nameDatabase(map) === "") return BARE_MAP_SIZE + measureNetworks(map);
 
+  // `source[0]` is the configuration that a map was compiled from. A `bare` map was compiled
+  // without its database, so its size is no guide.
   const alike = [...maps.values()]
     .filter(({ bare, source: [other] }) => !bare && sizes.has(other.id))
     .map(({ source }) => source[0])
     .filter((other) => nameDatabase(other) === nameDatabase(map));
+  // The best model is the map's own old version, then a map of the same granularity, then any.
   const model =
     alike.find(({ id }) => id === map.id) ??
     alike.find(({ granularity }) => granularity === map.granularity) ??

@@ -51,8 +51,9 @@ export interface ResourceChange extends ResourceKey {
 export interface ChangeOptions {
   /** Accepts the change even if names lose their addresses. */
   readonly force?: boolean;
-  /** Other harms need `force` too. */
+  /** Other harms, such as a removed name, need `force` too. It is set from `node.requireForce`. */
   readonly refusesHarm?: boolean;
+  /** The caller, for the history. */
   readonly author?: Author;
   /** The role of the caller. The default is `operate`. */
   readonly role?: Role;
@@ -64,7 +65,8 @@ export interface ChangeOptions {
    */
   readonly replacesRecords?: boolean;
   /**
-   * The same transaction changes records. Their review then reports which addresses the names lose.
+   * The same transaction changes records. The review of those records then reports which addresses
+   * the names lose.
    */
   readonly setsRecords?: boolean;
   /** Also deletes the policies, pools, probes and POPs that lose their last user. */
@@ -100,16 +102,19 @@ export interface PreparedChange extends Transaction, Effects {
 }
 
 export interface Changed extends Effects {
-  /** Empty if every server and follower serves it. */
+  /** The servers and followers that do not serve the change. Empty if all do. */
   readonly unserved: readonly Unserved[];
 }
 
+/** The comparison of the answers before and after a change (dry-run.ts). */
 export type TrialReport = WhatIfReport & Partial<ShownPolicy>;
 
 export interface DryRun extends Effects {
   /** Null if no steered name is concerned. */
   readonly report: TrialReport | null;
+  /** The predicted effect on traffic. */
   readonly impact?: Impact;
+  /** The results of sending the new probes once (probe-trial.ts). */
   readonly probes?: readonly TriedProbe[];
 }
 

@@ -30,13 +30,17 @@ export function createUpkeep(
   stored: Stored,
 ): Upkeep {
   const present = () => (stored.hasRows() ? stored.present() : null);
+  // The lines that the last merge gave, all of which are logged already.
   let logged = new Set<string>();
   let conflicts: readonly string[] = [];
+  // When the next transaction is due: 0 for at once, and infinity for never.
   let dueAtMs = Number.POSITIVE_INFINITY;
   let isRunning = false;
 
   const computeWrites = () => {
     const current = present();
+    // `early` has the rows that were written for a later revision. This server is behind then, and
+    // must not clean up.
     if (current === null || current.merged.early.length > 0) return [];
     return planSteeringWrites(
       current.overrides,
@@ -78,8 +82,8 @@ export function createUpkeep(
       conflicts = merged === undefined ? [] : describeSteeringConflicts(merged);
       const lines = [...(merged?.overridden ?? []), ...conflicts];
       for (const line of lines.filter((candidate) => !logged.has(candidate))) {
-        // A deleted zone disappears a moment before its steered names, so a conflict is logged only
-        // if it persists.
+        // A deleted zone disappears a moment before its steered names, which looks like a conflict.
+        // So a conflict is logged a moment later, and only if `logged` still has it.
         if (conflicts.includes(line)) queueMicrotask(() => logged.has(line) && log.warn(line));
         else log.warn(line);
       }
@@ -87,7 +91,8 @@ export function createUpkeep(
 
       dueAtMs = 0;
       if (merged === undefined || merged.updates.size === 0) return;
-      // Undoing the edit must not bring an overridden row back.
+      // A single server ends the overridden rows in memory at once, so that undoing the edit before
+      // the commit does not bring them back.
       if (!data.node.cluster && !configuration.state.isRefused) stored.end(merged.updates);
       setImmediate(tick);
     },
