@@ -50,6 +50,7 @@ export interface Answering {
  * advance.
  */
 export function listOwnersToLookUp(before: DesiredState, after: DesiredState): string[] {
+  // An unevenly steered name has an address type that only one of the two versions steers.
   const owners = [...listUnevenlySteered(before, after), ...listNamesLosingWildcard(before, after)];
   return [...new Set(owners.flatMap((owner) => [owner, wildcardOf(owner)]))];
 }
@@ -57,7 +58,8 @@ export function listOwnersToLookUp(before: DesiredState, after: DesiredState): s
 /**
  * Lists the names that may no longer match a wildcard. A newly steered name makes itself and its
  * ancestors exist (RFC 4592 §2.2.2). Those of them for which no policy gives addresses are
- * returned.
+ * returned. For example, steering `a.b.example.` makes `b.example.` exist, so `*.example.` no
+ * longer answers for it.
  */
 function listNamesLosingWildcard(before: DesiredState, after: DesiredState): Set<string> {
   const names = new Set<string>();
@@ -97,6 +99,10 @@ export function reviewAddresses(
     answerIfUnknown: boolean,
   ): Version => ({
     state: applyPeriods(state, nowMs).state,
+    /**
+     * Returns what answers a name that this version does not steer: the id of a policy at the end
+     * of its chain, or whether it has addresses.
+     */
     answerOf(owner, family) {
       if (recordTypes(owner) === null) return answerIfUnknown;
 
@@ -121,6 +127,8 @@ export function reviewAddresses(
       : listNamesLosingWildcard(before.state, after.state).values().filter(isEmpty),
   );
 
+  // After the change, a name counts as answered if unknown records of a primary may return. An
+  // emptied name has no answer. For all others `next` decides.
   const answerOf: Version["answerOf"] = (owner, family) =>
     mayUncoverRecords(before.state, after.state, owner) ||
     (!emptied.has(owner) && next.answerOf(owner, family));
@@ -172,6 +180,7 @@ function findAnswerAtEnd(
   const rows = findSteeredRows(findZoneByApex(state, steered.apex)?.steered ?? [], steered.owner);
   // The table and the state may be one change apart.
   if (rows.length === 0) return null;
+  // The policy for this family answers. If only the other family is steered, the records do.
   return rows.find((row) => row.types.includes(family))?.policy ?? types.includes(Type[family]);
 }
 
@@ -182,8 +191,8 @@ export interface LostTargets {
 }
 
 /**
- * Finds those of the ALIAS `targets` that lose their zone, or lose their steering without getting
- * records.
+ * Finds the ALIAS `targets` that lose their zone, or lose their steering without getting records.
+ * The latter depends on records, so the caller fetches those of `owners` and then calls `effects`.
  */
 export function findLostAliasTargets(
   before: Pick<DesiredState, "zones">,
@@ -201,6 +210,7 @@ export function findLostAliasTargets(
   // `unserved` has the targets whose zone is removed. `unsteered` has those whose addresses are no
   // longer steered, each with its new zone.
   const [unserved, unsteered] = [new Set<string>(), new Map<string, Zone>()];
+  // `targets` is called only if a zone is removed or resteered.
   for (const target of removedApexes.size + resteered.size === 0 ? [] : targets()) {
     const old = findEnclosingZone(before, target);
     if (old !== undefined && removedApexes.has(old.apex)) unserved.add(target);

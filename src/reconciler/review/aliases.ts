@@ -23,6 +23,7 @@ const NAMED_MAX = 5;
 
 interface Table {
   readonly views: TableViews;
+  /** The place of the table's root in `views`. */
   readonly root: number;
 }
 
@@ -45,9 +46,9 @@ export function mergeAliasEffects(
 }
 
 /**
- * Warns of ALIAS records whose target is lost, directly or through other ALIAS records. It reads
- * only the zones that `zonesOf` returns for these targets. The table may be that from before or
- * after the change.
+ * Warns of ALIAS records whose target is lost, directly or through other ALIAS records. `zonesOf`
+ * returns the apexes of the zones that may have an ALIAS to one of the given targets, and only
+ * those are read. The table may be that from before or after the change.
  */
 export function warnOfStrandedAliases(
   { views, root }: Table,
@@ -60,6 +61,8 @@ export function warnOfStrandedAliases(
     const next = new Set<string>();
     for (const apex of zonesOf(lost)) {
       const zone = sourceZone(views, root, nameFromText(apex)!);
+      // `zone.aliases` has the ids of the policies that are generated for the zone's ALIAS records.
+      // `aliasOf` reads the target from such an id.
       if (!zone?.aliases?.some((id) => lost.has(aliasOf(id)?.target ?? ""))) continue;
       for (const { owner, policy } of listAliasOwners(views, zone, zone.aliases)) {
         const { target } = aliasOf(policy)!;

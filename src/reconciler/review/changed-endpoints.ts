@@ -18,8 +18,9 @@ export type States = readonly [before: DesiredState, after: DesiredState];
 const WARNINGS_MAX = 10;
 
 /**
- * Returns the changed pools, each with only its new and changed endpoints. A new or wholly changed
- * pool keeps all of them.
+ * Returns the changed pools, each with only its new endpoints and those for which `isChanged` is
+ * true. A new pool keeps all of them, as does one for which `isWhollyChanged` is true. The hidden
+ * pools of ALIAS records are left out.
  */
 export function listChangedPools(
   [before, after]: States,
@@ -50,16 +51,17 @@ export function listChangedPools(
 export function warnOfForcedStates(states: States, forced: readonly ForcedState[]): string[] {
   if (forced.length === 0) return [];
 
-  const byName = new Map(forced.map((state) => [subjectText(state), state]));
-  const outOfService = findAddressesOutOfService(states[0], byName);
+  // The subject of a forced state is `pool/endpoint`, `pool:ID` or `pop:ID`.
+  const forcedBySubject = new Map(forced.map((state) => [subjectText(state), state]));
+  const outOfService = findAddressesOutOfService(states[0], forcedBySubject);
   const lines = listChangedPools(states, isOtherMachine).flatMap((pool) =>
     pool.endpoints.flatMap((endpoint) => {
       const id = `${pool.id}/${endpoint.id}`;
       const subject = [id, `pool:${pool.id}`, `pop:${endpoint.pop}`].find((name) =>
-        byName.has(name),
+        forcedBySubject.has(name),
       );
       if (subject !== undefined) {
-        const { state } = byName.get(subject)!;
+        const { state } = forcedBySubject.get(subject)!;
         const verb = state === "draining" ? "undrain" : "force auto";
         const stateText = state === "draining" ? "drained" : `forced ${state}`;
         return `the endpoint ${id} is ${stateText} by an earlier command; \`azimuth ${verb} ${subject}\` ends that`;
@@ -86,13 +88,13 @@ function isOtherMachine(old: Endpoint, next: Endpoint): boolean {
 /** For each address, one of its endpoints that a command has drained or forced down. */
 function findAddressesOutOfService(
   { pools }: DesiredState,
-  byName: ReadonlyMap<string, ForcedState>,
+  forcedBySubject: ReadonlyMap<string, ForcedState>,
 ): ReadonlyMap<string, string> {
   const endpointByAddress = new Map<string, string>();
   for (const pool of pools) {
     for (const endpoint of pool.endpoints) {
       const id = `${pool.id}/${endpoint.id}`;
-      if ((byName.get(id)?.state ?? "up") === "up") continue;
+      if ((forcedBySubject.get(id)?.state ?? "up") === "up") continue;
       for (const address of listAddresses(endpoint)) endpointByAddress.set(address, id);
     }
   }

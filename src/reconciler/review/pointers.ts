@@ -88,12 +88,16 @@ function resolveInZone(name: Uint8Array, apex: Uint8Array, recordsAt: RecordsAt)
   let node = recordsAt(name);
   if (!isEmpty(node)) return resolveAtNode(name, apex, node);
 
+  // Climbs to the closest ancestor with records, and looks for a DNAME or wildcard at each step.
+  // `nextCloser` is the node one label below that ancestor. If it has names below it, it exists,
+  // and the wildcard does not match.
   for (let ancestor = name; ancestor.length > apex.length && isEmpty(node); ) {
     const nextCloser = node;
     ancestor = parentName(ancestor)!;
     node = recordsAt(ancestor);
     if (node.isDelegated) return null;
     if (node.dname !== null) {
+      // Replaces the ancestor at the end of the name by the target of the DNAME.
       const next = Uint8Array.of(...name.subarray(0, -ancestor.length), ...node.dname);
       return next.length <= NAME_SIZE_MAX ? next : NO_ADDRESS;
     }
@@ -107,6 +111,11 @@ function resolveInZone(name: Uint8Array, apex: Uint8Array, recordsAt: RecordsAt)
   return NO_ADDRESS;
 }
 
+/**
+ * The result is unknown at a delegation, and for a steered CNAME, whose target a policy chooses.
+ * Steered addresses end the chain. Otherwise it goes on to the name's target, or ends with its
+ * records.
+ */
 function resolveAtNode(owner: Uint8Array, apex: Uint8Array, node: NameRecords): Step {
   const { records, steered, target } = node;
   if (node.isDelegated || steered.includes(Type.CNAME)) return null;
@@ -120,4 +129,5 @@ function resolveAtNode(owner: Uint8Array, apex: Uint8Array, node: NameRecords): 
 const isEmpty = ({ records, steered }: NameRecords): boolean =>
   records.length + steered.length === 0;
 
+/** Returns `*.name` in wire format, where 1 is the length of the label. */
 export const wildcardBelow = (name: Uint8Array): Uint8Array => Uint8Array.of(1, ASTERISK, ...name);

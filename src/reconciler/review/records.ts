@@ -39,6 +39,7 @@ export const DANGLING = "all clients get no address, because the new target does
 export interface RecordHarms {
   /** Sorted, so they do not depend on the order in which the names were reviewed. */
   readonly harms: readonly string[];
+  /** The effects on ALIAS records of any zone, which aliases.ts evaluates. */
   readonly aliases: AliasEffects;
   /**
    * The names with a new target whose harm cannot be decided from the records alone.
@@ -70,8 +71,9 @@ const isServiceName = (owner: Uint8Array): boolean => owner[1] === UNDERSCORE;
  */
 export class RecordReview {
   readonly #apex: Uint8Array;
-  /** The child zones on this server. */
+  /** The types of each name after the change. */
   readonly #typesAfter: TypesAt;
+  /** The child zones on this server. */
   readonly #children: Children;
   /** All zones before the change. `#before(apex)(owner)` returns the records of a name. */
   readonly #before: Zones;
@@ -121,6 +123,7 @@ export class RecordReview {
     if (removed.includes(Type.ALIAS)) this.#aliases.targets.set(nameToText(owner), null);
     if (removed.some(givesAddress) && this.#hasNoAddress(owner, remaining))
       this.#aliases.ended.add(nameToText(owner));
+    // The removal of a service name is no harm, unless it loses a DS.
     if (isServiceName(owner) && !removed.includes(Type.DS)) return;
 
     for (const harm of new Set(removed.flatMap((type) => describeRemoval(type, remaining) ?? [])))
@@ -149,9 +152,10 @@ export class RecordReview {
     const after = this.#after(this.#apex)!(owner);
     if (this.#children.has(owner)) return;
 
-    // The chains are compared if the name had address records, and has such records afterwards or
-    // was steered too. Other losses are reported elsewhere: `noteRemovedTypes` reports records that
-    // end without a replacement, and `noteNewTarget` a missing target.
+    // The chains are compared if the name had an address, by a record or a policy, and either still
+    // has one or had it by a policy. Other losses are reported elsewhere: `noteRemovedTypes`
+    // reports records that end without a replacement, and `noteNewTarget` a missing target, which
+    // is why that case is silent here.
     const hadAddress = listTypes(before).some(givesAddress);
     if (hadAddress && [...before.steered, ...listTypes(after)].some(givesAddress)) {
       const isSilent =
@@ -159,6 +163,7 @@ export class RecordReview {
       this.#compareEnds(owner, isSilent);
     }
 
+    // A new name and its empty parents may have been answered by a wildcard before.
     const isNew = listTypes(before).length === 0;
     if (!isNew) return;
     for (const name of [owner, ...this.#listEmptyParents(owner)])
@@ -238,6 +243,7 @@ export class RecordReview {
 const isDeadEnd = (end: ChainEnd): boolean =>
   "types" in end && end.types.length === 0 && !end.steered;
 
+/** Whether a name belongs to another zone of this server, below `apex`. */
 function isInChild(owner: Uint8Array, apex: Uint8Array, zones: Zones): boolean {
   for (let name = owner; name.length > apex.length; name = parentName(name)!)
     if (zones(name) !== undefined) return true;

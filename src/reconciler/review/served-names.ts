@@ -44,6 +44,7 @@ export interface ServedNames {
 
 interface Table {
   readonly table: TableViews;
+  /** The shared memory that names the root of the table in force. */
   readonly control: Parameters<typeof currentRoot>[0];
 }
 
@@ -58,6 +59,7 @@ export function readServedNames({ table, control }: Table): ServedNames {
  * the zone has no data, or undefined if there is no such zone.
  */
 export function zonesInTable(table: TableViews, root: number): Zones {
+  // By the offset of the zone's header. An offset of 0 means no zone, and is never entered.
   const opened = new Map<number, RecordsAt | null>();
   return (apex) => {
     const ref = root === 0 ? 0 : findZoneHeader(table, root, apex);
@@ -87,6 +89,7 @@ export function withReplacedSteering(zones: Zones, steeringOf: SteeringOf): Zone
 
 export function namesAtRoot(table: TableViews, root: number): ServedNames {
   const zones = zonesInTable(table, root);
+  // Returns the closest zone at or above the name. Null if there is none, or if it has no data.
   const findEnclosingZone = (name: Uint8Array | null): ZonePlace | null => {
     if (name === null || root === 0) return null;
     const isApex = findZoneHeader(table, root, name) !== 0;
@@ -101,6 +104,7 @@ export function namesAtRoot(table: TableViews, root: number): ServedNames {
       if (parent === null || parent.apex.length === apexName.length) return null;
 
       // Empty non-terminals have nodes too, so if the name has no node, nothing exists below it.
+      // Nothing is hidden either if the parent has delegated the name already.
       if (zoneNode(table, parent, apexName) === null || isDelegated(table, parent, apexName))
         return null;
       return {
@@ -128,6 +132,8 @@ export function namesAtRoot(table: TableViews, root: number): ServedNames {
     inSignedParent(apex) {
       const apexName = nameFromText(apex)!;
       const parent = findEnclosingZone(parentName(apexName));
+      // `sourceZone` reads a zone as it was before Azimuth signed it, and `servedZone` as it is
+      // served.
       if (parent === null || !servedZone(table, root, parent.apex)?.signed) return null;
       const { records, isDelegated } = readTypesInTable(table, parent, apexName);
       // Below a higher delegation, the parent has no authority over this name.

@@ -50,11 +50,20 @@ export function openServedSource(views: TableViews, root: number, apex: string):
   return openSource(null, { views, header, policies: readPolicyIds(views, root, header.policies) });
 }
 
+/**
+ * Finds the SVCB and HTTPS RRsets with more than one steered target. Their address hints
+ * (`ipv4hint`, `ipv6hint`) are filled in for each answer, but in a signed zone only for the first
+ * such target.
+ */
 function checkAddressHints(source: Source): Finding[] {
+  // `hinted` means that some RRset of the zone has such hints.
   if (!source.built.hinted || source.built.policies.length === 0) return [];
 
-  const shards = Array.from({ length: shardCount(source) }, (_, i) => listTailoredNodes(source, i));
-  const rrsets = shards.flat().flatMap(({ rrsets }) => [...rrsets.values()].filter(hasHints));
+  // Tailored nodes are those whose answers depend on the client.
+  const nodesByShard = Array.from({ length: shardCount(source) }, (_, i) =>
+    listTailoredNodes(source, i),
+  );
+  const rrsets = nodesByShard.flat().flatMap(({ rrsets }) => [...rrsets.values()].filter(hasHints));
   return rrsets.flatMap((rrset): Finding[] => {
     const [first, ...others] = listSteeredHints(rrset, createHintSource(source)).map(
       ({ target }) => target,
@@ -77,6 +86,8 @@ function checkSoaExpire(zone: Zone, source: Source): Finding[] {
 
   const { validitySecs, renewSecs } = zone.dnssec as SigningPolicy;
   const rdata = findSourceNode(source, source.built.apex)!.rrsets.get(Type.SOA)!.rdatas[0]!;
+  // EXPIRE is the last field but one of the SOA. `leftSecs` is the validity that a signature has
+  // left when it is renewed.
   const [expireSecs, leftSecs] = [get32(rdata, rdata.length - 8), validitySecs - renewSecs];
   if (expireSecs <= leftSecs) return [];
 
@@ -90,6 +101,7 @@ function checkSoaExpire(zone: Zone, source: Source): Finding[] {
  */
 function checkDelegation(parent: Zone, source: Source, child: string): Finding[] {
   const { apex } = source.built;
+  // A delegation at the child's apex, or at any name between the two apexes, will do.
   for (let name = nameFromText(child)!; name.length > apex.length; name = parentName(name)!)
     if (findSourceNode(source, name)?.rrsets.has(Type.NS)) return [];
 

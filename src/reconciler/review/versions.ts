@@ -46,9 +46,10 @@ export interface ZonePart {
 }
 
 /**
- * Compares each name of `before` with its next version, and then looks at the new names. `owners`
- * lists at least the new names of `after`, in parts. `others` gives access to the other zones. It
- * yields after each shard and each part, so that a large zone does not block the thread.
+ * Compares each name of `before` with its next version, and then looks at the new names. `after`
+ * reads a name of the next version. `owners` lists at least its new names, in parts. `children`
+ * describes the child zones on this server, and `others` gives access to all other zones. It yields
+ * after each shard and each part, so that a large zone does not block the thread.
  */
 export function* reviewVersion(
   before: ZonePart & { readonly recordsAt: RecordsAt },
@@ -71,7 +72,8 @@ export function* reviewVersion(
     yield;
   }
 
-  // A new name no longer gets the answer of a wildcard.
+  // A new name no longer gets the answer of a wildcard. Names with steered addresses are left to
+  // addresses.ts.
   for (const part of owners) {
     for (const owner of part) {
       if (listTypes(before.recordsAt(owner)).length > 0) continue;
@@ -100,11 +102,14 @@ function compareName(
     review.noteRemovedTypes(owner, removedTypes, listTypes(after));
   if (after.ds.length > 0) review.compareDs(owner, before.ds, after.ds);
 
+  // A new delegation hides the name's records, if it has some that the parent no longer serves
+  // there.
   const isNewlyDelegated = after.isDelegated && !before.isDelegated;
   if (isNewlyDelegated && listTypes(before).some(isAnswer) && listTypes(after).some(isAnswer))
     review.noteHidden(owner);
   if (isSameTarget(before.target, after.target)) return;
 
+  // From here on, the CNAME or ALIAS target was added, removed or changed.
   const hasSteeredAddress = [...before.steered, ...after.steered].some(givesAddress);
   if (listTypes(before).length > 0 && !hasSteeredAddress) review.follow(owner);
   if (after.target === null) return;
@@ -125,18 +130,22 @@ function* listOwners({ views, ref }: Shard, apex: Uint8Array): Generator<Uint8Ar
   }
 }
 
+/** Access to what lies outside the changed shards. */
 interface Neighbours {
   /** Reads a name of this zone from the table in force. */
   readonly inTable: (owner: Uint8Array) => NameTypes;
+  /** The child zones on this server. */
   readonly children: Children;
+  /** Whether a name is the apex of a zone. */
   readonly isZone: IsZone;
   /** All zones before the edit. */
   readonly served: Zones;
 }
 
 /**
- * Reviews a compiled zone against its served version, `header`. The served shards that differ are copied before this
- * returns, so the table may change during the review. `built` may lack the other shards, whose names `inTable` reads.
+ * Reviews a compiled zone against its served version, `header`, whose policy ids are `policies`.
+ * The served shards that differ are copied before this returns, so the table may change during the
+ * review. `built` may lack the other shards, whose names `inTable` reads.
  */
 export function reviewBuilt(
   views: TableViews,
@@ -147,6 +156,7 @@ export function reviewBuilt(
 ): Generator<void, RecordHarms> {
   const oldDigests = header.shardDigests;
   const newDigests = built.shards.digests;
+  // If the number of shards has changed, all of them count as changed.
   const isSameDigest = (offset: number): boolean =>
     oldDigests.length === newDigests.length &&
     compareOctets(oldDigests, offset, DIGEST_SIZE, newDigests, offset, DIGEST_SIZE) === 0;
@@ -182,8 +192,9 @@ export function reviewBuilt(
   }
 
   function* review(): Generator<void, RecordHarms> {
-    // Other zones may be edited at the same time, so the caller follows targets there once all are
-    // served. Null means a zone with unknown records, and undefined no zone.
+    // Other zones may be edited at the same time, so their records after the change count as
+    // unknown (null; undefined means no zone). The caller follows targets there once all are
+    // served.
     const unknownZones: Zones = (apex) => (isZone(nameToText(apex)) ? null : undefined);
     const before = { ...oldPart, recordsAt: readBefore };
     const owners = listOwnersOfChangedShards();
@@ -223,6 +234,7 @@ export function* reviewAddedZones(
       if (ref === undefined) break;
 
       const recordsAt = (name: Uint8Array) => readTypesInTable(views, zone, name).records;
+      // The zone is new, so no name had records before.
       for (const owner of listOwners({ views, ref }, apex))
         hidden.addRecords(owner, () => [], recordsAt);
       yield;
@@ -244,6 +256,8 @@ function readTypes(
   const records: number[] = [];
   const steered: number[] = [];
   let { target, dname, ds } = NO_NAME;
+  // The node is followed by one entry of fixed size for each RRset. The shifts turn octet offsets
+  // into indexes of `u16` and `u32`.
   for (let i = 0; i < views.u8[node + layout.NODE_RRSET_COUNT]!; i += 1) {
     const ref = node + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
     const type = views.u16[(ref + layout.RRSET_REF_TYPE) >> 1]!;

@@ -32,8 +32,8 @@ const KEEPS_KEYS =
   "signed transfers from the primary are refused until `azimuth dnssec forget` removes this server's keys";
 
 /**
- * `put` may include unchanged zones. `all` has all zones before the change, for when `before` has
- * only some.
+ * Returns the harms of removing some zones and of adding or replacing others (`put`), which may
+ * include unchanged zones. `all` has all zones before the change, for when `before` has only some.
  */
 export function reviewZones(
   before: Pick<DesiredState, "zones">,
@@ -46,6 +46,8 @@ export function reviewZones(
   const isZoneAfter: IsZone = (name) =>
     putApexes.has(name) || (!removedApexes.has(name) && findZoneByApex(all, name) !== undefined);
 
+  // A zone hides the names at and below its apex that its parent has. So a new zone may hide old
+  // names, and an old child zone may hide newly steered ones.
   const hiding: string[] = [];
   for (const zone of put) {
     if (hiding.length >= HIDING_MAX) break;
@@ -80,11 +82,12 @@ export function warnOfIneffectiveSettings(
     const rules = zone.transfer.allowTransfer;
     const hadTransfers = oldRules.length > 0 && !refusesTransfers(old!);
     const hasNewRules = rules.length > 0 && !sameValue(oldRules, rules);
-    const isRefused = refusesTransfers(zone) && !hadTransfers && hasNewRules;
+    const hasUselessRules = refusesTransfers(zone) && !hadTransfers && hasNewRules;
 
+    // Leaving `dnssec` out does not end the signing; only `dnssec: off` does.
     const dropsSigning = old !== undefined && isToBeSigned(old) && zone.dnssec === undefined;
     return [
-      ...(isRefused ? [SECONDARIES_REFUSED] : []),
+      ...(hasUselessRules ? [SECONDARIES_REFUSED] : []),
       ...findUnservedSecondaries(old, zone),
       ...(dropsSigning && served.isSigned(zone.apex) ? [STAYS_SIGNED] : []),
     ];
@@ -193,6 +196,7 @@ export function describeHiddenNames(
 export const refusesTransfers = ({ steered, transfer }: Zone): boolean =>
   steered.length > 0 && transfer.steered === "refuse";
 
+/** A zone without `allowQuery` is public, and one with it is private. */
 function findQueryHarms(old: Zone | undefined, zone: Zone): string[] {
   if (old === undefined) return [];
 
@@ -200,6 +204,7 @@ function findQueryHarms(old: Zone | undefined, zone: Zone): string[] {
   if (after === undefined) return before === undefined ? [] : [BECOMES_PUBLIC];
   if (before === undefined) return [BECOMES_PRIVATE];
 
+  // The old rules that admit clients which no new rule admits.
   const lost = listUncoveredRules(before, after);
   if (lost.length === 0) return [];
   return [`queries are no longer allowed from ${listText(lost.map(ruleText), NAMED_MAX)}`];
@@ -241,9 +246,10 @@ function ruleText({ prefix, key, certificate }: AccessRule): string {
 }
 
 /**
- * There are three harms. A zone begins to replace the signatures of its source with new keys. A
- * secondary stops doing so, but still has its keys. Or `dnssec: off` is set. The last two count
- * only for a zone that this server signs now.
+ * There are three harms. A zone begins to replace the signatures of its source with new keys,
+ * unless it waits for the import of existing ones (`awaitsImport`). A secondary stops replacing
+ * them, but still has its keys. Or `dnssec: off` is set. The last two count only for a zone that
+ * this server signs now.
  */
 function findSigningHarms(old: Zone | undefined, zone: Zone, served: ServedNames): string[] {
   const policy = typeof zone.dnssec === "object" ? zone.dnssec : null;
@@ -265,6 +271,8 @@ export function listZonesWithUnknownRecords(
   before: DesiredState,
   { removed, put }: ListChanges<Zone>,
 ): Set<string> {
+  // A primary has its records in a file. A zone that stays a secondary has them in the table. A new
+  // secondary has none yet.
   const isKnown = (zone: Zone): boolean => {
     const old = findZoneByApex(before, zone.apex);
     return isPrimary(zone) || (old !== undefined && isSecondary(old) && isSecondary(zone));
