@@ -5,6 +5,15 @@
  * health, and the sharing of load.
  *
  * A running server and `--offline` both use it. Each passes in its own table and core.
+ *
+ * Words:
+ *   site        the endpoints of one pool at one POP
+ *   group       a numbered set of endpoints: a site, or a whole pool
+ *   strength    which endpoints of a group serve now, and with which weight
+ *   plan        the groups that the clients of one region get from one policy
+ *   candidate   an endpoint from which the kernel picks; the policy's other endpoints are *dropped*
+ *   branch      one of the ways among which a policy splits its clients by shares
+ *   hint        an address in an SVCB or HTTPS record that follows the steering of its target
  */
 
 import { addressFromText } from "../../base/common/address.ts";
@@ -88,7 +97,11 @@ export function createIsolatedKernel(memory: Memory, udpSizeMax: number): Kernel
   );
 }
 
-/** `core` supplies the reasons of the control plane. It is null for a saved table from the past. */
+/**
+ * `core` supplies the reasons of the control plane. It is null for a saved table from the past.
+ * `isToBeSigned` is for callers without a server: it marks the names that a server would sign,
+ * since their table is unsigned.
+ */
 export function createExplainer(
   memory: Memory,
   core: CoreView | null,
@@ -203,13 +216,16 @@ function explainAnswer(
     serial: explained.serial,
     epoch: currentEpoch(memory.control),
     synthesized: explained.synthesized,
+    /** A REFLECT record has decided the answer. */
     ...(explained.reflected && { reflected: true }),
+    /** A refusal for a zone of this server comes from its access rules. */
     ...(zone !== null && isMessage(reply) && reply.rcode === Rcode.REFUSED && { prohibited: true }),
     steering: steering && withoutHidden({ ...steering, ...explainPlanning(core, steering) }),
     hints: explained.hints.map((hint) => ({
       key: hint.key,
       steering: withoutHidden({ ...hint.steering, ...explainPlanning(core, hint.steering) }),
     })),
+    /** A forwarded query has no reply here. */
     replyText: isMessage(reply) ? messageToText(reply) : forwardText(forward),
     replyBase64: Buffer.from(explained.reply).toString("base64"),
   };
@@ -225,6 +241,7 @@ type Explained = NonNullable<ExplainDocument["steering"]>;
 function withoutHidden(steering: Explained): Explained {
   const { policy, map, branch, shares, candidates, sites, dropped } = steering;
   if (!isHidden(policy)) return steering;
+  // The id of a branch begins with that of its policy. Only that part is replaced.
   const toShownId = (id: string): string => {
     const policyId = policyOfBranch(id);
     return policyText(policyId) + id.slice(policyId.length);
@@ -276,9 +293,8 @@ type Steering = NonNullable<ReturnType<typeof explain>["steering"]>;
 const DROPPED_MAX = 100;
 
 /**
- * Adds what the control plane knows about the client's region: the ranking of the sites (a site is
- * the part of a pool at one POP), the health of each candidate, and why other endpoints are not
- * candidates. The candidates are the endpoints from which the kernel picks.
+ * Adds what the control plane knows about the client's region: the ranking of the sites, the health
+ * of each candidate, and why other endpoints are dropped.
  */
 function explainPlanning(core: CoreView | null, steering: Steering) {
   if (core === null) {
@@ -295,14 +311,15 @@ function explainPlanning(core: CoreView | null, steering: Steering) {
   const siteByEndpoint = indexSitesByEndpoint(core, ranking.sites);
   const candidates = explainCandidates(core, steering, siteByEndpoint);
 
-  const shared = explainSharing(core, plannedId, region);
+  const sharing = explainSharing(core, plannedId, region);
   const candidateIds = new Set(steering.candidates.map(({ endpoint }) => endpoint));
   const dropped = [...siteByEndpoint].filter(([id]) => !candidateIds.has(id));
   const latencies = listComparedLatencies(core, plannedId, region);
   return {
     candidates,
+    /** The map's list of resolvers has located the client, so the file is named. */
     ...(steering.layer === "resolvers" && resolverFile !== undefined ? { list: resolverFile } : {}),
-    ...(shared === undefined ? {} : { shared }),
+    ...(sharing === undefined ? {} : { shared: sharing }),
     ...(steering.branch !== undefined && { shares: explainBranches(core, steering, region) }),
     sites: annotateSites(core, ranking, { regionName: steering.region, candidateIds, latencies }),
     dropped: explainDropped(core, dropped, findPassedPool),
@@ -314,36 +331,40 @@ function explainPlanning(core: CoreView | null, steering: Steering) {
 type Ranking = ReturnType<typeof rankSites>;
 
 /**
- * Finds the plan of a region, its sites in order, and the groups that the plan does not use. A
- * group is a set of endpoints: those of a site, or of a whole pool. `region` is the index of the
- * region, or -1 if it is unknown.
+ * Finds the plan of a region, its sites in order, and the groups that the plan does not use.
+ * `plannedId` is the id of a policy or branch. In the result, `region` is the index of the region,
+ * or -1 if it is unknown.
  */
 function rankSites(core: CoreView, plannedId: string, regionName: Steering["region"]) {
   const { groups, strengths } = core.planned;
+  // `record` is the core's state of the policy, and `structure` its part that does not depend on
+  // health.
   const record = core.policies.get(plannedId);
   const structure = record?.structure;
   const region = structure?.regions.findIndex((candidate) => candidate.name === regionName) ?? -1;
   const plan = record?.plans[region];
 
-  const place = structure?.regions[region];
+  const regionStructure = structure?.regions[region];
   // The groups that are down for the clients of this region only.
-  const absent = place && findAbsentGroups(place, strengths);
+  const absent = regionStructure && findAbsentGroups(regionStructure, strengths);
   const sites =
     structure === undefined || region < 0
       ? []
       : explainSites(structure, region, applyAbsences(strengths, absent));
 
-  // With scores, the order of the sites is a different one, and `plan.left` does not apply.
+  // `plan.left` has the groups of the best POPs that the option `skip` leaves out. With scores, the
+  // order of the sites is a different one, and it does not apply. `plan.by` is the policy whose
+  // options apply, if this one refers to others.
   const leftOutGroups =
     plan === undefined || isScored(plan.by ?? structure!.policy) ? null : plan.left;
   const passedPools = plan === undefined ? [] : listPassedPools(plan, core.planned);
   /**
-   * Returns the group of the site's whole pool, if that pool is passed over because of
-   * `minUpRatio`.
+   * A pool is passed over if less than its `minUpRatio` is up. If that holds for the pool of this
+   * site, returns the group of the whole pool.
    */
-  const findPassedPool = (group: number) =>
+  const findPassedPool = (siteGroup: number) =>
     passedPools.find((poolGroup) =>
-      groups[poolGroup]!.endpoints.includes(groups[group]!.endpoints[0]!),
+      groups[poolGroup]!.endpoints.includes(groups[siteGroup]!.endpoints[0]!),
     );
 
   return { record, region, plan, sites, absent, leftOutGroups, findPassedPool };
@@ -356,6 +377,7 @@ function indexSitesByEndpoint(
 ): ReadonlyMap<string, ExplainedSite> {
   const { endpoints, groups } = core.planned;
   const siteByEndpoint = new Map<string, ExplainedSite>();
+  // In reverse order, so that earlier sites overwrite later ones.
   for (const site of sites.toReversed()) {
     for (const index of groups[site.group]!.endpoints)
       siteByEndpoint.set(endpoints.endpoints[index]!.id, site);
@@ -438,7 +460,9 @@ function explainDropped(
  */
 function describeHealth(core: CoreView, id: string): string {
   const { endpoints, verdicts } = core.planned;
-  const { byProbes, endpoints: probed, targets: probeTargets } = servingConfiguration(core);
+  // `verdicts` has the final health of each endpoint, and `byProbes` that by its probes alone. Each
+  // has its own numbering of the endpoints, which `at` gives.
+  const { byProbes, endpoints: probedIndex, targets: probeTargets } = servingConfiguration(core);
   const verdict = verdicts[endpoints.at.get(id) ?? -1];
   if (verdict === undefined) return "unknown";
 
@@ -447,13 +471,13 @@ function describeHealth(core: CoreView, id: string): string {
   if (!isProbed(endpointTargets))
     return `${text}, ${endpointTargets?.observed ? "only observed" : "not probed"}`;
 
-  const judged = byProbes[probed.at.get(id) ?? -1];
-  return verdict.forced === null || judged === undefined
+  const probeVerdict = byProbes[probedIndex.at.get(id) ?? -1];
+  return verdict.forced === null || probeVerdict === undefined
     ? text +
         (endpointTargets?.upMin === undefined
           ? ""
           : `; needs ${endpointTargets.upMin} of its probes`)
-    : `${text}; according to its probes ${judged.status}`;
+    : `${text}; according to its probes ${probeVerdict.status}`;
 }
 
 type HealthFacts = Pick<Explained["dropped"][number], "status" | "reason" | "decidedBy">;
@@ -472,6 +496,9 @@ function findHealthFacts(core: CoreView, id: string): HealthFacts {
   return { status, reason, ...(isByProbes && { decidedBy: "probes" }) };
 }
 
+/**
+ * Whether any probe decides the health of one of its address families, or of the whole endpoint.
+ */
 function isProbed(endpointTargets: EndpointTargets | undefined): boolean {
   return (
     [endpointTargets?.v4, endpointTargets?.v6, endpointTargets?.whole].flatMap((keys) => keys ?? [])
@@ -491,6 +518,7 @@ function explainBranches({ policies }: CoreView, { policy, branch }: Steering, r
   const isPicked = (id: string): boolean => `${branch}/`.startsWith(`${id}/`);
   const listBranches = (branches: readonly RegionBranch[] = []): ExplainedBranch[] =>
     branches.flatMap(({ id, share, state, plan }, i) => {
+      // The fraction of the clients that this branch gets for IPv4, IPv6 or other types.
       const partOf = (flag: number): number => computeBranchParts(branches, flag)[i]!;
       const { V4, V6, OTHER } = endpointFlags;
       const parts = { partV4: partOf(V4), partV6: partOf(V6), partOther: partOf(OTHER) };
@@ -508,8 +536,8 @@ function explainBranches({ policies }: CoreView, { policy, branch }: Steering, r
 function explainSharing(core: CoreView, id: string, region: number) {
   const { planned, policies } = core;
   const record = policies.get(id);
-  // `moved` is indexed by the line of the policy that applies to the region, and then by the
-  // region.
+  // A policy has rules in `match`, and `lineOf` gives the line of rules that applies to a region.
+  // `moved` has the shares that differ from the plan, by line and then by region.
   const sharing = record?.moved?.[record.structure.lineOf[region]!]?.get(region);
   if (record === undefined || sharing === undefined) return undefined;
 
@@ -550,13 +578,14 @@ function parseSubnet(
 
 /**
  * An endpoint with a host name has a member endpoint for each address. Members get a note on the
- * weight that they share. The host endpoint is left out, unless it is in the answer itself.
+ * weight that they share. The host endpoint is left out, unless it could be picked itself.
  */
 function annotateHostMembers(candidates: Steering["candidates"], { endpoints, at }: EndpointIndex) {
   // `parent` is the index of a member's host endpoint. Other endpoints have none.
   const hostOf = (id: string) => endpoints[endpoints[at.get(id) ?? -1]?.parent ?? -1];
   const hosts = new Set(candidates.map(({ endpoint }) => hostOf(endpoint)?.id));
   return candidates.flatMap((candidate) => {
+    // `kept` means that the candidate was available to be picked.
     if (hosts.has(candidate.endpoint) && !candidate.kept) return [];
     const host = hostOf(candidate.endpoint);
     const notes = host ? [`shares the weight ${host.endpoint.weight} of ${host.id}`] : [];

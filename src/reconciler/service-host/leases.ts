@@ -45,6 +45,7 @@ export type LeaseHost = Pick<Host, "store" | "log" | "now"> & { readonly isFollo
 
 export interface LeaseOptions<T> {
   readonly scope: string;
+  /** Checks a decoded value. A row that fails counts as missing. */
   readonly isValue: (value: unknown) => value is T;
   /**
    * Called with the keys of rows that were written or have expired, but not for the rows that exist
@@ -58,8 +59,10 @@ interface LeaseRow<T> extends Lease<T> {
   readonly until: number;
   /** When this server read the row, on the monotonic clock. */
   readonly readAt: number;
+  /** The version of the store that wrote the row. */
   readonly version: number;
   endsAt: number;
+  /** Whether it counts as expired. It may lag behind `endsAt` until the next tick. */
   hasEnded: boolean;
   /** After a pause, the row does not expire before this time (L4). */
   keptUntil?: number;
@@ -92,6 +95,7 @@ export function createLeases<T>(host: LeaseHost, options: LeaseOptions<T>): Leas
   const state: LeaseState<T> = { ...options, host, rows: new Map(), offsetMs: 0, nextEndAt: 0 };
   const { rows } = state;
   const remove = (key: string): Write => ({ kind: "put", scope, key, value: null });
+  // Calls `onChange`, unless no key has changed.
   const announce = (keys: readonly string[]): void => void (keys.length > 0 && onChange(keys));
 
   let sweepAt = host.now() + SWEEP_MS;
@@ -143,6 +147,7 @@ function pause<T>(state: LeaseState<T>, isPaused: boolean): void {
 
   for (const row of rows.values()) {
     if (row.hasEnded) continue;
+    // The row lasts from now for as long as the pause did, but at most for its duration.
     row.keptUntil = Math.max(row.keptUntil ?? now, now + Math.min(row.forMs, now - pausedAt));
   }
 }
@@ -153,12 +158,13 @@ function pause<T>(state: LeaseState<T>, isPaused: boolean): void {
  */
 function listDeletableKeys<T>({ rows, host }: LeaseState<T>): readonly string[] {
   const now = host.now();
-  const old = rows
+  // A row that a pause has extended (`keptUntil`) must outlast that too.
+  const deletable = rows
     .entries()
     .filter(
       ([, { readAt, forMs, keptUntil = readAt }]) => now > Math.max(readAt + forMs, keptUntil),
     );
-  return Array.from(old.take(SWEPT_MAX), ([key]) => key);
+  return Array.from(deletable.take(SWEPT_MAX), ([key]) => key);
 }
 
 /**

@@ -39,7 +39,7 @@ import { cookieSecrets } from "../reload/keyring.ts";
 export interface NodeSettings {
   /**
    * Writes the settings of a configuration. Returns a warning if the cookie secrets cannot be read,
-   * or else null. Without `zones`, it assumes that zones of both kinds exist.
+   * or else null. Without `zones`, it assumes both secondary and forwarded zones.
    */
   apply(node: Pick<NodeConfig, "edns" | "limits">, zones?: ZoneKinds): string | null;
 }
@@ -90,6 +90,7 @@ export function createNodeSettings(words: Int32Array, randomSecret: Uint8Array):
   };
 }
 
+/** Takes the secrets of the configuration, or else those of its file, or else the random one. */
 function readCookieSecrets(
   cookies: EdnsConfig["cookies"],
   randomSecret: Uint8Array,
@@ -107,6 +108,8 @@ function buildSettings(
   cookieSecrets: readonly Uint8Array[],
   keys: readonly [number, number],
 ): SettingsValues {
+  // With SLOW_EXPIRE, queries with the EXPIRE option take the slow path, because the table lacks
+  // the remaining lifetime of a secondary zone.
   const { DEMAND_COOKIE, EXTENDED_ERRORS, SLOW_EXPIRE, FORWARD } = settingsFlags;
   const agent = edns.reportAgent === "" ? null : nameFromText(edns.reportAgent);
   return {

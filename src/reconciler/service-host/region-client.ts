@@ -38,6 +38,7 @@ export function findClientInRegion(
   );
   if (network === null) return null;
 
+  // The subnet is no wider than the network, and no wider than what resolvers send.
   const length = Math.max(network.length, SUBNET_BITS[network.family]);
   return { client: addressText(network.octets), subnet: printPrefix({ ...network, length }) };
 }
@@ -50,8 +51,9 @@ const normalizeName = (text: string): string =>
     .toLowerCase();
 
 /**
- * Returns the indexes in `names` of the regions that a text means: the place itself, or else its
- * parts.
+ * Returns the indexes in `names` of the regions that a text means. Names are paths, such as
+ * `EU/DE/BE`. The result is the region with the text's path; or else all regions below that path;
+ * or else its continent, in a map of continents; or none.
  */
 export function matchRegions(
   names: readonly string[],
@@ -70,6 +72,7 @@ export function matchRegions(
   return parts.length > 0 || continent < 0 ? parts : [continent];
 }
 
+/** Common names of countries that neither the list of countries nor `Intl` has. */
 const OTHER_NAMES = new Map([
   ["uk", "GB"],
   ["usa", "US"],
@@ -104,7 +107,10 @@ function findSubdivisionPath(
   const country = rest.length === 0 ? undefined : findPlacePath(first);
   const wanted = (country === undefined ? text : [country, ...rest].join("/")).toLowerCase();
 
-  /** If the path `written` contains the wanted labels, returns `name` up to the same depth. */
+  /**
+   * If the path `written` contains the wanted labels, returns `name` up to the same depth. For
+   * "berlin", `EU/DE/Berlin` and the name `EU/DE/BE`, that is `EU/DE/BE`.
+   */
   const cutAtMatch = (written: string, name: string): string | undefined => {
     const lower = `/${written.toLowerCase()}/`;
     const offset = lower.indexOf(`/${wanted}/`);
@@ -112,6 +118,8 @@ function findSubdivisionPath(
     return name.split("/", lower.slice(1, offset + 1 + wanted.length).split("/").length).join("/");
   };
 
+  // A region's `alias` is its path with the subdivision's name instead of its code, or the reverse.
+  // Aliases are searched first, and then the names.
   const path =
     known
       .values()

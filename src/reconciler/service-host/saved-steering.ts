@@ -43,7 +43,10 @@ import { readLastGood } from "../reload/last-good.ts";
 const RULES_NAME = "steering.last";
 
 interface SavedRules extends DesiredState {
-  /** Releases before 0.4.0 wrote the file only in some cases, so theirs may be outdated. */
+  /**
+   * Set since 0.4.0: the rules belong to the last saved table. Earlier releases wrote the file only
+   * in some cases, so theirs may be outdated.
+   */
   readonly isOfLastTable?: true;
   /** The version that wrote them; missing before 0.5.0. */
   readonly release?: string;
@@ -98,9 +101,11 @@ export interface RulesKeeper {
 export function createRulesKeeper(core: () => SteeringCore, stateFolder: string): RulesKeeper {
   // The state that was last written to the file. Null before the first write.
   let savedState: DesiredState | null = null;
+  // A state without policies needs no file. The parts of others are compared by identity.
   const differs = (state: DesiredState): boolean =>
     state.policies.length > 0 && RULE_PARTS.some((part) => state[part] !== savedState?.[part]);
   return {
+    /** `servingConfiguration` is the configuration whose steering is in the table. */
     isOutdated: () => savedState !== null && differs(servingConfiguration(core()).desired),
     take() {
       const state = servingConfiguration(core()).desired;
@@ -120,8 +125,8 @@ export function createRulesKeeper(core: () => SteeringCore, stateFolder: string)
 }
 
 /**
- * Takes over the plans of the saved table, with the first of `states` that fits it. Returns null if
- * none does.
+ * Takes over the plans (the endpoints that each region gets) of the saved table, with the first of
+ * `states` that fits it. Returns null if none does.
  */
 export function adoptSteering(
   publisher: Publisher,
@@ -131,7 +136,8 @@ export function adoptSteering(
   if (match === null) return null;
   const { built, state, regions } = match;
 
-  // Only the shape of the plans is needed, which does not depend on health.
+  // Only the shape of the plans is needed: which groups of endpoints and which regions they have.
+  // That does not depend on health.
   const core = createSteeringCore();
   const endpoints = indexEndpoints(state);
   const verdicts = endpoints.endpoints.map(() => VERDICT_UNPROBED);
@@ -160,7 +166,8 @@ export function findSteering(
     for (const { id, ref } of maps) {
       const list = readMapRegions(views, ref);
       if (list === null) return null;
-      // The table does not record how distances are measured.
+      // The table does not record whether distances follow the cables (`isRouted`), so that comes
+      // from the state.
       const isRouted = state.maps.find((map) => map.id === id)?.isRouted;
       regions.set(id, isRouted ? list.map((region) => ({ ...region, isRouted })) : list);
     }

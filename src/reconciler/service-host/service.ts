@@ -66,13 +66,17 @@ export interface RevisionEffects {
   readonly steering?: readonly [before: DesiredState, after: DesiredState] | undefined;
 }
 
+/** The reads and writes that a service adds to a transaction of another. */
 export type OtherRows = Pick<Transaction, "reads" | "writes">;
 
 /** Hooks for the life cycle of the control thread. */
 export interface Lifecycle {
   /** A configuration has come into force. `state` has the zones of the store and of catalogs too. */
   configured?(loaded: LastGood, state: DesiredState): void;
-  /** An operator has reloaded, and thereby confirms removals that were held back. */
+  /**
+   * An operator has reloaded. That confirms removals that were held back, as when a catalog drops
+   * most of its zones.
+   */
   confirmed?(): void;
   /** Called four times a second, from when the API listens. */
   tick?(): void;
@@ -94,6 +98,7 @@ export interface Listener {
   onProbes?(report: ProberReport): void;
   /** A report of the transfer thread; the core gets it afterwards. */
   onTransfer?(report: TransferNotice): void;
+  /** A change of state has been recorded, such as an endpoint that has gone down. */
   onTransition?(transition: Transition): void;
 }
 
@@ -102,7 +107,10 @@ export interface Reporter {
   metrics?(): readonly Family[];
   /** For `/readyz` and the status: problems that are no reason to take the server out of service. */
   warnings?(): readonly string[];
-  /** For the list of troubles, every few seconds: the problems of `warnings`, and any others. */
+  /**
+   * Called every few seconds for the list of troubles. Returns the problems of `warnings` in
+   * structured form, and any others.
+   */
   symptoms?(): Symptoms | Promise<Symptoms>;
   /** The service's fields of the status document. */
   statusPart?(): Partial<Status>;
@@ -138,12 +146,14 @@ export interface RowOwner extends StoreUser {
  */
 export interface Service extends Lifecycle, Listener, Reporter, RowOwner {}
 
-/** Threads that the control thread starts. */
+/** The entry files of the threads that the control thread starts. */
 export interface ThreadEntries {
   readonly compiler: URL;
   readonly strategy: URL;
   readonly database: URL;
+  /** Compares the answers before and after a change, for a dry run. */
   readonly trial: URL;
+  /** Predicts the effect of a change or a drain on traffic. */
   readonly impact: URL;
   readonly discovery: URL;
 }
@@ -167,8 +177,10 @@ export interface Thread {
 /** The sources of the desired state: files, store, catalogs and transfers. */
 export interface Sources {
   readonly configuration: Configuration;
+  /** Builds the desired state from the files and all other sources. */
   readonly composer: Composer;
   readonly catalogs: Catalogs;
+  /** The zones that were created or changed through the API. */
   readonly storedZones: StoredZones;
   /** The replicated store of the changes made at run time. */
   readonly store: ControlStore;
@@ -191,15 +203,20 @@ export interface Sources {
 /** The served state and its history. */
 export interface Results {
   readonly memory: Memory;
+  /** Runs the core, which decides what is compiled and published, and its jobs. */
   readonly loop: Loop;
+  /** The latest changes of state, such as those of health. */
   readonly transitions: TransitionRing;
   /** Query rates and answer times of the last run; saved in one file with its transitions. */
   readonly earlierPoints: HistoryPoints | null;
-  /** Created at its first use, since it has a kernel of its own. */
+  /**
+   * Returns the explainer of `azimuth explain`. It is created at its first use, since it has its
+   * own instance of the answering code.
+   */
   readonly explainer: () => Explainer;
   /** Why the state folder cannot be written; null if it can. */
   readonly unsaved: () => string | null;
-  /** Saves the table without the usual pause. */
+  /** Saves the table soon, without the usual pause between saves. */
   readonly hurrySave: () => void;
   /** Passes a report to the services and to the core. */
   readonly reportProbes: (report: ProberReport) => void;
@@ -299,6 +316,9 @@ export function createServices(): Services {
       }
       return null;
     },
+    /**
+     * Fields of later services overwrite those of earlier ones, except that all warnings are kept.
+     */
     reportPart() {
       const parts = services.map((service) => service.reportPart?.());
       return Object.assign({}, ...parts, {

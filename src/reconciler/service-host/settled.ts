@@ -31,7 +31,10 @@ import { findChangedMembers, hasLargeFolders } from "../reload/large-folders.ts"
 
 /** How long a command may take before the reply reports that it is still running. */
 export const ORDER_WAIT_MS = 30_000;
-/** A store that cannot be written must not delay a reload for long. */
+/**
+ * The wait for the store to record a merge of edited files with its rows. A store that cannot be
+ * written must not delay a reload for long.
+ */
 const MERGE_WAIT_MS = 2000;
 const POLL_MS = { min: 10, max: 500 };
 
@@ -69,15 +72,19 @@ export async function reloadAll({
 }: Reloading): Promise<ReloadResult> {
   const { state } = configuration;
   const { core } = loop;
+  // `finishReport` returns the warnings of harms that the review finds from now on.
   const finishReport = review.beginReport();
 
   // For large zone folders, the added and removed files are found first, without blocking the
   // thread.
-  const members = hasLargeFolders(state.loaded) ? await findChangedMembers(state.loaded) : null;
+  const changedZoneFiles = hasLargeFolders(state.loaded)
+    ? await findChangedMembers(state.loaded)
+    : null;
   // `true` means that an operator has asked for the reload. A reload that fails for lack of memory
   // is tried again.
   const isLoaded =
-    configuration.reload(true, members) || (await reloadAfterShortage(configuration, true));
+    configuration.reload(true, changedZoneFiles) ||
+    (await reloadAfterShortage(configuration, true));
   // A running job may have read a file before or after its edit, so the files are checked again
   // once it has ended.
   const wasCompiling = isCompiling(core);
@@ -107,27 +114,35 @@ export async function reloadAll({
     isDone = await waitUntil(isSettled);
   }
 
-  // Storing a merge of file and rows reads the file again. If that happened after the reply, it
-  // could load half of a script's next edit.
+  // If an edited zone file has rows in the store, the merge of the two is stored afterwards, and
+  // that reads the file again. After the reply, it could load half of a script's next edit. So a
+  // server that does not watch its files waits until no zone needs such a merge (`unsettled`) or
+  // has one running (`rebasing`).
   const isMerged = (): boolean => loop.rows.unsettled.size + loop.rows.rebasing.size === 0;
   if (isDone && loaded.node.watch === false && !hasCluster)
     await waitUntil(() => isMerged() && isSettled(), { ms: MERGE_WAIT_MS });
 
   const errors = errorsOf([...faults, ...credentialFaults, ...listErrorsOfFiles(core)]);
-  const keyless = hasCluster ? [] : explainMissingKeys(loop.signing.keys);
-  const reasons = [...(isDone ? [] : [STILL_COMPILING]), ...keyless, ...errors.map(faultLine)];
+  const missingKeyReasons = hasCluster ? [] : explainMissingKeys(loop.signing.keys);
+  const reasons = [
+    ...(isDone ? [] : [STILL_COMPILING]),
+    ...missingKeyReasons,
+    ...errors.map(faultLine),
+  ];
 
   const warnings = [
     /** `unapplied` has the changed keys of the `node` section that need a restart. */
     ...(unapplied.length === 0 ? [] : [`${unapplied.join(", ")}: ${NEEDS_RESTART}`]),
     ...warnOfEmptySecondaries(core),
     ...warnOfOldSignatures(core),
+    /** These zones were edited without a new serial. */
     ...listUnraisedSerials(loop)
       .slice(0, NAMED_MAX)
       .map(({ apex, detail }) => `the secondaries of ${apex} miss an edit: ${detail}`),
     ...(await finishReport(takeOverridden(loop))),
     ...describeRevision(loaded.revision, faults),
   ];
+  // Whether the new configuration is served, even if some zones have errors.
   const inForce = isConfigurationInForce(core, loop.serving);
   return {
     ok: reasons.length === 0,
@@ -182,7 +197,8 @@ function hasOldSignatures({ zone, faults }: Pick<ZoneRecord, "zone" | "faults">)
 }
 
 function warnOfOldSignatures({ zones, signingFaults }: CoreView): string[] {
-  // A version that was served before its signing began has no faults of its own.
+  // A version that was served before its signing began has no faults of its own. Its fault is in
+  // `signingFaults`.
   const served = [...signingFaults].flatMap(([apex, fault]) => {
     const zone = zones.get(apex)?.zone;
     return zone ? { zone, faults: [fault] } : [];
@@ -206,6 +222,7 @@ function takeOverridden({ overridden }: Reloading["loop"]): string[] {
 /** In a cluster a reload does not load edited zones or steering, which an operator may not expect. */
 function describeRevision(revision: number | undefined, faults: readonly Fault[]): string[] {
   if (revision === undefined) return [];
+  // This fault means that the local file's shared sections differ from those of the revision.
   const differing = faults.find(({ key }) => key === "CONFIG_SHARED")?.place.file;
   return [
     `Zones and steering are those of revision ${revision}. To serve edits of them, run \`azimuth apply\`.`,

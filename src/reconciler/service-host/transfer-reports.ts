@@ -18,7 +18,7 @@ const SERVED_MS_MAX = 10_000;
 
 /**
  * `targets` is called for each report, because the loop, services and store are created after these
- * handlers.
+ * handlers. `onNeeded` is called when there is work but no transfer thread.
  */
 export function createTransferHandlers(
   targets: () => Pick<Host, "loop" | "services" | "store">,
@@ -50,16 +50,21 @@ export function createTransferHandlers(
 
 function feedReport(loop: Loop, report: TransferNotice, now: number): void {
   switch (report.kind) {
+    /** The status of the secondary zones. */
     case "secondaries":
       for (const apex of report.removed) loop.setUnsaved(apex, null);
       for (const { apex, expired, confirmedAt } of report.list) {
         // The expiry is repeated here, because its own report may have been lost in a restart of
-        // either thread.
+        // either thread. It is unknown for a zone that has not expired, and that no primary has
+        // confirmed. Despite its name, the event also reports that a zone has not expired.
         const isKnown = expired || confirmedAt !== null;
         if (isKnown) loop.feed({ kind: "zone-expired", now, apex, expired });
       }
       break;
     case "zone-written":
+      // `unsaved` is set if the transferred zone could not be written to its file. An incremental
+      // transfer (`edit`) is applied directly if possible. Otherwise the zone is compiled, unless
+      // its saved file is loaded already.
       loop.setUnsaved(report.apex, report.unsaved ?? null);
       if (report.edit !== undefined && applyReceivedEdit(loop, report.apex, report.edit)) break;
       if (report.unsaved === undefined && isLoaded(loop, report.apex)) break;
@@ -78,6 +83,7 @@ function feedReport(loop: Loop, report: TransferNotice, now: number): void {
  * report arrives.
  */
 function isLoaded({ core, filesRead }: Loop, apex: string): boolean {
+  // The stamp of a file changes when the file does; "" means that it is unknown.
   const [read] = filesRead.zones.get(apex) ?? [];
   if (read === undefined || read.stamp === "") return false;
   const record = core.zones.get(apex);
@@ -92,10 +98,12 @@ function applyReceivedEdit(loop: Loop, apex: string, { before, built }: Received
   const record = loop.core.zones.get(apex);
   if (record === undefined || loop.serving.ofZone(apex).kind !== "served") return false;
 
+  // A `strict` zone is refused for warnings too, so it is compiled and checked as a whole.
   const inForce = isSecondary(record.zone) && !record.zone.strict ? loop.inForce(apex) : null;
   if (inForce === null) return false;
 
   const { header, policies } = inForce;
+  // The digests of the records, and of the proofs of non-existence, identify the version.
   if (!sameOctets(header.shardDigests, before.shardDigests)) return false;
   if (!sameOctets(header.denialDigests, before.denialDigests)) return false;
 

@@ -20,10 +20,13 @@ interface ZoneReadinessInput {
   readonly loop: {
     readonly serving: Pick<ServingView, "judgeReadiness">;
     readonly publisher: { readonly image: TableImage };
+    /** The signed zones that a server without private keys gets from another server. */
     readonly received?: Pick<ReceivedZones, "any" | "has" | "isSigned" | "isUnsigned">;
     readonly signing?: Pick<Signing, "factsOf">;
   };
+  /** False while only the saved table is served. */
   readonly isConfigured: () => boolean;
+  /** The server has not got its first revision from the cluster. */
   readonly awaitsRevision: () => boolean;
   /** The store is lost or damaged, and the cluster will send it. */
   readonly awaitsStore: () => boolean;
@@ -58,17 +61,20 @@ const REASONS: Record<Readiness["kind"], (count: number) => string | null> = {
 
 /** The function returns why the server is not ready, or null. */
 export function createZoneReadiness(input: ZoneReadinessInput): () => string | null {
+  // True until the verdict has been "serving" once.
   let isStarting = true;
   let hasAwaitedStore = input.awaitsStore();
+  // True if the server starts without a saved table.
   const isFirstTable = currentRoot(input.memory.control) === 0;
-  // The deadline of the wait for lookups; null until that wait begins. With a saved table there is
-  // no wait, because it would gain nothing.
+  // Both deadlines are null until their wait begins, and minus infinity if there is to be no wait.
+  // This one is for the first lookups of pools. With a saved table that wait would gain nothing.
   let lookupsDeadline = isFirstTable ? null : Number.NEGATIVE_INFINITY;
   // A server that has served zones before does not wait for transfers. It was in service without
   // the missing zones, and the other servers may lack them too.
   const hadZones = !isFirstTable && input.loop.publisher.image.zoneCount > 0;
   let transfersDeadline = hadZones ? Number.NEGATIVE_INFINITY : null;
 
+  // A window is a period of validity of the zone's signatures, in UNIX seconds.
   const hasExpired = (apex: string): boolean => {
     const windows = input.loop.signing?.factsOf(apex)?.windows ?? [];
     return windows.some(({ expiration }) => 1000 * expiration < Date.now());
@@ -84,6 +90,10 @@ export function createZoneReadiness(input: ZoneReadinessInput): () => string | n
       isStarting,
       isFirstTable,
       savedTable: input.isConfigured() ? null : describeTable(publisher.image),
+      /**
+       * "away": the store is lost and awaited. "back": it was, and has returned. "kept": it never
+       * was.
+       */
       store: input.awaitsStore() ? "away" : hasAwaitedStore ? "back" : "kept",
       received,
       awaitsRevision: input.awaitsRevision(),
