@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Compares the answers that sample clients get in two trials, before and after a change. It works
- * on one case at a time: a set of names with the same policies. The result has the share of each
- * POP, and the moves of clients between them.
+ * Compares the answers that sample clients get in two trials, before and after a change. A trial is
+ * a configuration that runs without a server (trial.ts). The comparison works on one case at a
+ * time: a set of names with the same policies. The result has the share of each POP, and the moves
+ * of clients between them. A `part` is a fraction from 0 to 1, but the `parts` of an answer are its
+ * endpoints or records.
  */
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import type { MapNetworks } from "../../serving/table/map-networks.ts";
@@ -24,6 +26,7 @@ const MOVES_MAX = 20;
 /** Shown instead of a policy if a name is not steered. */
 const NO_POLICY = "(none)";
 
+/** Before and after the change. */
 export type Pair<T> = readonly [T, T];
 
 /** Names with the same policies before and after, for the same types. */
@@ -62,7 +65,8 @@ export function createComparer(
     ({ endpoint }) => endpoint.v6 !== null,
   );
   const askShared = createSampleAsker<Answered>(trials);
-  const sumOnce = remembered((parts: readonly Answered[]) => sumAnswers(parts, fullness));
+  // Cases that share all their results get the same array, and so the same sums.
+  const sumOnce = remembered((results: readonly Answered[]) => sumAnswers(results, fullness));
 
   return (compared) => {
     const { names, owners } = compared;
@@ -75,6 +79,7 @@ export function createComparer(
     const compareSome = (clients: Case["clients"]) =>
       compareClients(trials, { ...compared, types, clients });
 
+    // These are for resolvers that the policy locates at the server which they query.
     const [siteBefore, siteAfter] = trials.map((trial, i) =>
       describeSitePops(trial, names[i] ?? null),
     );
@@ -119,15 +124,15 @@ function addMove(
  * Adds up the results for several sets of clients. In each pair, index 0 is before the change and 1
  * after it. `scopeBits` is the mean ECS scope of the answers.
  */
-function sumAnswers(parts: readonly Answered[], fullness: ReadonlyMap<string, number>) {
+function sumAnswers(results: readonly Answered[], fullness: ReadonlyMap<string, number>) {
   // The shares and scopes are those of the first type that any client gets an answer for.
-  const firstAnswered = parts[0]!.byType.findIndex((_, i) =>
-    parts.some(({ byType }) => byType[i]!.isAnswered),
+  const firstAnswered = results[0]!.byType.findIndex((_, i) =>
+    results.some(({ byType }) => byType[i]!.isAnswered),
   );
   const shares = [new Map<string, number>(), new Map<string, number>()] as const;
   const scopeBits: [number, number] = [0, 0];
   const moves: Moves = new Map();
-  for (const answered of parts) {
+  for (const answered of results) {
     const ofType = answered.byType[Math.max(0, firstAnswered)]!;
     shares.forEach((sums, i) => {
       scopeBits[i]! += ofType.scopes[i]!;
@@ -164,10 +169,11 @@ function compareType(
     createTrialAnswerer(trial, owners[0]!, names[i] ?? null, type),
   );
   const shares = [new Map<string, number>(), new Map<string, number>()] as const;
+  // The ECS scope of the answers, averaged over all clients.
   const scopes = [0, 0];
   const changes = new Map<number, WhatIfMove & { part: number; region: string }>();
-  // The main type is the first one of a name that is steered in both versions. Moves of any other
-  // type name that type.
+  // The main type is the first type of the case, if the name is steered in both versions. The move
+  // of any other type is labelled with that type, as in `fra (AAAA)`.
   const isMain = type === types[0] && !names.includes(null);
   const label = (text: string): string => (isMain ? text : `${text} (${type})`);
 
@@ -184,15 +190,15 @@ function compareType(
 
     const [old, next] = [answers[0]!.parts, answers[1]!.parts];
     // Getting an answer of a further type, such as AAAA, is not a move.
-    const changed = old.length === 0 && !isMain ? 0 : measureAnswerChange(old, next);
-    if (changed === 0) continue;
+    const changedPart = old.length === 0 && !isMain ? 0 : measureAnswerChange(old, next);
+    if (changedPart === 0) continue;
 
     const [from, to] = describeAnswerMove(old, next);
     // The region is that after the change, unless the name is no longer steered. An index beyond
     // the map is the extra region of `client: site`.
     const { region } = answers[names[1] === null ? 0 : 1]!;
-    const name = maps.at(-1)!.regions[region] ?? SITE_REGION;
-    changes.set(client, { from: label(from), to, part: changed, region: name });
+    const regionName = maps.at(-1)!.regions[region] ?? SITE_REGION;
+    changes.set(client, { from: label(from), to, part: changedPart, region: regionName });
   }
   return { shares, scopes, changes, isAnswered: shares.some(({ size }) => size > 0) };
 }

@@ -58,6 +58,8 @@ export function parseQueryList(text: string): QueryList {
   const counter = createCounter();
   let skipped = 0;
   for (const line of text.split(/\r\n|\r|\n/)) {
+    // In a quoted number, the separators of thousands become points, which `parseCount` ignores:
+    // "1,234" gives 1.234.
     const words = line
       // A comma within quotes does not separate fields. In a number, it groups digits.
       .replace(/"([^"]*)"/g, (_, field: string) =>
@@ -69,6 +71,8 @@ export function parseQueryList(text: string): QueryList {
 
     const addressIndex = words.findIndex((word) => parseAddressOrPrefix(word) !== null);
     const address = addressIndex < 0 ? null : parseAddressOrPrefix(words[addressIndex]!)!;
+    // The count is the word before the address, or else the one after it. Without one, the line
+    // counts as one query.
     const adjacentCount = [words[addressIndex - 1], words[addressIndex + 1]]
       .map(parseCount)
       .find((count) => count !== null);

@@ -18,6 +18,10 @@ export interface MeasuredNetwork {
   readonly ms: ReadonlyMap<string, number>;
 }
 
+/**
+ * Reads the measurements, and groups them by network (/24 or /48) and POP. Lines for other POPs
+ * than `pops` are skipped.
+ */
 export function readRoundTrips(file: string, pops: ReadonlySet<string>) {
   const octets = readRegular(file, LATENCY_SIZE_MAX);
   if (typeof octets === "string") return { error: `${file}: ${octets}` } satisfies Refusal;
@@ -33,6 +37,7 @@ export function readRoundTrips(file: string, pops: ReadonlySet<string>) {
         byPop: new Map<string, number[]>(),
       };
       byNetwork.set(address.join(), network);
+      // Appends to the POP's list, or starts that list.
       if (!network.byPop.get(pop)?.push(ms)) network.byPop.set(pop, [ms]);
     },
   );
@@ -55,6 +60,7 @@ export function readRoundTrips(file: string, pops: ReadonlySet<string>) {
   };
 }
 
+/** The trial before or after the change. */
 interface TrialSide {
   readonly ask: (address: Uint8Array) => TrialAnswer;
   /** The POPs of its pools. */
@@ -72,6 +78,8 @@ export function compareRoundTrips(
   const sums = { ms: [0, 0] as [number, number], lostMs: [0, 0] as [number, number] };
   let count = 0;
   for (const { address, ms } of networks) {
+    // For each trial, the mean over the endpoints of the answer. It is NaN if the answer is empty,
+    // or one of its POPs has no measurement.
     const meanMs = sides.map(({ ask }) => {
       const { parts } = ask(address);
       return (

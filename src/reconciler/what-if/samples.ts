@@ -20,13 +20,18 @@ export interface SampleClient {
   readonly part: number;
 }
 
-/** The addresses that have the same region in each of the maps. */
+/**
+ * The addresses that have the same region in each of the maps: with two maps, one pair of old and
+ * new region.
+ */
 interface Cell {
-  /** The number of its addresses that are in use. */
+  /** The number of its addresses that are in use, that is, likely to have clients. */
   size: number;
   /** The number of its addresses that the second walk has passed. */
   passed: number;
+  /** The number of samples that it has got so far. */
   picked: number;
+  /** The number of samples that it is to get: in proportion to its size, but at least one. */
   wanted: number;
 }
 
@@ -54,6 +59,7 @@ export function sampleClients(
   maps: readonly MapNetworks[],
   count: number,
 ): readonly SampleClient[] {
+  // A leaf is a map's entry for a network, with its region and the source of that region.
   const isUsed = createUsedLeafTest(maps.map(({ leaves }) => leaves));
   const cells = new Map<number, Cell>();
   let usedCount = 0;
@@ -72,11 +78,14 @@ export function sampleClients(
   const samples: SampleClient[] = [];
   walkRanges(maps, (start, size, key, leaves) => {
     const cell = cells.get(key)!;
+    // Unused ranges are skipped, unless the cell has no others.
     if (cell.size > 0 && !leaves.some(isUsed)) return;
 
     // The samples are spread evenly through the cell. A cell without used addresses gets one of
     // weight 0, which still shows where it is sent.
     const spacing = (cell.size || size) / cell.wanted;
+    // Sample k lies at (k + 0.5) × `spacing`, counted along the cell's addresses. This takes those
+    // that lie in this range.
     while (cell.picked < cell.wanted && (cell.picked + 0.5) * spacing < cell.passed + size) {
       const address = start + Math.floor((cell.picked + 0.5) * spacing - cell.passed);
       samples.push({ address: v4Octets(address), part: cell.size / usedCount / cell.wanted });
@@ -87,13 +96,17 @@ export function sampleClients(
   return samples;
 }
 
-/** Calls `visit` for each range of addresses that no map divides. `key` identifies its cell. */
+/**
+ * Calls `visit` for each range of IPv4 addresses that no map divides, in order. `key` identifies
+ * its cell, and `leaves` has each map's entry for it.
+ */
 function walkRanges(
   maps: readonly MapNetworks[],
   visit: (start: number, size: number, key: number, leaves: readonly number[]) => void,
 ): void {
+  // For each map, the index of the network that contains `start`.
   const positions = maps.map(() => 0);
-  // A map has a million runs, so nothing is allocated for one.
+  // A map has a million networks, so this array is reused for all ranges.
   const leaves = maps.map(() => 0);
   const findEnd = (i: number): number => maps[i]!.starts[positions[i]! + 1] ?? 2 ** 32;
   for (let start = 0; start < 2 ** 32; ) {
@@ -102,6 +115,7 @@ function walkRanges(
     for (let i = 0; i < maps.length; i += 1) {
       end = Math.min(end, findEnd(i));
       leaves[i] = maps[i]!.leaves[positions[i]!]!;
+      // The low 16 bits of a leaf are its region. The key joins the regions of all maps.
       key = key * 0x10000 + (leaves[i]! & 0xffff);
     }
 

@@ -40,8 +40,11 @@ interface Cell<T> {
 
 /** The plans of the trials must not change while the returned function is in use. */
 export function createSampleAsker<T>(trials: readonly Trial[]): SampleAsker<T> {
+  // The cache has three levels. `byOptions` is keyed by everything but the plans. Its `byPlans` has
+  // the whole result for the plans of all regions. Each cell has its own result for the plans of
+  // its regions.
   const byOptions = new Map<string, { cells: Cell<T>[]; byPlans: Map<string, readonly T[]> }>();
-  const numberRows = createRowNumbers();
+  const numberPlans = createPlanNumberer();
 
   return (question, ask) => {
     const options = describeQuestion(trials, question);
@@ -50,18 +53,20 @@ export function createSampleAsker<T>(trials: readonly Trial[]): SampleAsker<T> {
     const { cells, byPlans } = getOrCompute(byOptions, options, () => {
       return { cells: divideClients<T>(trials, question), byPlans: new Map() };
     });
-    const rows = trials.map(({ compiled: { core } }, i) =>
+    const plansByTrial = trials.map(({ compiled: { core } }, i) =>
       listRowsInForce(core.policies, core.policies.get(question.names[i]!.policy)!),
     );
-    const numbers = rows.map(numberRows);
+    const numbersByTrial = plansByTrial.map(numberPlans);
 
-    return getOrCompute(byPlans, numbers.map(({ all }) => all).join(), () => {
+    return getOrCompute(byPlans, numbersByTrial.map(({ all }) => all).join(), () => {
       const results: T[] = [];
-      // Plans with shares are seldom equal, so their results are not cached.
+      // A plan with `branches` splits its clients by shares. Such plans are seldom equal, so the
+      // results of their cells are not cached.
       const withShares: Clients[] = [];
       for (const { regions, clients, byPlans: cellResults } of cells) {
-        const key = regions.map((region, i) => numbers[i]!.byRegion[region]).join();
-        if (regions.some((region, i) => rows[i]![region]?.branches)) withShares.push(clients);
+        const key = regions.map((region, i) => numbersByTrial[i]!.byRegion[region]).join();
+        if (regions.some((region, i) => plansByTrial[i]![region]?.branches))
+          withShares.push(clients);
         else results.push(getOrCompute(cellResults, key, () => ask(clients)));
       }
       return [...results, ask(withShares.flat())];
@@ -77,6 +82,8 @@ function describeQuestion(trials: readonly Trial[], { names, types }: Question):
   const sides = names.map((name, i) => {
     const trial = trials[i]!;
     const policy = name && trial.compiled.core.policies.get(name.policy)?.structure.policy;
+    // Nothing is shared for a name without steering, or for a policy that is part of a rollout,
+    // refers to other policies, or answers differently for each name.
     if (
       !policy ||
       policy.staged ||
@@ -87,8 +94,10 @@ function describeQuestion(trials: readonly Trial[], { names, types }: Question):
     // A zone with errors answers nothing.
     if (trial.select(name, null, types[0]) === null) return null;
 
+    // The id, the rules (which the plans reflect) and the TTLs are left out of the key.
     const { id, match, ttlSecs, ttlDegradedSecs, negativeTtlSecs, ...options } = policy;
-    // Another id gives another hash seed, which moves clients.
+    // The key notes whether the id is the same in both trials, because another id gives another
+    // hash seed, which moves clients.
     return [options, id === names[0]?.policy, trial.isSigned(name.owner)];
   });
   return sides.includes(null) ? null : JSON.stringify([types, sides]);
@@ -112,17 +121,17 @@ function divideClients<T>(
  * Returns a function that numbers plans (`byRegion`) and whole lists of plans (`all`). Those with
  * the same answers get the same number.
  */
-function createRowNumbers() {
+function createPlanNumberer() {
   const byText = new Map<string, number>();
   const byPlan = new WeakMap<RegionPlan, number>();
-  const byRows = new WeakMap<object, { all: number; byRegion: readonly number[] }>();
+  const byPlanList = new WeakMap<object, { all: number; byRegion: readonly number[] }>();
   const lists = new Map<string, { all: number; byRegion: readonly number[] }>();
   const numberPlan = (plan: RegionPlan): number =>
     getOrCompute(byText, `${plan.failed} ${planToKey(plan)}`, () => byText.size);
 
-  return (rows: readonly RegionPlan[]) =>
-    getOrCompute(byRows, rows, () => {
-      const byRegion = rows.map((plan) => getOrCompute(byPlan, plan, numberPlan));
+  return (plans: readonly RegionPlan[]) =>
+    getOrCompute(byPlanList, plans, () => {
+      const byRegion = plans.map((plan) => getOrCompute(byPlan, plan, numberPlan));
       return getOrCompute(lists, byRegion.join(), () => ({ all: lists.size, byRegion }));
     });
 }

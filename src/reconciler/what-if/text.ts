@@ -11,6 +11,7 @@ import type { WhatIfCase, WhatIfReport } from "../../state/documents/databases.t
 
 /** The most names that a heading lists. The rest are only counted. */
 const NAMES_MAX = 3;
+/** The most regions that are listed for one move. */
 const REGIONS_MAX = 4;
 
 export function formatWhatIfReport(report: WhatIfReport, colour: boolean): string {
@@ -38,7 +39,8 @@ export function formatWhatIfReport(report: WhatIfReport, colour: boolean): strin
   for (const whatIfCase of report.cases.toSorted(
     (a, b) => Number(b.moved > 0) - Number(a.moved > 0),
   )) {
-    // A POP's utilisation deserves a table even if no client moves, but only once.
+    // A POP's utilisation (`filled`: load divided by capacity, or null if unknown) deserves a table
+    // even if no client moves, but only once.
     const hasNewFullness = whatIfCase.pops.some(
       ({ pop, filled }) => filled !== null && !shownPops.has(pop),
     );
@@ -89,6 +91,10 @@ function formatRoundTrips({ roundTrips }: WhatIfCase): string {
   return `Mean round trip of ${networks} ${networks === 1 ? "network" : "networks"}: ${trip} ms. Longer than to the best POP by: ${lost} ms.\n${unmeasuredLine}`;
 }
 
+/**
+ * Describes the move of the resolvers that are located by the server which they query (`client:
+ * site`). A null stands for a version without that option.
+ */
 function formatSiteMove({ site }: WhatIfCase): string {
   if (site === undefined) return "";
   const [before, after] = site.map((pops) => pops ?? "the POP of their own address");
@@ -129,6 +135,7 @@ function formatCaseTables({ pops, moves, moreMoves }: WhatIfCase, colour: boolea
   return `${tableText(columns, rows, colour)}${moveText}`;
 }
 
+/** A POP is marked as bad above its capacity, and with a warning above 85 % of it. */
 function createFullnessCell(filled: number | null): Cell {
   if (filled === null) return cell("");
   return cell(percent(filled), filled > 1 ? "bad" : filled > 0.85 ? "warn" : "plain");

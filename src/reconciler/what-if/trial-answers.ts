@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Gets the answers of a trial for one name, in a form that `what-if` can compare: with their data,
- * and also for a name that is not steered. It also measures and describes the difference between
- * two answers.
+ * Gets the answers of a trial (a configuration that runs without a server) for one name, in a form
+ * that `what-if` can compare: with their data, and also for a name that is not steered. It also
+ * measures and describes the difference between two answers.
  */
 import { addressFromText, addressText } from "../../base/common/address.ts";
 import type { Endpoint, SteeredName } from "../../steering/resource/types.ts";
@@ -18,6 +18,7 @@ export interface AnswerPart {
 
 export interface TrialAnswer {
   readonly parts: readonly AnswerPart[];
+  /** The ECS scope of the answer, in bits. */
   readonly scope: number;
   /** Index into the regions of the policy's map. */
   readonly region: number;
@@ -25,7 +26,7 @@ export interface TrialAnswer {
 
 /**
  * Returns a function that gives a client's answer. `name` is the steering of the owner for this
- * type, or null if it has none.
+ * type, or null if it has none. A client of null is a resolver without a client subnet.
  */
 export function createTrialAnswerer(
   trial: Trial,
@@ -68,6 +69,7 @@ export function resolveUnsteeredName(
   type: string,
 ): SteeredName | { readonly data: readonly string[] } {
   const { name, data } = trial.records(owner, type);
+  // `select` needs only the owner and the type, and returns null if they are not steered.
   const target = { owner: name, types: [type], policy: "" };
   return trial.select(target, null) === null ? { data } : target;
 }
@@ -88,7 +90,10 @@ export function measureAnswerChange(
   return longerLength === 0 ? 0 : 1 - unchanged / longerLength;
 }
 
-/** Equal data is not enough, because endpoints with the same address may be at different POPs. */
+/**
+ * Two endpoints must also have the same id, because endpoints with the same address may be at
+ * different POPs. A record is compared by its data alone.
+ */
 function isSame(a: AnswerPart, b: AnswerPart): boolean {
   const isRecord = a.endpoint === null || b.endpoint === null;
   return a.data === b.data && (isRecord || a.endpoint === b.endpoint);

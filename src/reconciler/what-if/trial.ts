@@ -59,13 +59,13 @@ export interface Trial {
   readonly names: readonly SteeredName[];
   /** The networks of a policy's map. */
   networks(policy: string): MapNetworks | null;
-  /** Whether the answers of a policy depend on the name. */
+  /** Whether the answers of a policy depend on the queried name, and not only on the client. */
   isByName(policy: string): boolean;
   /** Whether a server would sign the answers for a name. */
   isSigned(owner: string): boolean;
   /**
-   * Returns the endpoints that a client gets. `client` is null for a resolver without a client
-   * subnet.
+   * Returns the endpoints that a client gets, or null if no policy answers the name. `client` is
+   * null for a resolver without a client subnet. The default type is the name's first.
    */
   select(name: AskedName, client: Uint8Array | null, type?: string): Selection | null;
   /**
@@ -75,8 +75,9 @@ export interface Trial {
   records(owner: string, type: string): { readonly name: string; readonly data: readonly string[] };
   /**
    * Sets up a scenario: the POPs, pools and endpoints in `down` have failed, and everything else is
-   * up. `loads` is the load of the endpoints before the failure; without it, nothing is shared by
-   * load. `mix` has, for each further resource, its use for each unit of load (fullness.ts).
+   * up. `loads` is the load of each endpoint before the failure; without it, no clients are moved
+   * because of load. A load may have further measures, such as bandwidth, which are called
+   * resources. `mix` has the use of each for one unit of load (fullness.ts).
    */
   setScene(
     down: readonly string[],
@@ -153,18 +154,19 @@ export function trySteered(
 /** With `isStrict`, a failing strategy makes `setScene` return a refusal. */
 function createTrial(compiled: Compiled, isStrict: boolean, homes?: readonly SigningZone[]): Trial {
   const { core, loaded } = compiled;
+  // The simulated time, in milliseconds.
   let now = 0;
   const strategies = createScorer(compiled, () => now);
 
   /** Runs the strategies, as a server does every few seconds. */
   const score = async (): Promise<Refused | null> => {
     const before = core.scores;
-    const refused = await strategies.score();
+    const refusal = await strategies.score();
     // Without new scores, no time has to pass. New ones take effect at the next tick.
-    if (core.scores === before) return isStrict ? refused : null;
+    if (core.scores === before) return isStrict ? refusal : null;
     now += STEP_MS;
     compiled.feed({ kind: "tick", now });
-    return refused;
+    return refusal;
   };
 
   const select = createSelect(compiled, homes ?? loaded.state.zones);
@@ -303,6 +305,8 @@ function createRecords({ memory, loaded }: Compiled): Trial["records"] {
     const data = (matching.length > 0 ? matching : answers).map((record) =>
       rdataToText(record.type, record.rdata),
     );
+    // Without records of the type, the answer has at most CNAMEs, and the last one names the end of
+    // the chain.
     return {
       name: matching[0] === undefined ? (data.at(-1) ?? name) : nameToText(matching[0].owner),
       data,

@@ -35,6 +35,9 @@ import { createTrialAnswerer, resolveUnsteeredName } from "./trial-answers.ts";
 
 /** Two configurations that are to be compared. */
 export interface WhatIfRequest {
+  /**
+   * The paths of the configuration files. For `whatIfSteered`, they are only titles for messages.
+   */
   readonly before: string;
   readonly after: string;
   /** The file with a list of clients. If null, sample addresses from the maps are used. */
@@ -43,7 +46,7 @@ export interface WhatIfRequest {
   readonly roundTrips?: string;
   /** The load of all clients together, in the unit of the capacities. If null, load is ignored. */
   readonly load: number | null;
-  /** How much of each further resource they use at that load. */
+  /** Further measures of load, such as bandwidth, with the total of each at that load. */
   readonly resources?: Mix;
   /** POPs, pools and endpoints that are down in both. */
   readonly down: readonly string[];
@@ -51,6 +54,7 @@ export interface WhatIfRequest {
   readonly atMs: number | null;
   /** Replacement files for the databases of `after`, by the path that its maps name. */
   readonly databases?: ReadonlyMap<string, string>;
+  /** The command's reasons to limit the files that the configurations may read. */
   readonly distrust?: Distrust | undefined;
 }
 
@@ -72,8 +76,8 @@ export async function whatIf(request: WhatIfRequest): Promise<WhatIfReport | Ref
     databases: databases && new Map(),
     distrust,
   });
-  // With replaced databases both sides are the same configuration, so in a cluster both use the
-  // shared sections.
+  // `served` also loads the sections that the servers of a cluster share. `after` normally has its
+  // own. But with replaced databases both sides are the same configuration, so both load them.
   const isServed = databases !== undefined;
   // Both sides get the same changes made through the API: those in the state folder of `before`.
   const stateFolder = before.trial?.compiled.loaded.node.stateFolder;
@@ -96,6 +100,10 @@ export function whatIfSteered(before: Tried, after: Tried): Promise<WhatIfReport
   });
 }
 
+/**
+ * Compares two compiled configurations: it groups their names into cases, picks the clients of
+ * each, simulates the outage and the load in both, and compares the answers.
+ */
 async function compareTried(
   before: Tried,
   after: Tried,
@@ -109,23 +117,25 @@ async function compareTried(
 
   const inputs = readInputs(trials, request);
   if ("error" in inputs) return inputs;
-  const { queryList, trips } = inputs;
+  const { queryList, trips: roundTrips } = inputs;
 
   const nameSets = findCases(trials);
   const mapRefusal = refuseUnbuiltMaps([before, after], nameSets, request);
   if (mapRefusal !== null) return mapRefusal;
 
   const sample = createSampler(SAMPLES);
-  const compared = nameSets.map((nameSet) =>
+  const cases = nameSets.map((nameSet) =>
     createCase(trials, nameSet, (maps) => queryList?.clients ?? sample(maps)),
   );
-  const isShared = queryList === null && compared.length >= SHARED_CASES_MIN;
+  // Whether cases reuse each other's results.
+  const isShared = queryList === null && cases.length >= SHARED_CASES_MIN;
 
   // Both trials get the outage and the load. The report shows the utilisation of the second.
   let popFullness: ReadonlyMap<string, number> = new Map();
-  const steeredInBoth = compared.filter(({ names }) => !names.includes(null));
+  const steeredInBoth = cases.filter(({ names }) => !names.includes(null));
   for (const [i, trial] of trials.entries()) {
     const queried = steeredInBoth.map(({ names, clients }) => ({ name: names[i]!, clients }));
+    // `refuse` returns null for a subject that this configuration has.
     const down = request.down.filter((subject) => trial.refuse(subject) === null);
     const result = await simulateOutage(
       trial,
@@ -140,16 +150,16 @@ async function compareTried(
   }
 
   const { warnings: lookupLines = [] } = pickLookupWarnings([...before.faults, ...after.faults]);
-  const warnings = [...lookupLines, ...(trips?.warnings ?? [])];
+  const warnings = [...lookupLines, ...(roundTrips?.warnings ?? [])];
   const compare = createComparer(trials, popFullness, isShared);
   return {
     clients: queryList === null ? "networks" : "list",
     skippedLines: queryList?.skipped ?? 0,
     gone: listSteeredOnlyIn(trials[0], trials[1]),
     added: listSteeredOnlyIn(trials[1], trials[0]),
-    cases: compared.map((compareCase) => ({
+    cases: cases.map((compareCase) => ({
       ...compare(compareCase),
-      ...compareCaseRoundTrips(trials, compareCase, trips?.networks),
+      ...compareCaseRoundTrips(trials, compareCase, roundTrips?.networks),
     })),
     ...(warnings.length > 0 && { warnings }),
   };
@@ -242,6 +252,7 @@ function findCases(trials: Pair<Trial>): readonly Names[] {
   const steered = trials.map(({ names }) => Map.groupBy(names, ({ owner }) => owner));
   const cases = new Map<string, Names & { readonly owners: string[] }>();
   for (const owner of new Set(steered.flatMap((byOwner) => [...byOwner.keys()]))) {
+    // The owner's steering before and after; a list is empty where it is not steered.
     const versions = steered.map((byOwner) => byOwner.get(owner) ?? []);
     const findSteering = (type: string): Names["names"] => {
       const [old, next] = versions.map((names) => names.find(({ types }) => types.includes(type)));
@@ -262,9 +273,13 @@ function findCases(trials: Pair<Trial>): readonly Names[] {
     const types = [...new Set(versions.flat().flatMap((name) => name.types))].filter(
       (type) => !isNew(type),
     );
-    for (const [source, alike] of Map.groupBy(types, describeSource)) {
-      const key = `${source} ${alike.join()}`;
-      const entry = cases.get(key) ?? { names: findSteering(alike[0]!), types: alike, owners: [] };
+    for (const [source, typesOfSource] of Map.groupBy(types, describeSource)) {
+      const key = `${source} ${typesOfSource.join()}`;
+      const entry = cases.get(key) ?? {
+        names: findSteering(typesOfSource[0]!),
+        types: typesOfSource,
+        owners: [],
+      };
       cases.set(key, entry);
       entry.owners.push(owner);
     }
