@@ -2,11 +2,17 @@
 /**
  * Downloads the signed zones that another server (the source) offers, for a server without private
  * keys. For each offer, a job fetches the pieces of the zone that this server lacks, checks them,
- * and hands the zone to the reconciler's loop. An offer's "outline" lists the digests of its
- * pieces. A "stamp" is a revision of the configuration and a version of the store. Three are used:
- * `own()` is what this server has loaded; `state.stamp` is what the source has signed and offered
- * completely; and `job.since` is where a zone stays until its job is done. A "mark" identifies the
- * last accepted offer of a zone.
+ * and hands the zone to the reconciler's loop.
+ *
+ * Words:
+ *   piece     a segment of the table that belongs to a zone, identified by its digest
+ *   outline   the part of an offer that lists the digests of its pieces
+ *   life      the id of one run of the source's control thread
+ *   mark      identifies the last accepted offer of a zone
+ *   floor     stands in for the mark of a zone that has none
+ *   stamp     a revision of the configuration and a version of the store. `own()` is what this
+ *             server has loaded, and `state.stamp` what the source has offered completely. A zone
+ *             with a job stays at `job.since` until that job is done.
  *
  * Invariants
  *   F1  A started download is finished before a later version is fetched, so even a zone that
@@ -47,7 +53,7 @@ export interface Fetches {
   isOffered(apex: string): boolean;
   /** The status of the zone's last offer. */
   statusOf(apex: string): OfferStatus;
-  /** When pieces last arrived for a zone that needs more. */
+  /** When pieces last arrived for a zone that needs more, by `now`; 0 if never. */
   busyAt(): number;
   /** Why the stamp does not advance. */
   obstacle(): string;
@@ -64,6 +70,7 @@ export interface FetchesOptions {
     >;
     readonly signing: Pick<Loop["signing"], "onServed">;
   };
+  /** Sends a request to the source, through the cluster thread. */
   readonly ask: (question: OwnQuestion) => Promise<unknown>;
   /** The revision that this server has loaded, and the version of its store. */
   readonly own: () => Stamp;
@@ -231,6 +238,7 @@ function takePage(
   const { life } = next;
   for (const offer of offers) {
     const current = state.jobs.get(offer.apex);
+    // The current job is downloading, and nothing holds it up.
     const isBegun = current?.download != null && current.obstacle === "";
     // The new job inherits `since` from the one that it replaces: the queued offer behind a running
     // download, or else the current job.
@@ -241,6 +249,7 @@ function takePage(
   }
 
   state.page = { revision, life };
+  // `settled` is null while more pages follow.
   state.stamp = settled ?? state.stamp;
   return resumeJobs(
     state,
@@ -292,7 +301,7 @@ function collectBatch(state: FetchState): Job[] {
       continue;
     }
 
-    // A partly received piece can only be continued as the first of a request.
+    // A partly received piece (`cut`) can only be continued as the first of a request.
     if (batch.length > 0 && job.download!.cut !== null) break;
     batch.push(job);
     pieceCount += listNextPieces(job.download!).length;
@@ -351,6 +360,7 @@ function tryToFinish(state: FetchState, job: Job): boolean {
     return true;
   }
 
+  // A job whose pieces are gone keeps that obstacle. Any other is judged anew.
   if (!job.isGone) job.obstacle = findObstacle(state, job, status);
   if (job.obstacle !== "") return false;
 
@@ -359,6 +369,7 @@ function tryToFinish(state: FetchState, job: Job): boolean {
   if (outline !== null && built === null) return false;
 
   if (built !== null) {
+    // The version of the store whose rows the zone includes.
     const version = status.basis?.version ?? 0;
     state.marks.set(apex, { life: job.life, sequence, revision: state.page.revision, version });
   }
@@ -381,6 +392,7 @@ function assembleZone(state: FetchState, job: Job, outline: Outline) {
   const pieces = new Map([...downloaded].filter(([key]) => lacking.delete(key)));
   state.pieces.set(apex, pieces);
 
+  // No zone can be larger than the whole table.
   const sizeMax = state.loop.publisher.image.views.u8.length;
   job.download = { outline, lacking, pieces, cut: null, sizeMax, trouble: "" };
   if (lacking.size > 0) return null;
@@ -479,6 +491,7 @@ async function requestPieces(state: FetchState, batch: readonly Job[]): Promise<
   }
 }
 
+/** Refuses the offer of a failed download, and goes on to the next offer of the zone, if any. */
 function abandonDownload(state: FetchState, { offer: { apex }, download, next }: Job): void {
   refuseOffer(state, apex, download!.trouble);
   if (next === null) state.jobs.delete(apex);

@@ -2,7 +2,10 @@
 /**
  * Keeps the signed zones of a server without private keys up to date. It reads the offers of
  * another server, the source, passes them to fetches.ts for download, and tracks how current the
- * zones are. "The core" is the reconciler's, which decides which zones this server needs.
+ * zones are. "The core" is the reconciler's, which decides which zones this server needs. Three
+ * words describe problems. A *failure* is a request that fails, or a problem that the source
+ * reports of itself. A *trouble* is a lasting failure, or a source that stays behind. A *fault* is
+ * what a single zone gets as a result.
  *
  * Progress is measured in stamps: a revision and a version of the store. Example: this server loads revision 8 while
  * its store has version 120, and the core asks for example.org. That zone is settled when the source has offered it
@@ -87,7 +90,9 @@ interface IntakeState extends IntakeOptions {
   readonly basesAsked: Map<string, number>;
   /** The zone whose fault makes the core refuse the new steering (T2). */
   refusal: { readonly apex: string; readonly fault: Fault } | null;
+  /** The trouble at the last tick, so that only its start and its end are logged. */
   loggedTrouble: string;
+  /** Set by `close`. It ends the loop of `readOffers`. */
   isClosed: boolean;
 }
 
@@ -151,6 +156,7 @@ export function createIntake(options: IntakeOptions): Intake {
 
   void readOffers(state);
   return {
+    /** `isAwaited` is false for a zone of the saved table, which is served meanwhile. */
     want(apex, isAwaited) {
       state.awaited.set(apex, {
         ...createGoal(),
@@ -237,6 +243,7 @@ function noteFailure(
 ): Promise<void> {
   const { since = state.now() } = state.failures.get(request) ?? {};
   state.failures.set(request, { reason: reasonOf(error), since });
+  // The source is left after half the time at which the failure would be reported.
   if (!state.isClosed && state.now() - since > TIMES.failing / 2) switchSource(state);
   return state.pause(TIMES.again);
 }
@@ -245,6 +252,8 @@ function noteFailure(
  * Leaves a source that does not deliver (T3). A healthy source resets the pause between switches.
  */
 function judgeSource(state: IntakeState): void {
+  // The source does not deliver if it reports a trouble, has made no progress for long, or lacks a
+  // key.
   if (state.sourceTrouble !== "" || behindMs(state) > TIMES.switchMin || lacksKey(state)) {
     switchSource(state);
     return;
@@ -263,6 +272,7 @@ function switchSource(state: IntakeState): void {
     TIMES.switchMax,
   );
   state.nextSwitch = { at: state.now() + waitMs, waitMs };
+  // "turn" asks for the next source.
   state.ask({ kind: "turn" }).catch(() => {});
 }
 
@@ -304,6 +314,7 @@ function findRowsTrouble(state: IntakeState, apex: string): string {
 
 const notReceived = (reason: string): string => `signed zones are not received: ${reason}`;
 
+/** The most zones that a warning names. */
 const NAMED_MAX = 5;
 
 function describeTrouble(state: IntakeState): string {
@@ -345,7 +356,8 @@ function settleAwaited(state: IntakeState): void {
     const hasArrived = isReached && fetches.isOffered(apex);
 
     // The wait is over if the zone is no longer wanted, or has arrived with the stamp of its goal
-    // (T1). `settle` reports the result to the loop; if it returns false, the wait goes on.
+    // (T1). For a zone that the core waits for, `settle` reports the result to the loop; if it
+    // returns false, the wait goes on.
     const isOver =
       !loop.received.has(apex) ||
       (hasArrived && (goal.isSaved || loop.received.settle(apex, faults)));
@@ -368,8 +380,8 @@ function settleAwaited(state: IntakeState): void {
 }
 
 /**
- * Gives the zone a fault if it is overdue (T2). The first specific reason stays; only the general
- * one, NOT_ARRIVED, may be replaced.
+ * Gives the zone a fault if it is overdue (T2). Once a fault names a cause, it stays. Only the
+ * general reason NOT_ARRIVED, which is marked `isLate`, may be replaced.
  */
 function faultIfOverdue(state: IntakeState, apex: string, goal: Awaited, trouble: string): void {
   if (goal.hasCause) return;
@@ -395,8 +407,9 @@ function findFaultReason(
 }
 
 /**
- * Refuses new steering by a fault on one zone that lacks its signatures (T2). The zone's next offer
- * replaces the fault.
+ * Makes the core refuse new steering whose signatures do not arrive (T2). The core does so if any
+ * zone that lacks them has a signing fault, so one such zone is given one. `received.put` with null
+ * sets a zone's status and leaves its data alone. The zone's next offer replaces the fault.
  */
 function refuseSteering(state: IntakeState): void {
   const { core, received } = state.loop;
@@ -440,17 +453,19 @@ function findChangeObstacle(
 ): string | null {
   if (findFailure(state) !== "") return notReceived(findFailure(state));
 
-  // The stamp rises only when all zones of a revision are signed.
-  const hasFile =
+  // The basis has the current zone file if the zone has reached this server's revision. Its stamp
+  // rises only when all zones of a revision are signed, so an unchanged file counts too.
+  const hasCurrentFile =
     hasBasis && (state.fetches.stampOf(apex).revision >= state.own().revision || isSameFile());
-  const trouble = hasFile ? findRowsTrouble(state, apex) : findTrouble(state);
+  const trouble = hasCurrentFile ? findRowsTrouble(state, apex) : findTrouble(state);
   if (trouble !== "") return notReceived(trouble);
 
   if (hasBasis) {
     state.basesAsked.delete(apex);
-    return hasFile ? "" : null;
+    return hasCurrentFile ? "" : null;
   }
 
+  // Requests the basis, at most once in `TIMES.failing`.
   if (state.now() >= (state.basesAsked.get(apex) ?? 0)) {
     state.basesAsked.set(apex, state.now() + TIMES.failing);
     state.ask({ kind: "zone-basis", apex }).catch(() => {});

@@ -33,7 +33,10 @@ const SPARE_SIZE = 64 * 1024 * 1024;
 export interface KeptPieces {
   /** Records that the version in force is offered under this sequence number. */
   offer(apex: string, sequence: number): void;
-  /** Returns a piece, which is valid only until the next `await`; null if it is gone. */
+  /**
+   * Returns a piece, which is valid only until the next `await`; null if it is gone. It also
+   * extends the life of the offer `sequence`. `key` is the digest of the piece.
+   */
   find(apex: string, sequence: number, key: string): Uint8Array | null;
   tick(): void;
 }
@@ -44,8 +47,9 @@ interface Piece {
   /** How many times it occurs in the zone in force. */
   count: number;
   /**
-   * It belongs to the offers with sequence numbers above `from`, up to and including `to`. `to` is
-   * set when it leaves the table.
+   * The piece belongs to the offers with sequence numbers above `from`, up to and including `to`.
+   * Each is the zone's last offer at the time: `from` when the piece entered the table, and `to`
+   * when it left.
    */
   readonly from: number;
   to: number;
@@ -107,6 +111,8 @@ export function createKeptPieces(publisher: Publisher, now: () => number): KeptP
         }
       }
 
+      // The hold is renewed. All pieces that have left the table are copied by now, so their memory
+      // may be reused (K1).
       if (hold !== null) releaseHold(publisher, hold);
       hold = zones.size === 0 ? null : takeHold(publisher);
     },
@@ -152,7 +158,9 @@ function syncWithTable({ image }: Publisher, apex: string, zone: KeptZone): void
     piece.to = zone.last;
     zone.size -= piece.octets.length;
 
-    // A piece that is still needed is copied, because this place in the table will be reused.
+    // If the zone no longer has the piece and no offer needs it, it is dropped. Otherwise it is
+    // copied, because this place in the table will be reused. The zone may still have an equal
+    // piece elsewhere (`count`).
     if (piece.count === 0 && !isOffered(zone, piece)) pieces.delete(key);
     else piece.octets = piece.octets.slice();
     if (piece.count === 0 && pieces.has(key)) zone.left.add(key);

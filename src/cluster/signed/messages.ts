@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The messages with which a server without private keys fetches signed zones from another server.
- * It first polls for "offers", which describe the current version of each changed zone, and then
- * requests the pieces that it lacks. They are the same on all kinds of connections.
+ * It first polls for "offers", which describe the current version of each changed zone. An offer's
+ * "outline" lists the digests of the zone's "pieces", its segments of the table. The server then
+ * requests the pieces that it lacks. The messages are the same on all kinds of connections.
  */
 import type { Fault } from "../../base/common/faults.ts";
 import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
@@ -54,8 +55,9 @@ export interface PiecesQuestion {
 export type PiecesAnswer = readonly (Uint8Array | null)[];
 
 /**
- * Asks for a new offer of the zone that includes its basis, against which changes are prepared. A
- * signer computes that only on demand.
+ * Asks for a new offer of the zone that includes its basis: the file and the version of the store
+ * that it is served from. Changes are prepared against the basis. A signer computes it only on
+ * demand.
  */
 export interface BasisQuestion {
   readonly kind: "zone-basis";
@@ -71,12 +73,14 @@ export type OwnQuestion = ZonesQuestion | { readonly kind: "turn" };
 
 /** The zones that have changed after a cursor; all zones if the cursor is from another run. */
 export interface OfferPage {
+  /** The sender's `PIECES_FORMAT`. */
   readonly format: number;
   /** The cursor of the request, so that a relay cannot pass one page off as another. */
   readonly after: Cursor;
+  /** The cursor for the next request. */
   readonly next: Cursor;
   readonly offers: readonly Offer[];
-  /** The latest revision that its zones may come from. */
+  /** The latest revision that its zones may come from. The sender may still be loading it. */
   readonly revision: number;
   /** With this page, all zones have reached at least this stamp. Null if more pages follow. */
   readonly settled: Stamp | null;
@@ -86,6 +90,7 @@ export interface OfferPage {
 
 export interface Offer {
   readonly apex: string;
+  /** The position of the zone's last change in the sender's list. */
   readonly sequence: number;
   /** Null if the server has no signed version. */
   readonly outline: Outline | null;

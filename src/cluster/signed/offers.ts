@@ -3,7 +3,7 @@
  * Offers the signed zones in this server's table to servers without private keys (messages.ts). It
  * numbers each change of a zone, and keeps no state for each receiver: a request carries the
  * receiver's cursor in that list. An offer is built on request, from the version in force at that
- * moment.
+ * moment. Its "outline" lists the digests of the zone's "pieces", which the receiver then requests.
  */
 import { randomUUID } from "node:crypto";
 import { errorsFirst } from "../../base/common/faults.ts";
@@ -44,6 +44,7 @@ export interface OffersOptions {
   readonly readStatus: () => SourceStatus;
 }
 
+/** `settled` is the revision and the version of the store that all zones here have reached. */
 type SourceStatus = Pick<OfferPage, "revision" | "trouble"> & { readonly settled: Stamp };
 
 /** The most faults in the offer of a zone; `azimuth check` lists all. */
@@ -54,7 +55,10 @@ const OFFER_SIZE = 600;
 interface OffersState extends OffersOptions {
   /** The run id of this control thread. */
   readonly life: string;
-  /** Rises with each change of a zone or of the status, and at each heartbeat. */
+  /**
+   * Rises with each change of a zone or of the status, and at each heartbeat, which is after
+   * OFFERS_WAIT_MS without a new status.
+   */
   sequence: number;
   /** By apex: the sequence of its last change. */
   readonly latest: Map<string, number>;
@@ -122,8 +126,8 @@ export function createOffers(options: OffersOptions): Offers {
     tick() {
       state.kept.tick();
 
-      // Faults and the stamp are read in the same tick, because the stamp vouches for the status of
-      // each zone.
+      // Faults and the status are read in the same tick, because `settled` promises that the faults
+      // of each zone are up to date too.
       recordTroubles(state);
       const status = options.readStatus();
       if (now() >= nextHeartbeatAt || !sameValue(status, state.last)) {
@@ -142,6 +146,7 @@ function recordChange(state: OffersState, apex: string): void {
   state.sequence += 1;
   state.latest.set(apex, state.sequence);
   state.changes.push([state.sequence, apex]);
+  // Drops the superseded changes once they are the majority. The 100 spares small lists.
   if (state.changes.length > 2 * state.latest.size + 100)
     state.changes = state.changes.filter(
       ([sequence, changedApex]) => state.latest.get(changedApex) === sequence,
@@ -157,13 +162,16 @@ function recordTroubles(state: OffersState): void {
   const { core, rows } = state.loop;
   const troubles = new Map<string, Trouble>();
   const add = (apex: string, part: Trouble): void => {
+    // Only zones that were offered before, or have a `dnssec` setting, matter to receivers.
     const isSigned = state.latest.has(apex) || core.zones.get(apex)?.zone.dnssec !== undefined;
     if (isSigned) troubles.set(apex, { ...troubles.get(apex), ...part });
   };
 
+  // A "stale" zone is served in an older version, and a "failed" one not at all.
   for (const { zone, phase, faults } of core.zones.unsettled.values())
     if (phase === "stale" || phase === "failed") add(zone.apex, { faults });
   for (const [apex, signingFault] of core.signingFaults) add(apex, { signingFault });
+  // A lag with a reason means that rows of the zone have failed.
   for (const { scope, reason: lag } of rows.lags()) if (lag) add(apexOfScope(scope)!, { lag });
 
   const before = state.troubles;
@@ -210,6 +218,7 @@ function buildPage(state: OffersState, after: Cursor): OfferPage {
 
     const offer = buildOffer(state, apex, sequence);
     const { shardDigests = [], denialDigests = [] } = offer.outline?.zone ?? {};
+    // An estimate of the encoded size. The digests of shards count twice.
     size += OFFER_SIZE + offer.status.length + 2 * shardDigests.length + denialDigests.length;
     offers.push(offer);
   }
@@ -232,6 +241,7 @@ function buildOffer(state: OffersState, apex: string, sequence: number): Offer {
   else if (record === undefined) state.latest.delete(apex);
 
   const served = rows.served(apex);
+  // A rebase adapts the zone's rows to a changed file. A large one is left out.
   const rebase = served?.rebase?.isLarge ? undefined : served?.rebase;
   const status: OfferStatus = {
     ...state.troubles.get(apex),
@@ -252,6 +262,7 @@ function readPieces(state: OffersState, { zones, at }: PiecesQuestion): PiecesAn
   for (const { apex, sequence, digests } of zones) {
     for (let i = 0; i < digests.length && room > 0; i += DIGEST_SIZE) {
       const key = pieceKey(digests, i);
+      // The sequence comes from the receiver, so it is capped at the highest one that exists.
       const piece = state.latest.has(apex)
         ? state.kept.find(apex, Math.min(sequence, state.sequence), key)
         : null;

@@ -3,7 +3,8 @@
  * Decides whether the offer of a signed zone is older than the version that this server already
  * has. Offers from the same run of a control thread are compared by sequence number. Others are
  * compared by their inputs (revision, rows, keys and serial), since each signer works at its own
- * pace.
+ * pace. A run is identified by `life`, and its offers are numbered by `sequence`. A *renewal* is a
+ * signed version with the same records and fresher signatures; each one raises `serialOffset`.
  */
 import { serialAdd, serialNewer } from "../../dns/zone/serial.ts";
 import type { Cursor } from "./messages.ts";
@@ -20,17 +21,27 @@ export interface VersionInputs {
 
 /** The last offer that was accepted for a zone. */
 export interface Mark extends Cursor {
+  /** The latest revision that the zone may come from; its sender may still have been loading it. */
   readonly revision: number;
   /** The store version of its rows; null if unknown, as after a start. */
   readonly version: number | null;
 }
 
 export interface Offered extends Mark, VersionInputs {
-  /** The last revision that its sender has finished loading. */
+  /**
+   * The last revision that its sender has finished loading. The zone comes from a revision between
+   * `settled` and `revision`.
+   */
   readonly settled: number;
 }
 
 /**
+ * An offer from another run is older in four cases:
+ *   1. It has older rows of the store.
+ *   2. It has an older revision, and is no renewal.
+ *   3. It has an earlier step of the key rollover than both the served zone and the store.
+ *   4. It has a lower serial, and none of its inputs is known to be newer.
+ *
  * `inForce` is null if no signed version is served, or if it cannot be trusted. `rowStep` is the
  * step of the zone's keys in the store, which restarts if the zone is deleted and created again.
  */
@@ -50,8 +61,8 @@ export function isOlder(
   if (inForce === null) return false;
   if (offer.step < Math.min(inForce.step, rowStep)) return true;
 
-  // A lower serial only counts if nothing else is ahead: a zone file or a primary may lower the
-  // serial, and a signer may be late with a renewal.
+  // A newer revision or newer rows may lower the serial, by a zone file or a primary. Rows count as
+  // newer only if the mark's version is known. A higher `serialOffset` shows a later renewal.
   const isAhead =
     offer.settled > mark.revision ||
     rowsVersion > (mark.version ?? rowsVersion) ||

@@ -19,6 +19,7 @@ import { openLine } from "./line.ts";
 import type { AskZones, OfferPage, OwnQuestion, ZonesQuestion } from "./messages.ts";
 import { shareAnswers } from "./shared-answers.ts";
 
+/** Passes requests for signed zones between other servers and the control thread. */
 export interface ZonesPost {
   /** Answers followers, and servers of the cluster that have no private keys. */
   readonly answer: AskZones;
@@ -48,11 +49,13 @@ export function openMemberPost(
   let currentSigner = "";
   const listSigners = (): string[] =>
     [...others.statuses()].flatMap(([id, { report }]) => (report?.signing === "signer" ? id : []));
+  // Goes on to the next signer by name, and after the last to the first.
   const switchSigner = (): void => {
     const names = listSigners().sort();
     currentSigner = names.find((signer) => signer > currentSigner) ?? names[0] ?? "";
   };
 
+  // Requests of the own control thread go to the current signer. "turn" asks for another signer.
   const line = openLine<ZonesQuestion, OwnQuestion>(stateFolder, async (question) => {
     if (question.kind === "turn") return switchSigner();
     if (!listSigners().includes(currentSigner)) switchSigner();
@@ -63,6 +66,8 @@ export function openMemberPost(
   });
 
   const sign = files && createSigner(name, files, "offer");
+  // Requests of other servers go to the own control thread, and its offers are signed. Identical
+  // requests share one answer.
   const answer = shareAnswers(async (question: ZonesQuestion) => {
     const value = await line.ask(question);
     return question.kind === "zone-offers" ? sign!(value as OfferPage) : value;
@@ -84,6 +89,7 @@ export function openFollowerPost(
   const authors = cluster.follow.map((server) => server.name);
   const verify = createVerifier({ authors, ca: cluster.files.ca, roster: cluster.roster }, "offer");
 
+  // Forwards a request upstream, for this server and for its followers. Offers stay signed.
   const answer = shareAnswers(async (question: ZonesQuestion) => {
     const server = link();
     if (server === null) throw new Error("the cluster cannot be reached");
@@ -95,6 +101,8 @@ export function openFollowerPost(
     });
   });
 
+  // Requests of the own control thread. On "turn" the connection is closed, so that the follower
+  // moves to another server.
   const line = openLine<never, OwnQuestion>(stateFolder, async (question) => {
     if (question.kind === "turn") return link()?.close();
     if (question.kind !== "zone-offers") return answer(question);
