@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tracks the followers that have left this server and have not appeared at another one. The result
- * of each change to the store lists them as absent. The follower lists of other servers are large,
- * so they are fetched only while a follower is missing.
+ * of each change to the store lists them as absent. (absences.ts keeps the list that operators
+ * see.) A *search* fetches the follower lists of the other servers. These are large, so it is done
+ * only while a follower is missing.
  */
 import type { AbsentFollower } from "../../state/revision/followers.ts";
 import { byTime, REMEMBERED_MAX, REMEMBERED_MS } from "./absences.ts";
@@ -22,15 +23,21 @@ const SEARCH_GAP_MS = 5000;
 type Named = readonly { readonly name: string }[];
 
 export interface Departures {
+  /** These followers have lost their connection. Searches for them begin. */
   left(followers: Named): void;
   /**
    * Called at the start: the followers of the last run count as having left when they were last
    * seen.
    */
   expect(followers: readonly AbsentFollower[]): void;
+  /** These followers are connected, here or at another server. */
   found(followers: Named): void;
-  /** Asks the other servers, unless that was done a moment ago. */
+  /** Forgets the removed followers, and searches unless that was done a moment ago. */
   search(): void;
+  /**
+   * Lists the missing followers. It first forgets those that left too long ago, or exceed the
+   * limit.
+   */
   absent(): readonly Exception[];
 }
 
@@ -57,6 +64,7 @@ export function createDepartures(
     if (leftAtByName.size > 0) listAllFollowers().then(markFound, () => {});
   };
 
+  // Schedules the next search, until none is left or no follower is missing.
   const searchLater = (): void => {
     isSearchScheduled = searchesLeft > 0 && leftAtByName.size > 0;
     if (!isSearchScheduled) return;
@@ -70,6 +78,7 @@ export function createDepartures(
   const markLeft = (followers: Named, leftAt = performance.now()): void => {
     if (followers.length === 0) return;
     for (const { name } of followers) {
+      // Deleting it first moves the name to the end of the map.
       leftAtByName.delete(name);
       leftAtByName.set(name, leftAt);
     }
@@ -83,6 +92,7 @@ export function createDepartures(
     found: markFound,
     left: markLeft,
     expect(followers) {
+      // Converts `seenAt` from the wall clock to that of `performance.now()`.
       for (const follower of followers.toSorted(byTime))
         markLeft([follower], performance.now() - (Date.now() - Date.parse(follower.seenAt)));
       searchesLeft = FIRST_SEARCHES;

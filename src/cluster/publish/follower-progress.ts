@@ -3,7 +3,9 @@
  * Summarises how much of the store the followers of a server serve, in one value whose size does
  * not depend on their number. Relays send it to their server, and servers to each other, so that a
  * change can wait until all followers serve it. A `Progress` is a version of the store plus its
- * "lags": the scopes (such as zones) that are not served since some version.
+ * "lags" (`lagging`): the scopes (such as zones) that are not served `since` some version. A lag
+ * with a `reason` has failed, and one without is only pending. `isOfDisk` blames a failure on the
+ * follower instead of the change.
  *
  * Invariants
  *   P1  Every follower that the summary neither awaits nor lists as an exception serves the change.
@@ -42,8 +44,11 @@ export const NO_FOLLOWERS: FollowersProgress = { awaited: null, exceptions: [] }
 /** The reason of a server or follower without a connection. Other servers compare this text. */
 export const UNREACHABLE = "it cannot be reached";
 
+/** The most exceptions that are listed by name. */
 const NAMES_MAX = 20;
+/** The most lags in one progress. */
 const LAGS_MAX = 50;
+/** The most characters of a text from a follower. */
 const TEXT_MAX = 1000;
 /** The name of the entry that merges the exceptions beyond NAMES_MAX. */
 const OTHERS = "other followers";
@@ -64,6 +69,8 @@ export function listUnservedFollowers(
     // True: it serves the change. False: not yet. A text: the reason why it will not.
     const serving = checkChangeServed(progress, change);
     if (serving === true) return [];
+    // A follower that is only behind keeps the reason of its exception. One that has failed gives
+    // the reason of that failure, and counts as absent only if it is itself to blame.
     return serving === false
       ? { name, reason, isAbsent, ...(reason === LATE && { isLate: true }) }
       : { name, reason: serving, isAbsent: failsOnlyByDisk(progress, change) };
@@ -85,7 +92,7 @@ export function summariseProgress(
   known: readonly Exception[],
   overdue: number,
 ): FollowersProgress {
-  // A lag is worth waiting for if it has no reason to fail and is not overdue.
+  // A lag is worth waiting for if it has not failed and is not overdue.
   const isAwaited = ({ reason, since }: Lag): boolean => reason === undefined && since > overdue;
   const awaited: Progress[] = [];
   const exceptions = [...known];
@@ -179,7 +186,10 @@ const asRecord = (value: unknown): Record<string, unknown> => ({ ...(value as ob
 const takeFirst = (value: unknown, count: number): readonly unknown[] =>
   Array.isArray(value) ? value.slice(0, count) : [];
 
-/** Sanitises the progress report of a follower, which may contain anything. */
+/**
+ * Sanitises the progress report of a follower, which may contain anything. `trouble` is why it
+ * cannot take rows, or "". `behind` summarises the followers of a relay.
+ */
 export function readReport(raw: unknown): {
   readonly progress: Progress;
   readonly trouble: string;

@@ -64,7 +64,7 @@ const TEXT_MAX = 1000;
 
 /** A revision as followers get it. */
 export interface RevisionBroadcast {
-  /** The index of the cluster state, which rises with revisions and drains. */
+  /** The index of the cluster's agreed state, which rises with each revision and each drain. */
   readonly index: number;
   readonly signed: Signed;
   /** The small files that are new in this revision. Followers request the others. */
@@ -77,6 +77,7 @@ export interface FollowerLists {
   readonly absent: readonly AbsentFollower[];
 }
 
+/** The connected followers of this server. */
 export interface FollowerBoard {
   /**
    * Takes over a connection. Returns the handler for its frames, or null if there are too many
@@ -102,6 +103,7 @@ export interface FollowerBoard {
 
 interface Follower extends Reporting {
   readonly socket: Duplex;
+  /** Sends surveys to the follower, and matches its replies. */
   readonly surveys: SurveyLink;
   /** Its own status first, and then those of the followers behind it. */
   statuses: readonly FollowerStatus[];
@@ -124,7 +126,10 @@ export interface BoardOptions {
   readonly onReport?: (statuses: readonly FollowerStatus[]) => void;
   /** `progress()` may have changed. */
   readonly onProgress?: () => void;
-  /** Called with a follower's load note, or with null when that follower has disconnected. */
+  /**
+   * Called with a follower's note for the cluster's estimate of demand, or with null when that
+   * follower has disconnected.
+   */
   readonly onLoad?: (name: string, note: unknown) => void;
   /**
    * This and the next three answer requests of followers, which are refused if the handler is
@@ -141,6 +146,10 @@ export interface BoardOptions {
   readonly lateMs?: number;
 }
 
+/**
+ * `name` is that of this server. `store` holds the files of the revisions, and is not the store of
+ * rows.
+ */
 export function createFollowerBoard(
   name: string,
   store: Pick<Store, "has" | "piece">,
@@ -165,8 +174,11 @@ export function createFollowerBoard(
     add(socket, hello) {
       if (followers.size >= FOLLOWERS_MAX) return null;
 
+      // The follower's greeting names the state that it has. It gets the latest revision if that is
+      // another one.
       const isBehind = latestRevision !== null && latestRevision.index !== hello.index;
       const revision = isBehind ? [latestRevision!.frame] : null;
+      // Followers of earlier releases take no rows.
       const hasStore = hello.hasStore === true;
       const queued = { rows: hasStore ? rows : null, revision, table };
       const reports = {
@@ -227,6 +239,7 @@ function askSurvey({ name, surveys, statuses }: Follower, survey: BranchSurvey):
   return {
     name,
     tally: surveys.ask(survey),
+    /** The followers behind a relay, for which its answer counts too. */
     behind: statuses.slice(1).map((status) => status.name),
   };
 }
@@ -240,6 +253,7 @@ function takeStatuses(
   follower: Follower,
   raw: unknown,
 ): void {
+  // The survey link reads its own fields of the report.
   follower.surveys.reported(raw);
 
   // The first status is always that of the follower itself.
@@ -275,6 +289,7 @@ async function answerFollower(
   }
   follower.questions -= 1;
 
+  // A follower that asks without reading the replies is disconnected (B1).
   const { socket } = follower;
   if (socket.writableLength > ANSWERS_MAX) socket.destroy();
   else if (socket.writable) sendFrame(socket, reply);
@@ -287,6 +302,8 @@ function dispatchQuestion(
   follower: Follower,
   question: Extract<FollowerFrame, { kind: "ask" }>["question"],
 ): Promise<unknown> {
+  // The reply to a survey arrives in the form of a request. It is exempt from the limit, as are
+  // requests for pieces of files.
   if (question.kind === "survey-reply") return Promise.resolve(follower.surveys.replied(question));
   if (question.kind !== "piece" && follower.questions > QUESTIONS_MAX)
     throw new Error("too many requests at once");
@@ -301,6 +318,7 @@ function dispatchQuestion(
     );
   if (isBulkQuestion(question))
     return bulk?.(question) ?? refuse("the upstream server offers no signed zones or databases");
+  // A change that the follower forwards to the cluster.
   if (isPassed(question)) {
     const from = (follower.socket as Socket).remoteAddress ?? "";
     const change = { ...question, from, follower: follower.name };
@@ -334,7 +352,8 @@ function readStatuses(raw: unknown): readonly FollowerStatus[] {
       reasons: readTexts(reasons),
     };
 
-    // Earlier versions send neither `refused` nor `report`.
+    // `refused` is the number of a revision that the follower has refused. Earlier versions send
+    // neither it nor `report`.
     if (typeof refused !== "number") return status;
 
     const withReport = { ...status, refused: readInteger(refused), report: readReport(report) };
@@ -396,7 +415,10 @@ export function followerDocument({ sinceMs, ...status }: FollowerStatus): Follow
   return { ...status, since: new Date(sinceMs).toISOString() };
 }
 
-/** Writes the queued frames, in the order of B2, for as long as the socket takes them. */
+/**
+ * Writes the queued frames for as long as the socket takes them: rows, then the revision, then the
+ * table (B2).
+ */
 function flush(follower: Follower): void {
   const { socket, rows, revision } = follower;
   if (rows !== null && canWrite(socket)) {

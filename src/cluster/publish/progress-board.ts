@@ -40,6 +40,7 @@ export interface ProgressBoard {
 
 /** `onLate` is called when a deadline passes, which may change the summary without any report. */
 export function createProgressBoard(lateMs: number, onLate: () => void): ProgressBoard {
+  // The version of the store that was sent last.
   let latestSent = 0;
   // Followers should serve this version by now.
   let overdue = 0;
@@ -47,6 +48,8 @@ export function createProgressBoard(lateMs: number, onLate: () => void): Progres
   return {
     sent(version) {
       latestSent = version;
+      // The version can go back, as after a rebuild of the cluster. `overdue` never exceeds the
+      // latest one.
       overdue = Math.min(overdue, version);
       const expire = (): void => {
         overdue = Math.min(version, latestSent);
@@ -62,6 +65,10 @@ export function createProgressBoard(lateMs: number, onLate: () => void): Progres
       const ifPlausible = (progress = NO_PROGRESS) =>
         progress.version > latestSent ? NO_PROGRESS : progress;
 
+      // There are three kinds of follower. One of an earlier release is an exception, as are all
+      // behind it. One that reports a trouble is an exception too, and its lags are blamed on
+      // itself (`isOfDisk`). Any other is judged by its progress. A relay also adds the summary of
+      // its own followers.
       for (const { name, hasStore, statuses, report } of followers) {
         if (!hasStore) {
           const behindReason = `its relay ${name} runs an earlier version, which does not pass on changes made at run time`;

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Publishes health tables, the cluster's view of the health of endpoints (`Beliefs`). The leader
- * numbers the tables and sends them to the other servers, and each server signs them for its own
- * followers. So a follower may follow any server, and can tell which of two tables is newer.
+ * numbers the tables with a `Generation` (revision, term and tick) and sends them to the other
+ * servers, and each server signs them for its own followers. So a follower may follow any server,
+ * and can tell which of two tables is newer.
  *
  * A table is sent every second even if nothing has changed, so that silence shows a follower that
  * it must switch to another server.
@@ -47,6 +48,7 @@ export function createStatePublisher(options: StatePublisherOptions): StatePubli
   let sentAt = Number.NEGATIVE_INFINITY;
   let earlyTimer: NodeJS.Timeout | null = null;
 
+  // Passes a table on to the followers, unless it is no newer than the last.
   const take = (table: StateTable): void => {
     if (compareGenerations(table.generation, lastGeneration) <= 0) return;
     lastGeneration = table.generation;
@@ -71,6 +73,7 @@ export function createStatePublisher(options: StatePublisherOptions): StatePubli
     take(table);
   };
 
+  // The regular table is skipped if an early one was sent in the last 800 ms.
   const stopSending = everySecond(() => {
     if (performance.now() - sentAt > PULSE_MS - EARLY_MS) send();
   });

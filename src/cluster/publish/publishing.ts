@@ -2,7 +2,8 @@
 /**
  * The part of the cluster thread that serves followers. It assembles the publishers of health
  * tables, revisions and the store, and lists the followers of all servers. `publishByRaft` sets it
- * up for Raft, and `publishByEtcd` for etcd.
+ * up for Raft, and `publishByEtcd` for etcd. In documents and on the wire, a follower is called a
+ * subscriber.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { RaftReport } from "../../runtime/threads/messages.ts";
@@ -49,9 +50,14 @@ const IN_FULL_MAX = 10;
 export interface Publishing extends StatePublisher {
   /** Takes over the connection of a follower. */
   readonly add: FollowerBoard["add"];
-  /** Wraps `post`, so that followers get the same reports as the main thread. */
+  /**
+   * Wraps `post`, which sends reports to the main thread. A report of a new revision, of forced
+   * states or of a rollout then also updates the followers.
+   */
   announce(post: (report: RaftReport) => void): (report: RaftReport) => void;
-  /** The estimate of demand goes to the followers with the next table. */
+  /**
+   * Sets the cluster's encoded estimate of demand, which goes to the followers with the next table.
+   */
   estimate(octets: Uint8Array): void;
   /** The followers that are connected to this server. */
   followers(): readonly FollowerStatus[];
@@ -69,12 +75,14 @@ export interface PublishingOptions
   extends Pick<StatePublisherOptions, "readLeadership" | "tick" | "sendAll">,
     StorePublishingOptions {
   readonly stateFolder: string;
+  /** The revisions and their files. The rows are in `storeFile`. */
   readonly store: Store;
   readonly clock: Pick<ClusterClock, "now">;
 }
 
 export function createPublishing(options: PublishingOptions): Publishing {
   const { name, files, store, log, readLeadership, tick, sendAll } = options;
+  // The lasting list of the followers that have been seen, for `azimuth fleet`.
   const absences = openAbsences(options, () => board.statuses());
   // `board` holds the connections, and `feed` sends the changes of the store to them.
   const { board, feed, miss } = createStorePublishing(options, absences);
@@ -173,8 +181,8 @@ export function publishByRaft({
   return createPublishing({
     ...options,
     readLeadership() {
-      // A new leader waits until `leads` is true. Until then it may not have applied what its
-      // predecessor published.
+      // `leads` is true only once a new leader knows all that its predecessor committed. Until then
+      // it publishes nothing.
       return leads(raft)
         ? { revision: currentRevisionNumber(options.store.state), term: raft.term }
         : null;
@@ -240,6 +248,7 @@ function listFollowersForEtcd(publishing: Pick<Publishing, "followers" | "absent
  * refreshed less often.
  */
 export function createFollowersForEtcd(publishing: Pick<Publishing, "followers" | "absent">) {
+  // The list that was last returned, its `comparedText`, and the time until which it is reused.
   let last: { readonly lists: FollowerLists; readonly key: string; readonly until: number } | null =
     null;
   return (): FollowerLists => {

@@ -66,8 +66,12 @@ export function createSigner(
 export interface VerifierOptions {
   /** The servers that may sign (Y1). */
   readonly authors: readonly string[];
+  /** The file with the trusted certificates. */
   readonly ca: string;
-  /** Its voters replace `authors`. */
+  /**
+   * The servers of a cluster that issues its own certificates. If it is given, its voters may sign
+   * instead of `authors`.
+   */
   readonly roster?: Roster | undefined;
 }
 

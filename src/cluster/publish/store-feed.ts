@@ -77,6 +77,10 @@ export function createStoreFeed({ source, sign, board, log }: StoreFeedOptions):
 
   return {
     send,
+    /**
+     * `after` is the position from which the page continues, and `atLeast` the lowest version of
+     * the store that the follower accepts.
+     */
     page: createPageCache(({ after, atLeast }) => {
       const page = isOffered() ? readCopyPage(reader, after) : null;
       if (page === null || page.head.version < atLeast) throw new Error("it is catching up itself");
