@@ -3,8 +3,10 @@
  * The state machine of the reconciler, which brings the table that answers queries in line with the
  * configuration. `step` takes an event, updates the state (`ControlCore`), and returns the effects
  * to carry out. Events about health and plans go on to src/steering/planning/core.ts. "Steering"
- * means the maps, pools and policies. A publication switches the server to a new table, whose
- * contents are then "in force". An outcome is the result of a health probe.
+ * means the maps, pools and policies. A plan is the answer of one policy for one region. A
+ * publication switches the server to a new table, whose contents are then "in force". The saved
+ * table is the one from before a restart. An outcome is the result of a health probe, and a
+ * follower is a server that takes health from its cluster. A turn is one turn of the event loop.
  *
  * Example: an edited zone file takes four steps.
  *   files-changed     -> compile-zones   The zone counts as compiling.
@@ -39,7 +41,7 @@
  *   access-first         A changed `allowQuery` is published at once and by itself. Otherwise a zone would stay public
  *                        for as long as its file has an error or new steering is refused.
  *   alias-needs-policy   A zone with a new ALIAS waits until the desired state has the hidden policies of that
- *                        record.
+ *                        record: those that Azimuth generates to answer it.
  *   sources-first        If a policy in force gets a pool whose source or host name has not answered yet, the new
  *                        steering waits for that, at most SOURCES_MS_MAX. So a pool changes over to discovery without
  *                        a gap, and a saved table serves on while a lost store is fetched.
@@ -171,27 +173,29 @@ function onConfigured(
   const previous = core.desired;
   const isFirst = !core.isConfigured;
 
-  // A change of only the TTLs of policies needs new plans, but no publication. `retimed` lists
-  // those policies, and is null for any other change.
+  // There are three cases: the steering is unchanged; only the TTLs of some policies differ, which
+  // needs new plans but no publication; or there is new steering. `retimedPolicies` is null except
+  // in the second. `steeringDirty` means that earlier new steering is still unpublished.
   const steeringDiffers = isFirst || (previous !== state && !isSameSteering(previous, state));
-  const mayBeRetimed = steeringDiffers && !isFirst && !core.steeringDirty;
-  const retimed = mayBeRetimed ? findRetimedPolicies(core, state) : null;
-  const hasNewSteering = steeringDiffers && retimed === null;
+  const mayDifferInTtlsOnly = steeringDiffers && !isFirst && !core.steeringDirty;
+  const retimedPolicies = mayDifferInTtlsOnly ? findRetimedPolicies(core, state) : null;
+  const hasNewSteering = steeringDiffers && retimedPolicies === null;
 
-  // `change` is "structure" for new steering. Otherwise it lists the retimed policies, if any.
-  const change = hasNewSteering ? "structure" : (retimed ?? []);
+  // "structure" makes the planning start afresh. A list names the policies with a new TTL.
+  const change = hasNewSteering ? "structure" : (retimedPolicies ?? []);
   const effects = [...setDesiredState(core, event, change, steer)];
 
   core.isConfigured = true;
   if (isFirst && event.tableInForce) adoptSavedTable(core, event);
   core.steeringDirty ||= hasNewSteering;
-  // Steering that follows a refusal, or comes at a start, may combine several changes
-  // (shortage.ts).
+  // Steering that follows a refusal, or comes at a start, may combine several changes. A zone or
+  // map that does not fit may then be left out (shortage.ts).
   core.hasSeveralChanges ||= isFirst || (hasNewSteering && core.steeringRefusal.length > 0);
   core.steeringRefusal = [];
 
   effects.push(...compileChangedMaps(core));
   if (!isFirst) effects.push(...noteEffect(noteRemovals(previous, state)));
+  // `changes.put` has the zones that are new or changed.
   const isWithSteering = hasNewSteering && !isFirst;
   const changes = diffZones(previous, state);
   if (!isFirst) noteChangedAccess(core, changes.put);
@@ -216,25 +220,31 @@ function setDesiredState(
 ): readonly ControlEffect[] {
   const { state, now, ends = new Map(), saved = null, earlier = [], recalled = null } = event;
   const isFirst = !core.isConfigured;
-  // `ends` has the times at which schedules take endpoints out of service. If there are or were
-  // any, steering gets the state.
+  // `ends` has the times at which schedules take endpoints out of service. While there are any, in
+  // the event or in the core, even a change of zones alone is passed on.
   if (!isFirst && differsInZonesOnly(core.desired, state) && ends.size + core.ends.size === 0) {
     core.desired = state;
     return [];
   }
 
+  // At a start, steering also gets what was saved: its configuration (`saved`), the health of probe
+  // targets (`earlier`), and statuses and loads (`recalled`).
   const restored = isFirst ? { saved, earlier, recalled } : {};
   return steer({ kind: "wanted", now, state, ends, change, ...restored });
 }
 
 /** Records the policies and the revision of the table that already serves at a start. */
 function adoptSavedTable(core: ControlCore, event: Configured): void {
+  // `settleBy` is the deadline for the first probe results (outcomes-first).
   core.settleBy = computeSettleTime(core, event.now);
   core.policiesInForce = new Set(event.policiesInForce);
   core.revision = event.revisionInForce ?? 0;
 }
 
-/** Decides whether the zones wait for the first steering, and notes those whose access has changed. */
+/**
+ * Decides whether the zones wait for the first steering (`hasStarted` is false) or not. Notes those
+ * whose `allowQuery` differs from that of the saved table.
+ */
 function prepareFirstPublication(core: ControlCore, saved: DesiredState, event: Configured): void {
   core.hasStarted = continuesSavedTable(core, saved, event);
   if (!core.hasStarted && hasServedZones(core)) tieCompilingZonesToSteering(core);
@@ -270,13 +280,15 @@ function continuesSavedTable(
   return policiesInForce.size + state.policies.length === 0 || isSameSteering(saved, state);
 }
 
+/** `RULE_PARTS` names the parts of the state that health and plans depend on. */
 function differsInZonesOnly(before: DesiredState, state: DesiredState): boolean {
   return before.zones !== state.zones && RULE_PARTS.every((part) => before[part] === state[part]);
 }
 
 /**
- * Publishes what has waited for outcomes, sources or a handover. A refused publication is tried again only after a
- * change, but steering that came after it must still get its first attempt.
+ * Runs at each tick, and publishes steering that has waited for probe results, sources, or a
+ * handover from old to new endpoints. A refused publication is not repeated at a tick. But steering
+ * that came after the refusal gets its first attempt when its wait ends.
  */
 function publishDelayedChanges(
   core: ControlCore,
@@ -327,9 +339,10 @@ function onPublicationDone(
   if (hadSteering) core.steeringRefusal = keepShortageFaults(core.steeringRefusal, faults);
   // refusal-visible: a publication of zones alone does not hide refused steering.
   core.refusal = core.steeringRefusal.length > 0 ? core.steeringRefusal : faults;
-  // The table did not change, so the next publication uses this revision number.
+  // The request had counted the revision up. That is undone if the table did not change.
   if (event.unchanged === true) core.revision -= 1;
 
+  // No request is on record, so there is nothing to mark or to retry.
   if (publishing === null) return noteTableRefusal(faults);
   if (faults.length > 0) {
     const retry = hadSteering
@@ -340,18 +353,22 @@ function onPublicationDone(
 
   markZonesInForce(core, publishing.put);
   core.changedAccess.clear();
-  // A publication "ahead" of waiting steering has no removals or placeholders.
+  // "ahead" published only some zones, while new steering still waits. Removals and placeholders
+  // wait with that steering.
   if (publishing.kind === "ahead") return [];
 
+  // `null` forgets which policy versions the removed zone was signed for.
   for (const apex of core.removed) noteSigned(core, apex, null);
   markPlaceholders(core, publishing.hold);
   if (hadSteering) markSteeringInForce(core);
-  // These publications have removed all unwanted data from the table (`keep` in publication.ts).
+  // In these two cases the publication has listed the zones to keep, and the table has dropped all
+  // others (`keep` in publication.ts).
   if (core.zonesDirty || hadSteering) core.mayHaveUnwanted = false;
   core.zonesDirty = false;
   core.removed.clear();
 
-  // refusal-visible: zones that were left out of this retry are tried again, which restores their refusal.
+  // The retry with fewer zones has succeeded and cleared the refusal. The zones that it left out
+  // are tried again, so that their refusal shows again (refusal-visible).
   const hasLeftOutZones = wasRefused && core.refusal.length === 0 && core.zones.waiting.size > 0;
   return hasLeftOutZones ? schedulePublication(core) : [];
 }
@@ -367,20 +384,21 @@ function keepShortageFaults(earlier: readonly Fault[], faults: readonly Fault[])
 }
 
 function markZonesInForce(core: ControlCore, published: readonly ZoneRecord[]): void {
-  for (const { zone, waiting: version } of published) {
-    noteSigned(core, zone.apex, version);
+  for (const { zone, waiting: publishedVersion } of published) {
+    noteSigned(core, zone.apex, publishedVersion);
+    // The zone may have been removed meanwhile.
     const record = core.zones.get(zone.apex);
     if (record === undefined) continue;
 
     // A newer version that was compiled meanwhile keeps waiting.
-    const newer = record.waiting === version ? null : record.waiting;
+    const newer = record.waiting === publishedVersion ? null : record.waiting;
     putZone(core.zones, zone.apex, {
       ...record,
       waiting: newer,
       inForce: true,
       held: false,
-      serial: version!.serial,
-      owners: version!.ownerCount,
+      serial: publishedVersion!.serial,
+      owners: publishedVersion!.ownerCount,
     });
   }
 }

@@ -26,7 +26,7 @@ export interface Configured extends Restored {
   readonly zonesInForce?: Pick<ReadonlyMap<string, number>, "get">;
   /** All zones in that table, with its placeholders. */
   readonly apexesInForce?: Pick<ReadonlySet<string>, "size" | "has">;
-  /** Finds the zones of `state` that this table has with another `allowQuery`. */
+  /** Finds the zones of `state` whose `allowQuery` differs from that in the table. */
   readonly findOtherAccess?: () => Iterable<string>;
   /** Ids of the policies in that table: zones may name them before the new steering is published. */
   readonly policiesInForce?: Iterable<string>;
@@ -48,7 +48,7 @@ export interface ZoneCompiled {
    * apply.
    */
   readonly updated?: boolean;
-  /** It was made with earlier settings, so the zone is still being compiled. */
+  /** The version was made with settings that have changed since, so another result will follow. */
   readonly isSuperseded?: boolean;
   /**
    * The saved table has the same records and steered names, so the zone does not count as changed.
@@ -64,6 +64,7 @@ export interface ZonesKnown {
   readonly now: number;
   readonly zones: readonly {
     readonly apex: string;
+    /** The number of owner names in the served version. */
     readonly owners: number;
     readonly faults: readonly Fault[];
   }[];
@@ -73,8 +74,10 @@ export interface MapCompiled {
   readonly kind: "map-compiled";
   readonly now: number;
   readonly id: string;
+  /** Null if the map could not be compiled. `faults` has the reason. */
   readonly built: BuiltMap | null;
   readonly regions: readonly Region[];
+  /** Measured round-trip times between regions and POPs. */
   readonly latencies?: readonly Latency[];
   readonly faults: readonly Fault[];
 }
@@ -106,7 +109,10 @@ export interface PublicationDone {
   readonly unfitMaps?: readonly UnfitMap[];
 }
 
-/** The event that a `call-again` effect has requested. */
+/**
+ * The event that a `call-again` effect has requested: the results of this turn of the event loop
+ * have all arrived.
+ */
 export interface TurnEnded {
   readonly kind: "turn-ended";
   readonly now: number;

@@ -30,8 +30,12 @@ import {
 } from "./zone-work.ts";
 
 export type Job =
-  /** The zone is to count as changed, as if its file had been touched. */
+  /** Marks the zone as changed, as if its file had been touched. A build or an edit follows. */
   | { readonly kind: "reload" }
+  /**
+   * `build` compiles the whole zone. `edit-files` and `edit-rows` put changed lines or rows into the
+   * served version. `check` compiles a text received by transfer, to see whether it is valid.
+   */
   | { readonly kind: "build" | "edit-files" | "edit-rows" | "check" }
   | SigningJob;
 
@@ -67,8 +71,8 @@ export interface RowFacts {
  */
 export function chooseNextJob(core: ControlCore, work: ZoneWork, facts: ZoneFacts): Job | null {
   // A forwarded zone has no data, so it counts as not configured.
-  const configured = core.zones.get(work.apex);
-  const record = configured?.zone.forward === undefined ? configured : undefined;
+  const recordOrForwarded = core.zones.get(work.apex);
+  const record = recordOrForwarded?.zone.forward === undefined ? recordOrForwarded : undefined;
 
   if (record === undefined) cancelZoneWork(work);
   if (work.rows !== null && areRowsDone(core, work, record, facts)) work.rows = null;
@@ -85,18 +89,22 @@ export function chooseNextJob(core: ControlCore, work: ZoneWork, facts: ZoneFact
  */
 export function requestDueRetries(work: ZoneWork, now: number): boolean {
   const { signing, blocked } = work;
-  // There are three cases: a failed signing is due again; the zone is busy and needs no retry; or a
-  // review of its signatures was put off until this tick.
+  // If a failed signing is due again, it is retried. Otherwise a busy zone needs no retry.
+  // Otherwise a review of the signatures that was put off until this tick is requested now.
   if (signing !== null && signing.retryAt <= now) retrySigning(work);
   else if (isWorking(work)) return false;
   else if (work.deferredTo === "tick") work.needsReview = true;
 
-  // `blocked` is a failure that can end without a change of the zone, such as a lack of
-  // descriptors.
+  // `blocked` records a failed build that may succeed later without a change of the zone, for
+  // example after a lack of file descriptors.
   const mayRetryBuild = blocked !== null && blocked.retryAt <= now;
   return work.needsReview || work.rows !== null || mayRetryBuild;
 }
 
+/**
+ * Chooses the job of a zone that has none running. `record` is undefined if the zone is not
+ * configured, or is forwarded.
+ */
 function chooseJob(
   core: ControlCore,
   work: ZoneWork,
@@ -108,6 +116,7 @@ function chooseJob(
   // `needsReview` means that the signatures must be compared with keys, policies and time. A draft
   // is signed before any other job begins (drafts-first).
   if (work.needsReview) return chooseSigningJob(core, work, record, facts);
+  // The draft has had its review, and waits for keys or a retry. No other job may overtake it.
   if (work.draft !== null) return null;
 
   // The zone's files or settings have changed since they were last read.
@@ -117,6 +126,8 @@ function chooseJob(
   }
   if (work.checks.length > 0) return { kind: "check" };
 
+  // What remains is a retry or new rows. Neither applies to a zone that is gone, that is being
+  // compiled anyway, or that comes finished from another server.
   if (record === undefined || record.compiling || facts.isReceived(apex)) return null;
   if (blocked !== null && blocked.retryAt <= facts.now()) return { kind: "reload" };
   return rows === null ? null : chooseJobForRows(core, work, rows, facts);
@@ -128,9 +139,11 @@ function chooseSigningJob(
   record: ZoneRecord | undefined,
   facts: ZoneFacts,
 ): Job | null {
+  // "pass" ends the review without signing.
   if (record === undefined || record.expired) return { kind: "pass" };
 
-  // Only a reload switches a zone between being built here and being received from its signer.
+  // The order says how the zone is to be signed; "receive" means by another server. Only a reload
+  // switches a zone between being built here and being received.
   const order = facts.orderOf(record.zone);
   const mustBeReceived = order.kind === "receive";
   if (mustBeReceived !== facts.isReceived(work.apex)) return { kind: "reload" };
@@ -144,8 +157,8 @@ function areRowsDone(
   record: ZoneRecord | undefined,
   facts: RowFacts,
 ): boolean {
-  // Only primaries have rows (rows-of-primaries). A deleted zone is done when it has left the
-  // table.
+  // Only primaries have rows (rows-of-primaries), so for any other zone nothing is left to do. But
+  // a deleted zone is done only when it has left the table, and so `core.removed`.
   if (record === undefined || !isPrimary(record.zone)) return !core.removed.has(apex);
   return facts.hasRows(apex, "served", rows!.version);
 }
@@ -164,7 +177,9 @@ function chooseJobForRows(
   if (rows.attempted === rows.version) return null;
 
   if (core.zones.waiting.has(apex)) {
-    // New rows wait for the publication of that version. If the table has refused it, they may be the repair.
+    // A compiled version waits for its publication, and the new rows wait behind it. But if the
+    // table has refused that version and it lacks these rows, they may be the repair, so the zone
+    // is built.
     const isRefused = listZoneRefusalFaults(core, apex).length > 0;
     if (!isRefused || facts.hasRows(apex, "waiting", rows.version)) return null;
   } else {

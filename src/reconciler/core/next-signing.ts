@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Chooses the next signing job of a zone, for next-job.ts. Each draft (a new, unsigned version) is
- * signed. The served version is signed again when its signatures are due for renewal, or keys or
- * policies have changed. src/features/dnssec supplies a `SigningOrder`, which specifies whether and
- * how the zone is signed.
+ * Chooses the next signing job of a zone, for next-job.ts. A zone can have three versions: the
+ * "draft" is new and unsigned, the "waiting" one is finished but not published, and the "served"
+ * one is in the table. The "source" of a signed version is its unsigned form. Each draft is signed.
+ * The served version is signed again when its signatures are due for renewal, or keys or policies
+ * have changed. src/features/dnssec supplies a `SigningOrder`, which specifies whether and how the
+ * zone is signed.
  *
  * Invariants
- *   always-renewed   The served version is renewed whatever becomes of later ones, and of later steering.
+ *   always-renewed   The served version is renewed even if later versions or new steering are stuck.
  *   both-steerings   A zone is signed for the steering in force and for the wanted one, so it waits for neither.
  */
 
@@ -48,17 +50,23 @@ interface SignOrder {
   readonly spec: SigningSpec;
   readonly privateKeys: PrivateKeys;
   readonly nowSecs: number;
+  /**
+   * The limit on variants: the different answers that a policy can give, each of which needs a
+   * signature.
+   */
   readonly variantsMax: number;
 }
 
 /** A job that signs one version of the zone. */
 export interface Sign extends SignOrder {
   readonly of: "draft" | "waiting" | "served";
+  /** The zone in the table, or null if it is not there. */
   readonly inForce: ZoneInTable | null;
-  /** Null for the served version. */
+  /** The unsigned version to sign. Null for the served version, whose source is in the table. */
   readonly source: BuiltZone | null;
   /** The desired states whose steered answers must be signed. */
   readonly states: readonly DesiredState[];
+  /** Transfers send the steered names as plain records, which need signatures too. */
   readonly isFlattened: boolean;
   readonly wantsZonemd: boolean;
   /**
@@ -116,27 +124,38 @@ export function chooseNextSigningStep(
   requestedOrder: SigningOrder,
   facts: SigningFacts,
 ): SigningJob {
-  const order =
+  const signingOrder =
     requestedOrder.kind === "plain" && generatesZonemd(record.zone) ? DIGEST_ONLY : requestedOrder;
-  if (order.kind !== "sign") return order.kind === "plain" ? { kind: "pass" } : order;
+  // "wait", "blocked" and "receive" are steps as they are.
+  if (signingOrder.kind !== "sign")
+    return signingOrder.kind === "plain" ? { kind: "pass" } : signingOrder;
 
   const inForce = facts.zoneOf(work.apex);
   const waiting = record.waiting && unpackZone(record.waiting);
   const isPaused = facts.now() < (work.signing?.notBefore ?? 0);
-  const orders = listOrders(core.desired.pops, facts.followedStates?.());
-  const step = reviewSignatures(core, work, { record, order, orders, inForce, waiting, isPaused });
+  const forcedStates = listOrders(core.desired.pops, facts.followedStates?.());
+  const step = reviewSignatures(core, work, {
+    record,
+    order: signingOrder,
+    orders: forcedStates,
+    inForce,
+    waiting,
+    isPaused,
+  });
 
+  // A zone that has neither a waiting nor a served version has nothing to renew.
   const latest = waiting ?? inForce?.header;
   if (latest === undefined) return step;
 
-  const { spec, nowSecs } = order;
+  const { spec, nowSecs } = signingOrder;
   const renewAfterSecs =
     computeNextRenewal(spec, latest.apex, latest.ownerCount, nowSecs) - nowSecs;
 
   // A job would start from the table that is about to be replaced, so it waits for the scheduled
   // publication. It waits only once, since the version may be left out of that publication.
-  const isEarly = waiting !== null && core.isPublishScheduled && work.deferredTo !== "publication";
-  if (isEarly && step.kind !== "confirm")
+  const awaitsPublication =
+    waiting !== null && core.isPublishScheduled && work.deferredTo !== "publication";
+  if (awaitsPublication && step.kind !== "confirm")
     return { kind: "defer", to: "publication", renewAfterSecs };
   return { ...step, renewAfterSecs };
 }
@@ -155,13 +174,15 @@ interface SigningSituation {
   readonly isPaused: boolean;
 }
 
-const AT_TICK: Step = { kind: "defer", to: "tick" };
+const DEFER_TO_TICK: Step = { kind: "defer", to: "tick" };
 
 /**
- * Decides which version of the zone, if any, has to be signed now. The first case that applies
- * wins: (1) the served version, if it is due and another version waits; (2) the draft; (3) the
- * latest version, waiting or served, if it is due, unsigned, or signed for other policy versions.
- * If none applies, a served version that is due has a renewal waiting, which is offered again.
+ * Decides which version of the zone, if any, has to be signed now. "Due" means that its signatures
+ * need renewal. The first case that applies wins: (1) the served version, if it is due and a
+ * version with other records waits; (2) the draft; (3) the latest version, waiting or served, if it
+ * is due, unsigned, or signed for other policy versions. Otherwise the latest version is fine. If
+ * the served one is due all the same, its renewal is the waiting version, which is offered to the
+ * table again.
  */
 function reviewSignatures(core: ControlCore, work: ZoneWork, situation: SigningSituation): Step {
   const { record, order, orders, inForce, waiting, isPaused } = situation;
@@ -177,21 +198,22 @@ function reviewSignatures(core: ControlCore, work: ZoneWork, situation: SigningS
     isSigningDue(signing.facts, order.spec, apex, ownerCount, order.nowSecs);
 
   // A placeholder has no SOA, and nothing to sign.
-  const header = inForce !== null && inForce.header.negativeSoa.length > 0 ? inForce.header : null;
-  const isServedDue = header !== null && needsRenewal(header);
+  const servedHeader =
+    inForce !== null && inForce.header.negativeSoa.length > 0 ? inForce.header : null;
+  const isServedDue = servedHeader !== null && needsRenewal(servedHeader);
   // The unsigned form of the waiting version, or null if none waits.
-  const source = waiting && (waiting.signing?.source ?? waiting);
+  const waitingSource = waiting && (waiting.signing?.source ?? waiting);
 
   // The served version is renewed first, because the waiting one may wait for a long time
   // (always-renewed).
-  if (source !== null && isServedDue && !isPaused && !isSourceOf(inForce!, source))
+  if (waitingSource !== null && isServedDue && !isPaused && !isSourceOf(inForce!, waitingSource))
     return createSignJob("served", null);
   if (work.draft !== null) return createSignJob("draft", unpackZone(work.draft.built));
 
-  const latest = waiting ?? header;
+  const latest = waiting ?? servedHeader;
   if (latest === null) return { kind: "wait" };
 
-  const resignJob = createSignJob(waiting === null ? "served" : "waiting", source);
+  const resignJob = createSignJob(waiting === null ? "served" : "waiting", waitingSource);
   const isLatestDue = needsRenewal(latest);
   const { policies } = waiting ?? inForce!;
   const needsSigning =
@@ -201,29 +223,32 @@ function reviewSignatures(core: ControlCore, work: ZoneWork, situation: SigningS
   if (needsSigning) {
     // A version that is being compiled will be signed anyway, so only a renewal cannot wait for it.
     const mustWait = isPaused || (record.compiling && !isLatestDue);
-    return mustWait ? AT_TICK : resignJob;
+    return mustWait ? DEFER_TO_TICK : resignJob;
   }
 
   if (!isServedDue) return { kind: "confirm" };
-  return isPaused ? AT_TICK : { kind: "offer" };
+  return isPaused ? DEFER_TO_TICK : { kind: "offer" };
 }
 
 /** Whether the zone in the table was signed from this unsigned version. */
 export function isSourceOf({ header, policies }: ZoneInTable, source: BuiltZone): boolean {
   const isSame = sameOctets(sourceOf(header).shardDigests, source.shards.digests);
+  // The lists of policy ids are compared as text.
   return isSame && `${policies}` === `${source.policies}`;
 }
 
 /**
- * The states to sign for: the served one and the wanted ones (both-steerings). It leaves out states
- * that lack a policy of the zone, and a state whose signing was refused, with those after it.
+ * The states to sign for: the served one and the wanted ones (both-steerings). A wanted state whose
+ * signing was refused is cut off, with the one after it. States that lack a policy of the zone are
+ * left out. If none remains, the desired state is used.
  */
 function listStatesToSignFor(
   core: ControlCore,
   work: ZoneWork,
   policies: readonly string[],
 ): DesiredState[] {
-  // Besides the desired state, the latest state that waits for signatures (`heldBack`) is wanted.
+  // `heldBack` has states that become the desired one once all zones are signed for them. The first
+  // is the latest.
   const wanted = [core.desired, ...core.heldBack.slice(0, 1)];
   const refused = work.signing?.refused;
   if (refused && wanted.includes(refused)) wanted.length = wanted.indexOf(refused);

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Decides when to publish a new table, and with which changes. Labels such as whole-changes refer
- * to the invariants of core.ts. `publishIfReady` is the entry, and requests one of three kinds of
- * publication:
+ * to the invariants of core.ts. A zone is "waiting" if it has a compiled version that is not
+ * published yet, and "absent" if the table has neither data nor a placeholder for it.
+ * `core.steeringDirty` means that new steering is wanted, and `core.hasStarted` that the steering
+ * of the first configuration is in force. "Hidden" policies are generated for ALIAS records.
+ * `publishIfReady` is the entry, and requests one of three kinds of publication:
  *
  *   steering   New maps and policies, with the zones that wait.
  *   zones      Zones, removals and placeholders, under the steering in force.
@@ -51,7 +54,8 @@ export function isBusy(core: ControlCore): boolean {
   if (core.isPublishScheduled || core.isSteeringDelayed) return true;
   if (core.refusal.length > 0) return false;
 
-  // Steered zones cannot be published while a policy lacks its map.
+  // While a policy lacks its map, neither the steering nor steered zones can be published, so they
+  // do not count.
   const lacksMap = core.steeringDirty && !areMapsComplete(core);
   for (const { zone } of core.zones.waiting.values())
     if (!lacksMap || zone.steered.length === 0) return true;
@@ -59,6 +63,7 @@ export function isBusy(core: ControlCore): boolean {
   return hasZoneListChanged(core) || (core.steeringDirty && !lacksMap);
 }
 
+/** Whether the table has data or a placeholder for at least one configured zone. */
 export const hasServedZones = ({ zones }: Pick<CoreView, "zones">): boolean =>
   zones.absent.size < zones.size;
 
@@ -77,7 +82,8 @@ export function isSteeringHeldBack(core: ControlCore): boolean {
   if (compiling.size === 0) return false;
   if (!core.hasStarted || awaited.size > 0) return true;
 
-  // Until a zone of the saved table has been read, it may name a policy that the new steering removes.
+  // A zone in the phase "loading" has not been read since the start. Its version in the saved table
+  // may name a policy that the new steering removes.
   return (
     dropsPolicy(core) &&
     compiling.values().some(({ inForce, phase }) => inForce && phase === "loading")
@@ -95,13 +101,13 @@ export function isAnyMapCompiling(core: CoreView): boolean {
  */
 export function publishIfReady(core: ControlCore, now: number, steer: Steer): ControlEffect[] {
   core.isSteeringDelayed = false;
-  // `steeringDirty` means that the wanted steering differs from the published one.
   if (!core.steeringDirty) return publishZones(core, now);
 
   // The first table must have all zones.
   const isFirstTable = !core.hasStarted && !hasServedZones(core);
   if (isFirstTable && isCompiling(core)) return [];
 
+  // The new steering is not complete yet, so only zones that do not need it go ahead.
   if (isSteeringHeldBack(core) || isAnyMapCompiling(core)) {
     // `independent` lists the waiting zones that do not belong to the new steering.
     const publishable = core.zones.independent
@@ -120,10 +126,13 @@ function publishZones(core: ControlCore, now: number): ControlEffect[] {
   const waiting = [...core.zones.waiting.values()];
   // A zone "covers" the steering if it has signatures for the versions of the policies that it
   // uses.
-  const allFit = waiting.every(
+  const canPublishAll = waiting.every(
     (record) => hasAliasPolicies(core, record) && coversServed(core, record),
   );
-  return allFit ? [requestPublication(core, now, waiting, null)] : publishUnsteered(core, now);
+  // `null` leaves the steering as it is.
+  return canPublishAll
+    ? [requestPublication(core, now, waiting, null)]
+    : publishUnsteered(core, now);
 }
 
 /**
@@ -136,8 +145,8 @@ function publishSteeringIfReady(core: ControlCore, now: number, steer: Steer): C
   // be, and otherwise null.
   const signingObstacle = findSigningObstacle(core);
   const ready = waiting.filter((record) => hasAliasPolicies(core, record));
-  // A zone that waits for its ALIAS policies stays in its served version, which may name the
-  // dropped policy.
+  // A zone that waits for its ALIAS policies stays in its served version. If the new steering
+  // removes a policy, that version may still name it, so the steering waits too.
   const awaitsAliases = ready.length < waiting.length && dropsPolicy(core);
 
   const mustDelay = mustDelaySteering(core, now);
@@ -146,6 +155,7 @@ function publishSteeringIfReady(core: ControlCore, now: number, steer: Steer): C
   if (mustDelay || !hasMaps || signingObstacle === "signing" || awaitsAliases)
     return publishUnsteered(core, now);
 
+  // Here `signingObstacle` is a fault or null.
   const refusal = findPlanLimitFault(core) ?? signingObstacle;
   if (refusal === null) {
     const put = ready.filter((record) => !mayBeLeftOut(core, record));
@@ -169,14 +179,15 @@ function mayBeLeftOut(core: ControlCore, { waiting, zone, isWithSteering }: Zone
 }
 
 /**
- * Whether new steering must wait for discovery (sources-first), probe results (outcomes-first) or a
- * handover (make-before-break). It also starts and ends these waits.
+ * Whether new steering must wait for discovery (sources-first), for the first probe results
+ * (outcomes-first), or for a handover: the probes of endpoints that replace working ones. As a side
+ * effect it sets and clears the deadlines of these waits.
  */
 export function mustDelaySteering(core: ControlCore, now: number): boolean {
   return awaitsSources(core, now) || awaitsOutcomes(core, now) || awaitsHandover(core, now);
 }
 
-/** The pool has no address until a source or a host name has answered. */
+/** Whether the pool still waits for its first lookup, and has no address until then. */
 export function isUnknownPool({ isPending, endpoints }: Pool): boolean {
   return isPending === true && endpoints.every(({ v4, v6 }) => v4 === null && v6 === null);
 }
@@ -189,13 +200,14 @@ function awaitsSources(core: ControlCore, now: number): boolean {
   const { pools, policies } = core.desired;
   // True for a policy that waits for a lookup now, while its served version does not.
   const becomesPending = ({ id, isPending }: Policy): boolean => {
-    const before = isPending && findResource(servingConfiguration(core).desired.policies, id);
-    return Boolean(before && !before.isPending);
+    const servedPolicy = isPending && findResource(servingConfiguration(core).desired.policies, id);
+    return Boolean(servedPolicy && !servedPolicy.isPending);
   };
 
   // `isKept`: the pool uses its earlier endpoints until its first lookup succeeds.
   const waits =
     pools.some((pool) => pool.isKept || isUnknownPool(pool)) && policies.some(becomesPending);
+  // The deadline is set when the wait begins, and cleared when its cause is gone.
   core.sourcesBy = waits ? (core.sourcesBy ?? now + SOURCES_MS_MAX) : null;
   return core.sourcesBy !== null && now < core.sourcesBy;
 }
@@ -224,14 +236,16 @@ function dropsPolicy({ desired, policiesInForce }: ControlCore): boolean {
 
 /** Every policy has a map that could be compiled; without it there are no regions to plan for. */
 export function areMapsComplete(core: ControlCore): boolean {
+  // Equal policies form a kind, so one sample of each is enough.
   return listPolicyKinds(core.desired.policies).every(
     ({ sample }) => core.maps.get(sample.map)?.built,
   );
 }
 
 /**
- * Returns a fault if the plans of all policies exceed the limits of the table. The plans are only
- * counted, because making a hundred times too many would keep the thread busy for minutes.
+ * Returns a fault if the plans exceed one of two limits of the table: the number of plan rows (one
+ * for each policy and region), or the number of policies. The plans are only counted, because
+ * making a hundred times too many would keep the thread busy for minutes.
  */
 export function findPlanLimitFault({ desired, maps }: ControlCore): Fault | null {
   const policies = withBranches(desired.policies);
@@ -242,16 +256,20 @@ export function findPlanLimitFault({ desired, maps }: ControlCore): Fault | null
 
   if (rows <= POLICY_REGIONS_MAX && policies.length <= STAGE_POLICIES_MAX) return null;
 
-  // A plan row refers to a stage or branch by its number. The hidden policies of ALIAS records are numbered last,
-  // so they count only if one of them is a branch.
+  // The limit on policies applies only if one is staged (being rolled out to a part of the clients)
+  // or is a branch (one share of a policy that divides its clients). A plan row refers to such a
+  // policy by its number, which must fit. Hidden policies are numbered last, so they count only if
+  // one of them is a branch.
   const hasHiddenBranch = policies.some(({ id }) => isHidden(id) && isBranch(id));
-  const { length } = hasHiddenBranch ? policies : policies.filter(({ id }) => !isHidden(id));
+  const { length: policyCount } = hasHiddenBranch
+    ? policies
+    : policies.filter(({ id }) => !isHidden(id));
   const exceedsStages =
-    length > STAGE_POLICIES_MAX && policies.some(({ id, staged }) => staged || isBranch(id));
+    policyCount > STAGE_POLICIES_MAX && policies.some(({ id, staged }) => staged || isBranch(id));
   if (rows <= POLICY_REGIONS_MAX && !exceedsStages) return null;
 
   const detail = exceedsStages
-    ? `${length} policies are too many for shares or a staged revision, the maximum is ${STAGE_POLICIES_MAX}`
+    ? `${policyCount} policies are too many for shares or a staged revision, the maximum is ${STAGE_POLICIES_MAX}`
     : `the policies need ${rows} plan rows (one for each policy and each region of its map), but the maximum is ${POLICY_REGIONS_MAX}`;
   return fault("TABLE_TOO_MANY", { file: "", line: 0, column: 0 }, detail);
 }
@@ -266,12 +284,15 @@ export function publishSteering(
   put: readonly ZoneRecord[],
   steer: Steer,
 ): ControlEffect[] {
+  // `core.mapFacts` has the maps that the planning knows. A map that was compiled again has a new
+  // `regions` array.
   const changedMaps = [...core.maps]
     .filter(([id, { regions }]) => core.mapFacts.get(id)?.regions !== regions)
     .map(([id, { regions, latencies }]) => [id, { regions, latencies }] as const);
   const effects = steer({ kind: "prepare", now, maps: new Map(changedMaps) });
 
   const maps = [...core.maps.values()].flatMap((map) => map.built ?? []);
+  // The event "prepare" has put the new plans into `core.prepared`.
   const steering = { state: core.desired, maps, ...buildPlansChange(core.prepared!) };
   return [...effects, requestPublication(core, now, put, steering)];
 }
@@ -300,12 +321,18 @@ function publishAhead(core: ControlCore, now: number, put: readonly ZoneRecord[]
   return [{ kind: "publish", revision: core.revision, put: zones, access, ...nothingElse }];
 }
 
-/** access-first: publishes the changed lists now, and whatever else is ready at the end of the turn. */
+/**
+ * Publishes the changed `allowQuery` lists now, without any zone (access-first). Whatever else is
+ * ready follows at the end of the turn.
+ */
 export function publishAccess(core: ControlCore, now: number): ControlEffect[] {
   return [...publishAhead(core, now, []), ...schedulePublication(core)];
 }
 
-/** Retries a refused publication with fewer zones (room-for-renewals of signed-zones.ts). */
+/**
+ * Retries a refused publication with its smaller or its signed zones, so that a zone that does not
+ * fit holds up no renewal of signatures (signed-zones.ts).
+ */
 export function publishFewer(
   core: ControlCore,
   now: number,
@@ -335,14 +362,18 @@ function isSteeringInForce(core: ControlCore, record: ZoneRecord): boolean {
   return hasPolicies && coversServed(core, record);
 }
 
-/** placeholders: apexes of the zones that are neither in the table nor in `put`. */
+/**
+ * Lists the zones that need a placeholder: those that are neither in the table nor in `put`, unless
+ * their parent zone may go on answering for them.
+ */
 function listPlaceholders(core: ControlCore, put: readonly ZoneRecord[]): string[] {
   const { absent, waiting } = core.zones;
   // `put` is a part of `waiting`. If it is all of it, no set needs to be built.
-  const coming = put.length === waiting.size ? waiting : new Set(put.map(({ zone }) => zone.apex));
+  const publishedApexes =
+    put.length === waiting.size ? waiting : new Set(put.map(({ zone }) => zone.apex));
   return absent
     .keys()
-    .filter((apex) => !coming.has(apex) && !isLeftToParent(core, apex, coming))
+    .filter((apex) => !publishedApexes.has(apex) && !isLeftToParent(core, apex, publishedApexes))
     .toArray();
 }
 
@@ -352,11 +383,15 @@ function listPlaceholders(core: ControlCore, put: readonly ZoneRecord[]): string
  */
 const LEFT_ZONES_MAX = 100;
 
-/** placeholders: a new zone is still being compiled, and the zone above answers for its names as it did before. */
+/**
+ * Whether an absent zone can do without a placeholder for now. That holds if it is new and still
+ * being compiled, and its parent zone is served and not part of this publication. The parent then
+ * answers for its names as it did before.
+ */
 function isLeftToParent(
   { zones, desired, hasStarted, removed }: ControlCore,
   apex: string,
-  coming: Pick<ZoneList, "has">,
+  publishedApexes: Pick<ZoneList, "has">,
 ): boolean {
   if (!hasStarted || removed.size > 0 || zones.absent.size > LEFT_ZONES_MAX) return false;
 
@@ -364,7 +399,9 @@ function isLeftToParent(
   if (!compiling || expired || phase !== "loading") return false;
 
   const parent = findEnclosingZone(desired, parentOf(apex))?.apex;
-  return parent !== undefined && !coming.has(parent) && zones.get(parent)?.inForce === true;
+  return (
+    parent !== undefined && !publishedApexes.has(parent) && zones.get(parent)?.inForce === true
+  );
 }
 
 /**
@@ -397,7 +434,10 @@ function requestPublication(
   };
 }
 
-/** expired-has-no-data: leaves out expired zones that still have data, so that placeholders can take their place. */
+/**
+ * Lists all configured zones but the expired ones that have no placeholder yet (`held`). The table
+ * drops their data, and a placeholder takes its place (expired-has-no-data).
+ */
 function listZonesToKeep(core: ControlCore): string[] {
   const zones = core.zones.values().filter(({ expired, held }) => !expired || held);
   return zones.map(({ zone }) => zone.apex).toArray();
@@ -411,8 +451,9 @@ function awaitsOutcomes(core: ControlCore, now: number): boolean {
   const { settleBy, firstRoundBy } = core;
   if (settleBy === null) return false;
 
-  // The wait lasts until the later of the two deadlines, and beyond it while the cluster's table of
-  // health is awaited.
+  // The deadlines are `settleBy`, set at the start, and `firstRoundBy`, the end of the first round
+  // of probes. The wait lasts until the later one, and beyond it while the cluster has yet to send
+  // its health.
   const mayWait = now < Math.max(settleBy, firstRoundBy ?? 0) || awaitsCluster(core);
   if (mayWait && isAwaitingOutcomes(core)) return true;
 

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides whether a zone or the steering is served, pending or failed, and whether the server is ready.
- * Replies, exit codes, readiness and the reports to a cluster are made from these answers.
+ * Decides whether a zone or the steering is served, pending or failed, and whether the server is
+ * ready. Replies, exit codes, readiness and the reports to a cluster are made from these answers.
+ * `core.refusal` has the faults with which the table refused the last publication. A "signer" is a
+ * server that has the keys of a zone; the others "receive" the signed zone from it. A "revision" is
+ * a configuration that the cluster distributes.
  *
  * Invariants
  *   served-is-true    `served` means that the table has what is wanted at this moment.
@@ -74,7 +77,10 @@ export interface ServingView extends Jobs {
   readonly leaving: ReadonlySet<string>;
   /** The zone is pending because it is read again or has an unpublished version, not just for a job on its rows. */
   awaitsVersion(apex: string): boolean;
-  /** Secondaries of the API that the table still lacks, and `leaving`. Empty if more than `max` zones come or go. */
+  /**
+   * The apexes of `leaving`, and of the secondary zones made by API that the table still lacks.
+   * Empty if more than `max` zones come or go.
+   */
   listAddedOrLeaving(max: number): string[];
   /** Decides whether a server that has a table is ready. */
   judgeReadiness(facts: ReadinessFacts): Readiness;
@@ -86,9 +92,15 @@ interface ReadinessFacts {
   readonly isStarting: boolean;
   /** The server has started without a saved table. */
   readonly isFirstTable: boolean;
-  /** Null once there is a configuration. Zones without data are in the table as placeholders, and return SERVFAIL. */
+  /**
+   * The saved table while it serves alone; null once there is a configuration. Its count includes
+   * placeholders.
+   */
   readonly savedTable: { readonly zoneCount: number; readonly hasZoneWithData: boolean } | null;
-  /** `away`: the store is lost, and the cluster will send it. `back`: it has done so since the start. */
+  /**
+   * The state of the store. `kept`: it was not lost. `away`: it is lost, and the cluster will send
+   * it. `back`: the cluster has sent it since the start.
+   */
   readonly store: "kept" | "away" | "back";
   /** The zones that another server signs. */
   readonly received:
@@ -96,7 +108,9 @@ interface ReadinessFacts {
         /** `any` tells whether there is such a zone, and `has` whether this is one. */
         any(): boolean;
         has(apex: string): boolean;
+        /** A signed version has arrived. */
         isSigned(apex: string): boolean;
+        /** The signer has no keys for the zone, so it is served unsigned. */
         isUnsigned(apex: string): boolean;
       }
     | undefined;
@@ -226,6 +240,7 @@ function judgeUnpublished(core: ControlCore, jobs: Jobs, isSteered: boolean): Se
   // If new steering is wanted, the zone is published together with it.
   const steering = core.steeringDirty ? judgeSteering(core, jobs) : SERVED;
   if (steering.kind === "pending") return AWAITS_PUBLICATION;
+  // A zone without steered names does not fail with the steering.
   if (steering.kind === "failed" && isSteered) return steering;
 
   return core.refusal.length > 0 ? failWith(core.refusal) : AWAITS_PUBLICATION;
@@ -239,8 +254,10 @@ function judgeSteering(core: ControlCore, jobs: Jobs): Serving {
   if (isAnyMapCompiling(core)) return AWAITS_JOB;
   if (!core.steeringDirty) return SERVED;
 
-  // own-result: during these waits, `core.refusal` belongs to an earlier attempt.
+  // During the waits below the steering has not been tried yet, and `core.refusal` belongs to an
+  // earlier attempt (own-result).
   if (isSteeringHeldBack(core)) return AWAITS_JOB;
+  // An "uncovered" zone lacks signatures for the new steering.
   if (listUncoveredZones(core).some((apex) => jobs.isRunning(apex))) return AWAITS_JOB;
   if (core.isPublishScheduled || core.isSteeringDelayed) return AWAITS_PUBLICATION;
   if (awaitsSigner(core, jobs)) return AWAITS_PUBLICATION;
@@ -249,7 +266,11 @@ function judgeSteering(core: ControlCore, jobs: Jobs): Serving {
   return areMapsComplete(core) ? AWAITS_PUBLICATION : failWith(listMapFaults(core));
 }
 
-/** own-result: after a refusal, new steering waits for another server's signatures, and has not been tried yet. */
+/**
+ * Whether new steering has not been tried yet, because it waits for another server's signatures. It
+ * is true only while the refusal of an earlier publication is on record, which must not count as
+ * the result of this steering (own-result).
+ */
 function awaitsSigner(core: ControlCore, { isReceived }: Jobs): boolean {
   const isUntried = core.steeringDirty && core.steeringRefusal.length === 0;
   if (core.refusal.length === 0 || !isUntried || !areMapsComplete(core)) return false;
@@ -283,14 +304,17 @@ function listAddedOrLeaving({ zones: { absent }, removed }: ControlCore, max: nu
   return [...added.map(({ zone }) => zone.apex), ...removed];
 }
 
-/** The errors that are known so far, also while something is pending. `counts` selects the zones. */
+/**
+ * The errors that are known so far, also while something is pending. `isIncluded` selects the
+ * zones.
+ */
 export function listAllKnownErrors(
   core: CoreView,
-  counts: (record: ZoneRecord) => boolean,
+  isIncluded: (record: ZoneRecord) => boolean,
 ): Fault[] {
   const zoneFaults = core.zones.unsettled
     .values()
-    .filter((record) => record.phase !== "loaded" && counts(record))
+    .filter((record) => record.phase !== "loaded" && isIncluded(record))
     .flatMap(({ faults }) => faults);
   return errorsOf([...core.refusal, ...zoneFaults, ...listMapFaults(core)]);
 }
@@ -323,15 +347,23 @@ function judgeReadiness(core: ControlCore, facts: ReadinessFacts): Readiness {
   }
   if (hasOnlyExpired(core, facts)) return { kind: "all-expired" };
 
-  const mayWait = isStarting && facts.mayAwaitLookups;
-  const count = mayWait ? servingConfiguration(core).desired.pools.filter(isUnknownPool).length : 0;
-  if (count > 0) return { kind: "awaits-lookups", count };
+  const mayAwaitPools = isStarting && facts.mayAwaitLookups;
+  const unknownPoolCount = mayAwaitPools
+    ? servingConfiguration(core).desired.pools.filter(isUnknownPool).length
+    : 0;
+  if (unknownPoolCount > 0) return { kind: "awaits-lookups", count: unknownPoolCount };
 
-  const awaited = isStarting && facts.transfers ? countAwaitedTransfers(core, facts.transfers) : 0;
-  return awaited > 0 ? { kind: "awaits-transfers", count: awaited } : { kind: "serving" };
+  const transferCount =
+    isStarting && facts.transfers ? countAwaitedTransfers(core, facts.transfers) : 0;
+  return transferCount > 0
+    ? { kind: "awaits-transfers", count: transferCount }
+    : { kind: "serving" };
 }
 
-/** Secondary zones whose first version is on its way. Those that have failed or expired do not count. */
+/**
+ * Counts the secondary zones whose first version is on its way, and the served catalogs whose
+ * members are not known yet. Zones that have failed or expired do not count.
+ */
 function countAwaitedTransfers(core: CoreView, transfers: FirstTransfers): number {
   const { zones } = core;
   const isComing = ({ zone: { apex }, inForce, expired, faults }: ZoneRecord): boolean =>
@@ -343,7 +375,10 @@ function countAwaitedTransfers(core: CoreView, transfers: FirstTransfers): numbe
   return [...records].filter(isComing).length + catalogs.length;
 }
 
-/** The server is cut off from its signers. Resolvers reject all its answers, while other servers may be healthy. */
+/**
+ * Whether every served zone comes from a signer and has expired signatures. The server is then cut
+ * off from its signers: resolvers reject all its answers, while other servers may be healthy.
+ */
 function hasOnlyExpired({ zones }: CoreView, { received, hasExpired }: ReadinessFacts): boolean {
   if (!received?.any()) return false;
   return zones
@@ -370,7 +405,10 @@ function findStartWait(core: ControlCore, facts: ReadinessFacts): Readiness | nu
   return facts.isFirstTable && facts.awaitsFirstRows() ? { kind: "awaits-rows" } : null;
 }
 
-/** Counts the zones that the saved table lacks and that have yet to be compiled with the store. */
+/**
+ * Counts the primary zones that are not served because the store was lost. While it is away all
+ * unserved ones count, and after its return only those that are about to be served.
+ */
 function countWithoutStore({ zones }: CoreView, { store }: ReadinessFacts): number {
   if (store === "kept") return 0;
 
@@ -411,8 +449,9 @@ function countUnpublished(core: ControlCore, { isFirstTable, received }: Readine
     ? [...core.zones.waiting.values()].filter(({ inForce }) => !inForce)
     : [];
 
-  // Of the zones that are compiled for the first time, a first table waits for all primaries. Later
-  // only unsigned zones of another signer count.
+  // A zone that is being compiled for the first time counts in two cases. Without a saved table,
+  // every primary counts. With one, only a zone whose signer has no keys for it counts, since
+  // this server then serves it unsigned.
   const isAwaited = ({ zone, inForce, waiting }: ZoneRecord): boolean =>
     !inForce && !waiting && (isFirstTable ? isPrimary(zone) : !!received?.isUnsigned(zone.apex));
   return compiled.length + [...core.zones.compiling.values().filter(isAwaited)].length;

@@ -3,16 +3,18 @@
  * Keeps signed zones and steering in step. An answer without a signature is SERVFAIL, so a table must
  * never have a policy that can give an answer which one of its zones has not signed.
  *
- * A zone "covers" steering if it has signatures for the version of each policy that it uses. Example: an endpoint is
- * added to a pool. The zone is signed for the old and the new version of the policy, and the steering waits for that.
+ * A policy's "version" identifies the answers that it can give. A zone "covers" steering if it has
+ * signatures for the version of each policy that it uses. Example: an endpoint is added to a pool.
+ * The zone is signed for the old and the new version of the policy, and the steering waits for
+ * that.
  *
  * Invariants
- *   covers-new           New steering is published only when every signed zone covers it, as it is in force or waits.
+ *   covers-new           New steering is published only when every signed zone covers it, in its latest version.
  *   covers-served        Without new steering, a signed zone is published only if it covers the steering in force.
  *   unsignable-refuses   A zone that cannot be signed for new steering refuses it. One that is being signed delays
  *                        it.
- *   room-for-renewals    A zone that does not fit into the table delays no renewal of signatures, and no set of
- *                        zones that is smaller than it.
+ *   room-for-renewals    A zone that does not fit into the table delays no renewal of signatures. Nor does it
+ *                        delay other zones that together are smaller than it.
  */
 import { isHidden } from "../../base/common/alias-id.ts";
 import type { Fault } from "../../base/common/faults.ts";
@@ -35,6 +37,10 @@ function readSignedVersions(zone: ReadyZone | null): Versions | null {
   return versions === undefined || Object.keys(versions).length === 0 ? null : versions;
 }
 
+/**
+ * Whether a zone that is signed for `versions` covers the steering of `state`. A zone without such
+ * versions covers any.
+ */
 function covers(versions: Versions | null | undefined, state: DesiredState): boolean {
   const entries = Object.entries(versions ?? {});
 
@@ -56,16 +62,16 @@ export function hasPolicy({ policies }: Pick<DesiredState, "policies">, id: stri
 export function coversServed(core: CoreView, { zone, waiting }: ZoneRecord): boolean {
   const versions = readSignedVersions(waiting);
   if (versions === null) return true;
-  // The core knows the rules in force if it has planned policies, or has restored the saved
-  // steering.
+  // In the usual case the core knows the steering in force: it has planned the policies, or has
+  // restored the saved steering.
   if (core.policies.size > 0 || core.saved !== null)
     return covers(versions, servingConfiguration(core).desired);
 
-  // The rules of the saved table are unknown. The served zone covers them, so the new version must
-  // be signed for every policy version that the served one is.
-  const inForce = core.signedVersions.get(zone.apex);
+  // Otherwise the steering of the saved table is unknown. But the served zone covers it, so it is
+  // enough that the new version is signed for every policy version that the served one is.
+  const servedVersions = core.signedVersions.get(zone.apex);
   return Object.entries(versions).every(([id, signed]) =>
-    inForce?.[id]?.every((version) => signed.includes(version)),
+    servedVersions?.[id]?.every((version) => signed.includes(version)),
   );
 }
 
@@ -74,13 +80,17 @@ export function coversWanted({ signedVersions, desired }: CoreView, apex: string
   return covers(signedVersions.get(apex), desired);
 }
 
-/** Whether a zone that another server has signed fits the steering that is wanted, or that in force. */
+/**
+ * Whether a zone that another server has signed covers the wanted steering, the one in force, or
+ * one that is held back for signatures.
+ */
 export function canBeServed(
   core: CoreView,
   policies: readonly string[],
   versions: Versions,
 ): boolean {
-  // The zone's own ALIAS records may create the hidden policies. So it is accepted without them, and waits.
+  // Hidden policies are generated from the zone's own ALIAS records, so they may not exist yet.
+  // They are ignored here, and the zone waits for them later.
   const visiblePolicies = policies.filter((id) => !isHidden(id));
   const signed = Object.fromEntries(Object.entries(versions).filter(([id]) => !isHidden(id)));
 
@@ -105,10 +115,10 @@ export function findSigningObstacle(core: CoreView): Fault | "signing" | null {
 
 /**
  * Chooses the zones to try again after `refused` did not fit into the table together
- * (room-for-renewals). It takes the longest run of smallest zones whose total size is less than
- * that of the next zone. Failing that, it takes the signed zones, or their smaller half if all are
- * signed. Simply halving would fill the table with a part of a large change, and leave no room for
- * renewals.
+ * (room-for-renewals). It sorts them by size, looks for the last zone that is larger than all
+ * before it together, and takes those before it. If there is none, it takes the signed zones, or
+ * their smaller half if all are signed. Simply halving would fill the table with a part of a large
+ * change, and leave no room for renewals.
  *
  * Example: of zones with 1, 1, 50 and 60 MiB it takes the first three, since 60 > 52. If these are refused too, it takes
  * the first two. Of four unsigned zones of equal size it takes none.
@@ -116,15 +126,13 @@ export function findSigningObstacle(core: CoreView): Fault | "signing" | null {
 export function chooseZonesToRetry(refused: readonly ZoneRecord[]): ZoneRecord[] {
   const sorted = sortWaitingBySize(refused);
 
-  // Finds the last zone that is larger than all zones before it together. Its index is the count of
-  // those zones.
-  let outweighedCount = 0;
+  let smallerCount = 0;
   let sizeSoFar = 0;
   for (const [index, { size }] of sorted.entries()) {
-    if (size > sizeSoFar) outweighedCount = index;
+    if (size > sizeSoFar) smallerCount = index;
     sizeSoFar += size;
   }
-  if (outweighedCount > 0) return sorted.slice(0, outweighedCount).map(({ record }) => record);
+  if (smallerCount > 0) return sorted.slice(0, smallerCount).map(({ record }) => record);
 
   const signed = sorted.filter(({ record }) => record.waiting!.signing);
   const count = signed.length < sorted.length ? signed.length : signed.length >> 1;
@@ -142,7 +150,7 @@ export function sortWaitingBySize(records: readonly ZoneRecord[]) {
     .sort((a, b) => a.size - b.size);
 }
 
-/** The signed zones that the wanted steering waits for. */
+/** Yields the signed zones that do not cover the steering of `state`. A zone may come twice. */
 export function* listUncoveredZones(
   core: CoreView,
   state = core.desired,

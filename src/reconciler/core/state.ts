@@ -16,8 +16,9 @@ import type { MapFacts, SteeringCore } from "../../steering/planning/state.ts";
 import type { DesiredState, GeoMap, Zone } from "../../steering/resource/types.ts";
 
 /**
- * The result of the last compilation. After an error a zone is `stale` if an older version is served, else
- * `failed`.
+ * The result of the last compilation. A zone is `loading` before its first one. After an error it
+ * is `stale` if an older version is served, else `failed`. `expired` is for a secondary that no
+ * primary has confirmed in time.
  */
 export type ZonePhase = "loading" | "loaded" | "stale" | "failed" | "expired";
 
@@ -57,7 +58,10 @@ export interface MapRecord extends MapFacts {
   readonly compiling: boolean;
   /** The map is compiled from its rules alone, because its databases were refused or do not fit. */
   readonly bare: boolean;
-  /** A version did not fit, and no later one has been published (shortage.ts). */
+  /**
+   * A version of the map did not fit into the table, and no later one has been published
+   * (shortage.ts).
+   */
   readonly isSetAside: boolean;
 }
 
@@ -111,7 +115,10 @@ export interface Publishing {
 export interface ControlCore extends SteeringCore {
   /** Counts the publications that changed the table, including one that is under way. */
   revision: number;
-  /** States that would be wanted if signed zones covered them, the latest first (src/features/discovery/signed.ts). */
+  /**
+   * Configurations that become the desired state once all signed zones have signatures for them,
+   * the latest first (src/features/discovery/signed.ts).
+   */
   heldBack: readonly DesiredState[];
   /** Written by the functions of zone-table.ts alone. */
   readonly zones: ZoneTable;
@@ -147,12 +154,18 @@ export interface ControlCore extends SteeringCore {
    * waits for them.
    */
   sourcesBy: number | null;
-  /** The end of the wait for verdicts on endpoints that replace others (src/steering/planning/handover.ts). */
+  /**
+   * The deadline for the first probes of endpoints that replace working ones
+   * (src/steering/planning/handover.ts), or null if nothing waits for them.
+   */
   handoverBy: number | null;
-  /** New steering is ready, and waits for sources, first outcomes or a handover. It has not been tried yet. */
+  /**
+   * New steering is ready, but one of the three deadlines above delays it. It has not been tried
+   * yet.
+   */
   isSteeringDelayed: boolean;
 
-  /** Policies that a zone may name without new steering. */
+  /** The ids of the policies in the table. A zone may name them without new steering. */
   policiesInForce: Pick<ReadonlySet<string>, "has" | "keys" | "size">;
   /** By apex: the versions of policies that the signed zones in the table cover (signed-zones.ts). */
   readonly signedVersions: Map<string, SignedFacts["versions"]>;
@@ -165,7 +178,10 @@ export interface ControlCore extends SteeringCore {
   publishedAt: number;
   /** one-publication: a `turn-ended` event is on its way. */
   isPublishScheduled: boolean;
-  /** Versions that were left out of the retry after a refusal. New steering is published without them if it can be. */
+  /**
+   * Zone versions that were left out of the retry after a refusal, as too large. New steering is
+   * published without them if it can be.
+   */
   readonly unfit: WeakSet<ReadyZone>;
   /**
    * The unpublished steering combines several changes: one came after a refusal, or they were made

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Decides which of the configured location maps must be compiled, and applies the results to their
- * records in the core.
+ * records in the core. A map assigns clients to regions. It is compiled from the operator's rules
+ * and from geographic databases. A "bare" map is compiled from its rules alone.
  */
 
 import { isHidden } from "../../base/common/alias-id.ts";
@@ -46,10 +47,11 @@ export function requestMapCompilation(core: ControlCore, map: GeoMap): ControlEf
     built: old?.built ?? null,
     regions: old?.regions ?? [],
     latencies: old?.latencies ?? new Map(),
-    // A database stays refused until it has been read again, or alerts would flap.
+    // The faults of a database stay until it has been read again, or alerts would flap.
     faults: isSame ? old.faults : [],
     compiling: true,
     bare: false,
+    /** The mark that an earlier version did not fit into the table stays until one is published. */
     isSetAside: old?.isSetAside ?? false,
   });
   return { kind: "compile-map", map, pops: listVisiblePops(core) };
@@ -80,8 +82,8 @@ export function onMapCompiled(core: ControlCore, event: MapCompiled): readonly C
 
   const { built, faults } = event;
   if (built === null) {
-    // The last good map stays in service. If there is none, the map is compiled without its
-    // databases.
+    // The last good map stays in service. If there is none, a bare map is requested, and the note
+    // for the log waits for its result. `effects` is null if no such request is made.
     core.maps.set(event.id, { ...old, faults, compiling: false });
     const hasGoodVersion = old.built !== null || isMapInForce(core, event.id);
     const effects = hasGoodVersion
@@ -89,7 +91,7 @@ export function onMapCompiled(core: ControlCore, event: MapCompiled): readonly C
       : compileMapWithoutDatabases(core, event.id, { ...old, faults });
     if (effects !== null) return effects;
   } else {
-    // `bare` means compiled without its databases. Their faults stay visible.
+    // A bare map keeps the faults of its databases visible.
     const allFaults = old.bare ? [...old.faults, ...faults] : faults;
     core.maps.set(event.id, {
       ...old,
@@ -115,8 +117,8 @@ export function onMapCompiled(core: ControlCore, event: MapCompiled): readonly C
 }
 
 /**
- * Whether a policy of the saved table uses the map. That table then has a version from when the
- * databases were good.
+ * Whether a policy in the table uses the map. After a restart the core has no compiled map, but the
+ * saved table then has a version from when the databases were good.
  */
 function isMapInForce({ desired, policiesInForce }: ControlCore, id: string): boolean {
   return desired.policies.some((policy) => policy.map === id && policiesInForce.has(policy.id));
@@ -152,7 +154,7 @@ function withoutDatabases(core: ControlCore, id: string): GeoMap | null {
   if (!hasDatabase(map)) return null;
 
   const record = core.maps.get(id);
-  // A second refusal means that the rules are at fault, too.
+  // If the bare map has failed too, the rules are at fault, and another attempt would not help.
   if (record === undefined || record.bare) return null;
   return { ...rest, cityFile: "", countryFile: "", asnFile: "", asns: [] };
 }

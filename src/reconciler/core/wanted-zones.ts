@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Decides which of the configured zones must be compiled, and applies results and expiry to their
- * records in the core. Labels such as whole-changes refer to the invariants of core.ts.
+ * records in the core. In a record, `waiting` is a compiled version that is not published yet,
+ * `inForce` means that the table has data of the zone, and `held` that it has a placeholder. Labels
+ * such as whole-changes refer to the invariants of core.ts.
  */
 
 import { mainFault } from "../../base/common/faults.ts";
@@ -17,9 +19,9 @@ import type { ControlCore, ZoneRecord } from "./state.ts";
 import { dropZone, isSameZone, putForwarded, putZone } from "./zone-table.ts";
 
 /**
- * Drops removed zones, and requests the compilation of those that are new or have other settings.
- * The caller watches their files. `hasOtherSteering` is true if the same change has brought new
- * steering.
+ * Drops removed zones, and requests the compilation of those in `put` that are new or have other
+ * settings. The caller watches their files. `inForce` has the serials of a table that already
+ * serves at a start. `hasOtherSteering` is true if the same change has brought new steering.
  */
 export function applyZoneListChanges(
   core: ControlCore,
@@ -113,12 +115,12 @@ export function onZoneCompiled(core: ControlCore, event: ZoneCompiled): readonly
     return schedulePublication(core);
   }
 
-  // A record update or a superseded result does not end a compilation that a later change has
-  // requested.
+  // The zone still counts as compiling if this result is not the requested one: it is only a record
+  // update, or was made with settings that have changed since.
   const compiling = old.compiling && (updated || event.isSuperseded === true);
-  // Without a result the zone is "stale" or "failed". With one it is "loaded", but a record update
-  // does not repair a stale file. A version that equals the saved one (`isAsSaved`) need not go
-  // with new steering.
+  // Without a result the zone is "stale" or "failed". With one it is "loaded", except that a record
+  // update does not repair a stale file. The tie to new steering ends if the final result equals
+  // the zone in the saved table (`isAsSaved`).
   const next: ZoneRecord =
     built === null
       ? { ...old, phase: hasOlderVersion(old) ? "stale" : "failed", faults, compiling }
@@ -133,8 +135,8 @@ export function onZoneCompiled(core: ControlCore, event: ZoneCompiled): readonly
         };
   putZone(core.zones, event.apex, next);
 
-  // A failed zone that has no placeholder yet (`held`) needs one, so the table must change too
-  // (placeholders).
+  // A failed zone that has no placeholder yet needs one. `zonesDirty` makes the next publication
+  // add it.
   if (next.phase === "failed" && !next.held) core.zonesDirty = true;
 
   const notes = describeZoneTransition(old, next, event);

@@ -5,7 +5,8 @@
  *
  * There may be a million zones, and a tick comes four times a second. So the records are kept in
  * typed arrays (columns). A zone has a row number instead of an object, and one bit of its row
- * marks its membership of each sublist.
+ * marks its membership of each sublist. These rows have nothing to do with those of the store, and
+ * this table is not the one that answers queries.
  *
  * Invariant
  *   exact-lists          Each list contains exactly the zones in the state that `ZoneTable` describes for it.
@@ -43,14 +44,19 @@ const WITH_STEERING = 8192;
 const PHASE_SHIFT = 14;
 const PHASES: readonly ZonePhase[] = ["loading", "loaded", "stale", "failed", "expired"];
 
-/** The members of each list are counted for blocks of 2^this rows, so that empty ones are skipped. */
+/**
+ * A block has 2^BLOCK_BITS rows. It counts the members of each list, so that a walk over a list
+ * skips the blocks without any.
+ */
 const BLOCK_BITS = 10;
 const NO_FAULTS: readonly Fault[] = [];
 
 /** The columns of 2^BLOCK_BITS rows. Each array but `counts` has one entry for each row. */
 interface Block {
+  /** The flags and the phase. */
   readonly bits: Uint32Array;
   readonly serials: Uint32Array;
+  /** The number of owner names. */
   readonly owners: Uint32Array;
   /** NaN for null. */
   readonly loadedAt: Float64Array;
@@ -81,6 +87,7 @@ const indexInBlock = (row: number): number => row & ((1 << BLOCK_BITS) - 1);
 /** The position of a flag's bit, which is the index of its list in `counts`. */
 const listIndexOfBit = (bit: number): number => 31 - Math.clz32(bit);
 
+/** A live view of the rows that have one flag bit set. */
 class List implements ZoneList {
   readonly columns: Columns;
   readonly #bit: number;
@@ -208,6 +215,11 @@ export function putZone(table: ZoneTable, apex: string, record: ZoneRecord): voi
   block.waiting[i] = record.waiting;
 }
 
+/**
+ * Computes the flags of a record, and so its lists. AWAITED zones are still being compiled for new
+ * steering. INDEPENDENT ones have a waiting version that is not tied to new steering. ABSENT ones
+ * have neither data nor a placeholder (`held`) in the served table. Every write sets TOUCHED.
+ */
 function encodeFlags(record: ZoneRecord): number {
   const { phase, compiling, waiting, inForce, held, expired, faults } = record;
   // The tie to new steering ends when the version is published, or has failed.
@@ -303,6 +315,7 @@ export function putForwarded(
 ): boolean {
   const { zones } = core;
   if (zone.forward === undefined) {
+    // A zone that is no longer forwarded loses its record, and so starts as a new one.
     if (zones.get(zone.apex)?.zone.forward !== undefined) dropZone(zones, zone.apex);
     return false;
   }

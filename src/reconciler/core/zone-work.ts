@@ -10,22 +10,30 @@ import type { DesiredState } from "../../steering/resource/types.ts";
 
 export interface ZoneWork {
   readonly apex: string;
+  /** The job that runs now, or null. */
   running: Running | null;
   /** Its files or settings have changed since they were last read. */
   isOutdated: boolean;
   /** The change cannot be put into the served version, so the zone is built as a whole. */
   isEditRefused: boolean;
+  /** Null if all changes in the store are served. */
   rows: WantedRows | null;
   /** Zone texts received by transfer that wait to be checked. */
   checks: readonly unknown[];
   /** A new version that is not signed yet. Each version is a draft at first, also of an unsigned zone. */
   draft: { readonly built: ReadyZone } | null;
-  /** Its signatures are to be compared with keys, policies and time. */
+  /** A review is due: the zone's signatures are to be compared with keys, policies and time. */
   needsReview: boolean;
-  /** The last review is repeated after the next publication, or at a tick. */
+  /**
+   * When the last review is to be repeated: after the next publication, at a tick, or never (null).
+   */
   deferredTo: "publication" | "tick" | null;
+  /** Null unless signing has failed or pauses. */
   signing: SigningTrouble | null;
-  /** Why the last version has failed, if that can end without a change of the zone. */
+  /**
+   * Why the last version has failed, if the cause can go away without a change of the zone.
+   * Otherwise null.
+   */
   blocked: Blocked | null;
 }
 
@@ -49,6 +57,7 @@ export interface WantedRows {
 }
 
 export interface SigningTrouble {
+  /** Why the zone cannot be signed. */
   fault: Fault | null;
   /** Why the served version cannot be signed for new steering. */
   steeringFault: Fault | null;
@@ -59,12 +68,19 @@ export interface SigningTrouble {
   refused: DesiredState | null;
   /** The served version is not signed again before then. */
   notBefore: number;
-  /** The time to retry after an accidental failure, such as the death of a thread. */
+  /**
+   * The time to retry after an accidental failure, such as the death of a thread. NEVER if there is
+   * none.
+   */
   retryAt: number;
 }
 
 export interface Blocked {
-  /** `system`: such as a lack of descriptors. `revision`: its rows belong to a file that has not come yet. */
+  /**
+   * `system`: a shortage, such as of file descriptors. `store`: the store cannot be read.
+   * `revision`: the zone's rows belong to a file that the cluster has not sent yet. `signing`: it
+   * could not be signed.
+   */
   readonly by: "system" | "store" | "revision" | "signing";
   /** The time to read the zone again. It is set to 0 when the cause has ended. */
   retryAt: number;
@@ -72,7 +88,10 @@ export interface Blocked {
 
 export const NEVER = Number.POSITIVE_INFINITY;
 
-/** A job runs or will run without a further change. A review that is only repeated does not count. */
+/**
+ * Whether a job runs, or will run without a further change. A review that was put off and is only
+ * repeated does not count.
+ */
 export function isWorking(work: ZoneWork | undefined): boolean {
   if (work === undefined) return false;
   const needsFirstReview = work.needsReview && work.deferredTo === null;
@@ -81,7 +100,7 @@ export function isWorking(work: ZoneWork | undefined): boolean {
   );
 }
 
-/** Another version is on its way, which may come from another file. */
+/** Whether a new version is on its way, possibly from another file. */
 export function isReplaced(work: ZoneWork | undefined): boolean {
   if (work === undefined) return false;
   return work.isOutdated || work.draft !== null || runningKind(work) === "build";
@@ -91,6 +110,10 @@ export function isReplaced(work: ZoneWork | undefined): boolean {
 const runningKind = ({ running }: ZoneWork) =>
   (running?.isCancelled ? null : running?.kind) ?? null;
 
+/**
+ * Whether nothing at all is outstanding: no job, not even a cancelled one, no rows, and nothing to
+ * retry.
+ */
 export function isSettled(work: ZoneWork): boolean {
   return (
     !isWorking(work) &&
