@@ -25,7 +25,7 @@ const BATCH_OCTETS_MAX = 512 * 1024;
 export const MANY_ZONES = BATCH_FILES_MAX;
 
 /**
- * Another thread (pool.ts) is started for at least GROW_OCTETS_MIN octets, in zones of
+ * More threads (pool.ts) are started only if the zones have GROW_OCTETS_MIN octets in total, and
  * GROW_ZONE_OCTETS on average. A zone of that size takes twice as long to compile as an empty one.
  */
 const GROW_OCTETS_MIN = 8 * 1024 * 1024;
@@ -38,8 +38,10 @@ export type ZoneToCompile = Zone & {
   readonly unsaved?: Uint8Array;
 };
 
+/** A zone received by transfer, which is compiled to see whether it is valid. */
 export interface TextCheck {
   readonly text: ReceivedText;
+  /** The records of the text, if they have been parsed already. */
   readonly value?: ReceivedValue | undefined;
   readonly done: (result: CompiledZone) => void;
 }
@@ -62,7 +64,7 @@ export interface Batch<T = Build> {
   readonly builds: readonly T[];
   /** The total size of their files, in octets. */
   readonly size: number;
-  /** One of the zones is large enough for a helper thread. */
+  /** One of the zones is large enough for two threads to share its compilation. */
   readonly isLarge: boolean;
 }
 
@@ -72,6 +74,7 @@ export function* groupIntoBatches<T extends Pick<Build, "zone">>(
   let batch = { builds: [] as T[], size: 0, isLarge: false };
   for (const build of builds) {
     const text = getZoneTextOrFile(build.zone);
+    // A string is the path of a file. A zone from the store has no file, and its path is "".
     const size = typeof text === "string" && !build.zone.isFromStore ? sizeOf(text) : text.length;
     batch.builds.push(build);
     batch.size += size;

@@ -4,8 +4,8 @@
  * compiles up to PACK_ZONES_MAX zones into one buffer (pack-zones.ts).
  *
  * Invariant
- *   errors-go-alone   Each zone gets a result, or is handed back to be compiled by itself. So all errors, and all
- *                     that takes long, have one way (compilers.ts).
+ *   errors-go-alone   Each zone gets a result, or is handed back to be compiled by itself. So compilers.ts
+ *                     alone deals with errors and with zones that take long.
  */
 
 import { PACK_NEED } from "../../base/system/budget/estimates.ts";
@@ -27,8 +27,8 @@ const GROW_ZONES_MIN = 250_000;
 
 export interface PackOptions {
   /**
-   * If the builds are part of a very large set: the number of zones that are left, these included.
-   * Otherwise 0.
+   * A very large set of zones is passed in several calls. Then this is the number of zones that are
+   * left, those of this call included. Otherwise it is 0.
    */
   readonly backlog: number;
   /** What the jobs of all zones have in common. */
@@ -49,6 +49,7 @@ export function buildPacks(
 ): void {
   if (backlog === 0 && builds.length < BULK_ZONES_MIN) return void onOthers(builds);
 
+  // A pack takes only primaries without steered names, ALIAS records or settings of their own.
   const { plain = [], other = [] } = Object.groupBy(builds, ({ zone }) => {
     const isSimple = isPrimary(zone) && zone.steered.length === 0 && !zone.aliases && !zone.check;
     return isSimple && isCommon(zone) ? "plain" : "other";
@@ -63,6 +64,7 @@ export function buildPacks(
       const signal = AbortSignal.any([running.signal, AbortSignal.timeout(jobMs)]);
       return pool.run(job, { name: "packed", signal });
     });
+    // If the whole job fails, all its zones are handed back.
     void packed
       .catch(() => null)
       .then((result) => onOthers(result ? reportPackedZones(pack, result) : pack));
@@ -76,11 +78,14 @@ export function buildPacks(
  * one by one.
  */
 function reportPackedZones(builds: readonly Build[], packed: PackedZones): readonly Build[] {
+  // The compiled zone `i` lies from `at[i]` to `at[i + 1]` of the octets. `more` has what is not in
+  // the octets, such as warnings or a zone that was built apart.
   const { at, more } = packed;
   const views = viewsOf(packed.octets);
   return builds.filter(({ zone, done }, i) => {
     const extras = more.get(i);
     const mayBeRefused = zone.strict === true && (extras?.faults.length ?? 0) > 0;
+    // A zone is handed back if it is strict and has warnings, or if the pack has no result for it.
     if (mayBeRefused || (at[i] === at[i + 1] && extras?.built === undefined)) return true;
 
     const built = extras?.built ?? new PackedZone(views, at[i]!, at[i + 1]!);
@@ -96,7 +101,10 @@ function reportPackedZones(builds: readonly Build[], packed: PackedZones): reado
 }
 
 const NO_FAULTS: ZoneResult["faults"] = [];
-/** Decodes the numbers in `PackedZones.endsLine`. */
+/**
+ * Decodes `PackedZones.endsLine`, which tells whether a file ends with a line break: no, yes, or
+ * unknown.
+ */
 const ENDS_LINE = [false, true, undefined];
 
 function listFileStamps({ file }: Zone, { stamps, endsLine }: PackedZones, i: number): FileStamp[] {

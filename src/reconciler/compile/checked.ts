@@ -8,8 +8,9 @@
  *   P1  A result is used only if the text, the settings and the version in force are still those of the
  *       check. Otherwise the zone is compiled like any other.
  *   P2  A result that is not used within KEEP_MS is dropped: its file has not replaced that of the zone.
- *   P3  The records of a transfer are taken out of their job after the check. The listener of a closed
- *       port may hold that job beyond the next collection, and an idle thread has no other.
+ *   P3  The received records are taken out of their job after the check, to free their memory. The
+ *       listener of a closed port may keep the job alive beyond the next garbage collection, and an
+ *       idle thread runs no further one.
  */
 import { sameOctets } from "../../base/common/octets.ts";
 import { collectIfLarge } from "../../base/system/garbage.ts";
@@ -25,7 +26,10 @@ import type { ZoneInForce } from "./zone-source.ts";
 const KEEP_MS = 10_000;
 
 export interface CheckedZones {
-  /** Keeps the result of a check. The result lacks the shards whose digests are in `job.known`. */
+  /**
+   * Keeps the result of a check. The result lacks the shards (parts of a compiled zone) that the
+   * table had at that time. `job.known` has their digests.
+   */
   keep(job: ZoneJob, result: CompiledZone): void;
   /** The result for a zone whose file is the text that was checked; null if there is none. */
   take(zone: Zone, inForce: () => ZoneInForce | null): CompiledZone | null;
@@ -51,6 +55,7 @@ export function createCheckedZones(): CheckedZones {
       job.received = undefined;
 
       drop(job.apex);
+      // A text that was checked in memory (`octets`) has no file that will be renamed.
       if (result.built === null || job.octets !== undefined) return;
       const timer = setTimeout(() => drop(job.apex), KEEP_MS);
       timer.unref();
@@ -62,6 +67,8 @@ export function createCheckedZones(): CheckedZones {
 
       const [first, ...others] = cached.result.files;
       const stamp = readFileStamp(zone.file);
+      // The result is usable if the text, the settings and the served version are those of the
+      // check (P1), and the check has verified the ZONEMD if the zone asks for that.
       const isUsable =
         isSameText(first?.stamp ?? "", stamp) &&
         serializeSettings(cached.job) === serializeSettings(zone) &&

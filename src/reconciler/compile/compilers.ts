@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Runs the jobs that compile zones and maps, edit rows and sign. A job runs in the calling thread
- * or in the pool of worker threads, alone, in a batch (batches.ts) or in a pack (bulk.ts). It keeps
- * no state about a zone: src/reconciler/jobs/queue.ts decides what is to be done.
+ * or in the pool of worker threads. Zones go alone, in a batch of up to 64 (batches.ts) or in a
+ * pack of up to 1,024 (bulk.ts). `pools.run` starts a task when the memory budget has room for its
+ * `need`, an estimate in octets. This file keeps no state about a zone:
+ * src/reconciler/jobs/queue.ts decides what is to be done.
  *
  * Invariants
  *   one-result     Each build gets one result, and never a throw.
@@ -70,15 +72,16 @@ export interface Compilers {
   build(builds: readonly Build[], options: BuildOptions): void;
   /** Interrupts the build of the zone once it has run for `afterMs`. */
   interrupt(apex: string, afterMs: number): void;
-  /** Null if a later job for the same map has replaced it. */
+  /** Compiles a map. The result is null if a later job for the same map has replaced this one. */
   map(job: MapJob): Promise<MapResult | null>;
   /**
    * Aborts the jobs of all maps that are not in `wanted`, since they would delay the wanted ones.
    */
   retainMaps(wanted: ReadonlyMap<string, unknown>): void;
   /**
-   * The job reads the table, so the caller must hold the table until it ends. Rejects if a row is
-   * damaged, or the thread is lost.
+   * Puts changed rows of the store into the served version of a zone. The job reads the table, so
+   * the caller must hold the table until it ends. Rejects if a row is damaged, or the thread is
+   * lost.
    */
   editRows(job: RowsJob, isUrgent: boolean): Promise<RowEdit | null>;
   /** Reads the table like `editRows`. Rejects if a key cannot sign, or a thread is lost. */
@@ -114,14 +117,18 @@ const OCTETS_PER_MS = 1000;
 interface Run {
   /** The builds that have no result yet, in order. The first is the one being compiled. */
   readonly left: Build[];
+  /** The time that each zone of the batch may take. */
   readonly deadlineMs: number;
-  /** By apex: earlier deadlines, for zones that have changed again. */
+  /** By apex: shorter limits, which `interrupt` sets for zones that have changed again. */
   readonly interruptAfterMs: Map<string, number>;
   readonly abort: AbortController;
   /** When the first of `left` was begun; null while it waits for a thread. */
   begunAt: number | null;
   timer?: NodeJS.Timeout;
-  /** The build whose deadline has aborted the run. */
+  /**
+   * The build that was being compiled when its time ran out and the run was aborted. Absent if that
+   * has not happened.
+   */
   ended?: Build;
 }
 
@@ -177,10 +184,11 @@ function buildBatches(state: State, builds: readonly Build[], options: BuildOpti
   if (state.isClosed) return;
   // A zone whose earlier build did not finish (a setback) is built alone, so that another failure
   // is blamed on the right zone.
-  const troubled = new Set(listSetbacks().map(({ subject }) => subject));
+  const setbackApexes = new Set(listSetbacks().map(({ subject }) => subject));
   const { usual = [], alone = [] } = Object.groupBy(builds, ({ zone }) =>
-    troubled.has(zone.apex) ? "alone" : "usual",
+    setbackApexes.has(zone.apex) ? "alone" : "usual",
   );
+  // `false` is `shouldGrowPool`.
   for (const build of alone)
     for (const batch of groupIntoBatches([build])) void buildInPool(state, batch, options, false);
 
@@ -192,9 +200,9 @@ function buildBatches(state: State, builds: readonly Build[], options: BuildOpti
     const runsInThisThread =
       (usualBatches.length === 1 && !state.pools.hasThreads()) ||
       (options.isUrgent && state.pools.isOccupied());
-    const left = runsInThisThread ? buildInThisThread(batch, options) : batch.builds;
-    if (left.length > 0)
-      void buildInPool(state, { ...batch, builds: left }, options, shouldGrowPool);
+    const buildsForPool = runsInThisThread ? buildInThisThread(batch, options) : batch.builds;
+    if (buildsForPool.length > 0)
+      void buildInPool(state, { ...batch, builds: buildsForPool }, options, shouldGrowPool);
   }
 }
 
@@ -241,7 +249,8 @@ async function buildInPool(
 
   let failure = new Error("the compiler thread returned no result");
   try {
-    // Only a single build can be named now. A batch is renamed as it goes (`runBatch`).
+    // The memory budget records the name of running work, to know what to blame for a crash. A
+    // batch of several builds gets the name of each in turn (`runBatch`).
     const name = builds.length === 1 ? nameBuild(builds[0]!.zone) : undefined;
     const task = { name, need: estimateJob(size), isLarge, isUrgent: options.isUrgent };
     await state.pools.run({ ...task, signal: abort.signal }, (pool, work) => {
@@ -259,12 +268,13 @@ async function buildInPool(
   // A job that was cut off by `close` is not a fault of the zone.
   if (state.isClosed || run.left.length === 0) return;
 
-  // The first remaining zone is to blame, unless the run was aborted for a zone that has just
-  // finished. The others are built again (lost-thread).
+  // The run has ended early, in one of three ways. If the thread failed (`ended` is absent), or the
+  // first remaining zone ran out of time, that zone gets the blame. If the zone that ran out of
+  // time has delivered its result after all, none does. All others are built again (lost-thread).
   if (run.ended === undefined || run.ended === run.left[0]) {
     const { zone, done } = run.left.shift()!;
     if (run.ended !== undefined) failure = new Error(`it took longer than ${deadlineMs} ms`);
-    // The run was ended by the earlier deadline of `interrupt`, which is no fault of the zone.
+    // Time ran out by the shorter limit of `interrupt`, which is no fault of the zone.
     const isInterrupted =
       run.ended && (run.interruptAfterMs.get(zone.apex) ?? deadlineMs) < deadlineMs;
     done(isInterrupted ? null : createFailedResult(zone, failure));
@@ -274,8 +284,8 @@ async function buildInPool(
 }
 
 /**
- * Names a build for the memory budget. A received text is in a new file each time, so its size
- * identifies it.
+ * Names a build for the memory budget. `input` tells versions of the zone apart: it is the stamp of
+ * the file. A received text is in a new file each time, so its size is used instead.
  */
 function nameBuild(zone: ZoneToCompile): WorkName {
   const text = getZoneTextOrFile(zone);
@@ -298,6 +308,7 @@ async function runBatch(state: State, { pool, work, run, jobs, isLarge }: BatchA
   const { port1, port2 } = new MessageChannel();
   const takeResults = (results: readonly ZoneResult[]): void => {
     if (state.isClosed) return;
+    // The thread's next zone begins now.
     growLater(pool);
     run.begunAt = performance.now();
     // The results come in the order of the jobs.
@@ -307,6 +318,7 @@ async function runBatch(state: State, { pool, work, run, jobs, isLarge }: BatchA
       const { zone, done } = run.left.shift()!;
       state.runs.delete(zone.apex);
       collectIfLarge(estimateWrittenSize(result.built), trimMemory);
+      // `withSteered` adds the steered names, which the thread does not send back.
       done(withSteered(result, zone.steered), job);
     }
     setDeadlineTimer(run);

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Reads and writes the precomputed form of the built-in location database. "Folding" turns a
- * database into a sorted list of networks, each with its region (a leaf). That takes seconds, and
- * more memory than a small server has, so the result is shipped with the program in this format:
+ * database into a sorted list of networks. Each network is one 32-bit "leaf", with its region in
+ * bits 0 to 15 and its prefix length in bits 16 to 23. Folding takes seconds, and more memory than
+ * a small server has, so the result is shipped with the program in this format:
  *
  *   gzip( size of the head, u32 │ head, JSON, padded to 4 │ IPv4 leaves, u32 │ IPv6 leaves, u32 )
  *
@@ -21,7 +22,9 @@ interface Head {
   /** The build time of the database that the file was made from. */
   readonly builtAtMs: number | null;
   readonly regions: readonly Region[];
+  /** The mean coordinates of each location, by its path. They give the default region its place. */
   readonly means: readonly (readonly [string, Point])[];
+  /** The number of IPv4 leaves. The IPv6 leaves take the rest of the file. */
   readonly v4Count: number;
 }
 
@@ -47,6 +50,7 @@ export function packFolded({ regions, v4Leaves, v6Leaves }: FoldedMap, means: Me
   const builtAtMs = readDatabaseBuildTime(findPackagedDatabase());
   const head: Head = { builtAtMs, regions, means: [...means], v4Count: v4Leaves.length };
   const text = JSON.stringify(head);
+  // Spaces pad the head to a multiple of 4 octets, so that the leaves are aligned.
   const padded = Buffer.from(text + " ".repeat(-Buffer.byteLength(text) & 3));
 
   const parts = [Uint32Array.of(padded.length), padded, v4Leaves, v6Leaves];
@@ -54,7 +58,10 @@ export function packFolded({ regions, v4Leaves, v6Leaves }: FoldedMap, means: Me
   return gzipSync(Buffer.concat(octets), { level: 9 });
 }
 
-/** Null if the file is missing, damaged, or made from another database. The caller then folds the database. */
+/**
+ * Reads the folded file. `location` is the place of the default region, or "" for none. Null if the
+ * file is missing, damaged, or made from another database. The caller then folds the database.
+ */
 export function readFolded(location: string, file = foldedFile()): FoldedMap | null {
   const octets = unzipFile(file);
   if (octets === null) return null;
@@ -90,7 +97,10 @@ function unzipFile(file: string): Buffer | null {
   }
 }
 
-/** Returns bits 0 to 31 of the first addresses, and writes the next 32 into `lows`. */
+/**
+ * Computes the first address of each network, by adding up the sizes of the networks before it.
+ * Returns the upper 32 bits of each address. For IPv6 it writes the next 32 bits into `lows`.
+ */
 function listStarts(leaves: Uint32Array, lows: Uint32Array | null): Uint32Array {
   const highs = new Uint32Array(leaves.length);
   let high = 0;
@@ -100,6 +110,9 @@ function listStarts(leaves: Uint32Array, lows: Uint32Array | null): Uint32Array 
     if (lows !== null) lows[i] = low;
 
     const prefixLength = (leaves[i]! >>> 16) & 0xff;
+    // A prefix longer than 32 advances the low word. If that wraps to 0, the high word gets a carry
+    // of 1. A shorter prefix begins where the low word is 0, and advances the high word by its
+    // size.
     if (prefixLength > 32) low = (low + (1 << (64 - prefixLength))) | 0;
     if (low === 0) high = (high + (1 << Math.max(0, 32 - prefixLength))) | 0;
   }

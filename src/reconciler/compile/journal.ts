@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Reads the journal of dynamic updates that an earlier release has left beside a zone, so that its
- * changes are served on top of the zone file. This lasts until src/features/takeover has imported
- * the journal into the store, which may take long on a read-only disk, without a majority, or on a
- * follower.
+ * changes are served on top of the zone file. Each update is one "step": the records removed and
+ * added between two SOAs. This lasts until src/features/takeover has imported the journal into the
+ * store, which may take long on a read-only disk, without a majority, or on a follower.
  */
 
 import { sameOctets } from "../../base/common/octets.ts";
@@ -32,6 +32,7 @@ import type { StoreReader } from "../../state/store/reader.ts";
 export interface ReadJournal {
   readonly log: UpdateLog;
   readonly octets: Uint8Array;
+  /** Identifies the journal in the store, which records how much of it is imported. */
   readonly mark: JournalMark;
 }
 
@@ -49,8 +50,9 @@ export function readJournal(path: string): ReadJournal | string | null {
 }
 
 /**
- * Returns the changes of the journal that neither the store nor the file has yet. `file.digest` is
- * the same as in a `FileRow`. Throws if the store cannot be read.
+ * Returns in `rest` the changes of the journal that neither the store nor the file has yet, or null
+ * if there are none. `file.digest` is the digest of the zone file in hex, as the store keeps it.
+ * Throws if the store cannot be read.
  */
 export function findUnimportedJournalChanges(
   reader: StoreReader,
@@ -61,9 +63,10 @@ export function findUnimportedJournalChanges(
   const steps = log.steps.slice(countImportedSteps(reader, apex, octets));
   const soa = listFileRRsetsAt(file, file.value.apex).find(({ type }) => type === Type.SOA);
   const digestOctets = Buffer.from(digest, "hex");
+  // A flush has written all updates into this very file.
   const isFlushed = log.flushed !== null && sameOctets(log.flushed, digestOctets);
 
-  // The check of the zone reports a missing SOA.
+  // Without an SOA there is no serial to go on from. The check of the zone reports that.
   if (steps.length === 0 || isFlushed || soa === undefined) return { mark, rest: null };
 
   const inFile = { digest, serial: soaSerial(soa.rdatas[0]!), isSigned: isSignedFile(file) };
@@ -79,6 +82,8 @@ export function findUnimportedJournalChanges(
  * for each owner.
  */
 function groupChangesByOwner(file: ScannedFile, net: TransferStep): OwnerChanges[] {
+  // `from` and `to` are the SOA before and after. They count as a change only if they differ in
+  // more than the serial, which the copies lack.
   const [from, to] = [net.from, net.to].map(copyRecord) as [TransferRecord, TransferRecord];
   const isSameSoa = from.ttl === to.ttl && sameOctets(from.rdata, to.rdata);
 

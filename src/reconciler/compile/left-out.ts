@@ -5,6 +5,10 @@
  *
  * Such a name had no conflict when it was steered, so the records are the later change. If this
  * were an error, the zone would have no data after the next start.
+ *
+ * In the index of steered names (src/dns/zone/steered.ts), a "row" is one policy with the types
+ * that it answers, not a row of the store. A "kind" is the list of rows of a name. Many names share
+ * a kind, so `kindOf` has only an index into `kinds` for each name.
  */
 
 import { type Fault, hasError } from "../../base/common/faults.ts";
@@ -27,7 +31,7 @@ export function dropConflictingApiNames(
   if (!steered.kinds.flat().some(({ isFromApi }) => isFromApi)) return { steered, faults };
 
   const apex = index.find(zone.apex, 0, zone.apex.length);
-  // Each row is compared with the records alone.
+  // A check without steered names, so that a row is compared only with the records.
   const createCheck = (): Check => {
     return { zone, index, apex, steered: createSteeredTypes([]), ...createFaultList() };
   };
@@ -36,9 +40,10 @@ export function dropConflictingApiNames(
   const kinds = [...steered.kinds];
   const kindOf = steered.kindOf.slice();
 
-  for (const owner of hasSignatures
-    ? kindOf.keys()
-    : listSuspectSteeredOwners(createCheck(), steered)) {
+  // A signed file has no signatures for steered answers, so every row from the API conflicts.
+  // Otherwise a quick search finds the names that may conflict.
+  const owners = hasSignatures ? kindOf.keys() : listSuspectSteeredOwners(createCheck(), steered);
+  for (const owner of owners) {
     const name = steeredName(steered, owner);
     const kind = kinds[kindOf[owner]!]!;
     const kept = kind.filter((row) => {
@@ -46,6 +51,7 @@ export function dropConflictingApiNames(
       if (reason !== null) faults.push(reportLeftOut(nameToText(name), place, reason));
       return reason === null;
     });
+    // Other names may share the kind, so this name gets a new one with the rows that stay.
     if (kept.length < kind.length) kindOf[owner] = kinds.push(kept) - 1;
   }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the lists beside the databases of a map: measured latencies, geofeeds, and where the users of
- * resolvers are.
+ * Reads the lists beside the databases of a map: measured latencies, geofeeds (RFC 8805), and where
+ * the users of resolvers are. A "problem" is a reason to refuse a whole list.
  *
  * A list that is missing, empty or of another kind would move clients at once. So the server keeps a
  * copy of the last good version in its state folder and uses it instead, also after a restart. Single
@@ -28,10 +28,13 @@ interface SkippedLines {
   readonly why?: string;
 }
 
+/** How to read and judge one kind of list. */
 export interface ListKind<T> {
+  /** The key of its warnings. */
   readonly key: "MAP_LATENCY" | "MAP_RESOLVERS" | "MAP_GEOFEED";
   /** The fields that an unusable line lacks, as words for the warning. */
   readonly lack: string;
+  /** The largest file, in octets. */
   readonly sizeMax: number;
   readonly read: (text: string) => T;
   /** Returns the reason why the list must not replace the previous one, or null. */
@@ -55,7 +58,10 @@ export interface SavedList {
 export interface MapFindings {
   readonly files: FileStamp[];
   readonly faults: Fault[];
-  /** The allowed folders. The lines of a file outside them are not quoted in faults. */
+  /**
+   * The folders that the configuration may name files in. The lines of a file outside them are not
+   * quoted in faults.
+   */
   readonly bounds?: FileBounds | undefined;
 }
 
@@ -69,9 +75,10 @@ export function savedListFile(
 }
 
 /**
- * Reads a list from `file`, which is "" if the map has none. A good list is saved as the last good
- * version. For a list with a problem, the last good version is used. If there is none, the list is
- * used as it is, unless it is unreadable or foreign; then the result is null.
+ * Reads a list from `file`, which is "" if the map has none. A good list is used, and saved as the
+ * last good version. For a list with a problem, the last good version is used. If there is none,
+ * the list is used in spite of its problem, with a warning. But the result is null if it is
+ * unreadable, or comes from a third party (`isForeign`).
  */
 export function readList<T extends SkippedLines>(
   file: string,
@@ -133,6 +140,7 @@ function examineList<T extends SkippedLines>(
 
 /** Reads the last good version of a list, with the day on which it was saved. Null if there is no usable one. */
 function readFallback(savedFile: string, sizeMax: number, refusedText: string) {
+  // A string means that there is no copy, or that it cannot be read.
   const octets = savedFile === "" ? "" : readRegular(savedFile, sizeMax);
   if (typeof octets === "string") return null;
 
@@ -142,12 +150,15 @@ function readFallback(savedFile: string, sizeMax: number, refusedText: string) {
   return { text, day: statSync(savedFile).mtime.toISOString().slice(0, 10) };
 }
 
-/** Returns the reason why the list must not replace the previous one, or null. */
+/**
+ * Returns the reason why the list must not replace the previous one, or null. `savedFile` has the
+ * last good version, and is "" if there is none.
+ */
 export function findListProblem<T extends SkippedLines>(
   text: string,
   list: T,
   { problem, isForeign }: ListKind<T>,
-  fileBefore: string,
+  savedFile: string,
 ): string | null {
   const { skipped, firstSkipped, why = "" } = list;
   let lines = text.endsWith("\n") ? 0 : 1;
@@ -157,7 +168,7 @@ export function findListProblem<T extends SkippedLines>(
   if (2 * skipped > lines) {
     return `most of its lines cannot be used; line ${firstSkipped}${why === "" ? "" : `: ${why}`}`;
   }
-  return problem(list) ?? (isForeign ? findTruncation(text, fileBefore) : null);
+  return problem(list) ?? (isForeign ? findTruncation(text, savedFile) : null);
 }
 
 /**
@@ -167,9 +178,9 @@ export function findListProblem<T extends SkippedLines>(
 function findTruncation(text: string, savedFile: string): string | null {
   // The saved version is read only if the text has no final line end. `readRegular` returns a
   // string if it fails.
-  const before = savedFile === "" || /[\r\n]$/.test(text) ? "" : readRegular(savedFile);
-  const earlier = typeof before === "string" ? "" : textOf(before);
-  const isCut = /[\r\n]$/.test(earlier) && text.length < earlier.length;
+  const savedOctets = savedFile === "" || /[\r\n]$/.test(text) ? "" : readRegular(savedFile);
+  const savedText = typeof savedOctets === "string" ? "" : textOf(savedOctets);
+  const isCut = /[\r\n]$/.test(savedText) && text.length < savedText.length;
   return isCut
     ? "it seems to be truncated: it has become shorter, and its last line has no line end"
     : null;

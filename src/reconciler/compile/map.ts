@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The compiler job "map". It reads the databases, lists and rules of a location map, folds them
- * into one partition of the address space into regions, and builds the table segment for it.
+ * The compiler job "map". It reads the databases, lists and rules of a location map, and builds the
+ * table segment for it. On the way it "folds" them into one partition: a sorted list of networks
+ * that covers all addresses, each with its region. The lists are text files with latencies,
+ * geofeeds (RFC 8805), and the places of the users of resolvers.
  */
 
 import { existsSync } from "node:fs";
@@ -97,6 +99,7 @@ export function compileMap(job: MapJob): MapResult {
     id: map.id,
     latencies: latencies?.rows ?? [],
     built: buildMap(map.id, folded, sha256),
+    /** `isRouted` means that distances follow the cables instead of the great circle. */
     regions: addRegionSizes(folded).map((region) =>
       map.isRouted ? { ...region, isRouted: true } : region,
     ),
@@ -118,7 +121,8 @@ function foldSources(job: MapJob, findings: MapFindings): FoldedMap | null {
   const { map } = job;
   const isBuiltin = map.isBuiltin && map.cityFile === "";
   const geoFile = isBuiltin ? chooseBuiltinDatabase(map) : map.cityFile || map.countryFile;
-  // The download is stamped even while it is not used, so that a new one is noticed.
+  // An updated copy of the built-in database may be downloaded later. Its path is watched even
+  // while it is not used, so that it is noticed.
   const futureDownload = isBuiltin && geoFile !== downloadedFile(map) ? downloadedFile(map) : "";
   for (const file of [futureDownload, geoFile, map.asnFile]) {
     if (file !== "") findings.files.push({ file, stamp: readFileStamp(file) });
@@ -127,11 +131,12 @@ function foldSources(job: MapJob, findings: MapFindings): FoldedMap | null {
   const packaged = canUsePackagedFolding(map) ? readFolded(map.defaultLocation) : null;
   if (packaged !== null) return packaged;
 
-  const walked = [geoFile, map.asnFile].map((file) => (file === "" ? null : readMmdb(file)));
-  findings.faults.push(...walked.flatMap((result) => result?.faults ?? []));
-  if (walked.some((result) => result?.value === null)) return null;
+  // An entry is null if the map has no such database. Its `value` is null if it has errors.
+  const databases = [geoFile, map.asnFile].map((file) => (file === "" ? null : readMmdb(file)));
+  findings.faults.push(...databases.flatMap((result) => result?.faults ?? []));
+  if (databases.some((result) => result?.value === null)) return null;
 
-  const [geo = null, asn = null] = walked.map((result) => result?.value);
+  const [geo = null, asn = null] = databases.map((result) => result?.value);
   const resolvers = readResolverList(job, geo, findings);
   const folded = foldMap({
     ...job,
@@ -184,8 +189,8 @@ function readResolverList(
   findings: MapFindings,
 ): ResolverList | null {
   const { id, resolverFile = "", learnsResolvers = false, listFolder = "" } = map;
-  // A learned list may be empty or missing, and its entries expire, so no last good version is
-  // kept.
+  // A list that the server learns by itself may be empty or missing, and its entries expire. So it
+  // is never refused, and no last good version is kept.
   const isSaved = !learnsResolvers && listFolder !== "";
   const savedFile = isSaved ? savedListFile(listFolder, "resolvers", id) : "";
   const shouldRead = !learnsResolvers || existsSync(resolverFile);
@@ -202,10 +207,10 @@ function readResolverList(
   if (list === null || list.uses.length === 0) return list;
 
   const place = { file: resolverFile, line: 0, column: 0 };
-  const doubt =
+  const warning =
     geo === null
       ? "the user addresses in this list have no effect without a country or city database"
       : findResolverListWarning(list);
-  if (doubt !== null) findings.faults.push(fault("MAP_RESOLVERS", place, doubt));
+  if (warning !== null) findings.faults.push(fault("MAP_RESOLVERS", place, warning));
   return list;
 }

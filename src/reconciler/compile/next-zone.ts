@@ -2,7 +2,8 @@
 /**
  * Reviews the next version of a zone before any server loads it, to find its harms: what the change
  * would take away from clients. The file and the rows in the store are read, but not built, and
- * compared with the version in the table.
+ * compared with the version in the table. A "pointer" is a record such as a CNAME that sends
+ * clients on to another name. The "end" of a name is where its chain of pointers leads.
  */
 
 import type { ChainEnd } from "../../base/common/chain-end.ts";
@@ -49,7 +50,7 @@ export interface NextZoneReview extends RecordHarms {
 }
 
 export interface NextZoneJob extends Omit<ZoneJob, "known" | "strict"> {
-  /** The apexes of the zones below it. */
+  /** The apexes of the zones below this zone. */
   readonly children: readonly string[];
 }
 
@@ -70,7 +71,7 @@ export function createZonesAfterChange(
   { served, unknown, steering }: ChangedZones,
   jobs?: ReadonlyMap<string, NextZoneJob>,
 ): Zones {
-  const kept = withReplacedSteering(zonesInTable(served.views, served.root), (apex) =>
+  const servedZones = withReplacedSteering(zonesInTable(served.views, served.root), (apex) =>
     steering.get(apex),
   );
   const filesRead = new Map<string, RecordsAt | null>();
@@ -80,17 +81,21 @@ export function createZonesAfterChange(
     if (unknown.has(apex)) return null;
 
     const job = jobs?.get(apex);
-    if (job === undefined) return kept(name);
+    if (job === undefined) return servedZones(name);
 
     if (!filesRead.has(apex)) {
       const { zone } = readChangedZone(job);
+      // The entry is null if the file has errors.
       filesRead.set(apex, zone && createFileTypeLookup(zone, job));
     }
     return filesRead.get(apex);
   };
 }
 
-/** Follows each of `owners` to its addresses, unless `ends` has it already. */
+/**
+ * Follows the pointers of each of `owners`, and adds the end of its chain to `ends`, unless it is
+ * there already.
+ */
 export function addChainEnds(
   ends: Map<string, ChainEnd>,
   owners: readonly string[],
@@ -115,18 +120,21 @@ export function reviewNextZone(
   const types = new Map<string, readonly number[]>();
   const ends = new Map<string, ChainEnd>();
   const overrides = overridden.length > 0;
-  // `repointed` stays empty unless there is a served version to compare with.
+  // `repointed` lists the names whose pointer gets another target. It stays empty unless there is a
+  // served version to compare with.
   const result = { aliases: createAliasEffects(), repointed: [], faults, overrides, types, ends };
   if (zone === null) return { ...result, harms: [] };
 
   const { value } = zone;
-  const children = createChildZoneView(views, () => root, value.apex, digest);
-  const next = createFileTypeLookup(zone, job);
-  const recordsAt = (name: Uint8Array) => typesAt(zone, name);
-  for (const owner of owners) types.set(owner, recordsAt(nameFromText(owner)!));
-  addChainEnds(ends, owners, withZone(others, value.apex, next));
+  // A view of the child zones in the table, for the review of delegations.
+  const servedChildren = createChildZoneView(views, () => root, value.apex, digest);
+  const nextAt = createFileTypeLookup(zone, job);
+  const nextTypesAt = (name: Uint8Array) => typesAt(zone, name);
+  for (const owner of owners) types.set(owner, nextTypesAt(nameFromText(owner)!));
+  addChainEnds(ends, owners, withZone(others, value.apex, nextAt));
 
-  // A child zone hides new names below its apex, also in a zone that is not served yet.
+  // A name at or below the apex of a child zone is hidden: the child answers for it. `hidden`
+  // collects the new records of that kind, also for a zone that is not served yet.
   const served = root === 0 ? null : sourceZone(views, root, value.apex);
   const childApexes = new Set(job.children);
   const hidden = createHiddenNames(job.apex, (name) => childApexes.has(name));
@@ -134,18 +142,20 @@ export function reviewNextZone(
   // Each name is passed with two lookups: its record types as served, and those in the next
   // version.
   for (const owner of childApexes.size > 0 ? listOwners(zone) : [])
-    hidden.addRecords(owner, (name) => servedAt(name).records, recordsAt);
+    hidden.addRecords(owner, (name) => servedAt(name).records, nextTypesAt);
   if (served === null) return { ...result, harms: hidden.harms() };
 
   const shards = Array.from(served.shardRefs, (ref) => ({ views, ref }));
   const before = { apex: served.apex, shards, policies: served.aliases, recordsAt: servedAt };
-  // The last argument has the lookups of all zones, before and after the change.
-  const work = reviewVersion(before, next, [listOwners(zone)], children, [
+  // The arguments are the two versions, the names of the new one, the child zones, and the lookups
+  // of all zones before and after the change.
+  const work = reviewVersion(before, nextAt, [listOwners(zone)], servedChildren, [
     zonesInTable(views, root),
     others,
   ]);
 
-  // No other work waits for this thread, so the review runs without pauses.
+  // The review is a generator that yields so that its caller can pause. No other work waits for
+  // this thread, so it runs to its end.
   let step = work.next();
   while (!step.done) step = work.next();
   return { ...result, ...step.value, harms: [...step.value.harms, ...hidden.harms()] };
@@ -162,7 +172,7 @@ function createFileTypeLookup(
   let parents: ReadonlySet<string> | undefined;
   return (owner) => {
     const records = typesAt(zone, owner);
-    // Type 0 stands for "none", and gives no records.
+    // The default 0 is no record type. It applies if the name has no pointer, and gives no data.
     const findRdatas = (type = 0) =>
       records.includes(type)
         ? listFileRRsetsAt(zone, owner).find((set) => set.type === type)!.rdatas

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The compiler job "packed". It compiles many small zones into one buffer of finished segments (a
- * pack), which the control thread copies into the table. The addon compiles the ordinary zones
- * (native-zones.ts), and zone.ts all others.
+ * The compiler job "packed". It compiles many small zones into one buffer (a pack), which the
+ * control thread copies into the table. A compiled zone consists of segments: a header, shards with
+ * its names, and denial segments with its NSEC or NSEC3 chain. A "ref" is the offset of a segment.
+ * The C++ addon compiles the ordinary zones (native-zones.ts), and zone.ts all others.
  *
  * Invariants
- *   P1  Octets, warnings and basis of a packed zone are those of compileZone and src/serving/table/patch.ts.
+ *   P1  A packed zone has the same octets, warnings and basis as one that `compileZone` builds and
+ *       src/serving/table/patch.ts puts into the table.
  *   P2  A zone that has an error, includes other files, or may take long is not packed. The caller
  *       compiles it by itself, and gets the reason then.
  *   P3  A zone with ALIAS records has policies, which only the table can number. It is returned in
@@ -41,21 +43,26 @@ export interface PackJob {
   /** "" for a zone whose records are all in the store. */
   readonly files: readonly string[];
   readonly store?: StoreJob | undefined;
+  /** The size of the table, which limits that of a zone. */
   readonly tableOctets?: number;
 }
 
 export interface PackedZones {
   /**
-   * For each zone its finished header (tally 0, no policies), then its shards and denial segments;
-   * each at a multiple of SEGMENT_ALIGN, all verified. The header's absolute refs are offsets in
-   * `octets`. The first zone begins at SEGMENT_ALIGN.
+   * For each zone its finished header, then its shards and denial segments. Each segment is
+   * verified, and begins at a multiple of SEGMENT_ALIGN; the first at SEGMENT_ALIGN itself. The
+   * refs in a header are offsets in `octets`. A header has no policies, and its statistics counter
+   * (`tally`) is 0.
    */
   readonly octets: Uint8Array;
   /** Zone i takes [at[i], at[i + 1]), a multiple of SEGMENT_ALIGN; nothing if it is not packed. */
   readonly at: Uint32Array;
-  /** As FileStamp.stamp, from the open file; "" without a file, and for a zone that is not packed. */
+  /**
+   * The stamp of each zone's file, taken from the open file. It is "" without a file, and for a
+   * zone that is not packed.
+   */
   readonly stamps: readonly string[];
-  /** As FileStamp.endsLine: 0 false, 1 true, 2 not checked. */
+  /** Whether each zone's file ends with a line end: 0 no, 1 yes, 2 not checked. */
   readonly endsLine: Uint8Array;
   /** Further results by zone index, only for the zones that have any. */
   readonly more: ReadonlyMap<number, ZoneExtras>;
@@ -96,12 +103,14 @@ export function packZones(
   const stored = readStoredZones(job);
   if (stored === null) return createEmptyPack(count);
 
-  // In a smaller table a zone may be refused for its size.
+  // The addon accepts zones up to `zoneSizeMax`. With a smaller table it might accept one that must
+  // be refused for its size, so it is not used.
   const usableNative =
     native !== null && native.zoneSizeMax <= (job.tableOctets ?? Infinity) ? native : null;
 
   const w = spareWriter ?? createWriter();
   spareWriter = null;
+  // Offset 0 is not used for a segment.
   skip(w, SEGMENT_ALIGN);
   const { at, endsLine } = createEmptyPack(count);
   const packing: Packing = {
@@ -116,9 +125,9 @@ export function packZones(
   // The addon gets each zone first, and TypeScript takes those that it declines. If both decline,
   // nothing is written, and the zone's range in `at` is empty.
   for (let i = 0; i < count; i += 1) {
-    const rows = stored.get(i);
-    if (usableNative === null || !packWithAddon(packing, i, usableNative, rows))
-      packWithTypeScript(packing, i, rows !== undefined);
+    const storedText = stored.get(i);
+    if (usableNative === null || !packWithAddon(packing, i, usableNative, storedText))
+      packWithTypeScript(packing, i, storedText !== undefined);
     at[i + 1] = w.at;
   }
 
@@ -150,19 +159,19 @@ function readStoredZones({ store, apexes, files }: PackJob): Map<number, StoredT
 const NONE: readonly never[] = [];
 
 /**
- * Returns false if the addon declines the zone. `rows` is undefined for a zone that is not in the
- * store, and null for one that is in the store but not fit for the addon.
+ * Returns false if the addon declines the zone. `storedText` is undefined for a zone that is not in
+ * the store, and null for one that is in the store but not fit for the addon.
  */
 function packWithAddon(
   packing: Packing,
   i: number,
   native: NativeZones,
-  rows: StoredText | null | undefined,
+  storedText: StoredText | null | undefined,
 ): boolean {
   const apex = packing.job.apexes[i]!;
-  if (rows !== undefined) {
-    if (rows === null || !native.putText(packing.w, apex, rows.text)) return false;
-    packing.more.set(i, { faults: NONE, basis: rows.basis, overridden: NONE });
+  if (storedText !== undefined) {
+    if (storedText === null || !native.putText(packing.w, apex, storedText.text)) return false;
+    packing.more.set(i, { faults: NONE, basis: storedText.basis, overridden: NONE });
     return true;
   }
 
@@ -237,17 +246,24 @@ function putZone(w: Writer, zone: BuiltZone): boolean {
 
   const start = putSegment(w, header.octets);
   const unverified = [start];
-  // Appends a shard or denial segment, and writes its offset into entry `i` of a list in the
-  // header. `list` is the header field that holds the offset of that list. An entry has 4 octets.
-  const putLeaf = (list: number, i: number, octets: Uint8Array, isVerified: boolean): void => {
+  // Appends a shard or denial segment, and writes its ref into entry `i` of a list in the header.
+  // `listField` is the place of the header field that holds the offset of that list; the fields
+  // begin SEGMENT_SIZE octets after `start`. An entry has 4 octets.
+  const putListedSegment = (
+    listField: number,
+    i: number,
+    octets: Uint8Array,
+    isVerified: boolean,
+  ): void => {
     const ref = putSegment(w, octets);
-    put32(w, start + w.view.getUint32(start + SEGMENT_SIZE + list, true) + 4 * i, ref);
+    put32(w, start + w.view.getUint32(start + SEGMENT_SIZE + listField, true) + 4 * i, ref);
     if (!isVerified) unverified.push(ref);
   };
   for (let i = 0; i < shardCount; i += 1) {
-    putLeaf(ZONE_SHARDS, i, shardOctets(shards, i), shards.verified);
+    putListedSegment(ZONE_SHARDS, i, shardOctets(shards, i), shards.verified);
   }
-  for (const [i, { octets }] of denial.segments.entries()) putLeaf(ZONE_DENIALS, i, octets, false);
+  for (const [i, { octets }] of denial.segments.entries())
+    putListedSegment(ZONE_DENIALS, i, octets, false);
 
   const views = viewsOf(w.octets);
   if (unverified.every((ref) => verifySegment(views, ref) === null)) return true;

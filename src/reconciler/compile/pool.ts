@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Manages the piscina pools of compiler threads. A thread takes a tenth of a second to start. So
- * when a starting server has much to compile, the control thread begins the pool first and imports
- * its own modules meanwhile. compilers.ts then takes over that pool.
+ * Manages the pools of compiler threads, which the library piscina runs. A thread takes a tenth of
+ * a second to start. So when a starting server has much to compile, the control thread begins the
+ * pool first and imports its own modules meanwhile. compilers.ts then takes over that pool.
  *
  * Invariants
  *   one-thread     One thread does all small jobs. A further one costs 20 MiB and a second of processor time to warm
@@ -49,6 +49,7 @@ export const THREADS = Math.max(1, Math.min(THREADS_MAX, availableParallelism())
 
 /** The `workerData` of a compiler thread. */
 export interface CompilerData {
+  /** Identifies the layout of shared memory that this program was built for. */
   readonly fingerprint: number;
   /**
    * The shared control block, in which the thread sees whether it must yield to the threads that
@@ -75,6 +76,10 @@ export function takeBegunPool(entry: URL): Piscina | null {
   return pool;
 }
 
+/**
+ * `name` identifies the task in the memory budget. `need` is the memory that it expects to use, and
+ * `needMin` the least that it can start with.
+ */
 export interface Task extends Pick<WorkOrder, "name" | "need" | "needMin" | "signal"> {
   /** The task takes long, and can use all threads. */
   readonly isLarge?: boolean;
@@ -112,6 +117,7 @@ export function createPools(entry: URL): Pools {
 
   const run: Pools["run"] = async ({ isLarge = false, ...order }, work) => {
     const { isUrgent = false } = order;
+    // A small urgent task goes to the spare pool while a long one occupies the main pool.
     const slot = isUrgent && !isLarge && isOccupied() ? spare : main;
     const pool = (slot.pool ??= createPool(entry));
     // A large task counts as long at once, and any other after GROW_AFTER_MS.
@@ -119,6 +125,7 @@ export function createPools(entry: URL): Pools {
     slot.tasks.add(task);
 
     try {
+      // `runStoppable` starts the work when the memory budget has room, and may stop and repeat it.
       return await runStoppable({ ...order, stage: "job" }, (running) => {
         // `close` has taken the pool away meanwhile.
         if (slot.pool !== pool) throw new Error("the server is stopping");
@@ -168,6 +175,7 @@ export function createPool(
     minThreads,
     maxThreads: 1,
     idleTimeout: idleMs,
+    /** The export of `entry` that a job runs by default. */
     name: "zones",
     workerData,
     resourceLimits: { ...sizeHeap("job"), maxOldGenerationSizeMb: HEAP_MIB_MAX },
@@ -210,7 +218,10 @@ export function growPool(pool: Piscina): void {
   if (pool.queueSize > 0) applyLimits(pool);
 }
 
-/** A controller for leader and helper together, which `signal` aborts too. */
+/**
+ * Returns a new controller that `signal` aborts too. It is shared by the two threads of a large
+ * job: the leader and its helper.
+ */
 export function followSignal(signal: AbortSignal): AbortController {
   const abort = new AbortController();
   if (signal.aborted) abort.abort();
@@ -219,8 +230,8 @@ export function followSignal(signal: AbortSignal): AbortController {
 }
 
 /**
- * Runs the helper of a job. Its failure aborts the leader, since neither may wait for the other for
- * ever (W4 of shared-work.ts).
+ * Runs the helper thread of a large job (shared-work.ts). If it fails, the leading thread is
+ * aborted, or that might wait for it for ever.
  */
 export function callHelper(
   pool: Piscina,
@@ -252,8 +263,8 @@ export function restPool(pool: Piscina | null): void {
   if (pool === null) return;
   pool.options.minThreads = 0;
   pool.options.maxThreads = 1;
-  // The empty job is delayed. If a thread gets a job in the turn of its last result, piscina stops
-  // its idle timer again.
+  // Idle threads end only after a job has applied the new limits. That empty job is delayed: if a
+  // thread gets a job in the turn of its last result, piscina stops its idle timer again.
   setTimeout(() => {
     if (pool.threads.length > 0 && pool.options.minThreads === 0) applyLimits(pool);
   }, REST_MS).unref();

@@ -2,7 +2,9 @@
 /**
  * The compiler job "replacedRows". After the store of a server was replaced by that of its cluster,
  * it finds the RRsets of the old store that can be carried over into a zone. An RRset is taken if
- * it merges with that of the cluster without a conflict. Otherwise the cluster keeps its own.
+ * it merges with that of the cluster without a conflict. Otherwise the cluster keeps its own. A row
+ * is one changed RRset. Its `base` is the digest of that RRset before the change ("" if there was
+ * none), and `baseOf` computes such a digest.
  */
 
 import { hasError, mainFault } from "../../base/common/faults.ts";
@@ -41,11 +43,12 @@ export interface ReplacedRowsJob {
   /** The file name of the replaced store. */
   readonly name: string;
   readonly zone: Zone;
+  /** The cluster's revision of the configuration that this server has loaded. */
   readonly revision: number;
 }
 
 export interface ReplacedRows {
-  /** The version of the store that they were compared with. */
+  /** The version of the cluster's store that the rows were compared with. */
   readonly base: number;
   /** The zone's file as the cluster serves it. Null if the zone is signed, and so takes no rows. */
   readonly served: { readonly digest: string; readonly serial: number } | null;
@@ -108,6 +111,7 @@ function compareStores(
 /** The zone as the cluster serves it. */
 interface ServedZone {
   readonly apex: string;
+  /** Its records, from the file and the cluster's rows. */
   readonly present: ScannedFile;
   readonly isSigned: boolean;
 }
@@ -115,8 +119,7 @@ interface ServedZone {
 /**
  * Merges each row of the replaced store with the served zone. A row ends in one of three ways: it
  * adds nothing and is skipped, it cannot be merged and is `lost`, or its merge is a candidate to be
- * written. `baseOf` is the digest of an RRset, and a row's `base` is that of the RRset before the
- * change ("" if there was none).
+ * written.
  */
 function mergeOldRows(
   oldStore: StoreReader,
@@ -130,20 +133,24 @@ function mergeOldRows(
   const lost: RRsetRow[] = [];
   const candidates: Candidate[] = [];
   for (const oldRow of readRRsetRows(oldStore, scope)) {
-    const stored = reader.get({ scope, key: rowKey(oldRow) });
+    const clusterRow = reader.get({ scope, key: rowKey(oldRow) });
     const served =
       listFileRRsetsAt(present, oldRow.owner).find(({ type }) => type === oldRow.type) ?? null;
-    // A row needs no merge if the cluster has the same records, or if it has changed nothing.
+    // A row needs no merge if the cluster has the same records, or if it equals its own base and so
+    // changes nothing.
     if (baseOf(served) === baseOf(oldRow) || baseOf(oldRow) === oldRow.base) continue;
 
-    // With a common past, a row of the cluster may be a later state of this one.
-    const isUnmergeable = isSigned || (hasCommonPast && stored !== null);
+    // A signed zone takes no rows. And with a common past, the cluster's row may be a later state
+    // of this one, which must not be undone.
+    const isUnmergeable = isSigned || (hasCommonPast && clusterRow !== null);
     const merged = isUnmergeable
       ? null
       : mergeWithServed(oldRow, served ?? { ...oldRow, rdatas: [] }, ttls);
     // The merged row keeps the base of the cluster's row. Without one, its base is the served
     // RRset.
-    const base = stored?.value ? decodeRRset({ ...stored, value: stored.value }).base : null;
+    const base = clusterRow?.value
+      ? decodeRRset({ ...clusterRow, value: clusterRow.value }).base
+      : null;
     const row = merged && { ...merged, base: base ?? baseOf(served) };
     if (row === null) lost.push(oldRow);
     else if (baseOf(row) !== baseOf(served)) candidates.push({ oldRow, row });
@@ -161,8 +168,8 @@ interface Candidate {
 type Owners = readonly (readonly Candidate[])[];
 
 /**
- * Merges a row of the replaced store with the served RRset. Returns null if they conflict. `ttls`
- * lists the TTLs that the row's base may have had.
+ * Merges a row of the replaced store with the served RRset. Returns null if they conflict. The
+ * merge must rebuild the row's base from its digest, and tries the TTLs in `ttls` for that.
  */
 function mergeWithServed(oldRow: RRsetRow, served: RRset, ttls: readonly number[]): RRset | null {
   const { owner, type } = oldRow;
@@ -171,8 +178,8 @@ function mergeWithServed(oldRow: RRsetRow, served: RRset, ttls: readonly number[
   const copy = { owner, type, ttl: rrset.ttl, rdatas: rrset.rdatas.map((rdata) => rdata.slice()) };
   if (conflict === null) return copy;
 
-  // ACME challenges are independent of each other, and an order may still wait for each. So both
-  // sets are kept.
+  // ACME challenges are independent of each other, and a certificate order may still wait for each.
+  // So if the old row has created the RRset, the records of both sides are kept.
   const isChallenge = type === Type.TXT && isChallengeName(owner);
   if (!isChallenge || oldRow.base !== "") return null;
   const missingRdatas = oldRow.rdatas.filter(
@@ -182,8 +189,9 @@ function mergeWithServed(oldRow: RRsetRow, served: RRset, ttls: readonly number[
 }
 
 /**
- * Selects those of `owners` that are valid together with `taken`. An invalid list is halved, and
- * each half is tried.
+ * Selects those of `owners` whose rows leave the zone valid, on top of those already `taken`. If
+ * all fit together, it takes all. Otherwise it tries the first half, and then the second half on
+ * top of what the first gave. A single owner that does not fit is dropped.
  */
 function selectValidOwners(
   owners: Owners,

@@ -36,9 +36,10 @@ import { type Written, withDefaultMap, writtenSections } from "../../steering/re
 export interface RevisionSource {
   /** The digest of each file of the revision, by path. */
   readonly tree: Tree;
+  /** Fetches the contents of a file. */
   read(digest: FileDigest): Promise<Uint8Array>;
   readonly scratch: ReturnType<typeof createScratch>;
-  /** Its folder in `scratch`. */
+  /** The name of the revision's folder in `scratch`. */
   readonly name: string;
 }
 
@@ -111,7 +112,10 @@ export async function readRevisionConfig(source: RevisionSource): Promise<Revisi
   const { value, placeOf, faults, blocks } = parseConfig(SHARED_CONFIG_NAME, octets);
   if (hasError(faults) || typeof value !== "object") return null;
 
+  // The parser has cut the long lists of steered names out as `blocks`. `withCutNames` adds them
+  // again below.
   const raw = withDefaultMap((value ?? {}) as Written);
+  // `zoneFolders` names folders in which each file is a zone.
   const hasFolders = raw["zoneFolders"] !== undefined;
   // The zones of a folder follow from its file names, so empty files are enough.
   for (const path of hasFolders ? [...tree.keys()].filter(isSafeRelativePath) : []) {
@@ -141,6 +145,7 @@ export async function readRevisionConfig(source: RevisionSource): Promise<Revisi
 
 export interface NextConfigJob {
   readonly stateFolder: string;
+  /** The files in which the next revision differs from the loaded one. */
   readonly changes: TreeChanges;
   /** The text of the configuration, if the server has not saved it yet. */
   readonly text?: Uint8Array;
@@ -151,7 +156,7 @@ export interface NextConfig {
   readonly state: DesiredState;
   /** The sections of steering as they are written. */
   readonly raw: RevisionConfig["raw"];
-  /** The sections that name files of each server, as they are written. */
+  /** The sections that can name files on a server (FILE_SECTIONS), as they are written. */
   readonly fileSections: RevisionConfig["raw"];
   /** By apex: the path of each zone's own file in the revision. */
   readonly paths: ReadonlyMap<string, string>;
@@ -160,8 +165,8 @@ export interface NextConfig {
 const FILE_SECTIONS = ["keys", "remotes", "probes", "loads", "maps", "sources"];
 
 /**
- * In the result, `next` is null if the configuration has errors, and `missing` lists the files that
- * the server needs first.
+ * Reads the configuration of the next revision. In the result, `next` is null if it has errors, and
+ * `missing` lists the files that the server needs first.
  */
 export async function readNextConfig({ stateFolder, changes, text }: NextConfigJob) {
   const missing = new Set<FileDigest>();
@@ -194,10 +199,10 @@ export function mapZonePaths(
  * Writes a zone file and all files that it includes to the scratch folder, and returns its path
  * there.
  */
-export async function fetchZone(source: RevisionSource, first: string): Promise<string> {
+export async function fetchZone(source: RevisionSource, zonePath: string): Promise<string> {
   const { tree, read, scratch, name } = source;
   // The set grows during the loop, as `$INCLUDE` lines are found.
-  const paths = new Set([first]);
+  const paths = new Set([zonePath]);
   for (const path of paths) {
     if (!tree.has(path) || !isSafeRelativePath(path)) continue;
     const octets = await read(tree.get(path)!);
@@ -213,6 +218,6 @@ export async function fetchZone(source: RevisionSource, first: string): Promise<
   // A path outside the revision would name a file of the server. A path that does not exist is
   // returned instead, so the review reports the file as missing.
   return scratch.pathOf(
-    isSafeRelativePath(first) ? join(name, first) : join(name, "file outside the revision"),
+    isSafeRelativePath(zonePath) ? join(name, zonePath) : join(name, "file outside the revision"),
   );
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reviews the zone files of a revision before it is made: which names they would take from clients, which RRsets of the
- * store they would override, and which zones the servers would reject. next-zone.ts reviews each zone.
+ * Reviews the zone files of a revision (a version of the files that a cluster shares) before it is
+ * made: which names they would take from clients, which RRsets of the store they would override,
+ * and which zones the servers would reject. next-zone.ts reviews each zone. The operator's command
+ * sends the digests of the changed files, and then those files that the server lacks.
  */
 
 import { hash } from "node:crypto";
@@ -62,20 +64,23 @@ export interface NextSignedZone extends SignedZone {
   /** The path of its file in that revision; "" without one. */
   readonly path: string;
   /**
-   * The file in force, if the zone's steered names change; otherwise null. The table then does not
-   * show the zone's hints, so the file is read.
+   * The file in force, if the zone's steered names change; otherwise null. The records in the table
+   * then do not show the address hints of SVCB and HTTPS records as they will be, so the file is
+   * read.
    */
   readonly resteered: string | null;
 }
 
 export interface RevisionZonesJob extends ChangedZones {
   readonly stateFolder: string;
+  /** The files in which the next revision differs from the loaded one. */
   readonly changes: TreeChanges;
-  /** The file bounds of the revision in force. */
+  /** The folders that the revision in force may name files in. */
   readonly bounds: FileBounds;
   readonly zones: readonly NextZone[];
-  /** The names, in any zone, whose `ends` the caller needs. */
+  /** The names, in any zone, for which the caller needs the end of their chain of CNAMEs. */
   readonly owners: readonly string[];
+  /** The zones whose signing is to be reviewed. */
   readonly signed: readonly NextSignedZone[];
 }
 
@@ -97,7 +102,9 @@ export interface RevisionZones {
   readonly repointed: Repointed[];
   /** The zones that get other records. */
   readonly edited: Set<string>;
-  /** Files that the client has to send first. If there are any, nothing was reviewed. */
+  /**
+   * Files that the operator's command has to send first. If there are any, nothing was reviewed.
+   */
   readonly missing: FileDigest[];
 }
 
@@ -136,7 +143,8 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
   const result = createEmptyRevisionZones();
 
   try {
-    // A first pass finds all missing files, so that the client can send them at once.
+    // Zones that are already served from their next file need no review. For the others, a first
+    // pass finds all missing files, so that they can be sent at once.
     const zones = job.zones.filter(
       (zone) => zone.keepsFile || !isServedFrom(zone, source.tree.get(zone.path)),
     );
@@ -180,12 +188,12 @@ function reviewZones(
   zones: readonly NextZone[],
   folderOfCopy: () => string,
 ): ReadonlyMap<string, string> {
-  const others = createZonesAfterChange(job, jobs);
+  const zonesAfterChange = createZonesAfterChange(job, jobs);
   const newFiles = new Map<string, string>();
   for (const zone of zones) {
     const { apex, owners, keepsFile } = zone;
     const zoneJob = jobs.get(apex)!;
-    const review = reviewNextZone(job.served, zoneJob, owners, others);
+    const review = reviewNextZone(job.served, zoneJob, owners, zonesAfterChange);
     const faults = review.faults.map((fault) => withRevisionPaths(fault, folderOfCopy()));
     addReview(result, zone, { ...review, faults });
     if (keepsFile) continue;
@@ -194,7 +202,7 @@ function reviewZones(
     if (review.overrides && zoneJob.file !== "")
       for (const line of listOverriddenRows(reader, zoneJob)) result.overridden.push(line);
   }
-  addChainEnds(result.ends, job.owners, others);
+  addChainEnds(result.ends, job.owners, zonesAfterChange);
   return newFiles;
 }
 
@@ -205,8 +213,8 @@ function reviewSignedZones(
 ): void {
   for (const signed of job.signed) {
     const { apex } = signed.zone;
-    // The records come from the new file, or else from the file in force. With null they come from
-    // the table.
+    // The records come from the new file. Without one they come from the file in force if the
+    // steered names change (`resteered`), and otherwise from the table (null).
     const file = newFiles.get(apex) ?? signed.resteered;
     const bounds = newFiles.has(apex) ? jobs.get(apex)!.bounds : undefined;
     const store = findStore(reader, job.stateFolder, apex);

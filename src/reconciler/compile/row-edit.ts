@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Applies changed rows of the store directly to the served zone, without reading its file. The rows
- * were checked before they were stored, so only the shards that they touch are rewritten, whatever
- * the size of the zone. If that is impossible, the zone is compiled from its file and all rows
- * (stored-rows.ts), with the same result. The "basis" of a zone names the file and the version of
- * the store that it was made from.
+ * were checked before they were stored, so only the shards (parts of the compiled zone) that they
+ * touch are rewritten, whatever the size of the zone. If that is impossible, the zone is compiled
+ * from its file and all rows (stored-rows.ts), with the same result. The "basis" of a zone names
+ * the file and the version of the store that it was made from. A zone has a row for each changed
+ * RRset, a `serial` row, and a `file` row that names the file which the others belong to. When the
+ * file changes, a "rebase" moves the rows over to the new one.
  */
 import { isHidden } from "../../base/common/alias-id.ts";
 import { sha256 } from "../../base/system/digest.ts";
@@ -56,7 +58,7 @@ export interface RowsJob {
 const QUICK_ROWS_MAX = 256;
 /** The names of so many shards are counted within some milliseconds. */
 const QUICK_SHARDS_MAX = 256;
-/** An edit of rows may touch any owner. */
+/** The owners that an edit must not touch. An edit of rows may touch any. */
 const NOTHING_FIXED: ReadonlySet<string> = new Set();
 
 /** Whether the control thread may do the job itself. */
@@ -92,8 +94,8 @@ export function editRowsVerified(job: RowsJob): RowEdit | null {
 export function editRows({ inForce, basis, rows, children }: RowsJob): RowEdit | null {
   const { views, header } = inForce;
   const sets = listChangedRRsets(basis, rows);
-  const counter = rows.get(SERIAL_KEY)?.value;
-  const serial = counter ? decodeCounter(counter) : basis.serial;
+  const serialRowValue = rows.get(SERIAL_KEY)?.value;
+  const serial = serialRowValue ? decodeCounter(serialRowValue) : basis.serial;
   // A full compilation is also needed if the served serial is ahead of that of the rows.
   if (sets === null || serialNewer(header.serial, serial)) return null;
   if (sets.some((set) => concernsAlias(inForce, set))) return null;
@@ -116,7 +118,8 @@ export function editRows({ inForce, basis, rows, children }: RowsJob): RowEdit |
   if (diff.added.length + diff.removed.length === 0)
     return { built: null, basis: nextBasis, children };
 
-  // Rows have no signatures, so stored-rows.ts decides how they are treated in a signed zone.
+  // Rows have no signatures. If the zone's file is signed, the full compilation decides how they
+  // are treated (stored-rows.ts).
   if (header.signed) return null;
   const built = editZone({ ...inForce, ...diff, children, fixed: NOTHING_FIXED, digest: sha256 });
   return built === null ? null : { built, basis: nextBasis, children };
@@ -133,6 +136,7 @@ function concernsAlias({ views, header, policies }: ZoneInForce, { owner, type }
 
   const node = zoneNode(views, header, owner);
   if (node === null) return false;
+  // An ALIAS is in the table either as a record, or as a generated ("hidden") policy.
   return (
     node.rrsets.has(Type.ALIAS) ||
     node.steered.some((steered) => isHidden(policies[steered.policy]!))
@@ -142,7 +146,7 @@ function concernsAlias({ views, header, policies }: ZoneInForce, { owner, type }
 /**
  * Returns the new state of each changed RRset, or null if that cannot be known without reading the
  * zone file. A `rebase` in the basis means that the served zone comes from a changed file, which
- * the store had not recorded yet. The `file` row names the file that the rows belong to.
+ * the store had not recorded yet. A new `file` row means that it has now.
  */
 function listChangedRRsets(
   { file, rebase }: ZoneBasis,
@@ -155,7 +159,8 @@ function listChangedRRsets(
   // A new `file` row must name the file that is served.
   if (fileRow && (fileRow.value === null || decodeFile(fileRow.value).digest !== file)) return null;
 
-  // The rebase in the store may have been written by version 0.3.0, which does not merge.
+  // If the served zone has merged rows with its file, the store may have other results: its rebase
+  // may come from a server of version 0.3.0, which does not merge.
   if (rebase?.isMerged) return null;
 
   // The keys of the rows that the served file overrides; null if it overrides all.
@@ -164,9 +169,10 @@ function listChangedRRsets(
   for (const { key, value, version } of rows.values()) {
     if (!key.startsWith(RRSET_KEYS)) continue;
     if (value !== null) sets.push(decodeRRset({ key, value }));
-    // A row that was deleted after the `file` row was written is a deleted RRset (R3 of
-    // zone-rows.ts). An earlier deletion belongs to a rebase, and must be one that the served zone
-    // has made too.
+    // A deleted row means one of two things. If it was deleted after the `file` row was written,
+    // the RRset is deleted. Otherwise a rebase has dropped it, and the RRset of the file applies.
+    // That needs no edit if the served zone has dropped the row too. If it has not, the file must
+    // be read.
     else if (version > (fileRow?.version ?? 0))
       sets.push({ ...nameOfKey(key), ttl: 0, rdatas: [] });
     else if (dropped?.has(key) === false) return null;

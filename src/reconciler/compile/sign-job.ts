@@ -28,7 +28,10 @@ const QUICK_MICROS_MAX = 10_000;
 
 const TOO_SLOW = new Error("the job is not quick");
 
-/** The work that `isQuickSign` has prepared, so that `runSignJob` need not repeat it. */
+/**
+ * The signing that `isQuickSign` has planned, as the function that carries it out. So `runSignJob`
+ * need not plan it again.
+ */
 const prepared = new WeakMap<SignJob, Finish>();
 
 /**
@@ -37,6 +40,7 @@ const prepared = new WeakMap<SignJob, Finish>();
  */
 export function isQuickSign(job: SignJob): boolean {
   let leftMicros = QUICK_MICROS_MAX;
+  // The planning calls this with the estimated time of each piece of work.
   const spend = (micros: number): void => {
     leftMicros -= micros;
     if (leftMicros < 0) throw TOO_SLOW;
@@ -52,9 +56,9 @@ export function isQuickSign(job: SignJob): boolean {
 }
 
 /**
- * Signs the zone. The result has `signing`, unless the source is a placeholder. Shards that are
- * equal to those in force come without their octets. Throws if a private key is missing or cannot
- * sign.
+ * Signs the zone. `link` leads to a helper thread, if there is one. The result has the field
+ * `signing`, unless the unsigned zone is a placeholder. Shards that are equal to those in force
+ * come without their octets. Throws if a private key is missing or cannot sign.
  */
 export function runSignJob(
   job: SignJob,
@@ -65,6 +69,7 @@ export function runSignJob(
   const finish = prepared.get(job) ?? prepareSigning(job, getSigningTools(privateKeys));
   prepared.delete(job);
 
+  // `finish` divides the zone into parts, and calls back to have them signed.
   return finish((work) => {
     if (progress !== null) Atomics.store(progress, 1, work.parts.length);
     const shared = { work, privateKeys, progress, isLarge: work.parts.length >= LARGE_PARTS_MIN };
@@ -79,6 +84,7 @@ interface SharedWork {
   readonly isLarge: boolean;
 }
 
+/** Signs one part, in the leader or in the helper. A result with `key` is a Fault. */
 export const doSignPart: DoPart<SharedWork, SignedPart | Fault> = (shared, part) => {
   const signed = signPart(shared.work, part, getSigningTools(shared.privateKeys));
   if (shared.progress !== null) Atomics.add(shared.progress, 0, 1);
@@ -89,6 +95,7 @@ export const doSignPart: DoPart<SharedWork, SignedPart | Fault> = (shared, part)
   };
 };
 
+/** From this many parts on, the results go into shared memory. */
 const LARGE_PARTS_MIN = 32;
 const CHUNK_SIZE = 4 * 1024 * 1024;
 
@@ -107,7 +114,8 @@ function copyToSharedMemory(work: SharedWork, octets: Uint8Array): Uint8Array {
   }
 
   rest.set(octets);
-  // The engine copies shared memory octet by octet unless both sides are aligned alike.
+  // The next part begins at a multiple of 8. The engine copies shared memory octet by octet unless
+  // both sides are aligned alike.
   freeSpace.set(work, rest.subarray((octets.length + 7) & ~7));
   return rest.subarray(0, octets.length);
 }

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sends a signing job to the pool, and a large one to two threads. This file does not load the
- * signer itself (sign-job.ts).
+ * Sends a signing job to the pool, and a large one to two threads: a leader and a helper
+ * (shared-work.ts). This file does not load the signer itself (sign-job.ts). A job's `source` is
+ * the unsigned zone. It is null when the served zone (`inForce`) is signed again, since the table
+ * keeps its source. "Variants" are the different answers of steered names, each of which needs a
+ * signature.
  */
 
 import type { Piscina } from "piscina";
@@ -58,6 +61,7 @@ export async function signInPool(
   const links = THREADS > 1 && isLargeSigning(job) ? createWorkLinks() : null;
   const link = links?.leader ?? null;
 
+  // Word 0 counts the parts that are done, and word 1 has the number of all parts.
   const progress = new Int32Array(new SharedArrayBuffer(8));
   const timer = setInterval(() => {
     const share = Atomics.load(progress, 0) / Math.max(1, Atomics.load(progress, 1));
@@ -71,6 +75,7 @@ export async function signInPool(
     if (links !== null) callHelper(pool, links.helper, abort, "signHelper");
     growLater(pool);
     const { zone, faults, facts, made = 0 }: SignAnswer = await signed;
+    // The last offset of the shards is their total size.
     collectIfLarge(zone?.shards.at.at(-1) ?? 0, trimMemory);
     return { value: zone && facts ? { ...zone, signing: { source, facts, made } } : zone, faults };
   } catch (error) {
@@ -82,6 +87,7 @@ export async function signInPool(
   }
 }
 
+/** Describes the job for the pool and its memory budget. */
 export function describeSigning(job: SignJob): Task {
   const { apex, ownerCount, serial } = job.source ?? sourceOf(job.inForce!.header);
   const name = { kind: "the signing of", subject: nameToText(apex), input: String(serial) };
@@ -94,8 +100,8 @@ export function isLargeSigning({ inForce, source }: SignJob): boolean {
   if (ownerCount >= HELPER_OWNERS_MIN) return true;
 
   const variants = inForce?.header.signing?.facts.variants;
-  // Before the first signing, the number of variants is unknown. A zone needs several shards to
-  // gain from a helper.
+  // Before the first signing, the number of variants is unknown. A steered zone then gets a helper
+  // if it has enough names for several shards, which the threads can divide.
   if (variants === undefined) return policies.length > 0 && ownerCount > HELPER_OWNERS_MIN / 8;
   return variants >= HELPER_VARIANTS_MIN;
 }

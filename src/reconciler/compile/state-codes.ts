@@ -6,8 +6,8 @@
  * precedence: it has the vendors' spellings for the large countries.
  *
  * Invariant
- *   no-guess  A name that fits two codes gets none. Nor do a city and the province of the same name, if both fit
- *       one code. A rule that uses such a code is then reported.
+ *   no-guess  A name that fits two codes gets none. If a city and a province of the same name both fit one
+ *       code, neither gets it. A rule of the map that uses such a code is then reported.
  */
 import { createRequire } from "node:module";
 import { findStateCode, hasStateCodes, type StateCodes } from "../../steering/geo/states.ts";
@@ -17,7 +17,11 @@ import type { WalkedDatabase } from "../../steering/geo/types.ts";
 const KINDS =
   /\b(autonomous|canton|city|community|county|department|district|governorate|municipality|oblast|of|prefecture|province|region|state|territory)\b|-do$/g;
 
-/** Names in DB-IP's database that the libraries lack or cannot tell apart, for states with many clients. */
+/**
+ * Names in DB-IP's database that the libraries lack or cannot tell apart, for states with many
+ * clients. Commas separate the states of a country. Each has its code, and then its names with
+ * slashes between them.
+ */
 const SPELLINGS = {
   AR: "B Buenos Aires, C Buenos Aires F.D.",
   BE: "BRU Brussels Capital",
@@ -33,6 +37,7 @@ const SPELLINGS = {
   VN: "SG Ho Chi Minh City (HCMC)",
 };
 
+/** Returns SPELLINGS as pairs such as ["BE Brussels Capital", "BRU"]. */
 const listExtraSpellings = (): (readonly [string, string])[] =>
   Object.entries(SPELLINGS).flatMap(([country, rows]) =>
     [...rows.matchAll(/(\w+) ([^,]+)/g)].flatMap(([, code, names]) =>
@@ -43,7 +48,10 @@ const listExtraSpellings = (): (readonly [string, string])[] =>
 const normalizeName = (name: string): string => name.normalize("NFD").toLowerCase();
 const keepLetters = (name: string): string => name.replace(/[^a-z]/g, "");
 
-/** Returns two lookup keys for a name: as it is spelled, and without the words of KINDS. */
+/**
+ * Returns two lookup keys for a name, the more exact one first: with all its letters, and without
+ * the words of KINDS. "State of Berlin" gives "DE stateofberlin" and "DE~berlin".
+ */
 function listLookupKeys(country: string, name: string): readonly string[] {
   const text = normalizeName(name);
   return [`${country} ${keepLetters(text)}`, `${country}~${keepLetters(text.replace(KINDS, ""))}`];
@@ -72,6 +80,8 @@ function matchNames({ records }: WalkedDatabase): ReadonlyMap<string, string> {
   );
 
   const matches = [...names].flatMap(([key, { country, subdivision }]) => {
+    // The first lookup key that the libraries know decides. It counts only if it has exactly one
+    // code.
     const codes = listLookupKeys(country, subdivision).flatMap(
       (lookupKey) => codesByKey.get(lookupKey) ?? [],
     )[0];
@@ -102,8 +112,8 @@ function readLibraries(): ReadonlyMap<string, ReadonlySet<string>> {
   ).subdivisions.localeDisplayNames.subdivisions;
 
   const codesByKey = new Map<string, Set<string>>();
-  for (const { code: whole, name, parent } of iso31662) {
-    const [country = "", code = ""] = whole.split("-");
+  for (const { code: fullCode, name, parent } of iso31662) {
+    const [country = "", code = ""] = fullCode.split("-");
     if (parent !== country) continue;
     const names = [name, english[`${country}${code}`.toLowerCase()] ?? name];
     for (const key of names.flatMap((spelling) => listLookupKeys(country, spelling)))

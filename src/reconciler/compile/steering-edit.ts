@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Applies a few changed steered names to a large zone that has rows in the store, without compiling
- * it again. src/reconciler/jobs/edits.ts keeps no source of such a zone, so the settings that it
- * was compiled with are kept here.
+ * it again. Other large zones are edited by comparing them with their kept text (zone-source.ts).
+ * No text is kept of a zone with rows, so the settings that it was compiled with are kept here.
  *
  * Invariant
  *   N1  The result equals that of a full compilation. It is made only if the files are unchanged
@@ -28,6 +28,7 @@ export interface SteeringEditor {
   /** Must be called with each result of a zone. With null, the zone is forgotten. */
   keep(zone: Zone, result: ZoneResult | null): void;
   has(apex: string): boolean;
+  /** Forgets all zones that are not wanted. */
   retain(isWanted: (apex: string) => boolean): void;
   /** Null if the zone has to be compiled as a whole. */
   edit(zone: Zone, inForce: () => ZoneInForce | null, settled: SettledBasis): ZoneResult | null;
@@ -37,11 +38,13 @@ interface Compiled extends Pick<ZoneResult, "files" | "recordCount"> {
   readonly zone: Zone;
   /** The digests of its shards. If rows have changed them since, `children` is outdated. */
   readonly digests: Uint8Array;
+  /** The counts of the names below each name. They are null until an edit first needs them. */
   readonly children: Children;
 }
 
 /** A zone with fewer names is compiled as quickly as it is edited. */
 const OWNERS_MIN = 1000;
+/** The arguments of an edit that changes no records. */
 const NO_RECORDS = { removed: [], added: [], fixed: new Set<string>() };
 
 export function createSteeringEditor(): SteeringEditor {
@@ -63,24 +66,27 @@ export function createSteeringEditor(): SteeringEditor {
     retain(isWanted) {
       for (const apex of [...kept.keys()]) if (!isWanted(apex)) kept.delete(apex);
     },
-    edit(zone, inForceNow, settled) {
+    edit(zone, inForceNow, findSettledBasis) {
       const { apex } = zone;
       const last = kept.get(apex);
       // A strict zone must be checked as a whole.
       if (last === undefined || last.zone.file !== zone.file || zone.strict) return null;
 
       const { files, recordCount } = last;
+      // This is false if a file has changed, and null if the zone is not served.
       const inForce =
         files.every(({ file, stamp }) => readFileStamp(file) === stamp) && inForceNow();
       if (!inForce) return null;
 
+      // No edits means that there are none, or that they cannot be made in place. Either way the
+      // zone is compiled.
       const edits = listSteeringEdits(last.zone.steered, zone.steered, inForce.policies) ?? [];
       const owners = edits.map(({ owner }) => owner);
-      const basis = edits.length === 0 ? null : settled(apex, owners);
+      const basis = edits.length === 0 ? null : findSettledBasis(apex, owners);
       if (basis === null) return null;
 
-      const isCounted = Buffer.compare(last.digests, inForce.header.shardDigests) === 0;
-      const children = isCounted ? last.children : { counts: null };
+      const areCountsCurrent = Buffer.compare(last.digests, inForce.header.shardDigests) === 0;
+      const children = areCountsCurrent ? last.children : { counts: null };
       const built = editZone({
         ...inForce,
         ...NO_RECORDS,

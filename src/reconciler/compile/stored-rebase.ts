@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Rebases the stored rows of a zone onto its changed file. The merge (src/state/merge/records)
- * gives a verdict for each row: it still "counts" and is served, the file has absorbed it, or the
- * file overrides it. This file turns the verdicts into the rows that are served on top of the new
- * file, and into the writes that record this file as their base. The "past" of a zone is the
- * history that later merges need, such as the changes that files have "taken" up.
+ * Rebases the stored rows of a zone onto its changed file. A row is an RRset that was changed at
+ * run time, and its "base" is the digest of that RRset in the file. The merge
+ * (src/state/merge/records) gives a verdict for each row: it still "counts" and is served, the file
+ * has absorbed it, or the file overrides it. This file turns the verdicts into the rows that are
+ * served on top of the new file, and into the writes that record this file as their base. The
+ * "past" of a zone is the history that later merges need. It lists the recent files, and the
+ * changes that files have "taken" up, so that such a change can return if an older file does.
  */
 
 import type { FaultKey } from "../../base/common/faults.ts";
@@ -57,7 +59,10 @@ export interface Rebased extends Omit<Rebase, "fileSerial"> {
 }
 
 const MIB = 1024 * 1024;
-/** Each edit reads all remembered changes. Above this size, those that no known file needs are forgotten. */
+/**
+ * Each edit of the file reads all remembered changes. Above this size, RRsets that were added and
+ * deleted again before all recent files are forgotten.
+ */
 const EXPIRY_SIZE = 64 * MIB;
 /** Writes above this size count as a large rebase. */
 const LARGE_SIZE = MIB;
@@ -80,7 +85,7 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
   const puts = [...mergedRows.finish(), ...pastRows.finish()];
 
   const staleWarning = staleExportText(`this export of ${nameToText(file.value.apex)}`);
-  const size = [...puts, ...droppedKeys].reduce((sum, text) => sum + text.length, 0);
+  const writeSize = [...puts, ...droppedKeys].reduce((sum, text) => sum + text.length, 0);
   return {
     counted: listCountingRows(verdicts, rows),
     overridden,
@@ -88,7 +93,7 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
     dropped: keptCount === 0 ? "all" : droppedKeys,
     puts,
     isMerged: writtenCount > 0,
-    isLarge: size > LARGE_SIZE,
+    isLarge: writeSize > LARGE_SIZE,
   };
 }
 
@@ -101,11 +106,12 @@ function collectVerdicts(
 ) {
   // A packer holds rows compactly as text.
   const mergedRows = createPacker();
+  // The stored rows that are deleted, and those that a merged row replaces.
   const droppedKeys: string[] = [];
   const rewrittenKeys: string[] = [];
   const overridden: string[] = [];
-  // The TTLs of the file's RRsets at the owners of rewritten rows. Later merges need them, since a
-  // base is only a digest.
+  // The TTLs that the file has at the owners of merged rows. A later merge rebuilds a base from its
+  // digest by trying these TTLs.
   const baseTtls = new Set<number>();
   // The rows that count, and how many of them are written to the store.
   let keptCount = 0;
@@ -125,8 +131,10 @@ function collectVerdicts(
     }
 
     keptCount += 1;
-    // An export is a zone file that was written with the rows in it. It is stale if it lacks a
-    // change that is older than the export, since an editor may have removed it.
+    // An export is a zone file that was written with the rows in it. `mayBeEdited` means that it is
+    // unknown which rows those were. The export is then reported as stale if it lacks a row that it
+    // should have: one that is older than the export, is of a kind that exports include, and
+    // changes something.
     if (past.exported.mayBeEdited)
       isStale ||= !past.exported.later.has(key) && !past.isUnexported(row) && isChange(row);
     // The merge has left the row as it is, so nothing is written.
@@ -171,18 +179,26 @@ function* listCountingRows(
 
 /**
  * Collects the history rows (src/state/merge/records/past.ts) for the changed file: for each RRset,
- * the changes that files have taken up. Their stored form depends on which changes this file lacks,
- * which is known only after the last verdict. So `add` keeps them as drafts, and `puts` encodes
- * them again at the end.
+ * the changes that files have taken up. A change is "ahead" if the file is older and lacks it. The
+ * file's entry in the history lists the store versions of those changes (`lacks`), and each history
+ * row is encoded relative to that list. The list is complete only after the last verdict. So `add`
+ * keeps the rows as drafts, and `puts` encodes them again at the end.
  */
 function createNextPast({ reader, scope, file, isFlushed }: RebaseInput, past: ZonePast) {
-  /** `after` is encoded as if the file lacked nothing. It is missing for an untouched row, and null for a deleted one. */
+  /**
+   * `before` is the history row as it is stored. `after` is the new one, encoded as if the file
+   * lacked nothing. It is missing if the history is unchanged, and null if it is deleted.
+   */
   const drafts = createPacker<[key: string, before: string | null, after?: string | null]>();
   // The store versions of the remembered changes that this file lacks.
   const lackedVersions = new Set<number>();
   const isGone = createLongGoneTest(past.files);
 
   return {
+    /**
+     * `taken` has the changes of the RRset that are to be remembered, and `takenText` the history
+     * row that is stored now.
+     */
     add(key: string, { taken = [], takenText = null, isUntouched }: Verdict): void {
       // Nothing is stored for this RRset, and nothing needs to be.
       if (takenText === null && (taken.length === 0 || isFlushed)) return;
@@ -198,18 +214,20 @@ function createNextPast({ reader, scope, file, isFlushed }: RebaseInput, past: Z
     },
     *puts(): Generator<Put> {
       yield* putAppliedExport(reader, scope, file.exported);
+      // A single server without any history needs no list of files.
       if (drafts.finish().length === 0 && !past.isCluster) return;
 
       const lacks = [...lackedVersions];
       yield putKnownFile(scope, past, file.digest, lacks);
 
-      // Returns a function that converts a text, encoded for a file that lacks the versions `from`,
-      // to one for this file.
-      const createRecoder = (from: readonly number[]) => {
-        const isSame = `${from}` === `${lacks}`;
+      // Returns a function that converts a history row, encoded relative to `earlierLacks`, to one
+      // for this file.
+      const createRecoder = (earlierLacks: readonly number[]) => {
+        const isSame = `${earlierLacks}` === `${lacks}`;
         return (key: string, text: string | null) =>
-          isSame ? text : encodeTaken(decodeTaken(key, text, from), lacks);
+          isSame ? text : encodeTaken(decodeTaken(key, text, earlierLacks), lacks);
       };
+      // `files[0]` is the file that was in force until now.
       const recodeStored = createRecoder(past.files[0]?.lacks ?? []);
       const recodeDraft = createRecoder([]);
       for (const [key, before, after] of drafts.rows()) {

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Applies the rows of the store (records changed by the API or UPDATE) on top of a zone that was
- * read from its file, or of an empty zone. It also chooses the serial.
+ * read from its file, or of an empty zone. It also chooses the serial. The rows of a zone belong to
+ * one version of its file. When the file changes, a "rebase" merges them with the new one, and
+ * records that in the store. A revision is a numbered version of the files that a cluster shares.
  *
  * Invariants
  *   same-everywhere  The result depends on the file and on one version of the store, so it is the same on all
@@ -59,7 +61,11 @@ export interface StoreJob {
   readonly floor?: SerialFloor | undefined;
 }
 
-/** A version of the zone whose serial is served but not stored yet. Other records must not get that serial. */
+/**
+ * A version of the zone that is served, but whose serial is not stored yet. `file` is the digest of
+ * its file, and `counter` the serial that the store had then. A version with other records must get
+ * a later serial.
+ */
 export type SerialFloor = Pick<ZoneBasis, "file" | "counter" | "serial">;
 
 export interface Overlaid extends ScannedFile {
@@ -138,17 +144,21 @@ export function overlayRows(
     const { counted, overridden, warnings, ...writes } = rebased;
 
     // A file that is signed elsewhere keeps its serial.
-    const next = isSignedFile(file) ? fileSerial : chooseSerial(head, file.digest, fileSerial, job);
+    const chosenSerial = isSignedFile(file)
+      ? fileSerial
+      : chooseSerial(head, file.digest, fileSerial, job);
     // In a cluster, a merge that rewrites rows skips one serial (merged-serial).
-    const serial = writes.isMerged && job.revision !== undefined ? nextCount(next) : next;
+    const serial =
+      writes.isMerged && job.revision !== undefined ? nextCount(chosenSerial) : chosenSerial;
     const { value, index } = applyRowsAndSerial(file, counted, serial);
 
-    // The store needs a write if it has another file or another serial.
     const { version, resets } = head;
     // `counter` is the serial in the store, and `serial` the one to serve.
     const counter = head.file === null ? null : head.serial;
     const basis = { file: file.digest, version, resets, counter, serial };
     const rebase: Rebase = { fileSerial, ...writes };
+    // The basis carries a rebase if the store has another file or another serial, and so needs a
+    // write.
     const isSettled = !isChanged && (counter ?? serial) === serial;
     return { value, index, overridden, warnings, basis: isSettled ? basis : { ...basis, rebase } };
   });
@@ -198,24 +208,25 @@ export function applyRowsAndSerial(
 }
 
 /**
- * Returns the serial that follows from the file and the store, raised if needed to the `floor`, or
- * to the serial after it.
+ * Returns the serial that follows from the file and the store. With a `floor` it is at least the
+ * floor's serial if the records are the same, and at least the one after it if they differ.
  */
 function chooseSerial(head: ZoneHead, digest: string, inFile: number, { floor }: StoreJob): number {
   const serial = computeServedSerial(head, { digest, serial: inFile });
   if (floor === undefined || head.file === null) return serial;
 
-  // The serial of the floor may be used again only for the same records.
+  // The records are those of the floor if the file is the same, and either the rows belong to that
+  // file already, or the store's serial has not moved since.
   const hasSameRows = head.file.digest === digest || floor.counter === head.serial;
-  const isSame = floor.file === digest && hasSameRows;
-  return laterSerial(serial, isSame ? floor.serial : nextCount(floor.serial));
+  const hasSameRecords = floor.file === digest && hasSameRows;
+  return laterSerial(serial, hasSameRecords ? floor.serial : nextCount(floor.serial));
 }
 
 /** Each row replaces its RRset in the file. The other records keep their lines, so that findings still point to them. */
 function replaceRRsets({ value, index, steered }: OverlayInput, rows: Iterable<RRset>): ZoneValue {
   const { typesOf } = createSteeredTypes(steered);
   // One flag for each record of the file: 1 if a row replaces it.
-  const isHidden = new Uint8Array(value.recordCount);
+  const isReplaced = new Uint8Array(value.recordCount);
 
   // The rows can be read only once, so this also marks the records that they replace.
   function* listServedRows(): Generator<RRset> {
@@ -225,7 +236,7 @@ function replaceRRsets({ value, index, steered }: OverlayInput, rows: Iterable<R
       // file lacks it.
       const from = findRRset(value, index, owner, row.type);
       const to = from < 0 ? from : rrsetEnd(value, index, owner, from);
-      for (let i = from; i < to; i += 1) isHidden[index.order[i]!] = 1;
+      for (let i = from; i < to; i += 1) isReplaced[index.order[i]!] = 1;
       if (!isSteeredAway(typesOf(row.owner), row.type)) yield row;
     }
   }
@@ -236,24 +247,25 @@ function replaceRRsets({ value, index, steered }: OverlayInput, rows: Iterable<R
   octets.set(added.octets, value.octets.length);
   const records = new Uint32Array((value.recordCount + added.recordCount) * RECORD_WORDS);
 
-  // The index does not list the duplicates of a record, which are hidden with it.
+  // A record that is written twice is in the index only once. Its duplicates are replaced with it.
   for (const copy of index.duplicates) {
     const name = recordOwner(value, copy);
     const from = findRRset(value, index, index.find(name, 0, name.length), recordType(value, copy));
-    isHidden[copy] = isHidden[index.order[from]!]!;
+    isReplaced[copy] = isReplaced[index.order[from]!]!;
   }
 
   // Copies the records of the file that stay.
   let offset = 0;
   for (let i = 0; i < value.recordCount; i += 1) {
-    if (isHidden[i] === 1) continue;
+    if (isReplaced[i] === 1) continue;
     for (let k = 0; k < RECORD_WORDS; k += 1)
       records[offset + k] = value.records[i * RECORD_WORDS + k]!;
     offset += RECORD_WORDS;
   }
 
-  // The added records point behind the octets of the file, and name the store as their file. The
-  // index of the file is in the upper 16 bits of its word.
+  // Each record is RECORD_WORDS numbers. Those of the added records hold offsets, which now lie
+  // behind the octets of the file. They also get the store as their file: its index in `files` goes
+  // into the upper 16 bits of a word.
   records.set(added.records, offset);
   const end = offset + added.records.length;
   for (; offset < end; offset += RECORD_WORDS) {

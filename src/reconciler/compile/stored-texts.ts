@@ -34,8 +34,11 @@ export function readStoredTexts(
   const reader = getSharedStoreReader(stateFolder);
   const scopes = apexes.map((apex) => zoneScope(apex));
   return reader.consistently(() => {
+    // With a serial floor the serial needs the care of stored-rows.ts, so no zone gets a text.
     const fileless = floor === undefined ? [...files.keys()].filter((i) => files[i] === "") : [];
     const limits = { rows: ROWS_MAX, size: QUICK_SIZE_MAX };
+    // A dump has the rows of one zone, each as a line "<key> <version> <value in hex>". It is null
+    // if the zone has no rows, or exceeds a limit.
     const dumps = reader.dumps(
       fileless.map((i) => scopes[i]!),
       limits,
@@ -48,6 +51,7 @@ export function readStoredTexts(
       if (text !== null) texts.set(fileless[k]!, text);
     }
 
+    // Of the other zones, those with a `file` row, even a deleted one, have or had rows.
     const others = [...scopes.keys()].filter((i) => !texts.has(i));
     const fileRows = reader.across(
       others.map((i) => scopes[i]!),
@@ -60,14 +64,22 @@ export function readStoredTexts(
 
 /**
  * Matches the dump of a zone's rows (src/state/store/zone-rows.ts), in the order of their keys:
- * file, RRsets, serial, history.
+ * file, RRsets, serial, history. The groups are: 1 and 2 the version and value of the `file` row, 3
+ * all RRset rows, 4 and 5 the version and value of the `serial` row.
  */
 const ROWS = /^file (\d+) (\w+)\n(.*)serial (\d+) (\w{8})\n(?:(?:staged|ttl) .*)?$/s;
-/** Matches one RRset row whose name needs no escape, and which has no base. */
+/**
+ * Matches one RRset row whose name needs no escape, and which replaces no RRset of a file (the
+ * `00`). The groups are: 1 the owner, 2 the type, 3 the TTL in hex, 4 the records in hex.
+ */
 const RRSET = /r ([\w*./-]*\.) (\d+) \d+ 00(\w{8})(\w*)\n/y;
 /** The number of hex digits from the serial of an SOA to its end. */
 const SOA_NUMBERS_SIZE = 40;
 
+/**
+ * Converts a dump to lines such as `www.example. 300 TYPE1 \# 4 c0000201`. Null if the dump has
+ * anything unusual.
+ */
 function dumpToZoneText(dump: string, resets: number): StoredText | null {
   const rows = ROWS.exec(dump);
   if (rows === null || !isWithoutFile(rows[2]!)) return null;
@@ -79,14 +91,15 @@ function dumpToZoneText(dump: string, resets: number): StoredText | null {
     const row = RRSET.exec(rrsets);
     if (row === null) return null;
     const type = Number(row[2]);
-    const head = `${row[1]} ${Number.parseInt(row[3]!, 16)} TYPE${type} \\# `;
+    const linePrefix = `${row[1]} ${Number.parseInt(row[3]!, 16)} TYPE${type} \\# `;
     const records = row[4]!;
+    // Each record has its size in 4 hex digits, and then 2 digits for each octet.
     for (let offset = 0; offset < records.length; ) {
       const size = Number.parseInt(records.slice(offset, offset + 4), 16);
       const end = offset + 4 + 2 * size;
       if (end > records.length) return null;
       const rdata = records.slice(offset + 4, end);
-      text += `${head}${size} ${type === Type.SOA ? withSerial(rdata, serialDigits) : rdata}\n`;
+      text += `${linePrefix}${size} ${type === Type.SOA ? withSerial(rdata, serialDigits) : rdata}\n`;
       offset = end;
     }
   }
@@ -99,15 +112,17 @@ function dumpToZoneText(dump: string, resets: number): StoredText | null {
 /**
  * The last value of a `file` row that was found to name no file. Nearly all such values are equal.
  */
-let withoutFile = "";
+let lastValueWithoutFile = "";
 
+/** Whether this value of a `file` row, in hex, names no file. */
 function isWithoutFile(digits: string): boolean {
-  if (digits !== withoutFile && decodeFile(Buffer.from(digits, "hex")).digest !== NO_FILE)
+  if (digits !== lastValueWithoutFile && decodeFile(Buffer.from(digits, "hex")).digest !== NO_FILE)
     return false;
-  withoutFile = digits;
+  lastValueWithoutFile = digits;
   return true;
 }
 
+/** Replaces the serial in the data of an SOA. Both are in hex. */
 function withSerial(soa: string, serial: string): string {
   return soa.slice(0, -SOA_NUMBERS_SIZE) + serial + soa.slice(serial.length - SOA_NUMBERS_SIZE);
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Finds and applies the changes that were made to a zone at run time: its rows in the store, and
- * the journal of updates that an earlier release has left.
+ * the journal of updates that an earlier release has left. To "overlay" is to put them on top of
+ * the records of the file. The result has a "basis", which names the file and the version of the
+ * store that it was made from.
  *
  * Invariant
  *   C1  If either cannot be read, the zone is not compiled. Its file alone would be a version that has
@@ -41,7 +43,8 @@ export interface Changes {
   readonly hasRows: boolean;
   readonly journal: ReadJournal | null;
   /**
-   * The version of the store that last changed the zone (0 for none), and the resets of that store.
+   * The version of the store that last changed the zone (0 for none), and how often that store was
+   * replaced by a copy. Versions are comparable only if `resets` is equal.
    */
   readonly version: number;
   readonly resets: number;
@@ -119,11 +122,12 @@ function overlayJournal(store: StoreJob, read: ReadJournal, file: OverlayInput):
     const { rest } = journal;
     if (rest === null) return { ...stored, basis: { ...stored.basis, journal } };
 
-    // The result is not made from file and rows alone. So it has no `rebase`, and `file` in its
-    // basis is null.
+    // The result is not made from file and rows alone. So `file` in its basis is null, and it drops
+    // `rebase`, the writes that would move the rows over to a changed file.
     const { rebase: _, ...basis } = stored.basis;
     const serial = rest.file.isSigned ? basis.serial : laterSerial(rest.serial, basis.serial);
-    // The journal wins a conflict only outside a cluster, where there is no revision.
+    // The last argument lets the journal win a conflict with a row. That holds only outside a
+    // cluster, where there is no revision.
     const merged = [...mergeJournal(reader, rest, store.revision === undefined)];
     const rows = merged.flatMap((ownerRows) => ownerRows.rows);
     const zone = applyRowsAndSerial({ ...file, ...stored }, rows, serial);

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Splits the compilation of a large zone into independent parts, which two threads share
- * (shared-work.ts). There are four stages:
+ * (shared-work.ts). A node is one name with its records. The nodes are spread over shards by their
+ * hash, and a range is a run of shards that is built as one part. The "draft" has the nodes and
+ * their order. There are four stages:
  *
  *   scan      parses chunks of the text
  *   examine   checks the zone, while the other thread makes the nodes and their order
@@ -61,7 +63,7 @@ interface ZoneWork {
 
 interface ExamineWork extends ZoneWork {
   readonly kind: "examine";
-  /** The part of the zone that gets nodes in the table. */
+  /** The zone with only those records that go into nodes. `zone` has all, for the checks. */
   readonly served: { readonly zone: ZoneValue; readonly index: ZoneIndexData };
 }
 
@@ -78,7 +80,7 @@ interface BuildWork {
   readonly pieces: readonly DealtNodes[];
   /** The digests of the shards in force. Equal shards are left out of the result. */
   readonly known: Uint8Array | null;
-  /** The output memory of all ranges, in equal pieces. */
+  /** The output memory, with an equal slice for each range. */
   readonly memory: Uint8Array;
 }
 
@@ -113,6 +115,7 @@ export const doZonePart: DoPart<Work, Part> = (work, part) => {
 function buildPart(work: BuildWork, part: number): ShardRange | Fault {
   const { zone, draft, pieces, known, memory } = work;
   const input = { zone, digest: sha256, ...(known === null ? {} : { known }) };
+  // The zone has 2^rangeBits ranges.
   const room = memory.length / 2 ** draft.rangeBits;
   return buildRange(input, draft, pieces, part, memory.subarray(part * room, (part + 1) * room));
 }
@@ -180,8 +183,8 @@ export function buildRanges(
   // Shards are of about equal size. Each range gets its share of the estimate, with a quarter and
   // 16 pages to spare. A range that does not fit into that moves to other memory.
   const room = (estimateShardOctets(zone.recordCount, draft.nodes.count) * 1.25) / ranges;
-  const piece = (Math.ceil(room / PAGE_SIZE) + 16) * PAGE_SIZE;
-  const memory = new Uint8Array(new SharedArrayBuffer(piece * ranges));
+  const sliceSize = (Math.ceil(room / PAGE_SIZE) + 16) * PAGE_SIZE;
+  const memory = new Uint8Array(new SharedArrayBuffer(sliceSize * ranges));
 
   const work: BuildWork = {
     kind: "build",
@@ -195,6 +198,7 @@ export function buildRanges(
 
   const builtRanges: ShardRange[] = [];
   for (const result of results) {
+    // A result with `key` is a Fault.
     if ("key" in result) return result;
     builtRanges.push(result);
   }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The first step of compiling a zone (zone.ts): reads its file, notes the stamps that the watcher needs, and refuses a
- * text that cannot fit into the table before any work is spent on it.
+ * The first step of compiling a zone (zone.ts): reads its file, notes the stamps by which the
+ * watcher of files detects a change, and refuses a text that cannot fit into the table before any
+ * work is spent on it. `requireRoom` throws if the server lacks the memory for the next step.
+ * `job.bounds` names the folders that files may be read from.
  */
 
 import { type BigIntStats, statSync } from "node:fs";
@@ -41,8 +43,9 @@ export interface Reading {
 }
 
 /**
- * The memory that a zone may take while it is read, as a multiple of the table. Most records are larger in the table
- * than here, but those of large signed RRsets are up to a fifth smaller.
+ * The memory that a zone may take while it is read, as a multiple of the table's size. Most records
+ * take more room in the table than while they are read, but those of large signed RRsets take up to
+ * a fifth less.
  */
 const READ_SHARE = 1.25;
 
@@ -58,8 +61,10 @@ export function zoneSizeMax({ tableOctets }: ZoneJob): number {
 }
 
 /**
- * Reads the file of a job, which becomes the first of `files`. `link` is the channel to a helper
- * thread, or null. Here and below, a result with `key` is a Fault.
+ * Reads the text of a job, and adds the stamp of its file to `files`. The text is empty for a zone
+ * of the store, is `job.octets` if the job brings it along, and otherwise comes from the file.
+ * `link` is the channel to a helper thread, or null. Here and below, a result with `key` is a
+ * Fault.
  */
 export function openReading(
   job: ZoneJob,
@@ -116,15 +121,15 @@ export function openReading(
   const size = sizeOf(path);
   if (size <= FILE_SIZE_MAX) requireRoom(estimateScan(size));
 
-  const shared = link === null || job.octets !== undefined ? null : readShared(path);
-  if (shared !== null) {
-    noteLineEnd(files, path, shared);
-    if (needsDigests) digests.push(sha256(shared));
+  const sharedText = link === null || job.octets !== undefined ? null : readShared(path);
+  if (sharedText !== null) {
+    noteLineEnd(files, path, sharedText);
+    if (needsDigests) digests.push(sha256(sharedText));
   }
-  // The text is read into shared memory for a helper, is given by the job, or is read in the normal
-  // way.
+  // The first that exists is used: a large file that was read into shared memory for the helper,
+  // the text that the job brings along, or the file read in the normal way.
   const text =
-    shared ??
+    sharedText ??
     // A copy, because a text in shared memory is taken for one that a helper reads too.
     job.octets?.slice() ??
     read(path, (stats) => {
@@ -134,13 +139,15 @@ export function openReading(
   if (mainFile.stamp === "") mainFile.stamp = readFileStamp(path);
   if ("key" in text) return text;
 
-  const added = estimateDirectives(job, text, files);
-  if ("key" in added) return added;
-  const isSlow = text.length + namesSize > quickSizeMax || added.records + added.octets > 0;
+  const directiveOutput = estimateDirectives(job, text, files);
+  if ("key" in directiveOutput) return directiveOutput;
+  // A zone counts as slow if it is large, or has any $GENERATE or $INCLUDE.
+  const isSlow =
+    text.length + namesSize > quickSizeMax || directiveOutput.records + directiveOutput.octets > 0;
   return { ...opened, text, isSlow };
 }
 
-/** The path to read for `file`: that of its copy, if the job has one. */
+/** The path to read for `file`. A job may name copies that stand in for some files. */
 const findCopy = ({ copies }: ZoneJob, file: string): string => copies?.get(resolve(file)) ?? file;
 
 /** Notes whether the file ends with a line end, so that the watcher need not open it. */
@@ -171,6 +178,7 @@ function estimateDirectives(
 
   const place = { file: job.file, line: 0, column: 0 };
   const sizeMax = zoneSizeMax(job);
+  // Apart from its data, a record takes RECORD_WORDS words of 4 octets.
   if (records * RECORD_WORDS * 4 > sizeMax) {
     const mib = Math.floor(sizeMax / 2 ** 20);
     const detail = `$GENERATE produces ${records} records, which do not fit into ${mib} MiB`;

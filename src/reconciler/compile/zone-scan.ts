@@ -30,6 +30,7 @@ import { findDifferences } from "./zone-source.ts";
 export interface Scanned {
   readonly zone: ZoneValue;
   readonly faults: readonly Fault[];
+  /** Positions in the text from which a later edit can scan it again. */
   readonly checkpoints: readonly Checkpoint[];
   readonly index: ZoneIndex;
 }
@@ -41,6 +42,7 @@ export function sharedBuffer(size: number): SharedArrayBuffer {
   return new SharedArrayBuffer(size);
 }
 
+/** Scans the text, unless the zone has none or a transfer has brought its records ready-made. */
 export function scanText(reading: Reading, link: WorkLink | null): Scanned {
   const { job, apex, text } = reading;
   if (job.isFromStore) {
@@ -51,6 +53,7 @@ export function scanText(reading: Reading, link: WorkLink | null): Scanned {
   const { received } = job;
   if (received !== undefined && fitsTable(received.zone, job)) return indexReceived(received);
 
+  // The text is in shared memory if it is large and a helper thread may take chunks of it.
   const isShared = text.buffer instanceof SharedArrayBuffer;
   const scanned = (isShared ? scanInChunks(reading, link) : null) ?? scanWhole(reading, isShared);
 
@@ -64,6 +67,7 @@ export function scanText(reading: Reading, link: WorkLink | null): Scanned {
     sha256,
     isShared ? sharedBuffer : null,
   );
+  // The records no longer match the scanned text, so its checkpoints are of no use.
   return { ...latest, checkpoints: [] };
 }
 
@@ -118,6 +122,7 @@ function scanWhole({ job, apex, text, files, read }: Reading, isShared: boolean)
   const checkpoints = pushPieces(scanner, text, 0, text.length);
   const { value, faults } = scanner.end();
 
+  // `packZone` copies the records into shared memory, for the helper thread.
   const zone = isShared ? packZone(value) : value;
   return { zone, faults, checkpoints, index: indexZone(zone, isShared ? sharedBuffer : undefined) };
 }

@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Recompiles only the edited lines of a large zone file. For this, the zone's text and steered
- * names are kept after it was compiled (its "source"), and are compared with the new ones.
+ * names are kept after it was compiled (its "source"), and are compared with the new ones. A
+ * compiled zone consists of shards, each with a digest, and an edit rewrites only the shards that
+ * it touches.
  *
  * Sources are kept in the control thread, because the jobs of the compiler threads are stateless.
  * The edit runs there too. Most of it is reading and comparing the text, which takes a hundredth of
  * a second for a million records, and handing the text to another thread would cost as much.
  *
  * Invariants
- *   Z1  A source is only used while the table in force has the digests that the source was compiled
- *       to: then the table holds exactly the records of the text.
+ *   Z1  A source is used only while the shards in the table have the digests that it was compiled
+ *       to. The table then holds exactly the records of the text.
  *   Z2  Only a zone without any error or warning has a source. After an edit that might cause one,
  *       the whole zone is compiled.
  */
@@ -78,6 +80,7 @@ export interface CompiledZone {
 
 /** Returns a string that is equal only for equal sets of steered names. */
 export function steeringKey(steered: SteeredNames): string {
+  // A long list of names is packed into pages, and is hashed to keep the key short.
   if (isPacked(steered)) return hash("sha256", JSON.stringify(steered));
   return JSON.stringify(steered.map(({ owner, types, policy }) => [owner, types, policy]));
 }
@@ -151,7 +154,7 @@ export function createSources(): Sources {
   const sources = new Map<string, ZoneSource>();
   // The buffer of the last replaced text is reused for the next one, because fresh memory costs as
   // much as reading the file.
-  let spare: Uint8Array = new Uint8Array(0);
+  let spareBuffer: Uint8Array = new Uint8Array(0);
   return {
     keep(apex, source) {
       if (source === null) sources.delete(apex);
@@ -161,22 +164,22 @@ export function createSources(): Sources {
     retain(isWanted) {
       for (const apex of [...sources.keys()]) if (!isWanted(apex)) sources.delete(apex);
     },
-    edit({ apex, file, text, steered }, inForce) {
+    edit({ apex, file, text: temporaryFile, steered }, inForce) {
       const source = sources.get(apex);
       if (source === undefined || source.text.file !== file) return null;
 
       const zone = inForce();
       if (zone === null || !isInForce(source, zone)) return null;
-      const octets = readInto(spare, text ?? file);
+      const octets = readInto(spareBuffer, temporaryFile ?? file);
       if (octets === null) return null;
 
       // The buffer is in use now. After the edit, the text that is not kept, old or new, becomes
       // the spare one.
-      spare = new Uint8Array(0);
+      spareBuffer = new Uint8Array(0);
       const edit = editSource(source, octets, zone, steered);
       const unusedText = edit === null ? octets : source.text.octets;
       if (edit !== null) sources.set(apex, edit.source);
-      spare = new Uint8Array(unusedText.buffer);
+      spareBuffer = new Uint8Array(unusedText.buffer);
       return edit;
     },
   };
@@ -200,12 +203,13 @@ export function editSource(
   if (findDifferences(octets) >= 0) return null;
   const { text, fixed, children } = source;
 
-  const edits = listSteeringEdits(source.steered, steered, zone.policies);
-  const edit = edits && readEdit(text, octets, equalOctets);
-  if (edits === null || edit === null) return null;
+  // Either result is null if its change cannot be made in place.
+  const steeringEdits = listSteeringEdits(source.steered, steered, zone.policies);
+  const textEdit = steeringEdits && readEdit(text, octets, equalOctets);
+  if (steeringEdits === null || textEdit === null) return null;
 
-  const { removed, added, checkpoints } = edit;
-  const steering = { edits, children };
+  const { removed, added, checkpoints } = textEdit;
+  const steering = { edits: steeringEdits, children };
   const built = editZone({ ...zone, removed, added, steering, fixed, digest: sha256 });
   if (built === null) return null;
   return {
@@ -214,7 +218,7 @@ export function editSource(
       ...source,
       steered,
       text: { ...text, octets, checkpoints },
-      recordCount: source.recordCount + edit.recordDelta,
+      recordCount: source.recordCount + textEdit.recordDelta,
       digests: built.shards.digests.slice(),
     },
   };
@@ -241,8 +245,8 @@ export function listSteeringEdits(
 
   // Shards refer to a policy by its index in the zone's list, so that list must stay the same.
   if (!sameValue(listSteeredPolicyIds(after).toSorted(), policies)) return null;
-  // A "kind" lists the policies of one owner with their types. If one is inconsistent, the full
-  // compilation reports it.
+  // A change is [owner, steering before, steering after]. A "kind" lists the policies of one owner
+  // with their types. If a kind is inconsistent, the full compilation reports it.
   const kinds = changes.map(([, , steering = []]) => steeredKind(steering));
   if (!kinds.every(isSoundKind)) return null;
   return changes.map(([owner], i) => ({
@@ -258,8 +262,9 @@ const READ_SIZE_MAX = 64 * 1024 * 1024;
 const SLACK_SIZE = 64 * 1024;
 
 /**
- * Reads a file, into `memory` if it fits. Returns null if the file cannot be read, grows meanwhile,
- * is too large for both `memory` and a source, or is not plain text (zone/encoding.ts).
+ * Reads a file, into `memory` if it fits, and otherwise into a new buffer. Returns null if the file
+ * cannot be read, grows meanwhile, is not plain text (zone/encoding.ts), or needs a new buffer of
+ * more than SOURCE_SIZE_MAX.
  */
 export function readInto(memory: Uint8Array, file: string): Uint8Array | null {
   let fd: number;

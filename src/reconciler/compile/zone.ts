@@ -3,8 +3,12 @@
  * Compiles a zone file into the segments of the table, in the compiler threads and offline. The steps are: read
  * (zone-reading.ts), scan (zone-scan.ts), add the run-time changes (zone-changes.ts), check, and build.
  *
- * Everything that a job needs is in its argument, and its result is plain data, so any thread can do it. Two threads
- * share a large zone (shared-work.ts). A zone with an error gives no segments, and its previous version stays in service.
+ * Everything that a job needs is in its argument, and its result is plain data, so any thread can
+ * do it. Two threads share a large zone (shared-work.ts). A zone with an error gives no segments,
+ * and its previous version stays in service. Its names are spread over segments called shards. Its
+ * run-time changes are its rows in the store, and any journal of an earlier release. To "fit" a
+ * zone is to remove the records that cannot be served. `requireRoom` throws if the server lacks the
+ * memory for the next step.
  */
 
 import { createHash } from "node:crypto";
@@ -107,13 +111,15 @@ export function hasGrown(before: string, after: string): boolean {
 }
 
 /**
- * Estimates the octets of the shards that a job has written. Unchanged shards count too, since they
- * have also made garbage.
+ * Estimates the octets that a job has written for the shards of a zone, to decide whether to
+ * collect garbage.
  */
 export function estimateWrittenSize(built: BuiltZone | null): number {
   if (built === null) return 0;
   const { at, verified } = built.shards;
-  // An edit writes only some shards, and does not verify them.
+  // The last offset is the size of the shards in the result. A full build (`verified`) has also
+  // written the unchanged shards, which the result leaves out, so their size is estimated from the
+  // number of names.
   return Math.max(
     at.at(-1)!,
     verified ? estimateShardOctets(0, built.ownerCount) - estimateShardOctets(0, 0) : 0,
@@ -131,6 +137,7 @@ export function compileZone(
   onSlow: () => void = () => {},
 ): ZoneResult {
   const result = compileSteps(job, link, onSlow);
+  // Faults must not quote a file outside the allowed folders (`bounds`).
   const faults = hideOutsideText(job.bounds, result.faults);
   return faults === result.faults ? result : { ...result, faults };
 }
@@ -172,8 +179,10 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
   const isRefused = strict && faults.some(job.isCheck ? failsStrictCheck : refusesStrict);
   if (isRefused) return failWith([...faults, createStrictFault(job, faults)]);
 
-  // A source lets the next edit compile only the changed lines. Such an edit would miss other
-  // findings, the run-time changes, and covered records, so a zone with any of them gets none.
+  // A "source" is the kept text, which lets the next edit compile only the changed lines. Such an
+  // edit does not check the whole zone, and assumes that it is served as written. So there is no
+  // source for a zone with warnings, strict or ZONEMD checks, run-time changes, or records that
+  // steering has replaced (`hasCovered`).
   const isAsWritten = !changes.hasRows && changes.journal === null && !scanned.hasCovered;
   const hasSource = faults.length === 0 && !strict && !job.verifiesZonemd && isAsWritten;
   const compiled = { file: job.file, text: reading.text, checkpoints, zone, index, built };
@@ -238,26 +247,30 @@ function scanWithChanges(
   onSlow: () => void,
 ) {
   const isShared = reading.text.buffer instanceof SharedArrayBuffer;
-  const owners = buildIndexOfSteeredNames(reading.job.steered, isShared ? sharedBuffer : undefined);
-  const written = scanText(reading, link);
-  const mismatch = reading.job.verifiesZonemd ? findZonemdFault(written, reading.job) : null;
+  const allSteered = buildIndexOfSteeredNames(
+    reading.job.steered,
+    isShared ? sharedBuffer : undefined,
+  );
+  const scannedFile = scanText(reading, link);
+  const mismatch = reading.job.verifiesZonemd ? findZonemdFault(scannedFile, reading.job) : null;
   if (mismatch !== null) return mismatch;
 
-  const scanned = addRunTimeChanges(written, reading, {
+  const scanned = addRunTimeChanges(scannedFile, reading, {
     changes,
-    steered: owners,
+    steered: allSteered,
     onSlow,
   });
   if ("key" in scanned) return scanned;
 
-  // In a secondary, steered names take the place of the records that they conflict with. These are
-  // "covered".
+  // In a secondary, steered names take the place of the records that they conflict with: those
+  // records are "covered", and dropped. Then the names steered by API that still conflict are left
+  // out, each with a warning.
   const dropCovered = (names: SteeredIndex) =>
     reading.job.isSecondary ? dropCoveredRecords(scanned, names) : scanned;
-  const uncovered = dropCovered(owners);
-  const { steered, faults } = dropConflictingApiNames(uncovered, owners);
-  // A steered name of the API that was left out covers nothing, so the covered records are then
-  // found again.
+  const uncovered = dropCovered(allSteered);
+  const { steered, faults } = dropConflictingApiNames(uncovered, allSteered);
+  // A name that was left out covers nothing, so the covered records are then found again without
+  // it.
   const { zone, index } = faults.length === 0 ? uncovered : dropCovered(steered);
 
   const hasCovered = zone !== scanned.zone;
@@ -303,6 +316,7 @@ function checkAsServed(written: Omit<Indexed, "known">, reading: Reading): Alias
   return { faults: [...faults, ...checkFittedZone(zone, index, steered)], opaqueOwners };
 }
 
+/** `opaqueOwners` has the owners whose ALIAS is not followed, but served as data. */
 type AliasFindings = Pick<ReturnType<typeof applyAliasRecords>, "faults" | "opaqueOwners">;
 
 type ChangedZone = Omit<ReturnType<typeof readZone>, "digest"> &
@@ -333,6 +347,7 @@ function addRunTimeChanges(
   );
   if ("key" in changed) return changed;
 
+  // `storeFacts` is left with `basis` and `overridden`, which go into the result of the job.
   const { value, index, warnings = [], ...storeFacts } = changed;
   const place = { file: job.file || STORE_FILE, line: 1, column: 1 };
   const mergeFaults = warnings.map(([key, detail]) => fault(key, place, detail));
@@ -346,10 +361,11 @@ export function digestOfFiles(digests: readonly Uint8Array[]): string {
 }
 
 /** The same digest from the path of the zone file, without scanning its records. */
-export function digestOfZoneFile(first: string): string {
+export function digestOfZoneFile(zoneFile: string): string {
   const digests: Uint8Array[] = [];
   // Adds the digest of a file, and then those of its includes. `estimateDirectiveOutput` only
-  // serves to find them. `includers` stops a cycle.
+  // serves to find them, and the number that it gets back does not matter. `includers` stops a
+  // cycle.
   const addFile = (file: string, includers: readonly string[]): number => {
     if (digests.length > FILES_MAX || includers.includes(file)) return 0;
     const octets = readRegular(file);
@@ -360,7 +376,7 @@ export function digestOfZoneFile(first: string): string {
       addFile(resolve(dirname(file), path), [...includers, file]),
     ).octets;
   };
-  addFile(first, []);
+  addFile(zoneFile, []);
   return digestOfFiles(digests);
 }
 
@@ -370,8 +386,10 @@ export function readZone(job: Omit<ZoneJob, "known" | "strict">): {
   readonly faults: readonly Fault[];
   /** The digest of the file and its includes, in the form that the store uses. */
   readonly digest: string;
+  /** The mark of a file that `azimuth` has exported with the run-time changes in it. */
   readonly exported?: ZoneExport | undefined;
 } {
+  // The arguments mean: no stamps are kept, there is no helper thread, and digests are needed.
   const reading = openReading({ ...job, known: null }, [], null, true);
   if ("key" in reading) return { zone: null, faults: [reading], digest: "" };
 
@@ -430,6 +448,8 @@ function buildLargeZone(
   link: WorkLink | null,
 ): Finished {
   const { zone, index, steered, known } = input;
+  // `served` has the records that go into the shards. The draft has their names in order, and a
+  // range is a run of shards that one thread builds. A result with `key` is a Fault.
   const served = selectNodeRecords(zone, index, sharedBuffer);
   const { draft, faults } = examineZone(link, { zone, index }, served, steered);
   if (hasError(scanFaults) || hasError(faults)) return { built: null, faults };
@@ -438,6 +458,7 @@ function buildLargeZone(
   const ranges = buildRanges(link, served.zone, served.index, draft, known);
   if ("key" in ranges) return { built: null, faults: [...faults, ranges] };
 
+  // The denial segments hold the NSEC or NSEC3 chain.
   const denial = buildDenial(zone, index, sha256);
   if ("key" in denial) return { built: null, faults: [...faults, denial] };
   return { built: joinRanges(served, draft, ranges, denial), faults };
