@@ -3,9 +3,9 @@
  * Saves the state of catalog zones (RFC 9432) in `catalogs.json`, so that it survives a restart:
  * the members of each catalog when it was last valid, and which of them it owns.
  *
- * The table does not have this state. It holds a broken catalog in its broken form, while the
- * members must still be served (RFC 9432 §5.1). And if two catalogs list a zone, or its label has
- * changed, the result depends on the previous owner (§5.2, §5.4).
+ * The table that answers queries cannot replace this file. It holds a broken catalog in its broken
+ * form, while the members must still be served (RFC 9432 §5.1). And if two catalogs list a zone, or
+ * its label has changed, the result depends on the previous owner (§5.2, §5.4).
  *
  * Invariants
  *   M1  If the file is missing or unusable, the state is taken from the table alone.
@@ -28,7 +28,7 @@ export interface CatalogList {
 export interface CatalogMemory {
   /** By catalog. */
   readonly lists: ReadonlyMap<string, CatalogList>;
-  /** Sorted by zone. */
+  /** Each member zone with the catalog that owns it, sorted by zone. */
   readonly memberships: readonly Membership[];
 }
 
@@ -92,6 +92,10 @@ function isEntry(entry: Partial<Entry> | null): boolean {
   return Number.isSafeInteger(serial) && Array.isArray(members) && members.every(isRow);
 }
 
+/**
+ * `label` is the member's unique label in the catalog. `coo` is its "change of ownership" property:
+ * the catalog that may take it over.
+ */
 function isRow(row: Partial<Row> | null): boolean {
   return (
     typeof row?.zone === "string" &&

@@ -7,12 +7,14 @@
  * nothing left to do.
  *
  * Invariants
- *   P1  Only zones that have changed are checked. All are compared after a start, after a change of
- *       the catalog's settings, and after the store was replaced.
- *   P2  A transaction reads the rows of its zones, and its sender names the revision. So a server that is
- *       behind cannot undo what a later change has brought.
- *   P3  The serial rises with each transaction that changes members, also over a removal of the catalog.
- *       It is at least the UNIX time then, so that a store from a backup soon overtakes the secondaries.
+ *   P1  Normally only the zones that have changed are checked. All are checked after a start, after
+ *       a change of the catalog's settings, and after the store was replaced.
+ *   P2  A transaction lists the rows of its zones in `reads`, and fails if one has changed
+ *       meanwhile. Its sender also names the revision of the files. So a server that is behind
+ *       cannot undo a later change.
+ *   P3  The serial rises with each transaction that changes members, even if the catalog was
+ *       removed and created again. It is at least the UNIX time, so that a store restored from a
+ *       backup soon overtakes the secondaries.
  *   P4  One call of `next` looks at a bounded number of zones.
  */
 import { sameValue } from "../../base/common/same-value.ts";
@@ -52,7 +54,8 @@ export interface Producer {
   doubt(): void;
   /**
    * Returns the next change to commit. The same change is returned until the store has it. "more"
-   * means that the zones of this call needed none, and that others remain to be checked.
+   * means that the zones of this call needed none, and that others remain to be checked. "done"
+   * means that all catalogs are up to date.
    */
   next(reader: StoreReader): Change | "more" | "done";
 }
@@ -63,8 +66,9 @@ interface Work {
   /** Zones whose rows may be wrong. */
   readonly unchecked: Set<string>;
   /**
-   * The key after which to go on searching the rows for removed zones. It is "" before the first
-   * page, and null when that search is finished.
+   * A full check also pages through the stored members, to find zones that no longer exist. This is
+   * the key after which the next page begins. It is "" before the first page, and null after the
+   * last.
    */
   cursor: string | null;
 }
@@ -74,16 +78,16 @@ export function createProducer(
   unixNow = Date.now,
   isHeld: (apex: string) => boolean = () => false,
 ): Producer {
-  let state: Zones = { zones: [] };
+  let wantedZones: Zones = { zones: [] };
   let works = new Map<string, Work>();
   const createFullCheck = (catalog: ProducedCatalog): Work => {
-    return { catalog, unchecked: new Set(Array.from(state.zones, apexOf)), cursor: "" };
+    return { catalog, unchecked: new Set(Array.from(wantedZones.zones, apexOf)), cursor: "" };
   };
 
   return {
     want(next) {
-      const before = state;
-      state = next;
+      const before = wantedZones;
+      wantedZones = next;
       const { removed = [], put = [] } = works.size === 0 ? {} : diffZones(before, next);
 
       const updateWork = (catalog: ProducedCatalog): Work => {
@@ -102,29 +106,32 @@ export function createProducer(
       // In the store a catalog is "filling" from its creation until all members are written, then
       // "complete", and "removed" at its end. The first change that is needed is returned: a
       // removal, a creation, members, or the completion.
-      const states = readCatalogStates(reader);
+      const storedStates = readCatalogStates(reader);
       const unixSecs = Math.floor(unixNow() / 1000);
       // A catalog gives way to an ordinary zone of the same name.
-      const isWanted = (apex: string): boolean => works.has(apex) && !findZoneByApex(state, apex);
+      const isWanted = (apex: string): boolean =>
+        works.has(apex) && !findZoneByApex(wantedZones, apex);
 
-      for (const [apex, { phase }] of states) {
-        if (phase !== "removed" && !isWanted(apex)) return planRemoval(reader, state, apex);
+      for (const [apex, { phase }] of storedStates) {
+        if (phase !== "removed" && !isWanted(apex)) return planRemoval(reader, wantedZones, apex);
       }
 
       for (const [apex, work] of works) {
         if (!isWanted(apex)) continue;
 
-        const stored = states.get(apex);
+        const stored = storedStates.get(apex);
         if (stored === undefined && isHeld(apex)) continue;
         if (stored === undefined || stored.phase === "removed") {
           works.set(apex, createFullCheck(work.catalog));
           return planCreation(apex, stored, unixSecs);
         }
 
-        const step = planMemberUpdates(reader, state, work);
+        const step = planMemberUpdates(reader, wantedZones, work);
         if (step === "more") return step;
         if (step === "done" && stored.phase === "complete") continue;
 
+        // Either members have to be written, or all are right and the catalog is still "filling".
+        // Both raise the serial.
         const { reads, writes } = step === "done" ? planCompletion(apex) : step;
         const scope = zoneScope(apex);
         const serial = chooseNextSerial(readZoneHead(reader, scope).serial, unixSecs);
@@ -159,10 +166,10 @@ function planCreation(apex: string, stored: CatalogState | undefined, unixSecs: 
 function planRemoval(reader: StoreReader, state: Zones, apex: string): Change {
   const scope = zoneScope(apex);
   const { serial } = readZoneHead(reader, scope);
-  // A zone of the API that has taken the name has replaced the rows with its own.
-  const rows = findZoneByApex(state, apex)?.isFromApi ? [] : writesOfRemovedZone(apex);
+  // If a zone of the API has taken the name, the rows are now its own, and must not be deleted.
+  const deletions = findZoneByApex(state, apex)?.isFromApi ? [] : writesOfRemovedZone(apex);
   const reads = [rowOfZone(apex), { scope, key: SERIAL_KEY }];
-  return { reads, writes: [...rows, putCatalogState(apex, { phase: "removed", serial })] };
+  return { reads, writes: [...deletions, putCatalogState(apex, { phase: "removed", serial })] };
 }
 
 /**

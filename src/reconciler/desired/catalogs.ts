@@ -8,9 +8,9 @@
  * group. They are added to a copy of the configuration each time it is passed on, so a reload of
  * the settings also applies to them.
  *
- * A member that has to be reset (§5.6) is left out of the configuration until it has left the
- * table. Then it is added again, and the rest of the server sees a new zone, which is transferred
- * at once.
+ * A member has to be "reset" (§5.6) when it must start afresh, for example because its label in the
+ * catalog has changed. It is left out of the configuration until it has left the table. Then it is
+ * added again, and the rest of the server sees a new zone, which is transferred at once.
  *
  * Invariants
  *   G1  A catalog that is broken, expired or without data keeps the members of its last good
@@ -60,8 +60,8 @@ import { type CatalogList, readCatalogs, writeCatalogs } from "./catalog-file.ts
 
 export interface Catalogs {
   /**
-   * Reads the catalogs of `state` from the table at `root`. Returns true if the result of `extend`
-   * has changed.
+   * Reads the catalogs of `state` from the served table, whose root is at the offset `root` in
+   * `views`. Returns true if the result of `extend` has changed.
    */
   check(state: DesiredState, views: TableViews, root: number): boolean;
   /**
@@ -87,7 +87,7 @@ export interface Catalogs {
   memberOf(apex: string): CatalogMembership | null;
   /** Null for a zone that is no catalog. */
   statusOf(apex: string): CatalogStatus | null;
-  /** For the status of the server: a catalog that is invalid or held (G5) waits for an operator. */
+  /** For the status of the server: one line if any catalog is invalid, or waits for an operator. */
   warnings(): readonly string[];
 }
 
@@ -118,6 +118,7 @@ const NAMED_MAX = 20;
 /** The version of a catalog that was read last. */
 interface Seen {
   readonly serial: number;
+  /** The digests of its compiled parts, which show a change of records under the same serial. */
   readonly digests: Uint8Array;
   /** Why the version is not fully applied; null if it is. */
   readonly broken: string | null;
@@ -143,11 +144,14 @@ interface CatalogState {
   owned: ReadonlyMap<string, Membership>;
   /** Listed zones that belong to another catalog or to the configuration. */
   clashes: readonly Clash[];
-  /** The members that are being reset, each with whether a state without it has come into force. */
+  /**
+   * The members that are being reset. The value turns true once a configuration without the member
+   * is in force.
+   */
   readonly leaving: Map<string, boolean>;
   /** The zones whose saved copies are to be deleted. */
   readonly forgotten: Set<string>;
-  /** The desired state of the last check, without members. */
+  /** The desired state that the last check was given, without members. */
   given: DesiredState | null;
   /** The apexes of the catalogs among the zones of `given`. */
   apexes: readonly string[];
@@ -161,7 +165,7 @@ interface CatalogState {
   unsaved: boolean;
   /** Why the last write failed. It is tried again at each check, and logged once. */
   failure: string | null;
-  /** The catalogs whose current version may remove any members (G5). */
+  /** The catalogs for which an operator has confirmed a mass removal (G5), until the next check. */
   readonly confirmed: Set<string>;
 }
 
@@ -193,28 +197,28 @@ export function createCatalogs(
   const catalogsIn = createFilter<Zone>(apexOf, ({ transfer }) => Boolean(transfer.catalog));
   return {
     check(desired, views, root) {
-      // True if the zones have changed in a way that may concern a catalog. Other changes are
-      // applied by this call.
-      const hasOtherZones =
+      // `applyUnrelatedChanges` applies changes of zones that concern no catalog, and returns true
+      // for them. Any other change of the zones needs the full work below.
+      const hasRelatedChanges =
         desired.zones !== tracker.given?.zones && !applyUnrelatedChanges(tracker, desired);
-      if (hasOtherZones) tracker.apexes = [...catalogsIn(desired.zones).keys()].sort();
+      if (hasRelatedChanges) tracker.apexes = [...catalogsIn(desired.zones).keys()].sort();
       tracker.given = desired;
 
       const hasNewLists = readNewVersions(tracker, views, root);
       // This runs after each publication, and most of those concern no catalog.
       const mayChange =
-        (hasNewLists || hasOtherZones) && tracker.lists.size + tracker.memberships.length > 0;
-      const changed = mayChange ? assignMembers(tracker) : false;
+        (hasNewLists || hasRelatedChanges) && tracker.lists.size + tracker.memberships.length > 0;
+      const hasOtherMembers = mayChange ? assignMembers(tracker) : false;
 
       const hasRestoredMembers = restoreResetMembers(tracker, views, root);
-      if (hasNewLists || hasOtherZones || hasRestoredMembers) {
+      if (hasNewLists || hasRelatedChanges || hasRestoredMembers) {
         tracker.zones = null;
         tracker.counts.clear();
       }
-      if (hasNewLists || hasOtherZones) warnOfMissingSettings(tracker);
+      if (hasNewLists || hasRelatedChanges) warnOfMissingSettings(tracker);
 
       saveIfChanged(tracker);
-      return changed || hasRestoredMembers;
+      return hasOtherMembers || hasRestoredMembers;
     },
     listUnread: () => tracker.apexes.filter((apex) => !tracker.seen.has(apex)),
     extend(desired) {
@@ -254,9 +258,9 @@ function applyUnrelatedChanges(tracker: CatalogState, desired: DesiredState): bo
   if (tracker.given === null) return false;
   const changes = diffZones(tracker.given, desired);
 
-  const listed = new Set(tracker.clashes.map(({ zone }) => zone));
+  const clashingZones = new Set(tracker.clashes.map(({ zone }) => zone));
   const isRelated = (apex: string): boolean =>
-    tracker.owned.has(apex) || listed.has(apex) || tracker.apexes.includes(apex);
+    tracker.owned.has(apex) || clashingZones.has(apex) || tracker.apexes.includes(apex);
   if (changes.removed.some(isRelated)) return false;
   if (changes.put.some(({ apex, transfer }) => transfer.catalog || isRelated(apex))) return false;
 
@@ -306,8 +310,8 @@ function readCatalogIfNew(
   const { serial, shardDigests } = header;
   const before = seen.get(apex);
   const isSeen = before?.serial === serial && sameOctets(before.digests, shardDigests);
-  // The request for confirmation is used up here. It holds only for the version that the operator
-  // has seen.
+  // An operator's confirmation is used up here. It holds only for the version that was held, and
+  // makes that version be read again.
   const isConfirmed = tracker.confirmed.delete(apex) && isSeen;
   if (isSeen && !isConfirmed) return false;
 
@@ -321,7 +325,8 @@ function readCatalogIfNew(
 
   const catalog = readWithinMemory(views, header, lastGood);
   if ("broken" in catalog) {
-    // A version that lacks memory (`isShort`) is held, so that an operator's reload reads it again.
+    // A version whose members do not fit into memory (`isShort`) is held, so that an operator's
+    // reload reads it again.
     seen.set(apex, { ...version, broken: catalog.broken, isHeld: "isShort" in catalog });
     const text = "catalog cannot be used; its members stay as they were";
     log.warn({ zone: apex, serial, reason: catalog.broken }, text);
@@ -329,20 +334,24 @@ function readCatalogIfNew(
   }
 
   // Members are kept if their removal would take most zones and is not confirmed (G5).
-  const gone = listDroppedMembers(tracker, apex, catalog.members);
+  const droppedMembers = listDroppedMembers(tracker, apex, catalog.members);
   // `total` is the number of zones that the removal is measured against.
-  const total = gone.length === 0 ? 0 : countGuarded(tracker.given!) + tracker.memberships.length;
-  const reason = isConfirmed
+  const total =
+    droppedMembers.length === 0 ? 0 : countGuarded(tracker.given!) + tracker.memberships.length;
+  const holdReason = isConfirmed
     ? null
     : describeMassRemoval(
-        gone.map(({ zone }) => zone),
+        droppedMembers.map(({ zone }) => zone),
         total,
       );
 
-  seen.set(apex, { ...version, broken: reason, isHeld: reason !== null });
-  lists.set(apex, { serial, members: [...catalog.members, ...(reason === null ? [] : gone)] });
-  if (reason !== null) {
-    const fields = { zone: apex, serial, code: "CONFIG_ZONES_REMOVED", reason };
+  seen.set(apex, { ...version, broken: holdReason, isHeld: holdReason !== null });
+  lists.set(apex, {
+    serial,
+    members: [...catalog.members, ...(holdReason === null ? [] : droppedMembers)],
+  });
+  if (holdReason !== null) {
+    const fields = { zone: apex, serial, code: "CONFIG_ZONES_REMOVED", reason: holdReason };
     log.warn(fields, "catalog would remove most zones; they stay in service");
   }
   return true;
@@ -358,8 +367,8 @@ function readWithinMemory(
     broken: `to serve its members, ${shortage}`,
     isShort: true,
   });
-  const unreadable = explainShortage(estimateCatalog(header.ownerCount));
-  if (unreadable !== null) return refuse(unreadable);
+  const readShortage = explainShortage(estimateCatalog(header.ownerCount));
+  if (readShortage !== null) return refuse(readShortage);
 
   const catalog = readCatalog(header.apex.slice(), readZoneRRsets(views, header));
   if ("broken" in catalog) return catalog;
@@ -398,6 +407,7 @@ function assignMembers(tracker: CatalogState): boolean {
   tracker.unsaved = true;
 
   // A member that is reset has to leave the table first. `handedOn` turns the `false` into true.
+  // The saved copies of reset and removed members are deleted there too.
   for (const zone of reset) leaving.set(zone, false);
   for (const zone of removed) leaving.delete(zone);
   for (const zone of [...reset, ...removed]) forgotten.add(zone);
@@ -418,9 +428,9 @@ function assignMembers(tracker: CatalogState): boolean {
  */
 function restoreResetMembers({ leaving }: CatalogState, views: TableViews, root: number): boolean {
   let hasRestored = false;
-  for (const [zone, isAnnounced] of leaving) {
+  for (const [zone, isOutOfConfiguration] of leaving) {
     // A header offset of 0 means that the zone has left the table.
-    if (!isAnnounced || findZoneHeader(views, root, nameFromText(zone)!) !== 0) continue;
+    if (!isOutOfConfiguration || findZoneHeader(views, root, nameFromText(zone)!) !== 0) continue;
     leaving.delete(zone);
     hasRestored = true;
   }

@@ -2,7 +2,8 @@
 /**
  * Limits the "outside" endpoints, which come from discovery sources and host name lookups, to what
  * the table and the signer can take. So a source that grows too much never causes a table or a
- * configuration to be refused.
+ * configuration to be refused. The "origin" of such an endpoint (`from`) is its source, or the
+ * configured endpoint whose host name gave its address.
  *
  * The newest endpoints of the largest sources are left out. So the endpoints in service stay, and a
  * small source can still replace its endpoints while another one grows without bound.
@@ -27,6 +28,7 @@ export interface Cut {
   /** The origin: a discovery source, or the endpoint whose host name was looked up. */
   readonly from: NonNullable<Endpoint["from"]>;
   readonly count: number;
+  /** The limit that was exceeded, in words for the operator. */
   readonly why: string;
 }
 
@@ -65,8 +67,8 @@ export function createLimiter(): <S extends DesiredState>(state: S, limits: Limi
     const excess = pools.reduce((sum, { endpoints }) => sum + endpoints.length, 0) - endpointsMax;
     if (excess > 0) {
       const why = `a configuration has at most ${endpointsMax} endpoints`;
-      const queue = rankOutsideEndpoints(pools);
-      pools = removeEndpoints(pools, queue.slice(-excess), why, cuts);
+      const ranking = rankOutsideEndpoints(pools);
+      pools = removeEndpoints(pools, ranking.slice(-excess), why, cuts);
     }
 
     // Second limit: the number of signatures. Only the pools that signed zones use lose endpoints.
@@ -75,13 +77,13 @@ export function createLimiter(): <S extends DesiredState>(state: S, limits: Limi
     if (zones.length > 0 && countSignatures(pools) > variantsMax) {
       const why = `signed names would need more than ${variantsMax} signatures (node.signing.variantsMax)`;
       const signedPoolIds = findReachablePools(zones, state);
-      const queue = rankOutsideEndpoints(pools.filter(({ id }) => signedPoolIds.has(id)));
+      const ranking = rankOutsideEndpoints(pools.filter(({ id }) => signedPoolIds.has(id)));
       const fits = (kept: number) =>
-        countSignatures(removeEndpoints(pools, queue.slice(kept))) <= variantsMax;
+        countSignatures(removeEndpoints(pools, ranking.slice(kept))) <= variantsMax;
       // If the configured endpoints alone are too many, leaving out discovered ones does not help.
       if (fits(0)) {
-        const keptCount = findLargestFitting(fits, queue.length);
-        pools = removeEndpoints(pools, queue.slice(keptCount), why, cuts);
+        const keptCount = findLargestFitting(fits, ranking.length);
+        pools = removeEndpoints(pools, ranking.slice(keptCount), why, cuts);
       }
     }
 
@@ -134,7 +136,7 @@ function findReachablePools(
   );
 }
 
-interface Queued {
+interface OutsideEndpoint {
   readonly pool: string;
   readonly endpoint: Endpoint;
   readonly from: Cut["from"];
@@ -147,12 +149,13 @@ interface Queued {
 
 /**
  * Orders the outside endpoints by their right to stay: the oldest of each origin, then the second
- * oldest, and so on. The addresses of a discovered host count towards that host's source.
+ * oldest, and so on. Sources with a1, a2, a3 and with b1 give a1, b1, a2, a3, so the larger source
+ * loses its newest first. The addresses of a discovered host count towards that host's source.
  */
-function rankOutsideEndpoints(pools: readonly Pool[]): readonly Queued[] {
+function rankOutsideEndpoints(pools: readonly Pool[]): readonly OutsideEndpoint[] {
   const ranked = pools.flatMap(({ id: pool, endpoints }) => {
     const origins = new Map(endpoints.map(({ id, from }) => [id, from]));
-    const queued = endpoints.flatMap((endpoint): Queued[] => {
+    const outsideEndpoints = endpoints.flatMap((endpoint): OutsideEndpoint[] => {
       if (endpoint.from === undefined) return [];
       // An address names its host endpoint as origin. If that host comes from a source itself, the
       // source is taken.
@@ -162,7 +165,7 @@ function rankOutsideEndpoints(pools: readonly Pool[]): readonly Queued[] {
       return [{ pool, endpoint, from: { source: from.source }, sinceMs: from.sinceMs ?? 0 }];
     });
 
-    return [...Map.groupBy(queued, originText).values()].flatMap((ofOrigin) =>
+    return [...Map.groupBy(outsideEndpoints, originText).values()].flatMap((ofOrigin) =>
       ofOrigin
         .sort((a, b) => a.sinceMs - b.sinceMs || compareByCodeUnits(a.endpoint.id, b.endpoint.id))
         .map((entry, rank) => ({ entry, rank })),
@@ -172,7 +175,7 @@ function rankOutsideEndpoints(pools: readonly Pool[]): readonly Queued[] {
 }
 
 /** A key for the origin. The colon keeps a source apart from an endpoint of the same name. */
-const originText = ({ from }: Queued): string =>
+const originText = ({ from }: OutsideEndpoint): string =>
   "source" in from ? `${from.source}:` : from.endpoint;
 
 /**
@@ -181,7 +184,7 @@ const originText = ({ from }: Queued): string =>
  */
 function removeEndpoints(
   pools: readonly Pool[],
-  leftOut: readonly Queued[],
+  leftOut: readonly OutsideEndpoint[],
   why = "",
   cuts: Cut[] = [],
 ) {

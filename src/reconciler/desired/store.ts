@@ -2,7 +2,9 @@
 /**
  * The control thread's access to the store, the database of all changes made at run time. It passes
  * changed rows to the services, reports up to which version they are served, and commits the
- * services' own changes. A lag is a change that is stored but not served yet.
+ * services' own changes. The transfer thread does the writing. Rows are grouped in scopes, such as
+ * one for each zone. The "head" of the store has its version, and `resets`, which counts how often
+ * it was replaced by a copy. A lag is a change that is stored but not served yet.
  *
  * Invariant
  *   one-way-in  Services get the rows from the database file, not from the writer. So a change of this server, one
@@ -20,7 +22,10 @@ import type { Joining } from "./joining.ts";
 import type { ControlTransfer } from "./transfer.ts";
 import { JOINING } from "./unserved-text.ts";
 
-/** Rows that were written, in order; null if any row may have changed, as after a copy. */
+/**
+ * Rows that were written, in order; null if any row may have changed, as after the store was
+ * replaced by a copy.
+ */
 export type StoreChanges = readonly Row[] | null;
 
 /** Implemented by a service that keeps rows in the store. The service reads them by itself when it is created. */
@@ -32,7 +37,10 @@ export interface StoreUser {
 }
 
 export type Committed<T> =
-  /** `unserved` is empty if every server and follower serves it. */
+  /**
+   * `unserved` is empty if every server serves the change. `counters` has the new values of the
+   * counters that it has incremented.
+   */
   | {
       readonly kind: "done";
       readonly version: number;
@@ -47,7 +55,10 @@ export type Committed<T> =
    */
   | { readonly kind: "unavailable"; readonly reason: string };
 
-/** The result of `prepare`: a transaction without its base, or any other result, such as a refusal. */
+/**
+ * The result of `prepare`: a transaction, or any other result, such as a refusal. `commit` adds the
+ * transaction's base, the version of the store that it was prepared against.
+ */
 export type Prepared<T> =
   /** `awaits`: scopes to wait for besides those that it writes. */
   | { readonly transaction: Omit<Transaction, "base">; readonly awaits?: readonly string[] }
@@ -114,15 +125,17 @@ export function createControlStore(options: ControlStoreOptions): ControlStore {
   };
 
   // No store has -1 resets, so after a failure here the services read everything again.
-  let seen = tryReading(reader.head) ?? { ...EMPTY_HEAD, resets: -1 };
+  let seenHead = tryReading(reader.head) ?? { ...EMPTY_HEAD, resets: -1 };
   // The last report as JSON, so that an equal one is not sent again.
   let reported = "";
 
   const report: ControlStore["report"] = (again = false) => {
     if (!options.isServing()) return;
 
+    // While changes are held, the server reports version 0: it serves nothing of the cluster's
+    // store yet.
     const progress = {
-      version: joining?.isHolding() ? 0 : seen.version,
+      version: joining?.isHolding() ? 0 : seenHead.version,
       lagging: services.storeLags(),
     };
     const text = JSON.stringify(progress);
@@ -130,19 +143,20 @@ export function createControlStore(options: ControlStoreOptions): ControlStore {
     reported = text;
   };
 
-  // Reads the rows that are new since `seen`, and passes them to the services. `changes` is null if
-  // any row may have changed.
+  // Reads the rows that are new since `seenHead`, and passes them to the services. `changes` is
+  // null if any row may have changed.
   const passChanges = (): void => {
     if (joining?.isHolding()) return;
 
     const wasUnreadable = trouble !== "";
-    const news = tryReading(() => readChanges(reader, seen));
+    const news = tryReading(() => readChanges(reader, seenHead));
     if (news === null) return;
-    // The cluster has replaced the store, and the server's own rows are not merged into it yet.
-    // `holds` begins the hold if one is needed; `false` means that the change is no revision.
+    // The cluster may have replaced the store before this server's own rows are merged into it.
+    // `holds` then begins a hold, and returns true. Its argument `false` means that this is a
+    // change of the store, not of the files.
     if (news.changes === null && joining?.holds(false)) return;
 
-    seen = news.head;
+    seenHead = news.head;
     // The services' own reads may have failed too, so they read everything again.
     if (wasUnreadable) services.onStore(null);
     else if (news.changes?.length !== 0) services.onStore(news.changes);
@@ -153,17 +167,20 @@ export function createControlStore(options: ControlStoreOptions): ControlStore {
     report();
   };
 
-  /** Returns the version that the services know afterwards. Throws if no change can be made now. */
+  /**
+   * Polls the store, and returns the version that the services then have. Throws if no change can
+   * be made now.
+   */
   const catchUp = (): number => {
     poll();
     if (trouble !== "") throw new Error(`the store cannot be read: ${trouble}`);
     if (joining?.isHolding()) throw new Error(JOINING);
-    return seen.version;
+    return seenHead.version;
   };
 
   return {
     reader,
-    head: () => seen,
+    head: () => seenHead,
     trouble: () => trouble,
     commit: (prepare) =>
       commit(options.transfer(), prepare, catchUp).catch((error) => ({
@@ -191,8 +208,9 @@ export function delayShortLivedLags(send: (progress: Progress) => void): typeof 
 
   return (progress) => {
     latest = progress;
-    // The report goes out at once if it has no lags, or only lags with a reason. Those are
-    // failures, and will not pass by themselves.
+    // The report goes out at once if it has no lags, or only lags with a reason: those are
+    // failures, and will not pass by themselves. Otherwise it waits for PASSING_MS and one more
+    // turn of the event loop, unless a later report is sent first.
     if (progress.lagging.every(({ reason }) => reason !== undefined)) flush();
     else timer ??= setTimeout(() => setImmediate(() => timer && flush()), PASSING_MS).unref();
   };
@@ -208,7 +226,8 @@ function readChanges(
 ): { readonly head: LocalHead; readonly changes: StoreChanges } {
   const head = reader.head();
   const wasReplaced = head.resets !== seen.resets;
-  // Deleted rows are kept only up to the horizon, so older deletions would be missed.
+  // The store forgets deletions that are older than its horizon, so a reader that is further behind
+  // would miss them.
   const isTooOld = seen.version < horizonOf(head.version);
   if (wasReplaced || isTooOld) return { head, changes: null };
 

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Adds the TSIG keys that were made by API to those of the configuration, before the zones that name them.
+ * Adds the TSIG keys that were made by API to those of the configuration files. This happens before
+ * the zones of the API are added, since those may name the keys.
  *
  * Invariants
- *   T1  A key of the files hides a stored key of the same name or id, unless it has `fromApi`. So
- *       the API cannot replace a secret of the operator.
+ *   T1  A key of the files hides a stored key of the same name or id. So the API cannot replace a
+ *       secret of the operator. The exception is a key that the files mark with `fromApi`: it takes
+ *       the secret of the stored one.
  *   T2  A store that cannot be read changes no key.
  */
 import { hash } from "node:crypto";
@@ -47,14 +49,14 @@ function mergeKeys(state: DesiredState, stored: readonly TsigKey[]): DesiredStat
   if (stored.length === 0) return state;
 
   const unmatched = new Map(stored.map((key) => [key.name, key]));
-  const ofFiles = state.keys.map((key) => {
+  const fileKeys = state.keys.map((key) => {
     const row = unmatched.get(key.name);
     unmatched.delete(key.name);
     return key.isFromApi && row ? { ...key, algorithm: row.algorithm, secret: row.secret } : key;
   });
 
-  const ids = new Set(ofFiles.map(({ id }) => id));
-  const keys = [...ofFiles, ...unmatched.values().filter(({ id }) => !ids.has(id))];
+  const ids = new Set(fileKeys.map(({ id }) => id));
+  const keys = [...fileKeys, ...unmatched.values().filter(({ id }) => !ids.has(id))];
   return { ...state, keys: keys.sort((a, b) => (a.id < b.id ? -1 : 1)) };
 }
 
@@ -62,6 +64,8 @@ function mergeKeys(state: DesiredState, stored: readonly TsigKey[]): DesiredStat
 export function withStoredKeys(zones: StoredZones, reader: () => StoreReader): StoredZones {
   let stored: readonly TsigKey[] = [];
   let isRead = false;
+  // Adds the stored keys. It is replaced when they change, and until then gives the same object for
+  // the same state.
   let addKeys = (state: DesiredState): DesiredState => state;
   /** Reads the stored keys. Returns true if they have changed. */
   const reloadKeys = (): boolean => {
@@ -85,10 +89,16 @@ export function withStoredKeys(zones: StoredZones, reader: () => StoreReader): S
       if (!isRead) reloadKeys();
       return zones.extend(addKeys(state));
     },
+    /**
+     * Takes changed rows of the store, or null if any may have changed. Returns true if keys or
+     * zones have changed.
+     */
     take(changes) {
       const isDue = !isRead || (changes?.some(({ scope }) => scope === TSIG_SCOPE) ?? true);
+      // The array makes both calls run, which `||` would not.
       return [isDue && reloadKeys(), zones.take(changes)].includes(true);
     },
+    /** These three look at other files than those in force, which need the keys too. */
     stage: (files) => zones.stage(files && addKeys(files)),
     preview: (next) => zones.preview(addKeys(next)),
     brokenBy: (next) => zones.brokenBy(addKeys(next)),

@@ -14,6 +14,7 @@ import type { FindLookup } from "../../steering/discovery/types.ts";
 import type { PlainState } from "../../steering/resource/types.ts";
 import { createLimiter } from "./outside-limits.ts";
 
+/** The most lookups that the warning names. */
 const NAMED_MAX = 5;
 
 /**
@@ -49,7 +50,8 @@ export function addStoredLookups(
   const unknown = new Set<string>();
   const expanded = expandPools(state, (lookup) => {
     const result = find(lookup);
-    // A CNAME target is answered without its addresses, so its lookup is not missed.
+    // The lookup of a CNAME target does not count as missing, because answers do not need its
+    // addresses.
     if (result === null && !isOnlyProbed(state, lookup))
       unknown.add(lookupKeyToText(lookupKey(lookup)));
     return result;
@@ -74,6 +76,10 @@ export function pickLookupWarnings(faults: readonly Fault[]): { readonly warning
     : { warnings: [...new Set(missing.map(({ detail }) => detail))] };
 }
 
+/**
+ * For each state: the CNAME targets of its endpoints that are not also the host name of an
+ * endpoint.
+ */
 const targetNames = new WeakMap<PlainState, ReadonlySet<string | null>>();
 
 /**

@@ -2,7 +2,7 @@
 /**
  * Applies the zones and steering resources of the store to a configuration, for commands that run
  * without a server. An export is a configuration that was written with the changes of the API in
- * it.
+ * it, and exports are numbered. `loaded` has the configuration files as they were read.
  */
 
 import { dirname, resolve } from "node:path";
@@ -90,26 +90,28 @@ export function readStoredConfiguration(
 
   // These are the changes of steering by API, as they apply to these files.
   const overrides = createOverridesAfterExport(() => reader)(readOverrides(reader), state);
-  // `taken` lists the exports that have taken a change up.
+  // The `taken` of a change lists the exports that contain it. The result is the highest export
+  // number that any change or zone knows.
   const lastExport = overrides.rows
     .values()
     .flatMap(({ taken = [] }) => taken)
     .reduce((last, exported) => Math.max(last, exported.exportNumber), zones.lastExport());
 
-  const ofZones = {
+  const zoneFacts = {
     lastExport: Math.max(lastExport, state.exportNumber ?? 0),
     settingsOf,
     exportedOf: (apex: string) => zones.rowOf(apex)?.exported,
     deleted: loaded.state.zones
       .map(apexOf)
       .filter((apex) => isDeleted(loaded.state, zones.rowOf(apex))),
+    /** A row is "unsettled" if these files change it and that has not been written to the store. */
     overridden: [...zones.unsettled.keys()].flatMap(zones.overriddenOf),
   };
 
-  if (overrides.rows.size === 0) return { state, merged: null, ...ofZones };
+  if (overrides.rows.size === 0) return { state, merged: null, ...zoneFacts };
   const context = createCombineContext(configFile, () => node);
   const merged = mergeSteering(viewOfFiles(state), overrides, revision, context);
-  return { state: plainState(withCombined(state, merged)), merged, ...ofZones };
+  return { state: plainState(withCombined(state, merged)), merged, ...zoneFacts };
 }
 
 /**

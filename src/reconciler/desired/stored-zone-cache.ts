@@ -2,9 +2,11 @@
 /**
  * Holds the settings rows of all zones of the API in memory, and resolves each zone from its row
  * and the configuration files. stored-zones.ts keeps the cache for the files in force, and
- * stored-zone-preview.ts copies it for other files. An export is a configuration that was written
- * with the API's zones in it. A row is "unsettled" while a change of the files has yet to be
- * written to it.
+ * stored-zone-preview.ts copies it for other files. An export is a numbered configuration that was
+ * written with the API's zones in it. Once it is in force, those zones belong to the files, and
+ * `exported` in a row has the fields that the API has changed on top of them. `settings` in a row
+ * is null for a zone that does not belong to the API. A row is "unsettled" while a change of the
+ * files has yet to be written to it.
  */
 
 import { join } from "node:path";
@@ -46,8 +48,8 @@ export interface ZoneCache {
   /** By apex: the rows that must be rewritten because of the files, with their new contents. */
   readonly unsettled: Map<string, StoredZone>;
   /**
-   * By apex: the changes that were made after the export in the files, until their rows are
-   * settled.
+   * By apex: the zones that the API or an editor has changed after the export was written, until
+   * their rows are settled.
    */
   later: Map<string, LaterZone>;
   /** By apex: the error of a zone that refers to a key, remote or signing policy that the files lack. */
@@ -57,6 +59,7 @@ export interface ZoneCache {
 /** Below the state folder: the copies that the secondaries of the API have received. */
 export const COPIES_FOLDER = "zones/api";
 
+/** The row of a zone about which the store has nothing. */
 export const NO_ROW: StoredZone = { settings: null, attributes: {} };
 
 /**
@@ -88,8 +91,8 @@ const NO_STEERED_NAMES: Zone["steered"] = [];
 /**
  * Resolves the zone with this apex from the files and its row. Undefined if there is no such zone.
  * Also updates its entries in `unsettled` and `broken`. There are three results: the zone as the
- * files have it, that zone with the fields that the API has changed since its export, or a zone of
- * the API alone.
+ * files have it, that zone with the fields that the API has changed since its export, or a zone
+ * that only the API has.
  */
 export function resolveZone(cache: ZoneCache, files: DesiredState, apex: string): Zone | undefined {
   const stored = findRow(cache, files, apex);
@@ -99,15 +102,16 @@ export function resolveZone(cache: ZoneCache, files: DesiredState, apex: string)
   cache.broken.delete(apex);
   if (stored === undefined) return inFiles;
 
-  // `settleHome` brings the row up to date with these files. If it then differs from the store's,
-  // it is unsettled.
+  // `settleHome` updates the row's record of whether the zone belongs to the files or to the API.
+  // If the row then differs from that in the store, it is unsettled.
   const row = standIns.has(stored) ? stored : settleHome(files, apex, stored);
   const inStore = cache.rows.get(apex);
   if (row !== inStore && canonicalText(row) !== canonicalText(inStore))
     cache.unsettled.set(apex, row);
 
-  // The store is unreadable, and the table has the zone as private. The API may have made an
-  // exported zone private, so it keeps that `allowQuery` if the files have none.
+  // A substitute other than CLOSED_ROW means that the store is unreadable, and that the table has
+  // an `allowQuery` for the zone. The API may have set it, so the zone keeps it if the files have
+  // none.
   const wasPrivate = standIns.has(row) && row !== CLOSED_ROW;
   if (wasPrivate && inFiles !== undefined && inFiles.transfer.allowQuery === undefined)
     return withFields(inFiles, decodeOnce(cache, row.settings!, files), ["allowQuery"]);
@@ -152,7 +156,10 @@ export function findRow(
   return withChangesAfterExport(files, row ?? NO_ROW, later);
 }
 
-/** The settings that the API has given the zone. Null if all come from the files (files-own-settings). */
+/**
+ * The settings that the API has given the zone: all of them if the files lack the zone, and
+ * otherwise those in `exported`. Null if the API has changed none.
+ */
 export function findOwnSettings(
   files: DesiredState,
   apex: string,
@@ -182,8 +189,9 @@ export function findLaterZones(
       knowsOnlyEarlierExports,
     );
 
-    // These rows have not been written since the export, so an editor has made any difference. The
-    // editor has either taken the zone out, or changed a field that the API had changed.
+    // These rows have not been written since the export, so any difference comes from an edit of
+    // the exported files. The edit has either taken the zone out, or changed a field that the API
+    // had changed.
     for (const apex of listKeysInExport(reader(), files, ZONES_SCOPE, prefix)) {
       const row = rows.get(apex) ?? NO_ROW;
       const zone = findZoneByApex(files, apex);
@@ -194,8 +202,7 @@ export function findLaterZones(
     }
     return later;
   } catch {
-    // A store that cannot be read removes no zone (unreadable-keeps-zones). The error is logged
-    // where the rows are read.
+    // A store that cannot be read must remove no zone. The error is logged where the rows are read.
     return new Map();
   }
 }

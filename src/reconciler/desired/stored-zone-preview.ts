@@ -2,9 +2,12 @@
 /**
  * Predicts what other configuration files would do to the zones of the API: which zones would end,
  * and which settings would be overridden. This is used by reviews, and during a rollout, whose
- * files are called "staged". An export is a configuration that was written with the API's zones in
- * it. Files "adopt" a zone of the API when they come to name it. In the cache, `last.given` is the
- * files in force, and `last.state` what is served with them.
+ * files are called "staged" until their "promotion" brings them into force. An export is a
+ * configuration that was written with the API's zones in it. Files "adopt" a zone of the API when
+ * they come to name it. Each zone of the API has a row with its settings in the store. In the
+ * cache, `last.given` is the files in force, and `last.state` what is served with them. `later` has
+ * the zones that were changed after the export, and `unsettled` the rows that the files change and
+ * that are not rewritten yet.
  */
 
 import { sameValue } from "../../base/common/same-value.ts";
@@ -73,18 +76,21 @@ export const previewZone = (cache: ZoneCache, files: DesiredState, apex: string)
 /** Resolves the zones that the files `next` can affect, and lists what the API would lose. */
 export function previewZones(cache: ZoneCache, next: DesiredState): ZonesPreview {
   const { last } = cache;
-  const trial = copyForFiles(cache, next);
+  const nextCache = copyForFiles(cache, next);
   const isFromApiNow = (apex: string) => last && findZoneByApex(last.state, apex)?.isFromApi;
   const isAdopted = (apex: string) => findZoneByApex(next, apex) && isFromApiNow(apex);
   // The files in force have the zone, but it is not served, because the API has deleted it.
   const isDeletedNow = (apex: string) =>
     last && findZoneByApex(last.given, apex) && !findZoneByApex(last.state, apex);
 
-  // Files cannot change a zone that they have never had.
-  const rows = [...new Set([...cache.rows.keys(), ...trial.later.keys()])]
-    .map((apex) => [apex, findRow(trial, next, apex) ?? NO_ROW] as const)
+  // Only these rows can be affected: those of zones that some files have had (`hasFilePast`),
+  // unsettled ones, and those of zones that `next` adopts.
+  const rows = [...new Set([...cache.rows.keys(), ...nextCache.later.keys()])]
+    .map((apex) => [apex, findRow(nextCache, next, apex) ?? NO_ROW] as const)
     .filter(([apex, row]) => hasFilePast(row) || cache.unsettled.has(apex) || isAdopted(apex));
 
+  // Three kinds of loss are reported: a deletion that is undone, the settings of an adopted zone,
+  // and changes by API to a zone of the files.
   const overridden = rows.flatMap(([apex, row]) => {
     if (row.settings === null && isDeletedNow(apex) && zoneOfFiles(next, apex, row))
       return `the zone ${apex} was deleted by API, but these files bring it back`;
@@ -94,40 +100,45 @@ export function previewZones(cache: ZoneCache, next: DesiredState): ZonesPreview
   });
 
   const apexes = rows.map(([apex]) => apex);
-  const changes = resolveZones(trial, next, apexes);
+  const changes = resolveZones(nextCache, next, apexes);
   const ended = changes.removed.filter(isFromApiNow);
   const zones = withChanges(next.zones, changes, apexOf);
   const state = { ...next, zones };
 
-  const lines = new Set([...overridden, ...listLostToOtherExport(trial, next, state)]);
+  const lines = new Set([...overridden, ...listLostToOtherExport(nextCache, next, state)]);
   return { state, ended, overridden: [...lines] };
 }
 
 /**
  * Lists the settings that are lost because `files` are another export than that in force. `state`
- * is what would be served with `files`. An edit of the export in force loses nothing here, since it
- * was made with knowledge of what that export serves.
+ * is what would be served with `files`. An edit of the export in force loses nothing here, since
+ * its author knew what that export serves.
  */
 function listLostToOtherExport(
-  trial: ZoneCache,
+  nextCache: ZoneCache,
   files: DesiredState,
   state: DesiredState,
 ): string[] {
-  const { last } = trial;
+  const { last } = nextCache;
   if (last === null || isSameExport(last.given, files)) return [];
 
   try {
-    return [...readSettingsAtExport(trial.reader(), files)].flatMap(([apex, atExport]) => {
+    return [...readSettingsAtExport(nextCache.reader(), files)].flatMap(([apex, atExport]) => {
       const versions = {
         atExport,
         inForce: findZoneByApex(last.state, apex),
         next: findZoneByApex(state, apex),
       };
-      return listSettingsLostToExport(files, apex, findRow(trial, files, apex) ?? NO_ROW, versions);
+      return listSettingsLostToExport(
+        files,
+        apex,
+        findRow(nextCache, files, apex) ?? NO_ROW,
+        versions,
+      );
     });
   } catch {
-    // A store that cannot be read removes no zone (unreadable-keeps-zones). The error is logged
-    // where the rows are read.
+    // If the store cannot be read, no loss is reported. The error is logged where the rows are
+    // read.
     return [];
   }
 }
@@ -147,7 +158,10 @@ export function listOverriddenNow(cache: ZoneCache, apex: string): string[] {
   return [...new Set([...lines, ...listSettingsLostToExport(files, apex, row, versions)])];
 }
 
-/** One line for each setting of the API that these files override, also if they get the zone without an export. */
+/**
+ * One line for each setting of the API that these files override. That includes files which adopt
+ * the zone without being an export of it.
+ */
 function listOverridden(
   cache: ZoneCache,
   files: DesiredState,
@@ -155,8 +169,8 @@ function listOverridden(
   row: StoredZone,
 ): string[] {
   const lost = listSettingsLostByAdoption(files, apex, row);
-  // The author of the files has not seen the zone, unless they are an export that was written with
-  // its present row.
+  // The author of the files has not seen the zone, unless the files are an export that was written
+  // with its present row.
   const isUnseen =
     lost.length > 0 && !listKeysInExport(cache.reader(), files, ZONES_SCOPE, apex).includes(apex);
   return isUnseen ? lost : listOverriddenSettings(files, apex, row);
@@ -167,10 +181,15 @@ export interface ZoneRequest {
   /** Undefined for a new zone. */
   readonly before: Zone | undefined;
   readonly after: Zone;
+  /** The writes of its transaction. */
   readonly writes: readonly Write[];
 }
 
-/** One line for each part of a request that is lost when `staged` comes into force. */
+/**
+ * One line for each part of a request that is lost when `staged` comes into force. There are three
+ * cases: the request creates a zone whose name the staged files have from a deleted zone; the
+ * staged files remove the zone; or they set other values for its fields.
+ */
 export function listRolloutLosses(
   cache: ZoneCache,
   staged: DesiredState,
@@ -180,15 +199,19 @@ export function listRolloutLosses(
   const { apex } = after;
   const stagedZone = previewZone(cache, staged, apex);
 
-  // The revision has a zone of this name that the API has deleted. The new zone stays, and that one is ignored.
-  const isReplaced =
+  // If the staged files still have an earlier zone of this name, which the API has deleted, the new
+  // zone stays and theirs is ignored. That holds if their zone counts as deleted now, or will once
+  // the new row has inherited the deletion.
+  const isStagedZoneDeleted =
     !stagedZone ||
     isDeleted(staged, { settings: null, ...inheritZoneDeletion(cache.rows.get(apex)) });
-  if (!before && isReplaced && findZoneByApex(staged, apex)) return [ignoredZoneText(apex)];
+  if (!before && isStagedZoneDeleted && findZoneByApex(staged, apex))
+    return [ignoredZoneText(apex)];
 
   if (stagedZone === undefined)
     return before ? [lostToRolloutText(`removes the zone ${apex}`)] : [];
-  // A zone of the API can differ only by other `zoneDefaults`, which override nothing.
+  // The zone stays with the API. The staged files can change only its defaults (`zoneDefaults`),
+  // and those override nothing.
   if (stagedZone.isFromApi) return [];
 
   const fields = new Set([
@@ -199,9 +222,10 @@ export function listRolloutLosses(
 }
 
 /**
- * The fields of a request that the merge with `staged` drops when those files come into force
- * (their promotion). The served values cannot show them all: the staged files may have been edited
- * to the value that the API has set before, and that edit conflicts with the next change.
+ * Simulates the promotion with the request's row written, and returns the fields that lose their
+ * requested value. Comparing the zones would miss some. Example: the API has set a field to A, the
+ * staged files were edited to A too, and the request sets B. The zones agreed before the request,
+ * but that edit conflicts with it.
  */
 function listFieldsLostAtPromotion(
   cache: ZoneCache,
@@ -212,15 +236,17 @@ function listFieldsLostAtPromotion(
   const row = findWrittenZone(writes, apex);
   if (before === undefined || row === undefined) return [];
 
-  const trial = { ...copyForFiles(cache, staged, apex), rows: new Map([[apex, row]]) };
+  const stagedCache = { ...copyForFiles(cache, staged, apex), rows: new Map([[apex, row]]) };
 
-  // The history will show that this is the first change after the export, which has the settings that it replaces.
+  // If the staged files are an export of the present row, this request is the first change after
+  // it. The store will record that with the settings from before the request, so the simulation
+  // does too.
   if (listKeysInExport(cache.reader(), staged, ZONES_SCOPE, apex).includes(apex)) {
     const settings = reconstructApiSettings(cache.last!.given, before);
-    trial.later.set(apex, { settings, wasDeleted: false });
+    stagedCache.later.set(apex, { settings, wasDeleted: false });
   }
 
-  const promoted = resolveZone(trial, staged, apex);
+  const promoted = resolveZone(stagedCache, staged, apex);
   if (promoted === undefined || promoted.isFromApi) return [];
   // A field is lost if the request changes it, and the promoted zone does not have the requested
   // value.

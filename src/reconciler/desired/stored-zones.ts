@@ -2,8 +2,10 @@
 /**
  * Adds the zones that were created by API to those of the configuration. Each has a row in the
  * store with its settings. Its records are other rows (src/state/store/zone-rows.ts). This file
- * tracks the changes of the store and the files, and stored-zone-cache.ts resolves each zone and
- * explains the terms.
+ * tracks the changes of the store and the files, and stored-zone-cache.ts resolves each zone. An
+ * export is a numbered configuration that was written with the API's zones in it. A row is
+ * "settled" once the effect of the files has been written to it. A "copy" is the file in which a
+ * secondary saves its zone.
  *
  * Invariants
  *   files-own-settings  While the files name a zone, its settings are theirs. The API cannot create a zone that they
@@ -54,7 +56,10 @@ import {
 export interface StoredZones {
   /** `state` with these zones. Returns the same object as long as nothing changes. */
   extend(state: DesiredState): DesiredState;
-  /** Takes changes of the store, or reads it again after a failure. True if a row has changed. */
+  /**
+   * Takes changed rows of the store. It reads all rows again if `changes` is null, or after a
+   * failure. True if a row has changed.
+   */
   take(changes: StoreChanges): boolean;
   /** The row as it applies with the files in force. */
   rowOf(apex: string): StoredZone | undefined;
@@ -102,7 +107,10 @@ interface LiveCache extends ZoneCache, StoredZonesOptions {
   readonly unusedCopies: string[];
 }
 
-/** The parts of the files that the settings of any zone may depend on. */
+/**
+ * The parts of the files that the settings of any zone may depend on. `restores` is set after a
+ * rollback.
+ */
 const SHARED_PARTS = [
   "keys",
   "remotes",
@@ -158,8 +166,10 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
 function applyStoredZones(cache: LiveCache, files: DesiredState): DesiredState {
   if (cache.reading === "none") readAllRows(cache);
 
+  // `last` has the previous input (`given`) and result (`state`), and is null before the first.
   const { last, outdated } = cache;
-  // With another export, the zones that were changed after it have to be found again.
+  // `later` has the zones that were changed after the export in the files. With another export they
+  // have to be found again, and both the old and the new ones are outdated.
   if (!isSameExport(last?.given ?? {}, files)) {
     const before = cache.later;
     cache.later = findLaterZones(cache, files);
@@ -201,7 +211,7 @@ function takeChanges(cache: LiveCache, changes: StoreChanges): boolean {
   return hasChanged;
 }
 
-/** True if a row has changed. */
+/** Replaces the cached rows with those of the store. True if a row has changed. */
 function readAllRows(cache: LiveCache): boolean {
   const isFirst = cache.reading === "none";
   try {
@@ -220,8 +230,8 @@ function readAllRows(cache: LiveCache): boolean {
     cache.reading = "done";
     return hasChanged;
   } catch (error) {
-    // The known rows are kept, and at a start the served zones get substitutes
-    // (unreadable-keeps-zones).
+    // The known rows are kept. At a start there are none, so the served zones get substitute rows
+    // that allow no transfers or updates (unreadable-keeps-zones).
     if (cache.reading !== "failed") {
       cache.log.error({ reason: reasonOf(error) }, "the zones of the store cannot be read");
     }
@@ -246,7 +256,8 @@ function setRow(cache: LiveCache, apex: string, row: StoredZone | null): boolean
   else cache.rows.set(apex, row);
   cache.unsettled.delete(apex);
 
-  // Once the row is written beside the export, it needs no adjustment any more.
+  // `later` adjusts a row that does not reflect the export in the files yet. The entry is dropped
+  // if the new row needs no adjustment.
   if (cache.later.has(apex) && !findLaterZones(cache, cache.last!.given, apex).has(apex))
     cache.later.delete(apex);
   cache.outdated.add(apex);

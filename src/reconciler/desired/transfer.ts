@@ -2,7 +2,8 @@
 /**
  * The control thread's channel to the transfer thread, which does zone transfers and writes the
  * store. It sends that thread the wanted zones, each publication and requests, and sends the
- * current state again after that thread was restarted.
+ * current state again after that thread was restarted. A message to the transfer thread is an
+ * "order", and one from it a "report". The thread is started only when there is work for it.
  */
 import type { MessagePort } from "node:worker_threads";
 import type { Fault } from "../../base/common/faults.ts";
@@ -48,7 +49,10 @@ export interface ControlTransfer {
   ask(apex: string, action: TransferAction): void;
   /** Has the primaries of these zones queried, as after a NOTIFY. */
   wake(zones: NotifiedZones): void;
-  /** Resolves when the change is served, or refused. */
+  /**
+   * Has the transfer thread change the records of a zone. Resolves when the change is served, or
+   * refused.
+   */
   change(apex: string, change: ZoneChange): Promise<ChangeResult>;
   /**
    * Calls a method of the store in the transfer thread. Rejects with a reason that can be shown to
@@ -72,8 +76,8 @@ export interface TransferHandlers {
   /** Checks a received text that is to become the file of a zone. Null if there is no such zone. */
   check(apex: string, text: ReceivedText, value?: ReceivedValue): Promise<readonly Fault[]> | null;
   /**
-   * Returns the basis that a change of the zone can be prepared against, or the reason why there is
-   * none.
+   * Returns the basis of the zone (the file and the version of the store that it is served from),
+   * against which a change can be prepared. A string is the reason why there is none.
    */
   basisOf(apex: string): Promise<ZoneBasis | string>;
   /** Whether the table has the zone's current data, once the work in progress is published. */
@@ -92,8 +96,9 @@ const TIMEOUT = { ms: CHANGE_MS_MAX, error: `the transfer thread did not answer$
 const LOST = { value: null, error: `the transfer thread was restarted${MAYBE}` };
 
 /**
- * `wanted` returns null before the first configuration. `zones` returns the same zones as
- * configured, so that `wanted` need not be computed while there is no transfer thread.
+ * `wanted` returns all that the transfer thread needs to know, or null before the first
+ * configuration. `zones` is a cheaper way to get only the zones. It is used while there is no
+ * transfer thread, to see whether one is needed.
  */
 export function createControlTransfer(
   wanted: () => TransferWanted | null,
@@ -114,11 +119,11 @@ export function createControlTransfer(
 
   const post = (order: TransferOrder): void => link?.postMessage(order);
   /** Orders that wait for a transfer thread. Unlike the state, they are sent only once. */
-  const waiting: TransferOrder[] = [];
+  const queuedOrders: TransferOrder[] = [];
   const postOrQueue = (order: TransferOrder): void => {
     if (link !== null) post(order);
     else {
-      waiting.push(order);
+      queuedOrders.push(order);
       handlers.onNeeded();
     }
   };
@@ -128,7 +133,7 @@ export function createControlTransfer(
    */
   let sent: TransferWanted | null = null;
   const filterTransferZones = createFilter<TransferZone>(apexOf, (zone) => needsTransfer([zone]));
-  const orders = {
+  const stateSenders = {
     configured: () => {
       // Without a thread nothing is sent. One is requested if any zone needs it.
       if (link === null) {
@@ -145,7 +150,7 @@ export function createControlTransfer(
   };
 
   return {
-    ...orders,
+    ...stateSenders,
     connect(port) {
       // A new channel means that the old thread is gone, and will not reply.
       if (link !== null) pending.settleAll(LOST);
@@ -154,10 +159,10 @@ export function createControlTransfer(
       sent = null;
 
       port.on("message", (report: TransferReport) => void receive(port, report));
-      orders.configured();
-      orders.published();
+      stateSenders.configured();
+      stateSenders.published();
       if (progress !== null) post(progress);
-      for (const order of waiting.splice(0)) post(order);
+      for (const order of queuedOrders.splice(0)) post(order);
     },
     forget: (files) => postOrQueue({ kind: "forget", files }),
     ask: (apex, action) => postOrQueue({ kind: "zone", apex, action }),
@@ -203,7 +208,10 @@ async function handleTransferReport(
   port.postMessage({ kind: "checked", id, faults } satisfies TransferOrder);
 }
 
-/** If more zones differ, and more than half of them, all are sent. */
+/**
+ * Up to this many changed zones are always sent as a difference, and more if they are at most half
+ * of all zones.
+ */
 const CHANGED_ZONES_MAX = 256;
 
 /**
@@ -216,7 +224,8 @@ function createUpdateOrder(sent: TransferWanted | null, wanted: TransferWanted):
     wanted: { ...wanted, zones: [...wanted.zones] },
   });
 
-  // The short message can carry only zones and ALIAS records.
+  // The short message can carry only zones and the addresses of ALIAS records. A new thread (`sent`
+  // is null) gets everything.
   if (sent?.keys !== wanted.keys || sent.remotes !== wanted.remotes) return createFullOrder();
   if (sent.resolvers !== wanted.resolvers) return createFullOrder();
 
@@ -226,8 +235,8 @@ function createUpdateOrder(sent: TransferWanted | null, wanted: TransferWanted):
   const aliases = sent.aliases === wanted.aliases ? {} : { aliases: wanted.aliases ?? new Map() };
   if (!isFew) return createFullOrder();
 
-  // Only the changed pages of steered names are sent, so that one more name does not cost a copy of
-  // all others.
+  // A long list of steered names is packed into pages. Only the changed pages are sent, in `names`,
+  // so that one more name does not cost a copy of all others.
   const names = new Map<string, SentPages<Steering>>();
   const put = changes.put.map((zone) => {
     const { steeredNames = [], ...rest } = zone;

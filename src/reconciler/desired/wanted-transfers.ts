@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Derives from the configuration what the transfer thread needs: keys with their secrets, other
- * servers, the access rules of each zone, and flattened records. Those are the plain records that
- * replace steered names in a transfer to a secondary that cannot steer.
+ * servers (remotes), the access rules of each zone, and flattened records. Those are the plain
+ * records that replace steered names in a transfer to a secondary that cannot steer. `orders` has
+ * the states that operators have forced on endpoints, pools and POPs, such as drains. Flattened
+ * records follow them. Each ALIAS record is answered by generated ("hidden") policies.
  */
 
 import { aliasOf, isHidden } from "../../base/common/alias-id.ts";
@@ -32,8 +34,7 @@ import { listOrders, type Orders } from "../../steering/rules/orders.ts";
 
 /**
  * Builds the whole description for the transfer thread. `keys` are the state's keys with their
- * secrets, from the keyring. `orders` has the forced states, such as drains, that flattened records
- * follow.
+ * secrets, from the keyring. `resolvers` is passed on as it is.
  */
 export function buildTransferWanted(
   state: DesiredState,
@@ -110,14 +111,14 @@ export function createTransferWantedCache(): typeof buildTransferWanted {
   return (state, keys, resolvers = [], orders = listOrders(state.pops)) => {
     const flattenedZones = filterFlattened(state.zones);
     // The last result can be updated only if keys and resolvers are the same.
-    const isAlike =
+    const hasSameKeysAndResolvers =
       sameValue(before?.wanted.keys, keys) &&
       sameValue(before?.wanted.absentKeys ?? [], listAbsentKeys(state, keys)) &&
       sameValue(before?.wanted.resolvers ?? [], resolvers);
-    const kept = isAlike ? before : null;
+    const reusable = hasSameKeysAndResolvers ? before : null;
 
     let wanted =
-      (kept && updateWanted(kept, state, orders, flattenedZones)) ??
+      (reusable && updateWanted(reusable, state, orders, flattenedZones)) ??
       buildTransferWanted(state, keys, resolvers, orders);
 
     const aliases = listTransferredAliases(state, orders);
@@ -149,6 +150,7 @@ export function listTransferredAliases(state: DesiredState, orders: Orders): Ali
   const entries = policies.flatMap(({ id }) => {
     const type = aliasOf(id)?.type;
     if (type === undefined) return [];
+    // `listSent` gives the endpoints that a transfer sends for a type.
     const { listSent, ttlSecs: ttl } = createFlattenedChoice({ pools, orders }, byId, id);
     const addresses = new Set(
       listSent(type).flatMap(({ v4, v6 }) => (type === "A" ? v4 : v6) ?? []),
@@ -192,7 +194,8 @@ export function listReflattenedZones(before: DesiredState, after: DesiredState):
   });
 
   const apexes = new Set([...old!.keys(), ...current!.keys()]);
-  // A name that differs counts only if it has records before or after.
+  // A difference is [name, records before, records after]. It counts only if the name has records
+  // on one side.
   return [...apexes].filter((apex) =>
     differences(old!.get(apex) ?? [], current!.get(apex) ?? []).some(
       ([, oldRecords, newRecords]) => oldRecords?.length || newRecords?.length,
@@ -205,17 +208,21 @@ export function listReflattenedZones(before: DesiredState, after: DesiredState):
  * change.
  */
 export function listZonesToResend(before: DesiredState, after: DesiredState): string[] {
-  const isSent = (state: DesiredState, apex: string): boolean =>
+  const allowsTransfers = (state: DesiredState, apex: string): boolean =>
     (findZoneByApex(state, apex)?.transfer.allowTransfer.length ?? 0) > 0;
   const apexes = listReflattenedZones(before, after).filter(
-    (apex) => isSent(before, apex) && isSent(after, apex),
+    (apex) => allowsTransfers(before, apex) && allowsTransfers(after, apex),
   );
   if (apexes.length === 0) return [];
 
   // A drain raises the serial of a primary zone by itself (src/features/alias/serials.ts). So a
   // primary is listed only if it also differs without the drains.
-  const edited = new Set(listReflattenedZones(withoutDrains(before), withoutDrains(after)));
-  return apexes.filter((apex) => edited.has(apex) || !isPrimary(findZoneByApex(after, apex)!));
+  const changedApartFromDrains = new Set(
+    listReflattenedZones(withoutDrains(before), withoutDrains(after)),
+  );
+  return apexes.filter(
+    (apex) => changedApartFromDrains.has(apex) || !isPrimary(findZoneByApex(after, apex)!),
+  );
 }
 
 function withoutDrains(state: DesiredState): DesiredState {
