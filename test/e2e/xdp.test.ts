@@ -189,6 +189,8 @@ for (const mode of ["native", "generic"]) {
     other.site.write("corp.zone", zoneText(1, "host A 192.0.2.90"));
     const ask = await startClient(t, net);
     await until("the program is there", async () => (await server.status()).xdp !== null);
+    for (const { status } of [server, other])
+      await until("the server is ready", async () => (await status()).ready.ok);
     const before = (await server.status()).xdp!;
     const [only, ...more] = before.interfaces;
     assert.deepEqual([only!.name, only!.refusal, more], [xdp.interfaces[0], null, []]);
