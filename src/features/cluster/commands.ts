@@ -2,8 +2,9 @@
 /**
  * Declares the commands for clusters, which are servers that share one configuration: `apply`,
  * `rollback`, `rollout`, `revision`, `history`, `diff` and `fleet`. A revision is one numbered
- * version of the shared configuration and its zone files. The handlers are in run.ts and
- * run-rollout.ts.
+ * version of the shared configuration and its zone files. It is "in force" when all clients get it.
+ * A rollout gives it to a growing share of the clients first, while guards (checks of probes,
+ * errors and load) watch for harm. The handlers are in run.ts and run-rollout.ts.
  */
 
 import { isStagedId } from "../../base/common/staged-id.ts";
@@ -51,6 +52,7 @@ const force: OptionRow = {
   doc: "Proceed even if names lose addresses, or resources made by API would break.",
 };
 
+/** `must` builds the check of an argument from a test, and the message for a text that fails it. */
 const numberCheck = must(
   (text) => /^(0|[1-9]\d{0,8})$/.test(text),
   "It must be the number of a revision, or 0.",
@@ -66,10 +68,10 @@ const revisionCheck = must(
   "It must be the number of a revision.",
 );
 /**
- * The name of a server has the syntax of an id without a scope such as `pop:`. It must not look
- * like the id of a resource in a staged revision.
+ * The name of a server has the syntax of an id without a scope such as `pop:`. It must also lack
+ * the mark that the resources of a staged revision get in their ids.
  */
-const memberCheck = must(
+const serverNameCheck = must(
   (text) => parseSubject(text)?.scope === null && !isStagedId(text),
   "It is not the name of a server.",
 );
@@ -89,6 +91,10 @@ type ClusterCall = Call<ClusterOptions, ClusterActions>;
 const reasonsForRefusal =
   "the configuration has an error, names would lose addresses (with --keep-addresses or --staged), resources of the API would break, someone else changed it first, or no majority of the servers can be reached";
 
+/**
+ * A verb is one command. Its `negative` says when it exits with 1. `ofServer` are the options that
+ * choose the server, and `withServer` finds that server for a handler.
+ */
 const verbs: readonly Verb<ClusterActions>[] = [
   {
     name: "apply",
@@ -285,7 +291,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
       {
         name: "member",
         required: true,
-        check: memberCheck,
+        check: serverNameCheck,
         doc: "Name of the server, its `node.name`.",
       },
       {
@@ -305,7 +311,9 @@ const verbs: readonly Verb<ClusterActions>[] = [
     name: "fleet remove",
     summary: "remove a server from the cluster",
     doc: "The server keeps answering with its last revision, but gets no more changes.",
-    arguments: [{ name: "member", required: true, check: memberCheck, doc: "Name of the server." }],
+    arguments: [
+      { name: "member", required: true, check: serverNameCheck, doc: "Name of the server." },
+    ],
     options: ofServer,
     negative: "there is no such server, or the others would not be a majority without it",
     examples: [{ line: "azimuth fleet remove ns2", doc: "continue without ns2" }],
@@ -314,6 +322,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
   },
 ];
 
+/** `withActions` gives the handlers their functions for I/O, `ownActions`. */
 export const commands: Commands = { heading: "Cluster", verbs: withActions(ownActions, verbs) };
 
 /**
@@ -326,6 +335,7 @@ async function runApplyCommand(call: ClusterCall): Promise<Outcome> {
   const chosen = chooseConfig(terminal, args[0] ?? options.config, undefined);
   if ("error" in chosen) return { misuse: chosen.error };
 
+  // Undefined without --staged. `misuse` is the message for a wrong command line.
   const staged = parseStagesRequest(options);
   if (staged !== undefined && "misuse" in staged) return staged;
   if (options.markdown && options.json) return { misuse: "choose either --markdown or --json" };
@@ -342,7 +352,8 @@ async function runRevisionCommand(call: ClusterCall): Promise<Outcome> {
 }
 
 /**
- * Reads the options of a staged rollout. Returns undefined if all clients get the change at once.
+ * Reads the options of a staged rollout. Returns undefined if all clients get the change at once,
+ * and `misuse` for options of stages without --staged.
  */
 function parseStagesRequest({
   staged,

@@ -12,6 +12,7 @@ import { assessRevisionProgress } from "../../state/revision/progress.ts";
 /** The most rows that are shown. JSON output has all. */
 const SHOWN_MAX = 40;
 
+/** A server that has loaded a revision but refuses some of it is shown as "7, in part". */
 export function formatRevisionCell(
   server: Parameters<typeof findPartialRevision>[0],
   latest: number,
@@ -37,21 +38,19 @@ export function formatFollowers(
     follower.reasons.length === 0 &&
     (follower.differs ?? []).length === 0;
   const sorted = followers.toSorted((a, b) => Number(isHealthy(a)) - Number(isHealthy(b)));
+  // The columns for the store, which has the changes made at run time, appear only if it is used.
   const hasStore = followers.some(({ store }) => (store?.version ?? 0) > 0);
 
-  const rows = sorted
-    .slice(0, SHOWN_MAX)
-    .map((follower): Cell[] => [
-      cell(follower.name),
-      cell(follower.follows),
-      formatRevisionCell(follower, revision),
-      cell(timeText(follower.since)),
-      cell(follower.generation),
-      ...(hasStore
-        ? [cell(follower.store?.version ?? ""), cell(follower.store?.digest ?? "")]
-        : []),
-      cell(follower.reasons.join("; "), "bad"),
-    ]);
+  const rows = sorted.slice(0, SHOWN_MAX).map((follower): Cell[] => [
+    cell(follower.name),
+    cell(follower.follows),
+    formatRevisionCell(follower, revision),
+    cell(timeText(follower.since)),
+    /** The generation shows which version of the cluster's health data the follower has. */
+    cell(follower.generation),
+    ...(hasStore ? [cell(follower.store?.version ?? ""), cell(follower.store?.digest ?? "")] : []),
+    cell(follower.reasons.join("; "), "bad"),
+  ]);
   const columns = [
     { heading: "SERVER" },
     { heading: "FOLLOWS" },
@@ -63,6 +62,7 @@ export function formatFollowers(
   ];
 
   const rest = followers.length - rows.length;
+  // `rest` counts the followers that are not shown.
   const servingCount = followers.filter(
     (follower) => assessRevisionProgress(follower, revision) === "serves",
   ).length;
@@ -74,7 +74,10 @@ export function formatFollowers(
   return `\n${tableText(columns, rows, colour)}${more}${summary}`;
 }
 
-/** Formats the status of this server, if it is a follower itself. */
+/**
+ * Formats the status of this server, if it is a follower itself. `revision` is the latest that it
+ * has received, and `inForce` the one that it serves completely.
+ */
 export function formatFollowerStatus(
   name: string,
   { server, generation, ageSecs, doubted, refused, inForce }: FollowingDocument,

@@ -111,6 +111,7 @@ export const historyRoutes: readonly RouteRow[] = [
   route({
     id: "rollBack",
     needsMember: true,
+    /** The handler sets and checks the ETag itself. */
     tagOf: "own",
     method: "POST",
     role: "admin",
@@ -135,8 +136,8 @@ export const historyRoutes: readonly RouteRow[] = [
 ];
 
 function replyMissingRevision(view: ControlView, revision: number | string): Reply {
+  // The servers that this one follows; "" unless it is a follower.
   const voters = view.follows().join(" or ");
-  // The hint is "" unless this server is a follower.
   const hint = voters && ` A follower has only the latest one: ask ${voters}.`;
   return problemReply(404, `There is no revision ${revision}, or it is not kept any more.${hint}`);
 }
@@ -184,7 +185,11 @@ function replyWithChanges(
   });
 }
 
-/** Finds what a rollback would do. A review that fails is reported in `doubts`, and does not stop the rollback. */
+/**
+ * Finds what a rollback would do. In the result, `overridden` lists the changes by API that the
+ * files replace, `broken` the findings that need `force`, and `losses` the names that lose
+ * addresses. A review that fails is reported in `doubts`, and does not stop the rollback.
+ */
 async function planRollback(
   view: ControlView,
   target: HistoryRow,
@@ -239,7 +244,8 @@ async function rollBack(
   const { revision, inForce, changedFiles, withdraws, broken } = plan;
   const cluster = view.get(service);
 
-  // An invalid If-Match gives a reply instead of a number.
+  // `base` is the revision that the caller expects to be in force. An invalid If-Match gives an
+  // error reply instead of a number.
   const base = parseBaseRevision(ifMatch) ?? inForce;
   if (typeof base !== "number") return base;
   if (base !== inForce) return replyWithChangeResult(base, { kind: "conflict", current: inForce });
@@ -256,6 +262,7 @@ async function rollBack(
     reason: rollbackReason(revision, body.reason),
   };
   if (withdraws !== null) {
+    // A move to 0 percent withdraws the revision.
     const move = { kind: "move", percent: 0, revision: withdraws.revision, ...origin } as const;
     const moved = await replyFromCluster(cluster, move, jsonReply);
     if (moved.status !== 200) return moved;
@@ -268,7 +275,7 @@ async function rollBack(
     };
   }
 
-  // The cluster thread looks up the list of files by `filesOf`.
+  // No files are sent. `filesOf` makes the cluster thread take those of that revision.
   const files = { files: [], contents: [], filesOf: revision };
   return replyFromCluster(cluster, { kind: "change", base, ...origin, ...files }, (result) =>
     replyWithChangeResult(base, result, listReviewWarnings(plan)),

@@ -32,6 +32,7 @@ export async function restoreKeptSecrets(
   const knownSecrets = readInlineSecrets(inForce ?? readServerConfig(context));
 
   const { secrets, unknown } = findKeptSecrets(text, knownSecrets);
+  // Completes "..., but ". `lack` is what the revision in force has in place of the secret.
   const explain = (lack: string): string =>
     inForce === null
       ? "the cluster has no revision yet: run the first `azimuth apply` on the server"
@@ -67,5 +68,6 @@ async function fetchConfigInForce(context: ClusterContext): Promise<string | nul
 /** Until its first revision a server has the secrets in its own file. */
 function readServerConfig({ serverConfig }: ClusterContext): string {
   const octets = serverConfig === undefined ? "" : readRegular(serverConfig);
+  // A string means that there is no file, or is the reason why it cannot be read.
   return typeof octets === "string" ? "" : textOf(octets);
 }

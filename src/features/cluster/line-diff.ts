@@ -25,20 +25,28 @@ const DIFFERENCES_MAX = 1000;
 /** Empty for equal texts. */
 export function diffTexts(before: string, after: string): Iterable<DiffLine> {
   if (before === after) return [];
-  const [a, b] = [splitLines(before), splitLines(after)];
+  const [oldLines, newLines] = [splitLines(before), splitLines(after)];
 
   // The common beginning and end are cut off first, so that they are not shown as replaced when the
   // rest is.
   let head = 0;
-  while (head < a.length && head < b.length && a[head] === b[head]) head += 1;
+  while (head < oldLines.length && head < newLines.length && oldLines[head] === newLines[head])
+    head += 1;
   let tail = 0;
-  const tailMax = Math.min(a.length, b.length) - head;
-  while (tail < tailMax && a[a.length - 1 - tail] === b[b.length - 1 - tail]) tail += 1;
+  const tailMax = Math.min(oldLines.length, newLines.length) - head;
+  while (
+    tail < tailMax &&
+    oldLines[oldLines.length - 1 - tail] === newLines[newLines.length - 1 - tail]
+  )
+    tail += 1;
 
   const runs: Run[] = [
-    { sign: " ", lines: a.slice(0, head) },
-    ...diffLines(a.slice(head, a.length - tail), b.slice(head, b.length - tail)),
-    { sign: " ", lines: a.slice(a.length - tail) },
+    { sign: " ", lines: oldLines.slice(0, head) },
+    ...diffLines(
+      oldLines.slice(head, oldLines.length - tail),
+      newLines.slice(head, newLines.length - tail),
+    ),
+    { sign: " ", lines: oldLines.slice(oldLines.length - tail) },
   ];
   return yieldHunks(runs.filter(({ lines }) => lines.length > 0));
 }
@@ -56,9 +64,9 @@ export function briefDiff(before: string, after: string): Iterable<DiffLine> {
   const lines = [...diffTexts(before, after)];
   if (lines.length <= FEED_LINES_MAX) return lines;
 
-  const [a, b] = [new Set(splitLines(before)), new Set(splitLines(after))];
-  const common = [...a].filter((line) => b.has(line)).length;
-  const text = `geofeed: ${b.size - common} lines added, ${a.size - common} removed`;
+  const [oldLines, newLines] = [new Set(splitLines(before)), new Set(splitLines(after))];
+  const common = [...oldLines].filter((line) => newLines.has(line)).length;
+  const text = `geofeed: ${newLines.size - common} lines added, ${oldLines.size - common} removed`;
   return [{ sign: "@", text, before: 0, after: 0 }];
 }
 
@@ -68,12 +76,13 @@ function splitLines(text: string): readonly string[] {
 }
 
 /** Divides all lines of both texts into runs of equal, removed and added lines. */
-function diffLines(a: string[], b: string[]): Run[] {
-  const parts = diffArrays(a, b, { maxEditLength: DIFFERENCES_MAX });
+function diffLines(oldLines: string[], newLines: string[]): Run[] {
+  const parts = diffArrays(oldLines, newLines, { maxEditLength: DIFFERENCES_MAX });
+  // Undefined means more than `DIFFERENCES_MAX` differences.
   if (parts === undefined) {
     return [
-      { sign: "-", lines: a },
-      { sign: "+", lines: b },
+      { sign: "-", lines: oldLines },
+      { sign: "+", lines: newLines },
     ];
   }
 
@@ -84,19 +93,22 @@ function diffLines(a: string[], b: string[]): Run[] {
 }
 
 /**
- * Yields the changed lines with their context. A gap is replaced by an `@` line with the number of
- * the next line.
+ * Yields the changed lines with their context. Of a run of equal lines, the first three and the
+ * last three are shown, except at the beginning and the end of the file. The gap between them
+ * becomes an `@` line with the number of the next line.
  */
 function* yieldHunks(runs: readonly Run[]): Generator<DiffLine> {
+  // The numbers of the last line that was passed, in each version.
   let [before, after] = [0, 0];
   for (const [i, { sign, lines }] of runs.entries()) {
-    const head = i === 0 ? 0 : CONTEXT;
-    const tail = i === runs.length - 1 ? 0 : CONTEXT;
-    const skipped = sign === " " ? lines.length - head - tail : 0;
+    const shownAtStart = i === 0 ? 0 : CONTEXT;
+    const shownAtEnd = i === runs.length - 1 ? 0 : CONTEXT;
+    const skipped = sign === " " ? lines.length - shownAtStart - shownAtEnd : 0;
 
     for (let index = 0; index < lines.length; index += 1) {
-      if (index === head && skipped > 0) {
-        if (tail === 0) return;
+      if (index === shownAtStart && skipped > 0) {
+        // The rest of the file is unchanged.
+        if (shownAtEnd === 0) return;
         [index, before, after] = [index + skipped, before + skipped, after + skipped];
         yield { sign: "@", text: `line ${before + 1}`, before: 0, after: 0 };
       }

@@ -63,6 +63,7 @@ export async function computeLossesLocally(
   { before, after, read }: Revisions,
   reported: Reported,
 ): Promise<readonly string[] | string> {
+  // A folder for the temporary copies of zone files.
   const scratch = createScratch();
   const old = { tree: new Map(before), read, scratch, name: "before" };
   const next = { tree: new Map(after), read, scratch, name: "after" };
@@ -73,13 +74,13 @@ export async function computeLossesLocally(
     if (newConfig === null) return "the new revision has errors";
 
     // `owners` are the names that begin or cease to be steered.
-    const [owners, find] = [
+    const [owners, findLookup] = [
       listOwnersToLookUp(oldConfig.state, newConfig.state),
       createLookupFinder(reported.lookups),
     ];
     return reviewAddresses(
-      await loadAnswering(old, oldConfig, owners, find),
-      await loadAnswering(next, newConfig, owners, find),
+      await loadAnswering(old, oldConfig, owners, findLookup),
+      await loadAnswering(next, newConfig, owners, findLookup),
       reportToHealth(reported),
       Date.now(),
     );
@@ -101,7 +102,7 @@ async function loadAnswering(
   source: RevisionSource,
   { state, pathOf }: RevisionConfig,
   owners: readonly string[],
-  find: FindLookup,
+  findLookup: FindLookup,
 ): Promise<Answering> {
   const types = new Map<string, readonly number[]>();
   for (const [zone, zoneOwners] of Map.groupBy(owners, (owner) =>
@@ -119,9 +120,13 @@ async function loadAnswering(
       types.set(owner, content ? typesAt(content, nameFromText(owner)!) : []);
   }
 
-  return { state: expandPools(state, find), recordTypes: (owner) => types.get(owner) ?? null };
+  return {
+    state: expandPools(state, findLookup),
+    recordTypes: (owner) => types.get(owner) ?? null,
+  };
 }
 
+/** Returns a function that finds the reported result of a lookup; null if it has none yet. */
 function createLookupFinder(lookups: readonly LookupDocument[]): FindLookup {
   const results = new Map<string, Found>();
   for (const { key, targets } of lookups.filter(({ isAnswered }) => isAnswered)) {
@@ -142,10 +147,10 @@ function reportToHealth({ endpoints, forced }: Reported): PresentHealth {
   for (const { probed, addresses } of endpoints) {
     const isDownHere = addresses.some(({ status }) => status === "down");
     for (const { address, status } of addresses) {
-      // `probed` is the cluster's verdict on the whole endpoint, and `status` is what this server
-      // sees at one address. If this server sees failed addresses, only those are down, unless the
-      // cluster finds the endpoint up. If it sees none, the cluster's verdict applies to all
-      // addresses.
+      // `probed` is the verdict on the whole endpoint, which a cluster may have agreed on. `status`
+      // is what this server sees at one address. If this server sees no failed address, the verdict
+      // applies to all addresses. If it sees some, only those are down, and none if the verdict is
+      // up.
       const isDown = isDownHere ? status === "down" && probed !== "up" : probed === "down";
       // Endpoints may share an address. Down wins.
       if (statuses.get(address) !== "down") statuses.set(address, isDown ? "down" : "up");
@@ -154,6 +159,9 @@ function reportToHealth({ endpoints, forced }: Reported): PresentHealth {
 
   return {
     statusOf: (target) => statuses.get(addressWithPort(target)) ?? "unknown",
+    /**
+     * The forced states that the files order are left out, because each revision brings its own.
+     */
     forced: forced.filter(({ source }) => source !== "configuration").map(statusToForcedState),
   };
 }

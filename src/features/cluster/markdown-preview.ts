@@ -15,12 +15,15 @@ import type { DiffLine } from "./line-diff.ts";
  * adds. Bytes.
  */
 export const SIZE_MAX = 60_000;
+/** The part of `SIZE_MAX` for warnings and refusals. Bytes. */
 const NOTES_SIZE_MAX = 20_000;
 /** Reserved for headings, fences and the lines about what is left out. Bytes. */
 const FRAME_SIZE = 4000;
 /** Lines for each file, so that one large file does not hide the others. */
 const FILE_LINES_MAX = 200;
-/** Characters of a line. It also bounds the fence. */
+/**
+ * Characters of a line. It also limits the fence, which must be longer than any run of backticks.
+ */
 const WIDTH_MAX = 500;
 
 /** A code block with a size limit. After the first line that does not fit, it accepts no more. */
@@ -75,6 +78,7 @@ export class MarkdownPreview {
     const rest = lines.length - shown.length;
     const all = [`@@ ${path} (+${added} -${removed}) @@`, ...shown];
     if (rest > 0) all.push(`@ ${rest} more lines of this file are not shown`);
+    // `every` adds the lines until one does not fit.
     if (!all.every((line) => diff.add(line))) counts.hiddenFiles += 1;
   }
 
@@ -99,6 +103,8 @@ export class MarkdownPreview {
     // Show the beginning and the end. The reason for a refusal comes last, and a long list of
     // findings must not push it out.
     const [first, last] = [new Block(NOTES_SIZE_MAX / 2), new Block(NOTES_SIZE_MAX / 2)];
+    // Both filters add lines as a side effect: `first` takes them from the start until it is full,
+    // and `last` takes the rest from the end.
     const rest = lines.filter((line) => !first.add(line));
     const hidden = rest.reverse().filter((line) => !last.add(line)).length;
     if (hidden > 0) first.lines.push("…");
@@ -114,6 +120,7 @@ const FULL_OUTPUT_HINT = "`azimuth apply --dry-run` prints all.";
 /** Characters that end a line or reverse its direction could make a change look like another one. */
 const MISLEADING = /[\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/g;
 
+/** Escapes control characters except tabs, and shortens the line. */
 function cleanLine(text: string): string {
   const line = text
     .replace(/\r$/, "")

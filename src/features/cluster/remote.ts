@@ -81,9 +81,10 @@ async function askByApi(ask: Ask, question: ClusterQuestion, readers: Readers): 
     case "rollout":
       return parseReply(await ask("GET", "/api/v1/rollout"), readers.rollout);
     case "move": {
-      // A move changes the stage of a rollout. `percent` 0 withdraws the revision, and null means
-      // the next stage.
+      // A move changes the stage of a rollout. `percent` 0 withdraws the revision.
       const { percent, after, revision, force, author, reason } = question;
+      // A `percent` of null is left out, which the API takes as the next stage. `after` is the
+      // stage that the operator has seen.
       const request = { author, reason, ...(percent && { percent }), ...(after && { after }) };
       const reply =
         percent === 0
@@ -95,11 +96,13 @@ async function askByApi(ask: Ask, question: ClusterQuestion, readers: Readers): 
       const path = `/api/v1/revisions/${question.revision ?? "latest"}`;
       return documentToFiles(parseReply(await ask("GET", path), readers.revision));
     }
+    /** "content" reads whole files by digest, and "change" makes a new revision. */
     case "content":
       return Promise.all(question.digests.map((digest) => fetchFile(ask, digest, readers)));
     case "change":
       for (const octets of question.contents) await sendFile(ask, octets);
       return postRevision(ask, question, readers);
+    /** "server" adds a server, changes its address, or removes it. */
     case "server": {
       const { name, address, author, removed } = question;
       const path = `/api/v1/fleet/${encodeURIComponent(name)}`;
@@ -114,6 +117,7 @@ async function askByApi(ask: Ask, question: ClusterQuestion, readers: Readers): 
       // "keep" sends a file for a coming revision or review. Here `data` is always the whole file.
       await sendFile(ask, question.data);
       return { kind: "done" };
+    /** Only the API's own route asks for a piece of a file. */
     case "piece":
       throw new TypeError("files are asked for as a whole");
   }
@@ -137,7 +141,10 @@ function parseReply<T>(reply: ServerReply, reader: (value: unknown) => T | null)
   });
 }
 
-/** The API does not show `request` and `tree`, so they stay empty. */
+/**
+ * The API does not show the id of the request or the digest of the list of files (`tree`), so they
+ * stay empty.
+ */
 function documentToRevision({ number, at, author, reason }: RevisionDocument): Revision {
   return { number, atMs: Date.parse(at ?? ""), author, reason, request: "", tree: "" };
 }

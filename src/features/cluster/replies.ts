@@ -38,6 +38,7 @@ export const reason = z
   .default("")
   .describe("Reason, which the history shows.");
 
+/** `one` describes a possible reply of a route, by its type, its meaning and its status. */
 export const noCluster = one(
   "Problem",
   "This server has no cluster, or the requested item does not exist.",
@@ -51,7 +52,7 @@ export const noMajority = one(
 
 /**
  * Asks the cluster thread, and passes its answer to `reply`. A refusal becomes a problem with the
- * HTTP `status`.
+ * HTTP `status`. A missing cluster or an unreachable cluster thread gives 404.
  */
 export async function replyFromCluster<K extends ClusterQuestion["kind"]>(
   cluster: ClusterAccess,
@@ -65,7 +66,10 @@ export async function replyFromCluster<K extends ClusterQuestion["kind"]>(
   return problemReply(outcome.kind === "refused" ? status : 404, `${outcome.detail}.`);
 }
 
-/** The name that the client gives is shown beside its verified identity. */
+/**
+ * Joins the name that the client gives with `caller`, its verified identity: `ada (deploy)`. Either
+ * may be "".
+ */
 export function formatAuthor(name: string, caller: string): string {
   if (caller === "") return name;
   return name === "" ? caller : `${name} (${caller})`;
@@ -83,6 +87,10 @@ export function historyRowToDocument({
   return { ...summary, rollout: { percent: rollout.percent, why: rollout.why } };
 }
 
+/**
+ * Replies to the request for a new revision. "conflict": `base`, which it was based on, is no
+ * longer the latest. "busy": another revision is being rolled out.
+ */
 export function replyWithChangeResult(
   base: number,
   result: ChangeResult,

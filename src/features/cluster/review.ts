@@ -30,15 +30,19 @@ export interface ReviewOptions {
 /** The server asks for files in rounds, because each file that it gets may include others. */
 const ROUNDS_MAX = 20;
 
-/** The options for the request that makes the change; null if the change must not be made. */
-type Verdict = { readonly force?: true } | null;
+/**
+ * The decision on a change: null if it must not be made. Otherwise the options for its request,
+ * `{}` or `{ force: true }`.
+ */
+type Decision = { readonly force?: true } | null;
 
 /** The server's review. A string is the reason why it failed; null means that the server is too old for one. */
 type Preview = PreviewDocument | string | null;
 
 /**
- * Shows the review and asks `question`, if there is one. Changes by API continue while the operator reads,
- * so the review is repeated after the answer. If it differs, it is shown and confirmed again.
+ * Shows the review and asks `question`, if there is one. Changes by API continue while the operator
+ * reads, so the review is repeated after the answer. If it differs, it is shown and confirmed
+ * again. `revisions` has the files before and after the change.
  *
  * `printed`: the findings that the command's own check has shown already.
  */
@@ -47,24 +51,24 @@ export async function confirmReview(
   revisions: Revisions,
   options: ReviewOptions & { readonly question: string | null },
   printed: readonly Fault[],
-): Promise<Verdict> {
+): Promise<Decision> {
   const { terminal } = context;
   // The review that the operator has confirmed; undefined before the first answer.
   let confirmed: Preview | undefined;
-  let verdict: Verdict = null;
+  let decision: Decision = null;
 
   // The loop ends when a confirmed review is still the same, when the change is refused or
   // declined, or at once without a question.
   for (;;) {
     const preview = await requestPreview(context, revisions);
-    if (sameValue(preview, confirmed)) return verdict;
+    if (sameValue(preview, confirmed)) return decision;
     if (confirmed !== undefined)
       terminal.err(
         "azimuth: the effects of the change are different now than when you were asked; check them again\n",
       );
 
-    verdict = await showReview(context, revisions, preview, options, printed);
-    if (verdict === null || options.question === null) return verdict;
+    decision = await showReview(context, revisions, preview, options, printed);
+    if (decision === null || options.question === null) return decision;
 
     if (!(await isConfirmed(terminal, options.question))) return null;
     confirmed = preview;
@@ -78,7 +82,7 @@ async function showReview(
   preview: Preview,
   options: ReviewOptions,
   printed: readonly Fault[],
-): Promise<Verdict> {
+): Promise<Decision> {
   const review = typeof preview === "string" ? null : preview;
   if (review === null)
     warn(
@@ -89,7 +93,7 @@ async function showReview(
   // The reviews of servers up to version 0.3.0 have no `losses`.
   const lossesOrFailure = review?.losses ?? (await findLossesLocally(context, revisions));
   printFindings(context, review, lossesOrFailure, printed);
-  return decideVerdict(context, preview, lossesOrFailure, options);
+  return decideOnChange(context, preview, lossesOrFailure, options);
 }
 
 /** The names that lose addresses. A string is the reason why they are unknown. */
@@ -102,6 +106,8 @@ function printFindings(
   printed: readonly Fault[],
 ): void {
   const { terminal, json } = context;
+  // `overridden`: changes made at run time that the files replace. `broken`: findings that need
+  // --force. `harms`: other warnings. `findings`: faults in zone files.
   const { overridden = [], broken = [], harms = [] } = review ?? {};
   const areLossesUnknown = typeof lossesOrFailure === "string";
   const losses = areLossesUnknown ? [] : lossesOrFailure;
@@ -122,12 +128,12 @@ function printFindings(
 }
 
 /** Decides whether the change may be made, and prints the reason of a refusal. */
-function decideVerdict(
+function decideOnChange(
   context: ClusterContext,
   preview: Preview,
   losses: Losses,
   { force, keepAddresses, staged, isCheckPartial }: ReviewOptions,
-): Verdict {
+): Decision {
   const refuse = (why: string): null => {
     warn(context, `nothing was changed${why}`);
     return null;
@@ -140,7 +146,8 @@ function decideVerdict(
   if (areLossesUnknown && keepAddresses)
     return refuse(", because --keep-addresses cannot be checked");
 
-  // `force` is sent only if the server needs it. Otherwise it would also cover harm that arises after this review.
+  // With --force the change is always made. But `force` is sent to the server only if it needs it,
+  // because it would also cover harm that arises after this review.
   if (force) return broken.length > 0 || hasFailed ? { force } : {};
 
   // `unusable` lists the errors for which the server would refuse the files.
@@ -162,8 +169,9 @@ function warn({ terminal }: ClusterContext, line: string): void {
 }
 
 /**
- * The server finds more than the command's check, because it also knows the zones and records of the API.
- * Its files have other paths, so only the key and the detail of a finding are compared.
+ * Drops the server's findings that the command's own check has printed already. The server finds
+ * more, because it also knows the zones and records of the API. Its files have other paths, so only
+ * the key (the name of the fault) and the detail are compared.
  */
 function dropPrintedFindings(
   findings: readonly string[],
@@ -172,7 +180,8 @@ function dropPrintedFindings(
   const printedTexts = new Set(printed.map(({ key, detail }) => `${key} ${detail}`.trim()));
   return findings.filter((line) => {
     const keyAndDetail = readKeyAndDetail(line);
-    // A line without a key counts the findings that the server left out. The check has printed those in full.
+    // A line without a key is the closing count of findings that the server left out. It is dropped
+    // if the command's check has printed findings, since that prints them in full.
     if (keyAndDetail === undefined) return printedTexts.size === 0;
     return !printedTexts.has(keyAndDetail);
   });
@@ -186,6 +195,7 @@ async function findLossesLocally(context: ClusterContext, revisions: Revisions) 
   // first revision.
   if (oldConfig === undefined || oldConfig === newConfig) return [];
 
+  // A reader checks a document of the API, and returns null if it is missing or unreadable.
   const readers = await context.actions.readers();
   const getDocument = async (path: string): Promise<unknown> => {
     const reply = await request(context, `/api/v1/${path}`);

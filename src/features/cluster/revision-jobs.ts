@@ -23,7 +23,7 @@ import type { RepairJob } from "./export-repair/job.ts";
 import { explainMissingFile, readKeptFile, readKeptTree } from "./kept-files.ts";
 import { diffTexts } from "./line-diff.ts";
 
-/** The digests of two lists of files; "" before the first revision. */
+/** The digests of two lists of files. "" is the empty list before the first revision. */
 export interface TwoTrees {
   readonly before: FileDigest;
   readonly after: FileDigest;
@@ -35,12 +35,16 @@ export interface DiffJob extends TwoTrees {
   /** The number of files before this page. */
   readonly offset: number;
   readonly limit: number;
+  /** Also compare the contents of the files, instead of only naming them. */
   readonly hasLines: boolean;
 }
 
 type ChangedFile = ChangesDocument["files"][number];
 
-/** Limits for one file. A page also ends with the file at which its total reaches one of them. */
+/**
+ * Limits of the lines and bytes of one file. They also limit a page, which ends with the file that
+ * brings its total to one of them.
+ */
 export const LINES_MAX = 1000;
 const SIZE_MAX = 64 * 1024 * 1024;
 /** Characters of a line. */
@@ -83,15 +87,16 @@ function diffRevisions(folder: string, job: DiffJob): Omit<ChangesDocument, "fro
 
   const readConfig = (tree: Tree) =>
     textOf(readKeptFile(folder, tree.get(SHARED_CONFIG_NAME) ?? ""));
-  // A mask hides the secrets in a line. Null if no lines are wanted, and then no file is compared.
-  const findMask = job.hasLines ? createDiffMasks([old, next].map(readConfig)) : null;
+  // A mask is a function that hides the secrets in a line. `maskForPath` is null if no lines are
+  // wanted, and then no file is compared.
+  const maskForPath = job.hasLines ? createDiffMasks([old, next].map(readConfig)) : null;
 
   const files: ChangedFile[] = [];
   let [lines, octets] = [0, 0];
   for (const path of paths.slice(job.offset, job.offset + job.limit)) {
     const digests = [old.get(path) ?? "", changed.get(path) ?? ""] as const;
     const change = classifyChange(...digests);
-    const content = findMask && diffFile(folder, digests, findMask(path));
+    const content = maskForPath && diffFile(folder, digests, maskForPath(path));
     files.push({ path, change, ...content });
     lines += content?.lines?.length ?? 0;
     octets += Math.max(content?.sizeBefore ?? 0, content?.sizeAfter ?? 0);

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Formats the state of a staged rollout for `azimuth rollout`: its stage, the next step, and what
- * the guards of each server measure.
+ * the guards of each server measure. A stage is the percentage of the clients that get the new
+ * revision, and a "move" changes it: 100 completes the rollout, and 0 withdraws it. A guard is a
+ * check for harm, which `holds` while it finds none.
  */
 
 import { type Cell, cell, paint, printable, tableText } from "../../runtime/terminal/table.ts";
@@ -35,7 +37,10 @@ export function formatRollout(rollout: RolloutDocument, colour: boolean): string
   return `${lines.map((line) => `${printable(line)}\n`).join("")}${formatGuardTable(rollout, colour)}`;
 }
 
-/** A change outside steering reaches no client before it is in force, so the operator is warned. */
+/**
+ * Names the policies that the revision changes. If it changes none, no client gets anything of it
+ * before 100 %, so the operator is warned.
+ */
 function describePolicies({ policies }: RolloutDocument): readonly string[] {
   if (policies === undefined) return [];
   if (policies.length === 0) return [NOT_STAGED];
@@ -69,6 +74,7 @@ function describeNextStage({ next, percent: presentPercent }: RolloutDocument): 
 
 function formatGuardTable({ servers }: RolloutDocument, colour: boolean): string {
   const rows = servers.flatMap(({ name, percent, guards }): Cell[][] => {
+    // A server has one row for each guard, with its name only in the first.
     const serverCells = [cell(name, "bold"), cell(`${percent} %`)];
     if (guards.length === 0) return [[...serverCells, cell(""), cell("")]];
     return guards.map(({ guard, holds, text }, i) => [

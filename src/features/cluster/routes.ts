@@ -47,8 +47,9 @@ import { listReviewWarnings } from "./review-lines.ts";
 import { type ClusterAccess, service } from "./service.ts";
 
 /**
- * The first argument of each handler is the cluster service. The others are the query, the request
- * and the body.
+ * Declares a route. Its handler gets the cluster service, the query, the request and the body.
+ * `needsMember` makes a follower refuse the route, and `tagOf: "own"` means that the handler deals
+ * with ETags itself. `one` and `list` describe the possible replies.
  */
 const route = routeOf(service);
 
@@ -66,7 +67,7 @@ const filePath = z
 const serverBody = deferStrictObject(() => ({
   address: z
     .string()
-    // A host name with its final dot, and a port.
+    // The longest host name with its final dot (254), a colon and a port.
     .max(260)
     .default("")
     .describe(
@@ -406,6 +407,7 @@ export const routes: readonly RouteRow[] = [
         return fieldReply("digest", "It is not a SHA-256 digest in hexadecimal.");
       }
       const octets = Uint8Array.from(Buffer.from(data, "base64"));
+      // "keep" asks the cluster thread to store the part.
       const question = { kind: "keep", digest: params["digest"]!, ...part, data: octets } as const;
       return replyFromCluster(cluster, question, doneReply, 422);
     },
@@ -461,8 +463,8 @@ async function createRevision(
 
   const files = body.files.map((file) => [file.path, file.digest] as const);
   const preview = await cluster.previewFiles(new Map(files));
-  // A review that fails is only a warning: the cluster refuses a file that was not sent, and each
-  // server refuses one with errors.
+  // A review that fails is only a warning. The change is still safe: the cluster refuses a file
+  // that was not sent, and each server refuses one with errors.
   const review: Partial<PreviewDocument> =
     preview.kind === "answer"
       ? (preview.value as PreviewDocument)
@@ -474,6 +476,7 @@ async function createRevision(
   const proposeOnBase = (base: number): Promise<Reply> => {
     const origin = { author: formatAuthor(body.author, caller), reason: body.reason };
     const options = { staged: body.staged, ...(body.force && { force: true as const }) };
+    // `contents` is empty, because the files were sent before.
     const request = { kind: "change", base, ...origin, files, contents: [], ...options } as const;
     return replyFromCluster(cluster, request, (result) =>
       replyWithChangeResult(base, result, listReviewWarnings(review)),

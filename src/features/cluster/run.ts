@@ -5,8 +5,11 @@
  * `apply` and `rollback` both end in `propose`, which shows the differences and the review, asks for confirmation,
  * sends the change, and waits until the servers serve it.
  *
- * A change names the revision that it was compared with. If another operator has made a later one meanwhile,
- * the servers refuse the change, so that nobody overwrites what they have not seen.
+ * A change names the revision that it was compared with, its "base". If another operator has made a
+ * later one meanwhile, the servers refuse the change, so that nobody overwrites what they have not
+ * seen. `askClusterOrExit` ends the command if the cluster does not answer, and `catchCommandEnd`
+ * turns that into its exit code. In a `ClusterDocument`, `subscribers` are the followers: servers
+ * that copy from the cluster without voting.
  */
 
 import { dirname } from "node:path";
@@ -140,9 +143,10 @@ export async function runMarkdownPreview(
 }
 
 /**
- * Returns the restrictions for reading the configuration, or undefined for none. Files that go to
- * another machine (`remote`) or into a pull request (`onDiff`) are checked as an untrusted
- * checkout, even if the line that marks them as one was removed.
+ * Returns the restrictions for reading the configuration, or undefined for none. A checkout is a
+ * copy of the configuration that others may have edited, such as one in a pull request. Files that
+ * go to another machine (`remote`) or into a pull request (`onDiff`) are always restricted like
+ * one, even if the line that marks them as a checkout was removed.
  */
 function chooseDistrust(context: ClusterContext, options: RemoteOptions): Distrust | undefined {
   if (!context.remote && !context.onDiff) return undefined;
@@ -170,15 +174,15 @@ export function runRollback(
     const reason = rollbackReason(revision, options.reason);
     const rollout = await askClusterOrExit(context, { kind: "rollout" });
     const isRollingOut = rollout.percent > 0 && rollout.percent < 100;
-    const ends = isRollingOut ? rollout : null;
-    if (ends?.revision === revision) {
+    const rolloutToWithdraw = isRollingOut ? rollout : null;
+    if (rolloutToWithdraw?.revision === revision) {
       context.terminal.err(
         `azimuth: revision ${revision} is being rolled out. \`azimuth rollout promote --to 100\` gives it to all clients, \`azimuth rollout abort\` withdraws it\n`,
       );
       return exitCodes.NEGATIVE;
     }
 
-    return propose(context, { ...earlier, ends }, { ...options, reason });
+    return propose(context, { ...earlier, ends: rolloutToWithdraw }, { ...options, reason });
   });
 }
 
@@ -251,11 +255,13 @@ export function runHistory(context: ClusterContext): Promise<number> {
 
 export function runClusterStatus(context: ClusterContext): Promise<number> {
   return catchCommandEnd(async () => {
+    // "unsettled" may be only a moment after a change, so wait for it to pass.
     const cluster = await waitForCluster(
       context,
       SETTLE_MS,
       (document) => assessClusterCondition(document) !== "unsettled",
     );
+    // The server could not open its port for the cluster.
     if (cluster.lacksPort) {
       context.terminal.err(
         `azimuth: the server is not participating in the cluster: ${printable(cluster.trouble)}\n`,
@@ -280,10 +286,12 @@ export function runMembership(
     const removed = address === null;
     const author = terminal.user();
 
-    // `before` is set only if another server that is a member already gets a new address. The
-    // address "" keeps the previous one.
+    // `formerEntry` is set if the server is a member already and gets a new address. It stays
+    // undefined for the server that is asked, and for the address "", which keeps the previous one.
     const cluster = address ? await askClusterOrExit(context, { kind: "fleet" }) : null;
-    const before = cluster?.members.find((known) => known.name === name && name !== cluster.name);
+    const formerEntry = cluster?.members.find(
+      (known) => known.name === name && name !== cluster.name,
+    );
     await askClusterOrExit(context, {
       kind: "server",
       name,
@@ -292,15 +300,15 @@ export function runMembership(
       author,
     });
 
-    const outcome = await waitForMember(context, name, removed, before);
+    const outcome = await waitForMember(context, name, removed, formerEntry);
     const { member, role, revision, isDone, lacksRevision } = outcome;
 
-    if (!removed && member) printEnded(context, member);
+    if (!removed && member) printLostByJoining(context, member);
     if (context.json) terminal.out(jsonText({ server: name, role }));
     else if (!lacksRevision)
       terminal.out(`${printable(describeMembership(name, removed, isDone))}\n`);
 
-    if (before && role === "unreachable") {
+    if (formerEntry && role === "unreachable") {
       const text = `${name} does not answer at ${address}: start it, open that TCP port, or run \`azimuth move\` on it`;
       terminal.err(`azimuth: warning: ${printable(text)}\n`);
     }
@@ -336,6 +344,7 @@ async function waitForMember(
     const isFormerConnection = hadAddress && member?.since === before.since;
     const role = isFormerConnection ? "unreachable" : (member?.role ?? null);
 
+    // Whether the server "serves" the cluster's revision, "refuses" it, or is still "pending".
     const progress = member && assessRevisionProgress(member, revision);
     // Here "follower" is a role in Raft, and "member" is the role of all servers with etcd.
     const isMember = role === "leader" || role === "follower" || role === "member";
@@ -352,7 +361,7 @@ async function waitForMember(
 }
 
 /** Warns of the zones and names of a server's own files that its first revision has removed. */
-function printEnded({ terminal }: ClusterContext, { name, report }: ClusterMember): void {
+function printLostByJoining({ terminal }: ClusterContext, { name, report }: ClusterMember): void {
   for (const harm of report?.ended ?? [])
     terminal.err(`azimuth: warning: ${printable(`on ${name}, ${harm}`)}\n`);
 }
@@ -364,6 +373,10 @@ function describeMembership(name: string, removed: boolean, isDone: boolean): st
     : `${name} will join as soon as it can be reached.`;
 }
 
+/**
+ * With one revision, compares it with the one that it replaced. Revision 0 stands for no files
+ * here.
+ */
 export function runDiff(
   context: ClusterContext,
   first: number,
@@ -421,7 +434,7 @@ async function propose(
   }
   if (!isChange && ends === null) {
     printUnchanged(context, before, `Nothing changes: revision ${base} has the same files.`);
-    // A second attempt must not hide that a server has refused the first.
+    // Wait anyway, so that a repeated `apply` still fails if a server has refused this revision.
     return dryRun ? exitCodes.GOOD : waitUntilRevisionServed(context, base);
   }
 
@@ -431,13 +444,14 @@ async function propose(
   const revisions = { before: before.files, after: files, read };
   const prompt = staged ? "Begin the staged rollout of this change?" : "Apply this to all servers?";
   const question = yes || dryRun ? null : prompt;
-  const verdict = await confirmReview(
+  // Null if the change is refused or declined. Otherwise it says whether the request needs `force`.
+  const decision = await confirmReview(
     context,
     revisions,
     { ...reviewOptions, question },
     next.printed ?? [],
   );
-  if (verdict === null) return exitCodes.NEGATIVE;
+  if (decision === null) return exitCodes.NEGATIVE;
   if (dryRun) return exitCodes.GOOD;
 
   const author = terminal.user();
@@ -455,8 +469,9 @@ async function propose(
     ...request,
     contents: newContents,
     staged,
-    ...verdict,
+    ...decision,
   });
+  // "busy": another revision is being rolled out. "conflict": `base` is no longer the latest.
   if (result.kind === "busy" || result.kind === "conflict") {
     terminal.err(`azimuth: ${describeRefusedChange(result, base)}\n`);
     return exitCodes.NEGATIVE;
@@ -527,7 +542,7 @@ export async function waitUntilRevisionServed(
   revision: number,
 ): Promise<number> {
   const { terminal } = context;
-  const collectProgress = ({ members, subscribers: followers = [] }: ClusterDocument) =>
+  const listProgressStates = ({ members, subscribers: followers = [] }: ClusterDocument) =>
     new Set([...members, ...followers].map((server) => assessRevisionProgress(server, revision)));
   const isFollowerSwitching = createSwitchCheck(revision);
   let refusedSince: number | null = null;
@@ -537,7 +552,7 @@ export async function waitUntilRevisionServed(
   const isOver = (document: ClusterDocument): boolean => {
     refusedSince = isRefusedByFollower(document) ? (refusedSince ?? Date.now()) : null;
     if (refusedSince !== null) return Date.now() - refusedSince >= REFUSED_AS_OLDER_MS;
-    return !isFollowerSwitching(document) && !collectProgress(document).has("pending");
+    return !isFollowerSwitching(document) && !listProgressStates(document).has("pending");
   };
   const cluster = await waitForCluster(context, SERVED_MS, isOver);
 
@@ -555,18 +570,18 @@ export async function waitUntilRevisionServed(
   // The review before the first revision knows the records of one server only. So what the others
   // have lost is printed now.
   for (const member of revision === 1 ? cluster.members : []) {
-    if (member.name !== cluster.name) printEnded(context, member);
+    if (member.name !== cluster.name) printLostByJoining(context, member);
   }
 
-  const states = collectProgress(cluster);
+  const states = listProgressStates(cluster);
   const hasFailed = states.has("refuses") || states.has("pending") || isRefusedByFollower(cluster);
   return hasFailed ? exitCodes.NEGATIVE : exitCodes.GOOD;
 }
 
 /**
  * Whether a follower refuses this cluster as older than its own state. The follower's revision is
- * then one of another cluster, whatever its number. It tries one voter after the other and is
- * absent in between, so recently absent followers count too.
+ * then one of another cluster, whatever its number. Such a follower tries one voter after the
+ * other, and is absent in between. So recently absent followers count too.
  */
 function isRefusedByFollower(cluster: ClusterDocument): boolean {
   const { subscribers = [], absentSubscribers = [] } = cluster;

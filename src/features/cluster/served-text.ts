@@ -51,6 +51,8 @@ export function describeLocalForced({
   subscribers: followers = [],
   following,
 }: ClusterDocument): readonly string[] {
+  // A follower is not among the members, so the server that was asked adds its own report. On a
+  // member that entry is empty.
   const servers = [...members, { name, report: following?.report }, ...followers];
   const lines = servers.flatMap((server) => {
     const states = (server.report?.localForced ?? []).map(
@@ -73,6 +75,8 @@ export function listFleetWarnings(cluster: ClusterDocument): readonly string[] {
   const warnings = [...servers, { name, report: following?.report }].flatMap((server) =>
     (server.report?.warnings ?? []).map((text) => `${server.name}: ${text}`),
   );
+  // The servers whose store, which has the changes made at run time, is not yet known to be that of
+  // the cluster.
   const copying = servers
     .filter(({ store }) => store?.isShared === false)
     .map(
@@ -106,6 +110,7 @@ export function listClusterWideWarnings({
   const isMixed = version !== undefined && otherVersions.length > 0;
   const mixed = `These servers run another version than ${name}, so their data is not compared: ${joinNames(otherVersions)}`;
 
+  // `hasFewCopies` takes undefined for a member that cannot be reached.
   const reached = members.map((member) => (member.role === "unreachable" ? undefined : member));
   // Only the servers of an etcd cluster have the role "member". The check for too few copies of the
   // store is for Raft alone.
@@ -167,6 +172,8 @@ export function describeRevisionObstacles(
   cluster: ClusterDocument,
   revision: number,
 ): readonly string[] {
+  // A server is left out if it serves the revision, unless it refuses this cluster as older than
+  // its own state.
   const describeServer = (
     server: Parameters<typeof assessRevisionProgress>[0] & { readonly name: string },
   ): string[] => {
@@ -189,12 +196,14 @@ function describeAbsentServers({
   absentSubscribers = [],
   shutOut = [],
 }: ClusterDocument): readonly string[] {
+  // A recovery makes a new cluster from a surviving server. `shutOut` lists the former members that
+  // it was made without.
   const refused = shutOut.map(
     (name) =>
       `${name}: is shut out, because the cluster was recovered without it. It answers with old data: stop it, or let it join again`,
   );
-  // `follows` is the server that the follower was last connected to. The times are cut after the
-  // seconds.
+  // `follows` is the server that the follower was last connected to; "" for none since a recovery.
+  // `slice(0, 19)` cuts the milliseconds off an ISO time.
   const absent = absentSubscribers.map(({ name, follows, revision, seenAt, reasons }) => {
     if (reasons !== undefined)
       return `${name}: ${reasons.join("; ")} (last seen at ${seenAt.slice(0, 19)}Z)`;

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The service "cluster" of the control thread. It creates the parts in control/, passes commands, probe
- * results and ticks to them, and collects their warnings and metrics.
+ * The service "cluster" of the control thread. It creates the parts in control/, passes commands,
+ * probe results and ticks to them, and collects their warnings and metrics. A revision is a
+ * numbered version of the shared configuration; a staged one is being rolled out to a share of the
+ * clients. The store has the changes made at run time. Commands come from the cluster thread, and
+ * `post` replies to it.
  *
  * Every server has this service. Parts that are rarely needed are imported at their first use, to keep
  * the start short.
@@ -70,8 +73,9 @@ export const service = defineService("cluster", (host): ClusterAccess => {
 
   const certificates = watchCertificates("cluster", () => data.node, configuration.state, log);
   const strategies = services.get(strategyService);
-  // The version of the store that the table has; null while a change is on its way into it. A lag
-  // without a reason is such a change. One with a reason is stuck, and is not waited for.
+  // The version of the store that the table has; null while a change is on its way into it. Each
+  // service lists its "lags": changes of the store that it has not applied yet. A lag with a
+  // `reason` is stuck and is not waited for, so only one without gives null.
   const storeVersion = (): number | null =>
     services.storeLags().every(({ reason }) => reason !== undefined)
       ? host.store.head().version
@@ -88,18 +92,24 @@ export const service = defineService("cluster", (host): ClusterAccess => {
   );
   // Whether this server still waits for its first copy of the store.
   const awaitsFirstRows = createFirstStoreWait(host, cluster, isFollower(host));
-  const load = openLoadExchange(host);
+  const loadExchange = openLoadExchange(host);
 
-  let pool: ReturnType<typeof createPool> | undefined;
-  const compare: ClusterAccess["compare"] = (kind, job) => {
-    pool ??= createPool(host.entries.compiler);
+  let compilerPool: ReturnType<typeof createPool> | undefined;
+  const runRevisionJob: ClusterAccess["compare"] = (kind, job) => {
+    compilerPool ??= createPool(host.entries.compiler);
     const task: RevisionTask = { kind, stateFolder, job };
-    return runInPool(pool, "revisions", task, "a comparison of revisions");
+    return runInPool(compilerPool, "revisions", task, "a comparison of revisions");
   };
   // Asks which servers run an earlier release.
-  const earlier = () => cluster.ask({ kind: "earlier-servers" }).then(readEarlierServers);
-  const repair = createExportRepair({ ...host, ask: cluster.ask, compare, earlier });
-  const reviews = createReviews(() => ({ ...host, ask: cluster.ask, repair }), compare);
+  const askEarlierServers = () => cluster.ask({ kind: "earlier-servers" }).then(readEarlierServers);
+  // Restores the changes by API that version 0.3.0 deleted from the store after an export.
+  const repair = createExportRepair({
+    ...host,
+    ask: cluster.ask,
+    compare: runRevisionJob,
+    earlier: askEarlierServers,
+  });
+  const reviews = createReviews(() => ({ ...host, ask: cluster.ask, repair }), runRevisionJob);
 
   const findFleetSymptoms = watchFleetSymptoms(host, cluster.ask);
   // A survey is one question to all servers, whose answers are added up.
@@ -111,28 +121,31 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     role: cluster.role,
     ask: cluster.ask,
     survey: (question) => surveys?.ask(question) ?? null,
-    earlierServers: async () => (await earlier())?.names ?? [],
+    earlierServers: async () => (await askEarlierServers())?.names ?? [],
     awaitsFirstRows: () => Boolean(configuration.state.loaded.revision) && awaitsFirstRows(),
 
     // The interface for the routes of this feature.
-    compare,
+    compare: runRevisionJob,
     ...reviews,
 
     // The hooks of a service.
-    configured: createOwnFilesKeeper(host, compare),
+    configured: createOwnFilesKeeper(host, runRevisionJob),
     onStore: (changes) => repair?.note(changes),
     onCommand(command) {
       switch (command.kind) {
+        /** The cluster thread has saved the files of a new revision. */
         case "revision":
           void revisions.load(command.revision);
           break;
         case "load-news":
           // What other servers have measured of the load of endpoints.
-          load.take(command);
+          loadExchange.take(command);
           break;
+        /** Before the cluster makes a revision, see to it that no SOA serial decreases with it. */
         case "revision-proposed":
           void import("./control/serials.ts").then(({ keepSerials }) => keepSerials(host, command));
           break;
+        /** Before a staged revision goes to all clients, review it again. */
         case "promotion-proposed": {
           const report = { kind: "promotion-reviewed", id: command.id } as const;
           void reviews.reviewPromotion().then((review) => post({ ...report, ...review }));
@@ -144,12 +157,12 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     },
     onProbes(report) {
       if (report.kind === "outcomes") cluster.probed(report.outcomes);
-      else if (report.kind === "loads") load.reported(report.readings);
+      else if (report.kind === "loads") loadExchange.reported(report.readings);
     },
     tick() {
       cluster.tick();
       revisions.tick();
-      load.tick();
+      loadExchange.tick();
       signedZones?.tick();
       repair?.tick();
     },
@@ -158,16 +171,19 @@ export const service = defineService("cluster", (host): ClusterAccess => {
       ...certificates.warnings(),
       ...revisions.warnings(),
       ...(signedZones?.warnings() ?? []),
-      ...load.warnings(),
+      ...loadExchange.warnings(),
     ],
     symptoms: async () => [
       ...certificates.symptoms(),
-      ...symptomsFromWarnings("cluster", [...(signedZones?.warnings() ?? []), ...load.warnings()]),
+      ...symptomsFromWarnings("cluster", [
+        ...(signedZones?.warnings() ?? []),
+        ...loadExchange.warnings(),
+      ]),
       ...(await findFleetSymptoms()),
     ],
     reportPart: () => ({ version, ...reportOwnZones(host) }),
     close() {
-      void pool?.destroy();
+      void compilerPool?.destroy();
       surveys?.close();
       return signedZones?.close();
     },
@@ -189,8 +205,9 @@ function openStagedRevision(host: Host) {
     report: (loaded) => post({ kind: "stage-loaded", ...loaded }),
     expand: host.composer.preview,
     /**
-     * `next` is null when nothing is staged. The parts that merge the store with the files learn of
-     * the staged files here too.
+     * Merges the staged revision with the changes by API, and returns the result. `next` is null
+     * when nothing is staged. The other `stage` calls pass the staged files to the parts that merge
+     * them with the store: for zones, for records, and for the rollout.
      */
     withOverrides(next) {
       const files = next?.state ?? null;
@@ -205,8 +222,8 @@ function openStagedRevision(host: Host) {
 }
 
 /**
- * Reads which servers run an earlier release. Null on a follower, which does not know the versions.
- * It passes its changes on to a voter, which does.
+ * Reads which servers run an earlier release. Null without an answer, as on a follower, which does
+ * not know the versions. Only a voter needs them, because a follower passes its changes on to one.
  */
 function readEarlierServers(reply: ClusterReply): Earlier | null {
   return reply.kind === "answer" ? (reply.value as Earlier) : null;
@@ -229,8 +246,9 @@ function createReviews(
 }
 
 /**
- * Saves the server's own files when its first revision replaces them, for `azimuth rollback 0`.
- * A follower saves none, because it cannot make revisions.
+ * Returns the hook that is called with each valid configuration. It saves the server's own files
+ * when its first revision replaces them, for `azimuth rollback 0`. A follower saves none, because
+ * it cannot make revisions.
  */
 function createOwnFilesKeeper(host: Host, compare: ClusterAccess["compare"]) {
   const { data, log } = host;
@@ -262,6 +280,7 @@ const ENDED_MAX = 10;
  * So a server reports its own zones before that revision, and afterwards what the revision has removed.
  */
 function reportOwnZones({ configuration, review }: Host): Partial<ServerReport> {
+  // The zones and names of this server's own files that its first revision has removed.
   const ended = review.ofJoining();
   if (ended.length > 0) return { ended: ended.slice(0, ENDED_MAX) };
 

@@ -23,6 +23,7 @@ export function formatFleet(cluster: ClusterDocument, colour: boolean): string {
   const { members, revision, trouble } = cluster;
   // In a cluster that uses etcd, the servers have no addresses of each other.
   const hasAddress = members.some(({ address }) => address !== "");
+  // The columns for the store, which has the changes made at run time, appear only if it is used.
   const hasStore = members.some(({ store }) => (store?.version ?? 0) > 0);
 
   const rows = members.map((member): Cell[] => [
@@ -33,6 +34,10 @@ export function formatFleet(cluster: ClusterDocument, colour: boolean): string {
     cell(member.role === "follower" ? "voter" : member.role, ROLE_STYLES[member.role]),
     cell(member.since === null ? "" : formatIsoSeconds(member.since)),
     member.role === "unreachable" ? cell("") : formatRevisionCell(member, revision),
+    /**
+     * The second SINCE: when the server began to serve its revision. It is left empty for a
+     * revision that is served in part.
+     */
     cell(
       member.revisionSince === null || findPartialRevision(member)
         ? ""
@@ -62,6 +67,8 @@ export function formatFleet(cluster: ClusterDocument, colour: boolean): string {
     ...listFleetWarnings(cluster).map((note) => `${paint(note, "warn", colour)}\n`),
   ].join("");
 
+  // `following` is set if this server is a follower. It then shows its own status instead of the
+  // members.
   const { following } = cluster;
   const table =
     following === undefined

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Helps to review a proposed revision: reads its configuration, and lists the zones whose file or
- * settings would change.
+ * settings would change. `changes` always maps the path of each changed file to its new digest, or
+ * to null if the file is removed.
  */
 import { statSync } from "node:fs";
 import { join, relative, sep } from "node:path";
@@ -49,6 +50,8 @@ export async function loadNextConfig(
   request: Omit<NextConfigJob, "stateFolder">,
 ): ReturnType<typeof readNextConfig> {
   const job = { ...request, stateFolder };
+  // The files of revisions are stored under their digests. `job.text` is the configuration itself,
+  // if the caller has it already.
   const file = join(stateFolder, FILES_FOLDER, job.changes.get(SHARED_CONFIG_NAME) ?? "");
   const size = job.text?.length ?? statSync(file, { throwIfNoEntry: false })?.size ?? 0;
   const fileCount = configuration.state.loaded.state.zones.length + job.changes.size;
@@ -86,6 +89,7 @@ export function listChangedZones(
   const folder = join(host.stateFolder, SHARED_FOLDER);
   const before = listPresentZonePaths(host);
   const after = next?.paths ?? before;
+  // The first file that was read for a zone is its own. The others are its $INCLUDE files.
   const includesChanged = (apex: string): boolean =>
     (host.loop.filesRead.zones.get(apex) ?? []).some(
       ({ file }, i) => i > 0 && changes.has(relative(folder, file)),
@@ -100,7 +104,8 @@ export function listChangedZones(
 
 /**
  * Lists the zones that keep their file, but whose new settings may clash with records that the API
- * has added. `after` is the state after the revision, with the zones of the API.
+ * has added. `changed` has the zones whose file changes, which are reviewed anyway. `after` is the
+ * state after the revision, with the zones of the API.
  */
 export function listReconfiguredZones(
   host: Host,
@@ -112,14 +117,19 @@ export function listReconfiguredZones(
 
   const { state } = host.configuration.state.loaded;
   const changedApexes = new Set(changed.map(({ apex }) => apex));
+  // `put` lists the zones whose settings are new or changed.
   return diffZones(state, next.state).put.flatMap(({ apex, steered, strict }) => {
     const [old, zone, path] = [
       findZoneByApex(state, apex),
       findZoneByApex(after, apex),
       next.paths.get(apex),
     ];
+    // Skip a zone that is new, belongs to the API, has no file, or is in `changed`.
     if (!old || !zone || zone.isFromApi || path === undefined || changedApexes.has(apex)) return [];
+    // Only other steered names can cause a clash, or a zone that becomes `strict` (its warnings
+    // then count as errors).
     if (sameNames(old.steered, steered) && (old.strict || !strict)) return [];
+    // RRset rows are the records that were changed at run time.
     return hasRRsetRows(host.store.reader, apex) ? { apex, path, keepsFile: true } : [];
   });
 }

@@ -49,7 +49,9 @@ import { createSharedForced } from "./shared-forced.ts";
 /** How often the figures of a rollout are sent. Milliseconds. */
 const MEASURE_MS = 5000;
 
+/** `role` and `effectiveRole` are explained at `readRole` and `createRoleCheck` below. */
 export interface ClusterService extends Pick<Cluster, "effectiveRole" | "role"> {
+  /** Sends a question to the cluster thread, and waits for its reply. */
   ask(question: ClusterQuestion | VaultQuestion | EarlierQuestion): Promise<ClusterReply>;
   /** Sets or ends a forced state: a drain, or `force up` or `force down`. See shared-forced.ts. */
   force(request: ForcedRequest): ForcedReply | Promise<ForcedReply>;
@@ -60,13 +62,16 @@ export interface ClusterService extends Pick<Cluster, "effectiveRole" | "role"> 
    * revision.
    */
   probed(outcomes: readonly Outcome[]): void;
-  /** Measures a rollout. */
+  /** Samples the figures that the guards of a rollout compare, if that is due. */
   tick(): void;
   /** The metrics of the cluster. */
   families(): readonly Family[];
   /** The latest revision that this server knows of. */
   latestRevision(): number;
-  /** Reads one figure of the cluster thread. It is 0 until that thread runs. */
+  /**
+   * Reads one of the numbers that the cluster thread publishes in shared memory. It is 0 until that
+   * thread runs.
+   */
   figure(name: keyof Figures): number;
   /** How far the clock of the cluster is ahead of this server's. */
   clockOffsetMs(): number;
@@ -76,7 +81,10 @@ export interface ClusterServiceOptions {
   readonly node: Pick<NodeConfig, "name" | "cluster" | "stateFolder">;
   /** The threads that answer queries. `reader` is the number of a thread's block of counters. */
   readonly readers: readonly Pick<ReaderInfo, "reader">[];
-  /** The number of the block of counters of XDP; null without XDP. */
+  /**
+   * The number of the block of counters of XDP, which answers queries in the Linux kernel; null
+   * without XDP.
+   */
   readonly xdpReader: number | null;
   readonly loop: Pick<Loop, "core" | "feed" | "publisher">;
   readonly transitions: Pick<TransitionRing, "record">;
@@ -115,6 +123,7 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
     forced,
     name,
     ask: cluster === null ? null : ask,
+    /** A follower has `follow` in its settings: the servers from which it copies. */
     follows: cluster !== null && "follow" in cluster ? cluster.follow.map(({ name }) => name) : [],
   });
 
@@ -181,9 +190,10 @@ function createRoleCheck(
 }
 
 /**
- * A server without a cluster counts as "leader". "alone" means that it gets no changes now: there
- * is no leader, or its store is not known to be that of the cluster. In a working cluster, "leader"
- * is the one server that does the work that only one may do.
+ * Returns the role of this server. "leader" does the work that only one server may do; a server
+ * without a cluster is always that. "member" is any other voter, and "follower" a server that only
+ * copies from the cluster. "alone" gets no changes now: there is no leader, or its store is not
+ * known to be that of the cluster (`storeShared`).
  */
 function readRole(cluster: NodeConfig["cluster"], shared: SharedArrayBuffer | null): ClusterRole {
   if (!cluster) return "leader";
@@ -217,15 +227,25 @@ function createStageMeter(options: ClusterServiceOptions) {
   return stage;
 }
 
+/**
+ * The metric of the failures that the cluster reports, and that this follower's probes have not
+ * confirmed.
+ */
 function doubtedFamily({ following }: Pick<CoreView, "following">): Family {
   return single("azimuth_cluster_doubted_targets", following?.doubted.size ?? 0);
 }
 
+/**
+ * The metric is 1 while this follower relies on its own probes instead of the cluster's verdicts.
+ */
 function ownProbesFamily({ following }: Pick<CoreView, "following">): Family {
   return single("azimuth_cluster_own_probes", following?.alone ? 1 : 0);
 }
 
-/** The entry in the list of transitions for a new stage of a rollout. */
+/**
+ * Builds the entry in the log of transitions for a new stage of a rollout. `from` and `to` are
+ * percentages of the clients.
+ */
 function describeMove({ revision, from, to, reason }: RolloutMoved): TransitionInput {
   const describeShare = (percent: number): string =>
     percent === 0 ? "not served" : `${percent} %`;

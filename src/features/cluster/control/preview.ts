@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reviews a proposed revision: what it would do to answers, and to the changes made at run time. Nothing is changed.
+ * Reviews a proposed revision: what it would do to answers, and to the changes made at run time.
+ * Nothing is changed. An "export" is files that `azimuth export` wrote from the changes by API;
+ * applying it moves the zones of the API into the files. `host` gives access to the parts of this
+ * server.
  *
  * The review compares two states of the server, before and after the revision. Neither is the files
  * alone, because the API adds zones, settings and steered names. Those are rows of the store. Only
@@ -124,20 +127,22 @@ const NO_FINDINGS: PreviewDocument = { overridden: [], broken: [], losses: [], m
 const LINES_MAX = 1000;
 
 /**
- * Reviews the revision that `changes` would make. `staged` is its number, if it is being rolled out
- * already.
+ * Reviews the revision that `changes` would make. They map each changed path to its new digest, or
+ * to null if the file is removed. `stagedRevision` is the number of that revision, if it is being
+ * rolled out already.
  */
 export async function previewRevisionChanges(
   host: Previewer,
   changes: TreeChanges,
-  staged?: number,
+  stagedRevision?: number,
 ): Promise<ClusterReply> {
   if (!host.data.node.cluster)
     return { kind: "unreachable", detail: "this server has no cluster", hasNoCluster: true };
 
   try {
+    // Read the latest changes of the store first.
     host.store.poll();
-    return { kind: "answer", value: await reviewRevision(host, changes, staged) };
+    return { kind: "answer", value: await reviewRevision(host, changes, stagedRevision) };
   } catch (error) {
     const detail = reasonOf(error);
     if (!host.configuration.state.loaded.node.requireForce) return { kind: "refused", detail };
@@ -158,7 +163,7 @@ export function previewFiles(host: Previewer, files: Tree): Promise<ClusterReply
 async function reviewRevision(
   host: Previewer,
   changes: TreeChanges,
-  staged?: number,
+  stagedRevision?: number,
 ): Promise<PreviewDocument> {
   const { configuration, services } = host;
   const { loaded } = configuration.state;
@@ -176,16 +181,16 @@ async function reviewRevision(
   const nextFiles = applyTreeChanges(presentFiles, changes);
   const rollback = await reviewRollback(host, nextFiles);
   const isRollback = rollback.restores !== undefined;
-  const numbers = { revision: staged, restores: rollback.restores };
+  const revisionNumbers = { revision: stagedRevision, restores: rollback.restores };
   const next = configRead && {
     ...configRead.next,
-    state: { ...configRead.next.state, ...numbers },
+    state: { ...configRead.next.state, ...revisionNumbers },
   };
 
   // Merge the new files with the changes by API. An exported zone that they lack returns to the API, with its names.
   await turn();
-  const effects = next && (await services.previewRevision(next));
-  const comparison = compareStates(host, changes, loaded.state, next, effects?.steering);
+  const serviceReview = next && (await services.previewRevision(next));
+  const comparison = compareStates(host, changes, loaded.state, next, serviceReview?.steering);
   const { stored, steering } = comparison;
 
   // Read the zone files that change.
@@ -196,56 +201,73 @@ async function reviewRevision(
   // `next`, `stored` and `steering` are all null if the configuration was not read.
   const { preview: compose } = host.composer;
   const composed: States | null = steering && [compose(steering[0]), compose(steering[1])];
-  const stale = composed ? findStaleSecondaries(host, composed, zones.edited) : [];
-  const zoneList = next && (await reviewZoneList(host, next, stored!, steering![1]));
-  const zoneHarms = [...zones.rejected, ...(zoneList?.harms ?? []), ...stale, ...zones.harms];
+  // Zones whose secondaries would keep old steered records.
+  const staleSecondaries = composed ? findStaleSecondaries(host, composed, zones.edited) : [];
+  // The findings about zones that are removed or get other settings.
+  const zoneSettingsReview = next && (await reviewZoneList(host, next, stored!, steering![1]));
+  const zoneHarms = [
+    ...zones.rejected,
+    ...(zoneSettingsReview?.harms ?? []),
+    ...staleSecondaries,
+    ...zones.harms,
+  ];
+  // A warning if the files are an export that cannot be merged exactly with later changes by API.
   const exportHarms = next ? checkStaleExport(host.store.reader, loaded.state, next.state) : [];
 
   const typesAfter = createTypeLookup(host, comparison.withApi ?? comparison.before, zones);
-  const { losses, followed } = findAddressLosses(host, composed, typesAfter, zones);
+  const { losses, followed: lossesBehindCnames } = findAddressLosses(
+    host,
+    composed,
+    typesAfter,
+    zones,
+  );
+  // The edits of zone files that will not be served, because the API has taken their zone.
   const ignored = isRollback ? null : findIgnoredZones(host, loaded.state, comparison);
   // `unusable` has the errors for which this server would refuse the revision or a part of it, such
   // as a missing secret.
   const { unusable = [], warnings: lackingFiles = [] } = next
     ? reviewServerFiles(host, next, nextFiles)
     : {};
-  const strandedAliases = findStrandedAliases(host, comparison, zones, typesAfter);
+  // The warnings about ALIAS records that lose their target.
+  const aliasWarnings = reviewLostAliasTargets(host, comparison, zones, typesAfter);
   const harms = [
     ...zoneHarms,
     ...exportHarms,
-    ...followed,
+    ...lossesBehindCnames,
     ...rollback.harms,
     ...(ignored?.harms ?? []),
     ...unusable,
   ];
 
-  // A harm either needs `force` or is a warning. The other findings are always warnings.
+  // With `node.requireForce`, harms and losses go into `broken`. Without it, harms are only
+  // warnings. The other findings below are always warnings.
   const needsForce = loaded.node.requireForce ? [...harms, ...losses] : [];
   const warnings = [
     ...(changes.size > 0 ? await warnOfMixedVersions(host, next?.state, isRollback) : []),
     ...(needsForce.length === 0 ? harms : []),
-    ...strandedAliases,
-    ...(zoneList?.idle ?? []),
+    ...aliasWarnings,
+    ...(zoneSettingsReview?.idle ?? []),
     ...(ignored?.warnings ?? []),
     ...lackingFiles,
-    ...(effects?.warnings ?? []),
+    ...(serviceReview?.warnings ?? []),
     ...rollback.warnings,
     ...(steering ? warnOfForcedStates(steering, host.loop.core.forced) : []),
   ];
 
   const overridden = [
     ...findOverriddenRows(host, comparison),
-    ...(effects?.overridden ?? []),
+    ...(serviceReview?.overridden ?? []),
     ...zones.overridden,
   ];
-  const broken = [...needsForce, ...(effects?.broken ?? [])];
+  const broken = [...needsForce, ...(serviceReview?.broken ?? [])];
   return buildPreviewDocument({ overridden, broken, warnings, losses, unusable }, zones);
 }
 
 /**
- * Compares the server before and after the revision. `mergedSteering` has both states with the
- * steering of the API, if a service has merged them. In the result, `next`, `stored`, `withApi` and
- * `steering` are null if the configuration was not read.
+ * Compares the server before and after the revision. `files` is the configuration in force, and
+ * `next` the new one. `mergedSteering` has both with the pools and policies of the API, if a
+ * service has merged them. In the result, `next`, `stored`, `withApi` and `steering` are null if
+ * the new configuration was not read.
  */
 function compareStates(
   host: Host,
@@ -314,7 +336,7 @@ function findIgnoredZones(host: Host, present: DesiredState, { changed, next, af
 }
 
 /** Adds the lost targets to `zones.aliases`, and returns the warnings about all affected aliases. */
-function findStrandedAliases(
+function reviewLostAliasTargets(
   host: Host,
   { lostAliases, after }: Comparison,
   zones: RevisionZones,
@@ -342,6 +364,10 @@ type Findings = Record<
   readonly string[]
 >;
 
+/**
+ * The reply calls the warnings `harms`. `rejected` is about zone files that the server would
+ * refuse, and `findings` has all faults of the zone files that were read.
+ */
 function buildPreviewDocument(
   { overridden, broken, warnings, losses, unusable }: Findings,
   zones: RevisionZones,
@@ -388,17 +414,17 @@ async function reviewRollback(host: Previewer, files: Tree) {
 
 /**
  * Returns all zones that would be served: it applies the changes of the files to the zones that are
- * served now. So the zones that no file names remain. `steered` has zones with the steered names of
- * the API.
+ * served now. So the zones that no file names remain. `withApiSteering` has zones with the steered
+ * names of the API, which replace those of the files.
  */
 function addApiZones(
   host: Host,
   { state: files, ended }: WithApi,
-  steered?: DesiredState,
+  withApiSteering?: DesiredState,
 ): DesiredState {
   const removed = [...diffZones(host.configuration.state.loaded.state, files).removed, ...ended];
   const endedApexes = new Set(ended);
-  const put = [...files.zones, ...(steered?.zones ?? [])].filter(
+  const put = [...files.zones, ...(withApiSteering?.zones ?? [])].filter(
     ({ apex }) => !endedApexes.has(apex),
   );
 
@@ -406,9 +432,10 @@ function addApiZones(
 }
 
 /**
- * Drops the changes of zones that belong to the API, because their files are not served. A zone
- * returns to the API if it was exported into the files, and this revision lacks it. Such a zone
- * does change, so it is kept, with the path "" for no file.
+ * Keeps those of the `changed` zones that affect what is served. A zone that belongs to the API
+ * after the revision is dropped, because its file is not served. The exception is a zone that only
+ * now returns to the API: it was exported into the files, and this revision lacks it. It is kept,
+ * with the path "" for no file.
  */
 function keepServedZones(
   changed: readonly ChangedZone[],
@@ -427,19 +454,20 @@ function keepServedZones(
 
 /**
  * Describes each changed zone for the thread that reads it, except those that lose their file (path
- * null). Both states are those after the revision: `state` has the zones of the files, and `after`
- * all that are served. `owners`: names whose record types the thread must return.
+ * null). Both states are those after the revision: `nextFiles` has the zones of the files, and
+ * `after` all that are served. `steering[1]` adds the steered names of the API. `owners` are the
+ * names whose record types the thread must return.
  */
 function listNextZones(
   { loop }: Host,
   changed: readonly ChangedZone[],
-  [state, after]: readonly [files: DesiredState, all: DesiredState],
+  [nextFiles, after]: readonly [files: DesiredState, all: DesiredState],
   steering: States | null,
   owners: readonly string[],
 ): NextZone[] {
-  const ownersByApex = Map.groupBy(owners, (owner) => findEnclosingZone(state, owner)?.apex);
+  const ownersByApex = Map.groupBy(owners, (owner) => findEnclosingZone(nextFiles, owner)?.apex);
   return changed.flatMap(({ apex, path, keepsFile = false }) => {
-    const zone = (steering && findZoneByApex(steering[1], apex)) ?? findZoneByApex(state, apex);
+    const zone = (steering && findZoneByApex(steering[1], apex)) ?? findZoneByApex(nextFiles, apex);
     if (path === null || zone === undefined) return [];
 
     const { steered, aliases } = zone;
@@ -447,8 +475,8 @@ function listNextZones(
       apex,
       path,
       keepsFile,
-      strict: (findZoneByApex(state, apex) ?? zone).strict,
-      verifiesZonemd: verifiesZonemd(findZoneByApex(state, apex) ?? zone),
+      strict: (findZoneByApex(nextFiles, apex) ?? zone).strict,
+      verifiesZonemd: verifiesZonemd(findZoneByApex(nextFiles, apex) ?? zone),
       children: childZones(after, apex).map(apexOf),
       steered,
       ...(aliases && { aliases }),
@@ -458,7 +486,10 @@ function listNextZones(
   });
 }
 
-/** Lists the signed zones that get another file, other settings or other child zones. */
+/**
+ * Lists the signed zones that get another file, other settings or other child zones. `paths` has
+ * the new paths of zone files by apex. Without a new configuration, it has only those of `changed`.
+ */
 function listSignedZones(
   host: Host,
   changed: readonly ChangedZone[],
@@ -498,7 +529,11 @@ async function reviewZoneFiles(host: Host, job: ZoneFilesJob): Promise<RevisionZ
   return findings;
 }
 
-/** Reviews the zones that are removed or get other settings. `idle`: warnings of settings without an effect. */
+/**
+ * Reviews the zones that are removed or get other settings. `state` is the new configuration, and
+ * `steering` the same with the steered names of the API. In the result, `idle` has the warnings of
+ * settings without an effect.
+ */
 async function reviewZoneList(
   host: Previewer,
   { state }: NextRevision,
@@ -507,8 +542,10 @@ async function reviewZoneList(
 ): Promise<{ readonly harms: readonly string[]; readonly idle: readonly string[] }> {
   const { loaded } = host.configuration.state;
 
-  // A zone that leaves the files is not lost if the API has deleted it already (`zoneOfFiles` finds
-  // none), or if it returns to the API (`settleHome` leaves settings in its row of the store).
+  // `ended` lists the zones that are lost because they leave the files. A zone without a row in the
+  // store is always lost. One with a row is not, if the API has deleted it already (`zoneOfFiles`
+  // finds none), or if it returns to the API (its row, updated for the new files by `settleHome`,
+  // has settings).
   const ended = diffZones(loaded.state, state).removed.filter((apex) => {
     const row = host.storedZones.rowOf(apex);
     if (!row) return true;
@@ -531,7 +568,9 @@ async function reviewZoneList(
     ),
   ];
 
-  // Before the first revision each server has its own files, and the revision replaces those of all servers.
+  // Before the first revision each server has its own files, and the revision replaces those of all
+  // servers. So another server loses each of its `ownZones` that the new files lack. The zones that
+  // this server has too are covered above.
   const fleet = loaded.revision === undefined ? await host.ask({ kind: "fleet" }) : null;
   const members = fleet?.kind === "answer" ? (fleet.value as ClusterDocument).members : [];
   const isLostElsewhere = (apex: string) =>
@@ -565,8 +604,10 @@ function createTypeLookup(host: Host, state: DesiredState, { types }: RevisionZo
 }
 
 /**
- * Finds the names that lose addresses. `losses` refuse a staged revision, and there any CNAME counts as an address.
- * `followed` has the further losses that appear when CNAMEs are followed to their end; those are only harms.
+ * Finds the names that lose addresses. In `losses` any CNAME counts as an address; a staged
+ * revision is refused for these. `followed` has the further losses that appear when CNAMEs are
+ * followed to their end; those are only harms. `repointed` lists the names whose CNAME or ALIAS
+ * gets another target. `states` is null if the configuration is unchanged.
  *
  * Example: the steered name www becomes a CNAME to a name without addresses. That is in `followed`, not in `losses`.
  */

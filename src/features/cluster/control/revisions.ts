@@ -84,29 +84,32 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
   const digestSignals = createSignalsDigester(parts);
 
   /** The revision that the cluster has sent last; 0 before the first. */
-  let wanted = 0;
-  let settled = 0;
+  let wantedRevision = 0;
+  // The last revision that this server has finished, with errors or without.
+  let settledRevision = 0;
   let runningLoads = 0;
   /** The inputs of the last complete check. While they stay the same, the reports do too. */
   let checkedInputs: readonly unknown[] = [];
-  // A slow check delays the next one, by `POLL_SHARE_MAX`.
+  // A slow check delays the next one: after a check of 10 ms, the next begins 200 ms after its
+  // start (`POLL_SHARE_MAX`).
   let nextCheckAt = 0;
 
   /**
    * Posts "loaded" as soon as the outcome of the wanted revision is known (E1). `revision` is the
-   * one that the configuration has now, which differs from `wanted` if that was refused.
+   * one that the configuration has now, which differs from the wanted one if that was refused.
    */
   const reportLoaded = (revision: number, facts: ServiceFacts): void => {
     const { awaitsKeys, hasSignedZones, signedZoneWarnings, keyless } = facts;
-    // The wait for signed zones ends when they arrive, or with a warning that they did not. Both
-    // are an outcome.
+    // A server without private keys gets its signed zones from another server. That wait ends when
+    // they arrive, or with a warning that they did not.
     const awaitsSignedZones = !hasSignedZones && signedZoneWarnings.length === 0;
-    // `isHeld`: the configuration waits until this server has joined its cluster.
+    // The outcome is not known yet while the server waits: to join its cluster (`isHeld`), for
+    // DNSSEC keys, for signed zones, or for a later revision that a zone needs.
     const isPending =
       state.isHeld ||
       awaitsKeys ||
       awaitsSignedZones ||
-      (revision === wanted && hasZoneAwaitingRevision(core));
+      (revision === wantedRevision && hasZoneAwaitingRevision(core));
 
     // Missing signed zones count against the revision only if they are served, or are zones of its
     // files.
@@ -114,9 +117,9 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     const signingReasons = [...(lacksSignedZones ? signedZoneWarnings : []), ...keyless];
     if (isPending) return;
 
-    if (wanted > 0)
-      post({ kind: "loaded", ...describeOutcome(wanted, state, core, signingReasons) });
-    if (hasSignedZones && state.isConfigured) settled = revision;
+    if (wantedRevision > 0)
+      post({ kind: "loaded", ...describeOutcome(wantedRevision, state, core, signingReasons) });
+    if (hasSignedZones && state.isConfigured) settledRevision = revision;
   };
 
   /**
@@ -135,9 +138,10 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
       ...facts.expiring,
       ...facts.signedZoneWarnings,
       ...(otherParts?.warnings ?? []),
-      ...listErrors(findMachineFaults(state, wanted)),
+      ...listErrors(findMachineFaults(state, wantedRevision)),
       ...warnOfClock(facts.offsetMs),
     ];
+    // The digests by which `azimuth fleet` compares the servers; null while they are missing.
     const digest = digests && {
       revision,
       version,
@@ -156,13 +160,14 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     if (!state.loaded.node.cluster) return;
 
     const facts = collectServiceFacts(parts);
-    const inputs = [wanted, ...listInputs(facts, digestSignals(), state, loop)];
+    const inputs = [wantedRevision, ...listInputs(facts, digestSignals(), state, loop)];
     if (inputs.every((input, i) => input === checkedInputs[i])) return;
 
-    // Report only a finished load (E1). A reload may have read a later revision than `wanted`,
-    // before the command for it has arrived. That command follows, and causes a check.
+    // Report only a finished load (E1): not while a reload runs, or a compiler job is awaited. A
+    // reload may also have read a later revision than the wanted one (`isAhead`), before the
+    // command for it has arrived. That command follows, and causes a check.
     const { revision = 0 } = state.loaded;
-    const isAhead = wanted > 0 && revision > wanted && !state.isRefused;
+    const isAhead = wantedRevision > 0 && revision > wantedRevision && !state.isRefused;
     if (runningLoads > 0 || loop.serving.awaited() === "job" || isAhead) return;
 
     const startedAt = performance.now();
@@ -176,8 +181,8 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
   return {
     async load(revision) {
       // A zone that got no keys with an earlier revision is no fault of this one.
-      if (revision !== wanted) loop.signing.keys.forgetMissed();
-      wanted = revision;
+      if (revision !== wantedRevision) loop.signing.keys.forgetMissed();
+      wantedRevision = revision;
 
       runningLoads += 1;
       await reload().finally(() => {
@@ -189,7 +194,7 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
       checkedInputs = [];
       check();
     },
-    settled: () => settled,
+    settled: () => settledRevision,
     warnings: lag.warnings,
     tick(): void {
       lag.tick();
@@ -204,13 +209,16 @@ type ServiceFacts = ReturnType<typeof collectServiceFacts>;
 function collectServiceFacts(parts: RevisionsParts) {
   const { loop, signedZones } = parts;
   return {
+    /** The warnings of certificates that expire soon. */
     expiring: parts.certificates.warnings(),
+    /** How far the clock of the cluster is ahead of this server's. */
     offsetMs: parts.cluster.clockOffsetMs(),
     /** The versions of the operator's strategies in use. */
     strategies: parts.strategies.versions(),
     storeVersion: parts.storeVersion(),
+    /** The fields that other services add to the report. */
     otherParts: parts.reportPart?.(),
-    /** A server without keys has received the signed zones of its revision. */
+    /** False only while a server without keys lacks the signed zones of its revision. */
     hasSignedZones: signedZones?.isCurrent() ?? true,
     signedZoneWarnings: signedZones?.warnings() ?? [],
     awaitsKeys: loop.serving.awaitsKeys(),
@@ -219,7 +227,10 @@ function collectServiceFacts(parts: RevisionsParts) {
   };
 }
 
-/** Values that are compared by identity. After any change of what is served, at least one of them differs. */
+/**
+ * Lists all that the reports depend on, for a comparison by identity with the last check. After any
+ * change of what is served, at least one value differs.
+ */
 function listInputs(
   facts: ServiceFacts,
   signals: object,
@@ -273,8 +284,9 @@ function watchLag({ configuration: { state }, cluster }: RevisionsParts) {
 }
 
 /**
- * Returns a getter for the digest of the signals, which are health and latencies. A server with
- * `verdicts: own` sends none, since they may differ by design.
+ * Returns a getter for the digest of the signals, which are health and latencies. A server that
+ * uses only its own probes (health role "alone") sends none, since its signals may differ by
+ * design.
  */
 function createSignalsDigester({ configuration: { state }, loop }: RevisionsParts) {
   const watch = watchSignals(loop.core);
@@ -285,6 +297,7 @@ function createSignalsDigester({ configuration: { state }, loop }: RevisionsPart
   };
 }
 
+/** Lists the drains and other forced states that apply to this server only. */
 function reportLocalForced({ forced }: CoreView): Pick<ServerReport, "localForced"> {
   const localForced = listLocalForced(forced);
   return localForced.length === 0 ? {} : { localForced };

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Measures the figures that the guards of a staged rollout compare
- * (src/state/revision/rollout-guard.ts). A guard withdraws a revision that does harm. The figures
- * are the probe results of endpoints that only the staged revision has, against those of all other
- * endpoints, the rate of SERVFAIL, and the highest load.
+ * (src/state/revision/rollout-guard.ts). A staged revision is a new configuration that only some
+ * clients get so far, and a guard withdraws it if it does harm. There are three figures: the rate
+ * of SERVFAIL, the highest load, and probe results. The latter compare the endpoints that only the
+ * staged revision has with all others.
  *
  * All figures cover the last five minutes, so a guard notices a failure as quickly at the end of a
- * long stage as at its beginning. The baseline is measured all the time, because a rollout begins
- * without notice. A server that started during the rollout has no baseline, and does not judge
- * SERVFAIL and load.
+ * long stage as at its beginning. The baseline is the SERVFAIL rate and the load before the
+ * rollout. It is measured all the time, because a rollout begins without notice. A server that
+ * started during the rollout has no baseline, and does not judge SERVFAIL and load.
  */
 
 import { isStagedId, plainId } from "../../../base/common/staged-id.ts";
@@ -47,8 +48,8 @@ const TIMES_MAX = 500;
 const TIMES_MIN = 20;
 
 /**
- * How a probe target is used. `isNew`: only endpoints of the staged revision use it. `pops`: the
- * POPs of its endpoints.
+ * How a probe target (one distinct probe request, which endpoints may share) is used. `isNew`: only
+ * endpoints of the staged revision use it. `pops`: the POPs of its endpoints.
  */
 interface TargetUse {
   readonly isNew: boolean;
@@ -169,6 +170,7 @@ function listTargetUses({ desired, targets, endpoints }: Measured): ReadonlyMap<
       const use = uses.get(key) ?? { isNew: true, pops: new Set() };
       // A target is new only if all endpoints that use it are new.
       use.isNew &&= isNewPool(pool);
+      // `plainId` removes the mark that the ids of a staged revision have.
       use.pops.add(plainId(pop.id));
       uses.set(key, use);
     }

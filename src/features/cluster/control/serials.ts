@@ -4,13 +4,14 @@
  * would with a rollback.
  *
  * Once the store has the serial of a zone, every server serves a changed file with a higher serial
- * (src/state/merge/records/judge.ts). So if the new file does not raise the serial, it is "pinned":
- * written to the store before the revision is made. A cluster whose files always raise their
- * serials needs no store.
+ * (src/state/merge/records/judge.ts). So if the new file does not raise the serial, the serial that
+ * is served now is "pinned": written to the store before the revision is made. For example, 7 is
+ * served and a rollback brings a file with 5. With 7 pinned, that file is served with a serial
+ * above 7. A cluster whose files always raise their serials needs no store.
  *
- * A zone that is already in the store is brought up to date with the revision in force. Otherwise
- * two revisions in quick succession would get the same serial, and a rollback would bring
- * overridden records back.
+ * A zone that is already in the store is always pinned again, which updates its rows for the
+ * revision in force. Otherwise two revisions in quick succession would get the same serial, and a
+ * rollback would bring overridden records back.
  */
 import { setTimeout as pause, setImmediate as turn } from "node:timers/promises";
 import { reasonOf } from "../../../base/common/reason.ts";
@@ -52,8 +53,9 @@ export async function keepSerials(host: Host, proposal: RevisionProposed): Promi
 
     const zones = await listProposedZones(host, proposal);
     for (let offset = 0; offset < zones.length && refusal === ""; offset += ZONES_AT_ONCE) {
-      // Each pin gives a reason for a refusal, or "". A zone needs none if it loses its file, or is
-      // not served.
+      // Each pin gives a reason for a refusal, or "". A zone needs no pin if it loses its file, or
+      // is not served. `changes` gives the digest of its new file, and `heads` the first bytes for
+      // that digest.
       const pins = zones.slice(offset, offset + ZONES_AT_ONCE).map(({ apex, path }) => {
         if (path === null || !host.loop.core.zones.get(apex)?.inForce) return "";
         return pinSerial(host, apex, proposal.heads.get(proposal.changes.get(path) ?? ""));
@@ -71,6 +73,7 @@ export async function keepSerials(host: Host, proposal: RevisionProposed): Promi
   host.post({ kind: "revision-prepared", id: proposal.id, refusal });
 }
 
+/** Gives up silently after `SERVED_MS_MAX`. */
 async function waitWhile(mustWait: () => boolean): Promise<void> {
   const until = performance.now() + SERVED_MS_MAX;
   while (mustWait() && performance.now() < until) await pause(POLL_MS);
@@ -84,8 +87,8 @@ async function listProposedZones(
   host: Host,
   { changes, heads }: RevisionProposed,
 ): Promise<readonly ChangedZone[]> {
-  // `heads` has contents by digest. `text` is the new configuration, and undefined if that is
-  // unchanged.
+  // `changes` has the digests of changed files by path, and `heads` their beginnings by digest. The
+  // configuration is complete there. `text` is undefined if it is unchanged.
   const text = heads.get(changes.get(SHARED_CONFIG_NAME) ?? "");
   const paths = text === undefined ? [] : [...listPresentZonePaths(host).values()];
   // A zone may have moved if the configuration changes, and a zone file is removed (null) or is
@@ -103,16 +106,20 @@ async function listProposedZones(
 
 /**
  * Writes the zone's serial to the store if necessary. Returns why the revision must be refused for
- * now, or "". `head` is the beginning of the new file, if the file has changed.
+ * now, or "". `fileStart` is the beginning of the new file, if the file has changed.
  */
-async function pinSerial(host: Host, apex: string, head: Uint8Array | undefined): Promise<string> {
+async function pinSerial(
+  host: Host,
+  apex: string,
+  fileStart: Uint8Array | undefined,
+): Promise<string> {
   const { store, loop, transfer, log } = host;
   const isStored = (): boolean => readZoneHead(store.reader, zoneScope(apex)).file !== null;
   const { compiling, waiting } = loop.core.zones;
   // The served serial is not final while the zone is compiled. A zone in the store needs no wait.
   await waitWhile(() => (compiling.has(apex) || waiting.has(apex)) && !isStored());
 
-  const serial = head === undefined ? null : readSerial(apex, head);
+  const serial = fileStart === undefined ? null : readSerial(apex, fileStart);
   const servedSerial = loop.signing.sourceSerial(apex) ?? 0;
   const isRaised = serial !== null && serialNewer(serial, servedSerial);
   if (isRaised && !isStored()) return "";
@@ -122,12 +129,13 @@ async function pinSerial(host: Host, apex: string, head: Uint8Array | undefined)
   const { outcome, reason } = await transfer.change(apex, change);
   // A failed pin does no harm if the store's rows already belong to the served file, or if the new
   // file raises the serial.
-  const isSettled = isStored() && !loop.rows.unsettled.has(apex);
-  if (outcome === "done" || isSettled || isRaised) return "";
+  const areRowsCurrent = isStored() && !loop.rows.unsettled.has(apex);
+  if (outcome === "done" || areRowsCurrent || isRaised) return "";
 
-  // The pin has failed. For a sound zone and a temporary failure, the revision is refused so that
-  // it can be tried again. Otherwise it only gets a warning: a zone with an error cannot be
-  // changed, and this revision may be its repair.
+  // The pin has failed. If the zone is loaded without errors and the failure is temporary (the
+  // outcome is not "refused"), the revision is refused, so that it can be tried again. Otherwise
+  // there is only a warning: a zone with an error cannot be changed, and this revision may be its
+  // repair.
   if (outcome !== "refused" && loop.core.zones.get(apex)?.phase === "loaded") {
     return `the serial of ${apex} would not rise, and cannot be raised now: ${reason}. Try again, or raise it in the file`;
   }
@@ -143,10 +151,10 @@ async function pinSerial(host: Host, apex: string, head: Uint8Array | undefined)
  * Reads the serial from the complete lines at the beginning of a zone file. Returns null if they
  * have no SOA.
  */
-function readSerial(apex: string, head: Uint8Array): number | null {
+function readSerial(apex: string, fileStart: Uint8Array): number | null {
   const scanner = createScanner({ apex: nameFromText(apex)!, file: apex, sizeMax: SCAN_SIZE_MAX });
-  // Scan up to the last line feed (0x0a), because the head may end within a line.
-  pushPieces(scanner, head, 0, head.lastIndexOf(0x0a) + 1);
+  // Scan up to the last line feed (0x0a), because the bytes may end within a line.
+  pushPieces(scanner, fileStart, 0, fileStart.lastIndexOf(0x0a) + 1);
   const { value } = scanner.end();
 
   for (let record = 0; record < value.recordCount; record += 1) {

@@ -2,7 +2,9 @@
 /**
  * Computes the digests by which `azimuth fleet` checks that all servers serve the same data
  * (src/state/revision/served.ts). Zones and maps are read from the table that answers queries, so
- * the digests show what clients get, whatever the files contain.
+ * the digests show what clients get, whatever the files contain. The table consists of segments,
+ * each with a digest of its own. Its index of zones is split into shards, and so are the records of
+ * each zone.
  *
  * Left out is what may differ between sound servers:
  *   - the records of secondary zones, which each server transfers at its own time
@@ -58,7 +60,7 @@ export type ServedDigester = (
 
 /** Creates a digester that caches its results, so that a call reads only what has changed. */
 export function createServedDigester(core: CoreView, image: () => TableImage): ServedDigester {
-  // The digest (`rows`) of the settings of `zones`.
+  // The settings of all zones, and their digest (`rows`).
   let zoneSettings = { zones: [] as DesiredState["zones"], rows: "" };
   /**
    * The cached digest of each shard of the zone index, by position. A change of a zone replaces its
@@ -67,15 +69,20 @@ export function createServedDigester(core: CoreView, image: () => TableImage): S
   let shards: (ShardDigest | undefined)[] = [];
   // The digest of the steering, and the state that it was made `of`.
   let steering = { of: null as DesiredState | null, digest: "" };
+  // What the last call saw, to notice when the cached `shards` are invalid.
   let lastDesired = core.desired;
   let policyIds: readonly string[] | undefined;
 
   return ({ zones }, strategies) => {
-    const { index, steering: inForce } = image();
+    const { index, steering: tableSteering } = image();
     // Drop the cache if a zone became or ceased to be a secondary, or if the ids of the policies
     // changed.
-    if (hasOtherRoles(lastDesired, core.desired) || policyIds !== inForce?.policyIds) shards = [];
-    [lastDesired, policyIds] = [core.desired, inForce?.policyIds];
+    if (
+      hasSecondaryRoleChanged(lastDesired, core.desired) ||
+      policyIds !== tableSteering?.policyIds
+    )
+      shards = [];
+    [lastDesired, policyIds] = [core.desired, tableSteering?.policyIds];
 
     if (zoneSettings.zones !== zones) {
       // The settings of zones have changed. Their steered names are unpacked from the compact form
@@ -87,19 +94,20 @@ export function createServedDigester(core: CoreView, image: () => TableImage): S
 
     // Digest the shards that have changed, and combine all by XOR.
     const until = performance.now() + SLICE_MS;
-    let records = 0n;
+    let recordsDigest = 0n;
     for (const [i, shard] of index.entries()) {
       if (shards[i]?.of !== shard) {
         if (performance.now() > until) return null;
         shards[i] = digestShard(core, image(), shard, shards[i]);
       }
-      records ^= shards[i]!.all;
+      recordsDigest ^= shards[i]!.all;
     }
 
+    // The configuration whose steering is served now.
     const { desired } = servingConfiguration(core);
     if (steering.of !== desired) steering = { of: desired, digest: digestSteering(desired) };
     return {
-      zones: digestWithoutPaths([zoneSettings.rows, records.toString(16)]),
+      zones: digestWithoutPaths([zoneSettings.rows, recordsDigest.toString(16)]),
       steering: digestWithoutPaths([steering.digest, strategies]),
       maps: digestMaps(core, desired, image()),
       drains: digestDrains(core),
@@ -108,7 +116,7 @@ export function createServedDigester(core: CoreView, image: () => TableImage): S
 }
 
 /** The API can turn a zone into a secondary, or back, without changing its data. */
-function hasOtherRoles(before: DesiredState, after: DesiredState): boolean {
+function hasSecondaryRoleChanged(before: DesiredState, after: DesiredState): boolean {
   return diffZones(before, after).put.some(
     (zone) => isSecondary(findZoneByApex(before, zone.apex) ?? zone) !== isSecondary(zone),
   );
@@ -165,11 +173,12 @@ function digestShard(
 
 /** Digests the content of a zone without its serial and signatures. */
 function digestZone({ views }: TableImage, { apex, policies, header: place }: ZoneEntry): bigint {
-  const inForce = readZoneHeader(views, place.ref);
+  const servedHeader = readZoneHeader(views, place.ref);
   // For a zone that Azimuth signs, `sourceOf` gives the header of its unsigned version.
-  const header = sourceOf(inForce);
+  const header = sourceOf(servedHeader);
   const digest = createHash("sha256").update(apex).update(policies.join());
-  if (inForce.signing?.facts.windows.length) digest.update("signed");
+  // Of the signing, only the fact that the zone is signed counts.
+  if (servedHeader.signing?.facts.windows.length) digest.update("signed");
 
   // A header without an SOA is a placeholder, with no records to digest. The shards here divide the
   // records of this zone, not the zone index.
@@ -181,8 +190,8 @@ function digestZone({ views }: TableImage, { apex, policies, header: place }: Zo
     const content = Buffer.from(
       views.u8.subarray(ref + SEGMENT_SIZE, ref + segmentLength(views, ref)),
     );
-    // `numbers` begins with the serial. It is searched for as bytes, and each occurrence gets the
-    // serial zero.
+    // `numbers` is the last 20 bytes of the SOA, which begin with the serial. The copy is searched
+    // for these bytes, and the serial is zeroed wherever they occur.
     const numbers = zoneSoa(views, header).rdatas[0]!.subarray(-SOA_NUMBERS_SIZE);
     for (
       let offset = content.indexOf(numbers);
@@ -207,6 +216,7 @@ function digestSteering({ pops, pools, probes, loads = [], maps, policies }: Des
   return digestWithoutPaths([pops, pools, probes, loads, pathless, siteless]);
 }
 
+/** Leaves out the maps that learn resolvers, because each server may have learned others. */
 function digestMaps(core: CoreView, { maps }: DesiredState, image: TableImage): string {
   const learned = new Set(maps.filter((map) => map.learnsResolvers).map(({ id }) => id));
   const compiled = image.maps.filter(({ id }) => !learned.has(id));
@@ -232,6 +242,7 @@ function digestLatencies(latencies: MapRecord["latencies"]): string {
   return listDigests.get(latencies)!;
 }
 
+/** Only the forced states that apply to the whole cluster (`shared`) count. */
 function digestDrains({ forced }: CoreView): string {
   const shared = forced.filter((entry) => entry.shared === true);
   return digestWithoutPaths(shared.map((entry) => `${subjectText(entry)} ${entry.state}`).sort());

@@ -35,11 +35,16 @@ export interface ServerLacks {
   readonly warnings: readonly string[];
 }
 
+/** The faults found here have no line. They name the shared configuration as a whole. */
 const placeOf = placeNowhere(SHARED_CONFIG_NAME);
 
-/** `tree` lists all files of the next revision. */
+/**
+ * Returns the faults that the next revision would add on this server. `tree` lists all its files.
+ */
 export function reviewServerFiles(host: Host, next: NextConfig, tree: Tree): ServerLacks {
   const { node, state: present } = host.configuration.state.loaded;
+  // A revision must not name a secret of the section `node`, because a probe could send it to any
+  // endpoint. `secrets` collects those that it names.
   const isSecret = createNodeSecretTest(node);
   const secrets = new Set<string>();
   const resolvePath = (path: string): string => {
@@ -50,6 +55,8 @@ export function reviewServerFiles(host: Host, next: NextConfig, tree: Tree): Ser
     if (isSecret(file)) secrets.add(file);
     return file;
   };
+  // Decode the sections that name files again, now with this server's paths. As a side effect,
+  // `resolvePath` fills `secrets`.
   const { decoded } = decodeState(next.fileSections, {
     placeOf,
     resolvePath,
@@ -69,16 +76,22 @@ export function reviewServerFiles(host: Host, next: NextConfig, tree: Tree): Ser
     ...findStrategyFaults(host, plain),
     ...checkResolverLearning(plain, node.edns.reportAgent, placeOf),
   ];
+  // Called only to add a fault if a policy needs the server's location, and that is missing or
+  // invalid.
   applyServerLocation({ state: plain, broken: decoded.broken }, node, placeOf, faults);
 
-  const added = faults.filter((finding) => !presentFaults.has(faultLine(finding)));
+  const newFaults = faults.filter((finding) => !presentFaults.has(faultLine(finding)));
   const describe = (finding: Fault): string => `on ${node.name}, ${faultLine(finding)}`;
   return {
-    unusable: errorsOf(added).map(describe),
-    warnings: added.filter((finding) => severityOf(finding) !== "error").map(describe),
+    unusable: errorsOf(newFaults).map(describe),
+    warnings: newFaults.filter((finding) => severityOf(finding) !== "error").map(describe),
   };
 }
 
+/**
+ * Finds unusable secrets and certificates, and missing files of maps. A database that the server
+ * downloads itself need not exist yet.
+ */
 function findFileFaults({ configuration, data }: Host, state: DesiredState): Fault[] {
   const { node } = configuration.state.loaded;
   const downloaded = new Set(node.databases?.map(({ file }) => file));
@@ -95,14 +108,17 @@ function findFileFaults({ configuration, data }: Host, state: DesiredState): Fau
 }
 
 /**
- * Chooses the fault for a missing file of a map. A map works without its lists. But a geofeed
- * inside the folder of the configuration should have come with the revision.
+ * Chooses the fault for a missing file of a map. The lists of latencies and resolvers have faults
+ * of their own, because a map works without them. So has a geofeed outside `folder`, that of the
+ * configuration. Any other file is "unreadable", also a geofeed inside that folder, which should
+ * have come with the revision.
  */
 function chooseFaultKey(map: GeoMap, file: string, folder: string): Fault["key"] {
   if (file === map.latencyFile) return "MAP_LATENCY";
   if (file === map.resolverFile) return "MAP_RESOLVERS";
-  const isOwnFeed = map.feedFiles?.includes(file) && !isSafeRelativePath(relative(folder, file));
-  return isOwnFeed ? "MAP_GEOFEED" : "FILE_UNREADABLE";
+  const isFeedOutsideFolder =
+    map.feedFiles?.includes(file) && !isSafeRelativePath(relative(folder, file));
+  return isFeedOutsideFolder ? "MAP_GEOFEED" : "FILE_UNREADABLE";
 }
 
 function findStrategyFaults({ services }: Host, { policies }: DesiredState): Fault[] {

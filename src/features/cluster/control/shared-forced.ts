@@ -16,8 +16,8 @@
  *   F4  A server that only follows a cluster decides for itself alone, as in F1 and F2. Its reply
  *       names the servers that decide for all.
  *   F5  A command is checked against the list that a majority has confirmed, and counts only if the
- *       cluster has changed nothing since. Otherwise it is checked again. So the guards (D2 of
- *       src/features/drain/service.ts) hold for commands on different servers too.
+ *       cluster has changed nothing since. Otherwise it is checked again. So two commands on
+ *       different servers cannot together drain what the guards would refuse.
  *   F6  The guards hold for each server of the cluster, with the states that it alone has.
  *   F7  Times in the common list are by the clock of the cluster (src/cluster/thread/clock.ts).
  */
@@ -83,8 +83,8 @@ export function createSharedForced(options: SharedForcedOptions): SharedForcedSe
 
   const orderShared = async (context: Context, request: ForcedRequest): Promise<ForcedReply> => {
     if (follows.length > 0) return orderOnFollower(context, request);
-    // Without a majority each command waits for seconds. So that is found out before it queues
-    // behind other commands.
+    // Without a majority each command waits for seconds. So ask once before queueing, or these
+    // waits would add up.
     const listReply = await context.ask({ kind: "forced-list" });
     if (listReply.kind !== "answer") return orderAlone(context, request, listReply.detail);
     return inTurn(() => orderForAll(context, request));
@@ -92,8 +92,9 @@ export function createSharedForced(options: SharedForcedOptions): SharedForcedSe
 
   return {
     /**
-     * The cases, in this order: `resume`, a dry run on a follower, no cluster, and a drain of the
-     * server itself. All of these stay on this server. Any other command goes to the cluster.
+     * Four cases stay on this server, in this order: `resume`, a dry run on a follower, a server
+     * without a cluster, and a drain of the server itself (the subject `SERVER`). Any other command
+     * goes to the cluster.
      */
     order(request) {
       if (request.action === "resume" && ask !== null)
@@ -119,8 +120,9 @@ export function createSharedForced(options: SharedForcedOptions): SharedForcedSe
 }
 
 /**
- * `resume` ends the wait of recovered endpoints, which each server keeps for itself. The reply has
- * no `shared: false`, which would report the command as failed.
+ * `resume` puts recovered endpoints back into service, which wait for that after a failure. Each
+ * server keeps these waits for itself. The reply only warns of that: `shared: false` would report
+ * the command as failed.
  */
 async function orderResume(context: Context, request: ForcedRequest): Promise<ForcedReply> {
   const reply = context.forced.order(request);
@@ -137,6 +139,7 @@ async function isOnlyServer({ ask, follows = [] }: Context): Promise<boolean> {
 
   const fleetReply = await ask({ kind: "fleet" });
   if (fleetReply.kind !== "answer") return false;
+  // `subscribers` are the followers.
   const { members, subscribers = [], absentSubscribers = [] } = fleetReply.value as ClusterDocument;
   return members.length + subscribers.length + absentSubscribers.length <= 1;
 }
@@ -147,6 +150,7 @@ async function isOnlyServer({ ask, follows = [] }: Context): Promise<boolean> {
  */
 async function dryRunShared(context: Context, request: ForcedRequest): Promise<ForcedReply> {
   const fleetReply = await context.ask({ kind: "fleet" });
+  // Why the cluster does not work; "" if it does.
   const trouble =
     fleetReply.kind === "answer"
       ? (fleetReply.value as ClusterDocument).trouble
@@ -199,24 +203,25 @@ function createCommonList({ core, forced, name, unixNow = Date.now }: SharedForc
      * before the reply.
      */
     author: "",
-    /**
-     * Puts the common states in force, merged with `own`, the local states that apply from now on.
-     */
-    put(own: States = core.forced): void {
-      const next = mergeForced(own, states());
+    /** Puts the common states in force, merged with the local ones among `localStates`. */
+    put(localStates: States = core.forced): void {
+      const next = mergeForced(localStates, states());
       if (JSON.stringify(next) === JSON.stringify(core.forced)) return;
       const by = common.author === "" ? `on another server than ${name}` : `by ${common.author}`;
+      // The text is the reason that is logged for states that end.
       forced.replace(next, `ended ${by}`);
     },
+    /** Takes a list that the cluster thread has sent on its own. */
     announced(list: AgreedForced): void {
       if (list.index < confirmedIndex) return;
       latest = list;
       common.put();
     },
-    confirmed(list: AgreedForced, own?: States): void {
+    /** Takes a list from the reply to a request of this server. */
+    confirmed(list: AgreedForced, localStates?: States): void {
       confirmedIndex = Math.max(confirmedIndex, list.index);
       if (list.index >= (latest?.index ?? 0)) latest = list;
-      common.put(own);
+      common.put(localStates);
     },
     setClock(next: number): void {
       offsetMs = next;
@@ -235,14 +240,14 @@ function createCommonList({ core, forced, name, unixNow = Date.now }: SharedForc
  */
 function mergeForced(before: States, agreed: States): States {
   const shared = new Map(agreed.map((entry) => [subjectText(entry), entry]));
-  const local = before.filter((entry) => {
+  const newerLocal = before.filter((entry) => {
     const commonState = shared.get(subjectText(entry));
     return (
       entry.shared !== true &&
       (commonState === undefined || (commonState.since ?? 0) < (entry.since ?? 0))
     );
   });
-  return overlayStates(local, agreed);
+  return overlayStates(newerLocal, agreed);
 }
 
 /** Joins two lists. For a subject that is in both, `first` wins. */
@@ -264,6 +269,7 @@ async function orderForAll(context: Context, request: ForcedRequest): Promise<Fo
     const { others, ...list } = listReply.value as ClusterAnswers["forced-list"];
     common.confirmed(list);
 
+    // The plan has the subjects that the command concerns, and all states of this server after it.
     const plan = forced.plan(request);
     if ("refusal" in plan) return plan;
     const { subjects } = plan;
@@ -277,6 +283,7 @@ async function orderForAll(context: Context, request: ForcedRequest): Promise<Fo
     // There is no common state to end, so the command concerns local states only.
     if (isEnd(request) && !common.states().some((entry) => isAboutSubjects(entry, subjects))) {
       const reply = forced.order(request);
+      // With leftovers, the reply says that the command did not apply to all servers (`false`).
       return leftoverWarnings.length === 0 ? reply : withScope(reply, false, leftoverWarnings);
     }
 
@@ -369,6 +376,7 @@ function findRefusalElsewhere(
     // A new common state is later than the local one of its subject, and replaces it (F3). Ending a
     // common state leaves the local ones as they are.
     const localAfter = newStates.length === 0 ? local : withoutSubjects(local, subjects);
+    // The arguments are that server's states before and after the command.
     const refusal = forced.guard(
       subject,
       overlayStates(local, before),
@@ -432,7 +440,8 @@ function orderAlone(context: Context, request: ForcedRequest, trouble: string): 
 
 /**
  * Ends local states, and refuses to end common ones (F2). `trouble` is why the common list may be
- * outdated, or "". `why` is the explanation in that refusal.
+ * outdated, or "". `why` explains the refusal to end a common state. With trouble it also refuses
+ * if there is nothing to end, since the cluster may have a state that this server has not seen.
  */
 function endAlone(
   context: Context,
@@ -471,6 +480,7 @@ const isAboutSubjects = (state: ForcedState, subjects: Subjects): boolean =>
 const withoutSubjects = (states: States, subjects: Subjects): States =>
   states.filter((state) => !isAboutSubjects(state, subjects));
 
+/** `unknown` would mean that the subject does not exist. */
 const refuse = (refusal: string): ForcedReply => ({ refusal, reasons: [], unknown: false });
 
 function markAsLocal({ name }: Context, reply: ForcedReply, why: string): ForcedReply {

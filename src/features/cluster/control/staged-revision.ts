@@ -9,9 +9,9 @@
  *       gets the reason.
  *   R2  A restart continues with the same revision and the same share, before the cluster can be
  *       asked. Otherwise these clients would switch back and forth.
- *   R3  The report that the revision is served lists the addresses that it loses, so no stage ends
- *       before these are known. Health changes, so they are checked again until the rollout is
- *       over.
+ *   R3  The report that the revision is served lists the names that would lose addresses with it
+ *       (its "losses"), so no stage ends before these are known. Health changes, so they are
+ *       checked again until the rollout is over.
  *   R4  The end of a rollout is reported when the table no longer has the staged revision.
  */
 import { readFileSync, rmSync } from "node:fs";
@@ -48,6 +48,10 @@ interface StagedRevisionOptions {
   readonly stateFolder: string;
   readonly log: Log;
   readonly core: () => CoreView;
+  /**
+   * Shows whether the wanted steering is in the table: "pending" until it is "served" or has
+   * failed.
+   */
   readonly serving: Pick<ServingView, "ofSteering">;
   /** Applies the configuration once more. */
   readonly apply: () => void;
@@ -63,6 +67,7 @@ type StageLoaded = Omit<Extract<ClusterReport, { readonly kind: "stage-loaded" }
 
 /** A wait without a time limit, which does not keep the process alive. */
 const UNLIMITED = { ms: Number.POSITIVE_INFINITY, ref: false };
+/** The report for the end of a rollout. */
 const NOTHING_STAGED = { revision: 0, share: 0, inForce: true, reasons: [], policies: [] };
 
 /** The interval between checks for lost addresses. Milliseconds. */
@@ -74,7 +79,7 @@ interface Current {
   readonly staged: Staged;
 }
 
-/** The inputs and the result of `extend`. */
+/** The inputs (`from`, `by`, `staged`) and the result (`to`) of the last call of `extend`. */
 interface Extended {
   /** The desired state without the staged revision. */
   readonly from: DesiredState;
@@ -107,10 +112,11 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
   let timer: NodeJS.Timeout | undefined;
 
   /**
-   * Reports that the revision is served, and again whenever its losses differ from `reported`,
-   * those of the last report (R3).
+   * Reports that the revision is served. It then checks the losses every few seconds, until
+   * `served` is no longer the current order, and reports again if they differ from `reportedLosses`
+   * (R3). That is null for the first report.
    */
-  const reportServed = (served: Current, reported: string | null = null): void => {
+  const reportServed = (served: Current, reportedLosses: string | null = null): void => {
     if (current !== served) return;
 
     const { expand = (state) => state } = options;
@@ -119,7 +125,8 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
       : [];
     const { policies = [] } = lastExtended?.to ?? {};
     const loaded = { ...served.order, inForce: true, reasons: [], policies };
-    if (losses.join() !== reported) report(losses.length === 0 ? loaded : { ...loaded, losses });
+    if (losses.join() !== reportedLosses)
+      report(losses.length === 0 ? loaded : { ...loaded, losses });
 
     clearTimeout(timer);
     timer = setTimeout(reportServed, LOSSES_MS, served, losses.join()).unref();
@@ -148,15 +155,17 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
     },
     async order(order) {
       const orderId = ++latestOrderId;
-      // While the server has no configuration, it serves its saved table unchanged, so an order
-      // takes no effect yet. Only an order that ends nothing need not wait for that.
-      const isNothing = order === null && current === null;
-      const isApplied = (): boolean => isNothing || options.core().isConfigured;
+      // A server without a configuration serves its saved table unchanged, so an order must wait
+      // until there is one. The exception is the end of a rollout while none is running, which has
+      // nothing to change.
+      const hasNothingToEnd = order === null && current === null;
+      const canTakeEffect = (): boolean => hasNothingToEnd || options.core().isConfigured;
 
       /** Waits until `isOver`, or until the next order arrives. */
       const waitForTable = (isOver: (serving: Serving) => boolean) =>
         waitUntil(
-          () => latestOrderId !== orderId || (isApplied() && isOver(options.serving.ofSteering())),
+          () =>
+            latestOrderId !== orderId || (canTakeEffect() && isOver(options.serving.ofSteering())),
           UNLIMITED,
         );
 
@@ -209,7 +218,8 @@ function loadStagedRevision(
   const { value, faults } = loadConfig(configFile, options);
   if (value === null) return faults;
 
-  // The share is counted in 256ths, and is never none or all of the clients.
+  // `share` is a fraction from 0 to 1. The table counts it in 256ths, and never as none or all of
+  // the clients.
   const parts = Math.min(255, Math.max(1, Math.round(share * 256)));
   return { order, staged: { revision, state: value.state, share: parts } };
 }

@@ -31,6 +31,7 @@ const [WAIT_MS, SILENT_MS] = [1000, 5000];
 /** How long an automatic withdrawal of a revision stays in the list. */
 const WITHDRAWAL_SHOWN_MS = 3_600_000;
 
+/** The symptom of a cluster thread that does not reply. */
 const SILENT = symptomsFromWarnings("no-leader", ["the cluster thread does not answer"]);
 
 /**
@@ -45,6 +46,7 @@ export function watchFleet(
   ask: (question: ClusterQuestion) => Promise<ClusterReply>,
 ): () => Promise<readonly Symptom[]> {
   let symptoms = SILENT;
+  // When the documents were last requested, and when they must be requested again.
   let [askedAt, dueAt] = [0, 0];
   let pendingRefresh: Promise<void> | null = null;
 
@@ -133,6 +135,8 @@ export function* findFleetSymptoms(
     trouble === "" ? [] : [trouble],
   );
 
+  // A recovery makes a new cluster from a surviving server. `shutOut` lists the former members that
+  // it was made without.
   for (const subject of cluster.shutOut ?? []) {
     yield { kind: "server-shut-out", subject, details: ["the cluster was recovered without it"] };
   }
@@ -149,6 +153,8 @@ export function* findFleetSymptoms(
     yield { kind: "server-unreachable", subject, details, sinceMs };
   }
 
+  // `follows` is the server that the follower was last connected to; "" if it has not connected
+  // since a recovery.
   for (const { name: subject, follows, revision, seenAt, reasons = [] } of absentSubscribers) {
     const details = [
       follows === ""
@@ -159,6 +165,7 @@ export function* findFleetSymptoms(
     yield { kind: "follower-absent", subject, details, sinceMs: Date.parse(seenAt) };
   }
 
+  // The revision that this server serves completely, if it is a follower.
   const { inForce: revision = cluster.revision, reasons = [], report } = following ?? {};
   // A follower is not among the members, so it adds itself.
   const self = following === undefined ? [] : [{ name, revision, reasons, report }];
@@ -171,10 +178,12 @@ export function* findFleetSymptoms(
   // Only the servers of an etcd cluster have the role "member". The check for too few copies of the
   // store is for Raft alone.
   const hasEtcd = members.some(({ role }) => role === "member");
+  // Each member may have a copy of the store. An unreachable one is passed as undefined.
   const copies = members.map((member) => (reached.includes(member) ? member : undefined));
   yield* symptomsFromWarnings("cluster", !hasEtcd && hasFewCopies(copies) ? [FEW_COPIES] : []);
 }
 
+/** The words for the parts in which the digests of a server may differ from those of the others. */
 const PARTS = {
   zones: "zone data",
   steering: "pools, endpoints, policies or strategies",
@@ -199,9 +208,11 @@ function* findServerSymptoms(
   const isReportedAlready =
     isSelf && (cluster.trouble !== "" || (reasons.length > 0 && ownFindings.hasRefusal()));
   const isOutdated = revision < cluster.revision;
+  // Its store is not yet known to be that of the cluster.
   const awaitsStore = store?.isShared === false;
 
-  // A server either refuses a revision, or is only behind.
+  // A server either refuses a revision, or is only behind. Neither is listed if it is reported
+  // already, except that a refusal is always listed when other servers refuse too.
   if (refused > 0 && (othersRefuse || !isReportedAlready)) {
     yield { kind: "server-refuses", subject, details: reasons, figures: { count: refused } };
   } else if (!isReportedAlready && (isOutdated || reasons.length > 0 || awaitsStore)) {
@@ -218,8 +229,8 @@ function* findServerSymptoms(
     };
   }
 
-  // Other services report all warnings of this server, except that of its clock. Warnings that
-  // another server shares with this one are not repeated.
+  // For this server, keep only the warning of its clock, because other services report the rest.
+  // For another server, keep the warnings that this one does not have too.
   const details = (report?.warnings ?? []).filter((warning) =>
     isSelf ? isClockWarning(warning) : !ownFindings.warnings().includes(warning),
   );
@@ -227,18 +238,20 @@ function* findServerSymptoms(
 }
 
 /**
- * Returns the symptom of a running rollout, or of one that was withdrawn recently. `staged` is null
- * on a follower, which does not know the guards (the checks that a rollout must pass).
+ * Returns the symptom of a running rollout, or of one that was withdrawn recently. `rollout` has
+ * the details of the last one. It is null on a follower, which does not know the guards (the checks
+ * that a rollout must pass).
  */
 export function findRolloutSymptoms(
   cluster: Pick<ClusterDocument, "rollout" | "revision">,
-  staged: RolloutDocument | null,
+  rollout: RolloutDocument | null,
   nowMs: number,
 ): readonly Symptom[] {
   if (cluster.rollout) {
-    // `count` is the percentage of the clients. A guard that `holds` is passed.
+    // `count` is the percentage of the clients. A guard `holds` while it finds no harm. If one does
+    // not, the rollout is "held" at its stage.
     const { revision, percent: count } = cluster.rollout;
-    const current = staged?.revision === revision ? staged : null;
+    const current = rollout?.revision === revision ? rollout : null;
     const failing = (current?.servers ?? []).flatMap(({ name, guards }) =>
       guards.flatMap(({ guard, holds, text }) =>
         holds ? [] : `guard ${guard} on ${name}: ${text}`,
@@ -254,9 +267,9 @@ export function findRolloutSymptoms(
 
   // A withdrawal (0 percent) that no operator has ordered (`movedBy` is "") is shown for an hour,
   // unless a later revision is in force.
-  if (staged === null || staged.percent > 0 || staged.movedBy !== "") return [];
-  const sinceMs = Date.parse(staged.since ?? "");
-  const isRecent = nowMs < sinceMs + WITHDRAWAL_SHOWN_MS && staged.revision > cluster.revision;
-  const subject = String(staged.revision);
-  return isRecent ? [{ kind: "rollout-withdrawn", subject, details: [staged.why], sinceMs }] : [];
+  if (rollout === null || rollout.percent > 0 || rollout.movedBy !== "") return [];
+  const sinceMs = Date.parse(rollout.since ?? "");
+  const isRecent = nowMs < sinceMs + WITHDRAWAL_SHOWN_MS && rollout.revision > cluster.revision;
+  const subject = String(rollout.revision);
+  return isRecent ? [{ kind: "rollout-withdrawn", subject, details: [rollout.why], sinceMs }] : [];
 }

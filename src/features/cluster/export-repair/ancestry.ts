@@ -32,7 +32,8 @@ export interface Ancestor extends RevisionSource {
 
 /**
  * Yields the ancestry of revision `upTo`, the latest first. A rollback is replaced by the revision
- * that it returned to.
+ * that it returned to. For example, if revision 5 has the files of 2, the ancestry of 6 is 6, 2, 1.
+ * A revision's `tree` is the digest of its list of files.
  */
 export function* walkLineage(
   revisions: readonly HistoryRow[],
@@ -46,6 +47,10 @@ export function* walkLineage(
   yield* walkLineage(revisions, first - 1);
 }
 
+/**
+ * Opens the latest ancestor up to revision `upTo`; null if there is none. `scratch` is the folder
+ * for temporary files.
+ */
 export function openAncestor(
   stateFolder: string,
   revisions: readonly HistoryRow[],

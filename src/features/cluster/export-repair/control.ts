@@ -43,7 +43,10 @@ const WAIT_MS = 5000;
 
 interface Repairer extends Host {
   ask(question: ClusterQuestion): Promise<ClusterReply>;
-  /** Asks which servers run an earlier version. Null if the cluster thread does not answer. */
+  /**
+   * Asks the cluster thread about servers of version 0.3.0, which this file calls "earlier". Null
+   * if that thread does not answer.
+   */
   earlier(): Promise<Earlier | null>;
   /** Runs the job that computes the missing rows, in another thread. */
   compare(kind: "exportedRows", job: RepairJob): Promise<Put[]>;
@@ -69,15 +72,19 @@ export function createExportRepair(host: Repairer): ExportRepair | null {
 
   /** The apexes of the zones to check. Null means all zones, and the steering too. */
   let unchecked: Set<string> | null = null;
+  // The configuration at the last batch. Zones that differ from it are checked again.
   let checkedFiles = configuration.state.loaded.state;
   // `nextAt` is the time of the next batch, and infinite while one runs.
   let [nextAt, failures] = [0, 0];
   // All zones have been checked, and no repair is being written.
   let isComplete = false;
 
+  // The server must have loaded a revision, and not refuse its configuration.
   const canRun = ({ isConfigured, isRefused, loaded } = configuration.state): boolean =>
     isConfigured && !isRefused && Boolean(loaded.revision);
 
+  // Checks up to `BATCH_MAX` zones. A pass over all zones begins whenever `unchecked` is null: at
+  // the start, after a failure, and after an unknown change of the store.
   const checkNextBatch = async (): Promise<void> => {
     // Before a new pass, wait until the store has data, because an empty one may still be copied.
     // Also wait for an answer of the cluster thread, whose failure has its own warning.
@@ -109,6 +116,7 @@ export function createExportRepair(host: Repairer): ExportRepair | null {
   };
 
   const scheduleRetry = (error: unknown): void => {
+    // Warn once, after the quiet failures.
     const level = failures === QUIET_FAILURES ? "warn" : "debug";
     log[level](
       { reason: reasonOf(error) },
@@ -125,7 +133,8 @@ export function createExportRepair(host: Repairer): ExportRepair | null {
       // Null means that anything may have changed.
       if (changes === null) unchecked = null;
       for (const { scope, key } of changes ?? []) {
-        // Two rows concern a zone: its settings, and the row that names its file.
+        // Two rows concern a zone: its settings, whose key is the apex, and the row that names its
+        // file, whose scope has the apex. Any other row gives no apex.
         const apex = scope === ZONES_SCOPE ? key : key === FILE_KEY && apexOfScope(scope);
         if (apex) unchecked?.add(apex);
       }
@@ -164,12 +173,13 @@ async function repairRows(
   const { configuration, store, log } = host;
   const [{ revision = 0 }, { version }] = [configuration.state.loaded, store.head()];
   // A server that is catching up knows of revisions whose files it has not loaded.
-  const last = Math.min(await findLastEarlierRevision(host), revision);
-  // `upTo` is the last revision whose steering is checked, or 0 for no check. A check is due if
-  // version 0.3.0 has run with a later revision than the store has recorded, or if a zone shows
-  // that it has merged files again.
+  const lastEarlier = Math.min(await findLastEarlierRevision(host), revision);
+  // `upTo` is the last revision whose pools and policies are checked, or 0 for no check. A check is
+  // due in two cases. A zone lacks the history of its records, so version 0.3.0 has merged files
+  // since the last repair. Or that version has run with a later revision than the store has
+  // recorded.
   const wasMergedAgain = isFirstBatch && traces.some(({ lacksRecords }) => lacksRecords);
-  const upTo = wasMergedAgain || last > readEarlierRevision(store.reader) ? last : 0;
+  const upTo = wasMergedAgain || lastEarlier > readEarlierRevision(store.reader) ? lastEarlier : 0;
   if (traces.length === 0 && upTo === 0) return;
 
   const history = await host.ask({ kind: "history" });
@@ -180,8 +190,9 @@ async function repairRows(
 
   const reads = traces.map(({ apex }) => ({ scope: zoneScope(apex), key: FILE_KEY }));
   // The commit is declined if the revision, or one of the `guarded` rows, has changed since the job
-  // began. The other rows of a zone need no such check: they change only together with one of
-  // `reads`, or by an identical repair.
+  // began. Guarded are the row of each zone that names its file (`reads`), and the written rows
+  // that belong to no zone. The other rows of a zone need no such check: they change only together
+  // with the row of its file, or by an identical repair.
   const guarded = [...reads, ...writes.filter(({ scope }) => apexOfScope(scope) === null)];
   const result = await store.commit(() => {
     const isOutdated =

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Rebuilds the record history of one zone (the rows of src/state/merge/records/past.ts), which
- * version 0.3.0 did not keep. It compares each version of the zone's file with the previous one. A
- * version is either an export, which `azimuth export` wrote from the changes by API, or an edit by
- * hand. If an RRset that the API once changed differs and the version is an export, the change is
- * recorded as "taken up" by that file, so that a rollback keeps it. In both cases a doubt is noted:
- * a name that the review of a rollback warns of, because its origin was only inferred.
+ * version 0.3.0 did not keep. It compares each version of the zone's file with the previous one, in
+ * the RRsets that the API once changed. A version is either an export, which `azimuth export` wrote
+ * from the changes by API, or an edit by hand. A difference in an export is recorded as "taken up"
+ * by that file, so that a rollback keeps it. A difference in an edit is not, so a rollback reverts
+ * it. Both get a "doubt": a note for the review of a rollback, that the origin of the change was
+ * only inferred.
  */
 
 import { rmSync } from "node:fs";
@@ -74,6 +75,7 @@ interface RecordHistory {
   readonly taken: Map<string, Taken[]>;
   /** The TTLs that those RRsets had before the export. */
   readonly ttls: Set<number>;
+  /** Notes a doubt for a revision: whether a rollback keeps or reverts the named change. */
   readonly addDoubt: AddDoubt;
 }
 
@@ -107,6 +109,8 @@ export async function rebuildRecordRows(
   addDoubt: AddDoubt,
 ): Promise<Put[] | null> {
   const scope = zoneScope(apex);
+  // `head.file` describes the file that the zone's rows were last merged with, and
+  // `head.fileVersion` is the version of the store that recorded it.
   const head = readZoneHead(reader, scope);
   const versions = await listFileVersions(last, apex);
   const newest = versions.at(-1);
@@ -127,8 +131,9 @@ export async function rebuildRecordRows(
     // Skip a step with an unreadable file. The first version counts only if it is an export.
     if (before === null || after === null || !(before || isExported)) continue;
 
-    // The version of the store that each file had seen is unknown. So they are numbered in order,
-    // ending just before the last merge (`fileVersion`).
+    // It is unknown which version of the store each file had seen. So the files get consecutive
+    // numbers that end just before the last merge: three files and `fileVersion` 50 give 47, 48 and
+    // 49.
     const origin = {
       serial: readFileSerial(after)!,
       replaced: before ? readFileSerial(before) : null,
@@ -146,6 +151,8 @@ export async function rebuildRecordRows(
   }
 
   const { taken, ttls } = history;
+  // The rows: the file in force is now known, and perhaps was an export; the old TTLs; and the
+  // changes that were taken up.
   return [
     putKnownFile(scope, past, digest, lacks),
     ...putAppliedExport(reader, scope, readZoneExportLine(last.octetsOf(newest.path))),
@@ -160,8 +167,10 @@ function noteRRsetChange(
   { before, after, origin, isExported, digest }: FileStep,
   key: string,
 ): void {
-  const base = findRRsetOrEmpty(before, key);
-  const row = { ...findRRsetOrEmpty(after, key), base: baseOf(base) };
+  // Express the step as a change by API: the new RRset, with the digest of the old one as its
+  // `base`. `isChange` is false if the two are equal.
+  const oldRRset = findRRsetOrEmpty(before, key);
+  const row = { ...findRRsetOrEmpty(after, key), base: baseOf(oldRRset) };
   if (!isChange(row)) return;
 
   const takenChanges = taken.get(key) ?? decodeTaken(key, stored.get(key) ?? null, lacks);
@@ -170,20 +179,22 @@ function noteRRsetChange(
   const isRecorded = takenChanges.some(
     ({ serial }) => serial === null || !serialNewer(origin.serial, serial),
   );
-  // An edit still gets its doubt if that record was made only by this repair.
+  // A recorded change needs nothing more, with one exception: an edit still gets its doubt if the
+  // store has no record of this RRset, so that only this repair has made one.
   if (isRecorded && (isExported || stored.has(key))) return;
 
   addDoubt(digest, isExported ? "kept" : "reverted", rrsetText(row));
   if (!isExported) return;
   taken.set(key, [...takenChanges, { ...origin, row }]);
-  ttls.add(base.ttl);
+  ttls.add(oldRRset.ttl);
 }
 
 /**
  * Lists the versions of a zone's file up to the revision `last`, the oldest first. It finds the
  * revision that introduced the present version, and recurses into that revision's parent, until
- * there is none or the zone has no file. `path` is that of the next newer version, and is tried
- * first; an export may have moved the file.
+ * there is none or the zone has no file. `path` is the file's path in the next newer version. If
+ * `last` lacks that path, its configuration gives the right one, since an export may have moved the
+ * file.
  */
 async function listFileVersions(
   last: Ancestor | null,

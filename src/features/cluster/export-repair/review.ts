@@ -2,7 +2,9 @@
 /**
  * Adds warnings about version 0.3.0 to the review of a revision. That version deleted changes made
  * by API from the store once an export had put them into the files. So a rollback past such a
- * revision may lose them, and so may a cluster that still has such servers.
+ * revision may lose them, and so may a cluster that still has such servers. The repair (control.ts)
+ * writes these changes again. It leaves a "doubt" for each change whose origin it has only
+ * inferred: `kept` if it took it for an export, and `reverted` if for an edit by hand.
  */
 
 import { listText } from "../../../base/common/list-text.ts";
@@ -35,8 +37,9 @@ const lossText = (revision: number): string =>
   `changes by API that were exported to the files up to revision ${revision} may be dropped: a server before version 0.4.0 may have deleted them from the store. Check the differences of the files`;
 
 /**
- * Reviews a return to files that the cluster has had before; null for other files. The risk of a
- * loss is reported even after the repair, which can miss changes.
+ * Reviews a return to files that the cluster has had before; null for other files. `tree` is the
+ * digest of the list of files. The risk of a loss is reported even after the repair, which can miss
+ * changes. Unlike warnings, harms can make the rollback need `force`.
  */
 export async function reviewReturnToOldFiles(
   { store, configuration, stateFolder }: Host,
@@ -45,10 +48,15 @@ export async function reviewReturnToOldFiles(
   tree: FileDigest,
 ): Promise<{ readonly harms: string[]; readonly warnings: string[] } | null> {
   const withSameFiles = revisions.filter((row) => row.tree === tree);
+  // The target is the last revision that was in force with these files, or else one that was only
+  // staged. Without either, they may be this server's own files from before the cluster, revision
+  // 0.
   const target = withSameFiles.findLast(wasInForce) ?? withSameFiles[0];
   if (!target && !isOwnTree(stateFolder, tree)) return null;
 
   const [{ revision = 0 }, targetNumber] = [configuration.state.loaded, target?.number ?? 0];
+  // The last revision with which version 0.3.0 may have deleted changes. Only a return to an older
+  // one is at risk.
   const lastAffected = Math.min(
     await repair.lastEarlier(),
     currentRevision(revisions)?.number ?? 0,
@@ -72,6 +80,7 @@ function describeDoubts(
   revisions: readonly HistoryRow[],
   [from, to]: readonly [from: number, to: number],
 ): Doubts {
+  // The revisions that led to `to` are not undone.
   const staying = new Set(walkLineage(revisions, to));
   const lines: Doubts = { kept: [], reverted: [] };
   for (const row of walkLineage(revisions, from).filter((ancestor) => !staying.has(ancestor))) {

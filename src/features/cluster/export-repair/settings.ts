@@ -23,7 +23,10 @@ import type { Zone } from "../../../steering/resource/types.ts";
 import { type Ancestor, walkConfigChanges } from "./ancestry.ts";
 import { findNewExportPoint, isEarlierExport, isExportedPath } from "./recognition.ts";
 
-/** Returns the zone's row, or nothing if the zone was added to the files by hand. */
+/**
+ * Returns the write of the zone's row, or nothing if the zone was added to the files by hand.
+ * `last` is the newest of the revisions that led to the one in force, its "ancestors".
+ */
 export async function rebuildSettingsRows(
   reader: StoreReader,
   last: Ancestor,
@@ -45,7 +48,10 @@ export async function rebuildSettingsRows(
       : isExportedPath(config.pathOf(zone));
     if (!isExported) break;
 
+    // The export was only inferred. So the review of a rollback warns that these settings are kept.
     addDoubt(ancestor.digest, "kept", `the settings of ${apex}`);
+    // Give the row the settings that the API had. `settleHome` then notes in it that the files of
+    // this revision have taken the zone over.
     const files = { ...config.state, revision: ancestor.number };
     return [
       putStoredZone(
@@ -58,8 +64,13 @@ export async function rebuildSettingsRows(
 }
 
 /**
- * A secondary has no file by which to recognize an export. Its row is no proof either: a zone added
- * by hand may have one for its attributes, or from an earlier zone of that name.
+ * Whether `ancestor` added this secondary zone by an export. Two things must hold:
+ *
+ *   1. The API once had the zone. So the store has a deleted row for it, or a live row while the
+ *      zone has a primary that an export has written. A live row alone may have only attributes.
+ *   2. The revision is an export. One of version 0.3.0 is recognized by its form. A later one names
+ *      its "export point", the version of the store at which it was made. The row must have changed
+ *      after that, or it may be from an earlier zone of this name.
  */
 async function isExportedSecondary(
   reader: StoreReader,
@@ -67,8 +78,11 @@ async function isExportedSecondary(
   { apex, transfer }: Zone,
 ): Promise<boolean> {
   const row = reader.get({ scope: ZONES_SCOPE, key: apex });
-  if (!row || (row.value && !transfer.primaries.some((id) => id.startsWith(EXPORTED_REMOTES))))
-    return false;
+  if (!row) return false;
+
+  const isDeleted = !row.value;
+  const hasExportedPrimary = transfer.primaries.some((id) => id.startsWith(EXPORTED_REMOTES));
+  if (!isDeleted && !hasExportedPrimary) return false;
 
   const point = findNewExportPoint(ancestor);
   return point === undefined ? isEarlierExport(reader, ancestor) : row.version > versionAt(point);

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Rebuilds the rows for steering resources (pools, policies and so on) that were changed by API and
- * then exported into the files. Version 0.3.0 deleted these rows, so a rollback would lose the
- * changes. Only exports that a later revision has followed need this; until then their rows remain
- * (`rememberEnded`).
+ * then exported into the files. Version 0.3.0 deleted these rows from the store, so a rollback
+ * would lose the changes. It deleted them only with the revision after the export, so an export
+ * that is still in force needs no repair. A `View` is the resources that the files of one revision
+ * define.
  */
 
 import { readRevisionConfig } from "../../../reconciler/compile/revision-files.ts";
@@ -44,9 +45,10 @@ export interface SteeringJob {
 
 /**
  * Compares each revision with its parent, the newest first. If an export changed a resource that
- * has or had a row, the change is recorded in the row's `taken` list, so that a rollback keeps it.
- * For an export and for an edit by hand, a doubt is noted: a name that the review of a rollback
- * warns of. `last` is the newest revision that led to the one in force.
+ * has or had a row, the change is added to the row's `taken` list: the changes by API that files
+ * have taken up, and that a rollback keeps. For an export and for an edit by hand, a doubt is
+ * noted: a name that the review of a rollback warns of. `last` is the newest revision that led to
+ * the one in force.
  */
 export async function rebuildSteeringRows(
   reader: StoreReader,
@@ -65,6 +67,8 @@ export async function rebuildSteeringRows(
   const history: SteeringHistory = { files, stored: overrides.rows, rows: new Map(), addDoubt };
 
   for (const ancestor of walkConfigChanges(last)) {
+    // Skip the revision in force, those after `upTo`, and the oldest one, which has nothing to
+    // compare with.
     if (ancestor.number >= revision || ancestor.number > upTo || !ancestor.parent()) continue;
     const isExported =
       !wasRolledBack(revisions, ancestor) && (await isEarlierExport(reader, ancestor));
@@ -79,8 +83,9 @@ export async function rebuildSteeringRows(
 }
 
 /**
- * Whether a later revision has returned to files from before this one. Such a revision counts as an
- * edit, because the API may since have deleted what that rollback restored.
+ * Whether a later revision has returned to files from before this one. This one then counts as an
+ * edit, even if it was an export, because the API may since have deleted what that rollback
+ * restored.
  */
 function wasRolledBack(revisions: readonly HistoryRow[], { number }: Ancestor): boolean {
   return revisions.some(
@@ -121,6 +126,7 @@ function noteResourceChange(
   const value = rowValueIn(after, key);
   if (isSame(value, rowValueIn(before, key))) return;
 
+  // The row as this repair has rebuilt it so far, or else the stored or a new one.
   const { taken = [], ...row } =
     rows.get(keyText) ?? findOrCreateRow(files, keyText, stored.get(keyText));
   // `taken` is the oldest first, and changes are added only at its front. Stop if it already
@@ -139,8 +145,9 @@ function noteResourceChange(
 }
 
 /**
- * Reads the resources in the files of `ancestor`. If `revision` is another number, that revision is
- * a rollback to these files. Null if they have errors.
+ * Reads the resources in the files of `ancestor`; null if they have errors. `revision` is the
+ * number under which these files are in force. It differs from that of `ancestor` after a rollback
+ * to them.
  */
 async function loadView(ancestor: Ancestor, revision = ancestor.number): Promise<View | null> {
   // `ancestor.config` would keep the configurations of all revisions in memory.
@@ -156,8 +163,9 @@ async function loadView(ancestor: Ancestor, revision = ancestor.number): Promise
 }
 
 /**
- * Returns the row to extend. If the stored one is missing or has ended (its `base` is null), this
- * is a row that agrees with the files.
+ * Returns the row to extend, which is normally the stored one. A row has "ended" (its `base` is
+ * null) once the files contain its change. For an ended or missing row, this returns one that
+ * agrees with the files.
  */
 function findOrCreateRow(files: View, keyText: string, stored: Override | undefined): Override {
   if (stored && stored.base !== null) return stored;
