@@ -37,6 +37,7 @@ const LIMITS = { ...CLIENT_LIMITS, connectMs: 2 * WAIT_MS, idleMs: WAIT_MS, whol
 const NO_ANSWER = "it does not answer";
 
 export function createAsker(now: () => number): Asker {
+  // The queries that wait for one of the `OPEN_MAX` slots. Calling an entry starts it.
   const waiting = new Set<() => void>();
   let freeSlots = OPEN_MAX;
   /** By server: when it last answered, and until when it is skipped. */
@@ -55,6 +56,7 @@ export function createAsker(now: () => number): Asker {
       if (askedAt < (silentUntil.get(serverId) ?? 0)) return NO_ANSWER;
 
       const result = await query();
+      // A failure counts as a timeout if it took nearly the whole wait.
       const hasTimedOut = typeof result === "string" && now() - askedAt > 0.9 * WAIT_MS;
       // A timeout marks the server as silent only if it has answered no other query meanwhile.
       if (!hasTimedOut) answeredAt.set(serverId, now());
@@ -85,7 +87,8 @@ async function queryRRset(address: ServerAddress, name: Uint8Array, type: number
   const id = randomInt(0x1_0000);
   const query = composeQuery({ name, type, id, edns: {} });
   let reply = null as Message | null;
-  const accepts = (octets: Uint8Array): boolean => {
+  // Tests whether a packet answers the query. If so, it also keeps it in `reply`.
+  const acceptReply = (octets: Uint8Array): boolean => {
     const message = readMessage(octets);
     if (!isMessage(message) || !message.qr || message.id !== id) return false;
     const [question] = message.questions;
@@ -94,10 +97,10 @@ async function queryRRset(address: ServerAddress, name: Uint8Array, type: number
     return isAsked;
   };
 
-  await askUdp(address, query, WAIT_MS, { accepts, againMs: WAIT_MS / 3 });
+  await askUdp(address, query, WAIT_MS, { accepts: acceptReply, againMs: WAIT_MS / 3 });
   if (reply?.tc) {
     const remote = { id: "", addresses: [address], key: null, source: null, tls: null };
-    const failure = await exchange({ remote, key: null }, query, LIMITS, accepts);
+    const failure = await exchange({ remote, key: null }, query, LIMITS, acceptReply);
     if (failure !== null) return failure.reason;
   }
   return reply === null ? NO_ANSWER : extractRRset(reply, name, type);
@@ -108,11 +111,11 @@ function extractRRset(reply: Message, name: Uint8Array, type: number): Found | s
   if (rcode !== Rcode.NOERROR && rcode !== Rcode.NXDOMAIN) return `it returns ${rcodeText(rcode)}`;
   if (!aa || reply.tc) return "its answer is not authoritative";
 
-  const isOfChild = authorities.some(
+  const hasChildSoa = authorities.some(
     (record) => record.type === Type.SOA && equalName(record.owner, name),
   );
   // A server that has only the zone itself denies every DS (RFC 4035 §3.1.4.1).
-  if (type === Type.DS && isOfChild) return "it serves the zone itself, not its parent";
+  if (type === Type.DS && hasChildSoa) return "it serves the zone itself, not its parent";
 
   const records = answers.filter((record) => record.type === type && equalName(record.owner, name));
   // A TTL with the highest bit set counts as 0 (RFC 2181 §8).

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the "holders" of a zone: the servers, followers, secondaries and other providers that do
- * not serve its latest key state yet. A rollover's waiting time starts only when there are none.
+ * Finds the "holders" of a zone, which hold up its key rollover: the servers, followers,
+ * secondaries and other providers (RFC 8901) that do not serve its latest key state yet.
+ * `state.step` numbers the changes of that state. The waiting time of a rollover's phase starts
+ * only when there are no holders. An operator can "dismiss" an absent server, so that it is no
+ * longer awaited.
  */
 import { findPhaseRow } from "../../../serving/sign/key-phases.ts";
 import type { KeyState } from "../../../serving/sign/key-state.ts";
@@ -28,7 +31,10 @@ const DISMISSED_SECS = 30 * 86_400;
 const describeDismissal = (name: string): string =>
   `if it serves nothing any more, run \`azimuth dnssec confirm absent ${name}\``;
 
-/** `state` must be the one in the store. */
+/**
+ * Finds the holders. `state` must be the key state in the store. If this server does not serve the
+ * step itself, it is the only one listed.
+ */
 export async function findHolders(tools: Tools, apex: string, state: KeyState): Promise<Holders> {
   const { loop, data } = tools.shared.host;
   const serial = tools.secondaries.serialOf(apex);
@@ -38,12 +44,15 @@ export async function findHolders(tools: Tools, apex: string, state: KeyState): 
     return { texts: [`${data.node.name}: ${reason}`], providerTtl: 0 };
   }
 
-  const phase = `${state.since} ${state.phase} ${state.isLeaving}`;
+  // `awaited` remembers between checks the first serial that was served in this phase, which
+  // secondaries must reach, and the servers that still lacked the step.
+  const phaseId = `${state.since} ${state.phase} ${state.isLeaving}`;
   const remembered = tools.awaited.get(apex);
-  // Outside a waiting phase the check concerns a lowered TTL, which only the present version is
-  // sure to have.
-  const canReuse = remembered?.phase === phase && findPhaseRow(state) !== null;
-  const awaited = canReuse ? remembered : { phase, serial, names: null };
+  // What was remembered is reused within one waiting phase. Outside such a phase (`findPhaseRow`
+  // gives null), the check is for a lowered TTL. Only the present version is sure to have that, so
+  // its serial is awaited.
+  const canReuse = remembered?.phase === phaseId && findPhaseRow(state) !== null;
+  const awaited = canReuse ? remembered : { phase: phaseId, serial, names: null };
   tools.awaited.set(apex, awaited);
 
   const [servers, secondaries, providers] = await Promise.all([
@@ -68,11 +77,14 @@ async function listServersBehind(tools: Tools, apex: string, state: KeyState, aw
   if (fleet === null) return [];
 
   const change = { version: book.versionOf(apex), scopes: [keyScope(apex), OTHER_ZONES_SCOPE] };
+  // Ask the cluster which servers do not serve this version of the zone's key row yet.
   const unserved = await host.transfer.store({ method: "served", change });
 
+  // How long an absent server may still have valid signatures from before the step.
   const validitySecs = Math.max(state.staleUntil - state.since, state.schedule.validitySecs);
   const absent = classifyAbsentServers(roster, fleet, clock.nowSecs(), validitySecs);
   const reasons = new Map<string, string>();
+  // Of the absent servers, the "excused" ones are not waited for, and the "awaited" ones are.
   for (const { name, reason, isAbsent } of unserved) {
     if (!isAbsent || !absent.excused.has(name)) reasons.set(name, reason);
   }
@@ -85,15 +97,21 @@ async function listServersBehind(tools: Tools, apex: string, state: KeyState, aw
     if (report?.signing === undefined) reasons.set(name, "it does not report on signed zones");
   }
 
-  // Among many followers some are always absent. Those that had the step at an earlier check still
-  // have it.
-  const named = new Set([...present.map(({ name }) => name), ...absent.awaited]);
+  // Among many followers some are always absent. One that had the step at an earlier check still
+  // has it, so it is no holder. `awaited.names` lists the holders of that check. It is updated only
+  // if each holder is a known server, and not just a name in `unserved`.
+  const knownServers = new Set([...present.map(({ name }) => name), ...absent.awaited]);
   for (const name of absent.awaited) if (awaited.names?.has(name) === false) reasons.delete(name);
-  if ([...reasons.keys()].every((name) => named.has(name))) awaited.names = new Set(reasons.keys());
+  if ([...reasons.keys()].every((name) => knownServers.has(name)))
+    awaited.names = new Set(reasons.keys());
 
   return [...reasons].map(([name, reason]) => `${name}: ${reason}`).sort();
 }
 
+/**
+ * Lists the secondaries that have not reached `serial`. One that does not answer is left out while
+ * it is dismissed.
+ */
 async function listSecondariesBehind(tools: Tools, apex: string, state: KeyState, serial: number) {
   const now = tools.shared.clock.nowSecs();
   // Once the signatures from before the step have expired, no secondary is awaited.
@@ -111,6 +129,7 @@ async function listSecondariesBehind(tools: Tools, apex: string, state: KeyState
     .sort();
 }
 
+/** Lists the other providers whose DNSKEY set lacks a key of ours, or that cannot be asked. */
 async function listProvidersBehind(tools: Tools, apex: string, state: KeyState): Promise<Holders> {
   const ours = listKeysForProviders(state);
   const answers =

@@ -3,8 +3,10 @@
  * Runs one check of a zone's DNSSEC keys. It observes what the key state waits for (the servers,
  * the parent's DS, or time), takes the step that is due, writes the new state to its row in the
  * store, and returns when to check again. The rules for the steps are pure functions in
- * src/serving/sign. An obstacle is a text for the operator on what blocks the next step. A holder
- * is a server that does not serve the present step yet. Times are seconds of the signing clock.
+ * src/serving/sign. A rollover goes through phases. Each begins with a step, a change of what is
+ * served, which `state.step` counts; it then waits for caches or for the parent. An obstacle is a
+ * text for the operator on what blocks the next step. A holder is a server that does not serve the
+ * present step yet. Times are UNIX seconds, by the clock that signing trusts.
  */
 
 import { join } from "node:path";
@@ -77,12 +79,15 @@ const RETRY_SECS_MAX = 600;
 const REPAIR_SECS = 15;
 
 /**
- * Checks one zone, and returns the seconds until the next check. A change of the row triggers a
- * check anyway. The next state is a fault (retry later), the same as before (wait for what is due
- * next), or a new one (store it, and check again in a second).
+ * Checks one zone, and returns the seconds until the next check. A change of the zone's row
+ * triggers a check anyway. The computed next state is one of four: null (the zone needs no keys), a
+ * fault (retry later), the same as before (wait for what is due next), or a new one (store it, and
+ * check again in a second).
  */
 export async function advanceKeyState(tools: Tools, apex: string): Promise<number> {
   const { host, book, clock } = tools.shared;
+  // `base` is the version of the store that is read here. A write fails if the row has changed
+  // since. `book` has the key states of all zones.
   const [base, zone, state] = [
     readChangeBase(host),
     tools.shared.zoneOf(apex),
@@ -102,19 +107,21 @@ export async function advanceKeyState(tools: Tools, apex: string): Promise<numbe
   if (next === null) return NEVER;
   if (!isKeyState(next)) {
     setObstacle(tools, apex, next);
+    // `dnssec` is an object if the zone has a signing policy.
     const secs = typeof zone.dnssec === "object" ? zone.dnssec.parentCheckSecs : NEVER;
-    // A foreign DS at the parent is checked at the usual interval. A failure on this machine may be
-    // repaired sooner.
+    // A foreign DS, one that matches no key of the zone, is checked at the usual interval. A
+    // failure on this machine may be repaired sooner.
     return next.key === "DNSSEC_FOREIGN_DS" ? secs : Math.min(secs, REPAIR_SECS);
   }
 
   if (sameValue(next, state)) {
-    // The DS in our own parent zone is changed only once the stored state has the TTL of the DS
-    // that it replaces.
+    // If the parent is a zone of this server, update the DS there. This waits for an unchanged
+    // state, so that the store already has the TTL of the DS that is replaced.
     const secs = await maintainOwnDs(tools, apex, next, base);
     return Math.min(secs, findNextCheckTime(tools, zone, next) - clock.nowSecs());
   }
 
+  // Write nothing after a jump of the clock, or while the server stops.
   if (!clock.isTrusted() || tools.shared.isClosed) return 1;
   const askedAt = tools.askedAt.get(apex);
   // If the transaction fails, the parent's answer is lost with it. So the parent counts as not
@@ -166,15 +173,16 @@ async function findFirstState(
     typeof dnssec === "object" || isOrphan ? await recoverKeyState(tools, apex) : null;
   if (recovered !== null) return recovered;
 
-  // The zone may have been blocked as an orphan or by an obstacle. That ends below, so it needs a
-  // new order.
+  // An orphan, or a zone with an obstacle, is not signed. `settle` clears both marks, and the
+  // listeners then decide anew how to sign the zone.
   const wasHeld = isOrphan || shared.obstacles.has(apex);
   if (typeof dnssec === "object" && !isOrphan) return createFirstKeys(tools, apex, dnssec, null);
   shared.settle(apex);
   if (wasHeld) for (const listener of shared.listeners) listener([apex]);
 
-  // With a policy, only an orphan gets here, and its key folder is empty. So it is a new zone, and
-  // is queued again: only the signer that makes the steps may give it keys.
+  // A zone with a policy gets here only as an orphan with an empty key folder, so it is simply a
+  // new zone. It is queued again instead of getting keys now: every signer checks its orphans, but
+  // only the one that makes the steps may create keys.
   if (typeof dnssec === "object") shared.due.add(apex);
   return null;
 }
@@ -197,13 +205,14 @@ async function computeNextState(
 ): Promise<KeyState> {
   const { host, largestTtls } = tools.shared;
   const getMoment = () => getZoneMoment(tools, apex);
-  // A key of the side "new" shows that a rollover has begun, perhaps with other keys than those
-  // made here.
+  // A key of the side "new" shows that a rollover has begun. Keys that this signer has made for it
+  // in vain (spare keys) are no longer needed.
   if (stored.keys.some(({ side }) => side === "new")) retireSpareKeys(tools, apex, stored);
 
   // `facts` describes the signed version that this server serves; null without one.
   const facts = host.loop.signing.factsOf(apex);
-  // The store is from a backup. Without a higher step, all servers would seem to serve it.
+  // This server serves a later step than the store has, so the store is from a backup. Raise the
+  // step, or all servers would seem to serve it already.
   if (facts !== null && facts.step > stored.step)
     return raiseStepAbove(facts, clearKeyObservations(stored), getMoment());
   // The state was written in the future, so the clock has been set back.
@@ -233,8 +242,8 @@ async function computeNextState(
   let isParentSeen = false;
   if (findParentDueTime(tools, apex, state) <= getMoment().now)
     [state, isParentSeen] = await observeParent(tools, apex, state);
-  // Keys that a DS depends on stay until the parent was seen without that DS. So its answer counts
-  // only if the wait had ended before it was asked.
+  // A key is removed only after the parent was seen without its DS. So the parent's answer counts
+  // only if it was asked after the end of the phase's wait.
   isParentSeen &&= tools.askedAt.get(apex)! >= (computePhaseEnd(state) ?? NEVER);
   state = advanceKeyPhase(state, getMoment(), isParentSeen);
 
@@ -252,10 +261,11 @@ async function computeNextState(
  */
 async function observeServers(tools: Tools, apex: string, state: KeyState): Promise<KeyState> {
   const { host, clock } = tools.shared;
-  const phase = host.loop.core.zones.get(apex)?.phase;
+  // The state of the zone's data on this server, not the phase of the rollover.
+  const loadPhase = host.loop.core.zones.get(apex)?.phase;
   // `isLeaving`: `dnssec: off` is under way. A zone without data can never serve the CDS that asks
   // for the removal of the DS, so it counts as served. The parent is still awaited.
-  if (state.isLeaving && (phase === "failed" || phase === "expired")) {
+  if (state.isLeaving && (loadPhase === "failed" || loadPhase === "expired")) {
     return recordServedByAll(state, state.zoneTtl.ttlSecs, clock.nowSecs());
   }
 
@@ -282,12 +292,14 @@ async function observeParent(
   const { now } = getZoneMoment(tools, apex);
   const answers = await tools.parents.ask(apex, before.policy);
   tools.askedAt.set(apex, now);
+  // Which keys have a DS at the parent. `isComplete`: all its servers have answered.
   const view = matchDsToKeys(answers, apex, before.keys);
   const state = withParent(before, view, getZoneMoment(tools, apex).now);
 
   if (view.isComplete) tools.unanswered.delete(apex);
   else tools.unanswered.set(apex, (tools.unanswered.get(apex) ?? 0) + 1);
-  // If no server of the parent answers, an earlier mismatch stays.
+  // `mismatch` describes a DS that matches no usable key; it is empty if there is none. If no
+  // server of the parent answers, an earlier mismatch stays.
   const mismatch =
     answers.sets.length === 0
       ? keepIfDsMismatch(state.obstacles.parent)
@@ -315,9 +327,9 @@ function chooseParentInterval(tools: Tools, apex: string, state: KeyState): numb
   if (againSecs !== undefined) return Math.min(policy.parentCheckSecs, againSecs);
 
   const isSecure = ds.standing === "seen" && !awaitsParent(state) && obstacles.parent === "";
-  const isRare =
+  const canAskRarely =
     isSecure && !tools.unanswered.has(apex) && tools.parents.ownOf(apex, policy) === null;
-  return policy.parentCheckSecs * (isRare ? SECURE_FACTOR : 1);
+  return policy.parentCheckSecs * (canAskRarely ? SECURE_FACTOR : 1);
 }
 
 /**
@@ -331,8 +343,9 @@ function chooseFirstDelay(
   interval: number,
 ) {
   if (awaitsParent(state)) return 0;
-  // Old keys that the saved table lacks come from a backup. The DS may have changed since, so it is
-  // checked soon.
+  // Keys from before the start, for a zone that the saved table did not have signed, come from a
+  // backup. The DS may have changed since, so such zones are checked soon, `RESTORED_PER_SEC` in
+  // each second.
   const isRestored = state.since < startedAt && !shared.host.loop.signing.signedAtStart.has(apex);
   const span = isRestored ? Math.floor(shared.book.states.size / RESTORED_PER_SEC) : interval;
   return Math.ceil(Math.random() * Math.min(span, interval));
@@ -346,20 +359,20 @@ function findParentDueTime(tools: Tools, apex: string, state: KeyState): number 
   const [isAwaited, interval] = [awaitsParent(state), chooseParentInterval(tools, apex, state)];
   // Without an earlier query, a time for one is made up and kept, so that the first is due after
   // `chooseFirstDelay`.
-  const last =
+  const lastAskedAt =
     askedAt.get(apex) ??
     shared.clock.nowSecs() - interval + chooseFirstDelay(tools, apex, state, interval);
-  askedAt.set(apex, last);
+  askedAt.set(apex, lastAskedAt);
   // While the parent is awaited, it is also asked when the phase begins, when the old DNSKEY TTL
   // has run out, and when the phase's wait ends.
   const ends = isAwaited ? [state.since, state.dnskeyTtl.until, computePhaseEnd(state) ?? 0] : [];
-  return Math.min(last + interval, ...ends.filter((end) => end > last));
+  return Math.min(lastAskedAt + interval, ...ends.filter((end) => end > lastAskedAt));
 }
 
 /**
- * The earliest of four times: a retry while servers are awaited; the next query to the parent; the
- * end of the phase, unless that has passed and only the parent is missing; and the planned
- * rollover, or a retry if its keys could not be made.
+ * Returns the time of the next check, the earliest of four: a retry while servers are awaited; the
+ * next query to the parent; the end of the phase, unless that has passed and only the parent is
+ * missing; and the planned rollover, or a retry if its keys could not be made.
  */
 function findNextCheckTime(tools: Tools, { apex, dnssec }: Zone, state: KeyState): number {
   const now = tools.shared.clock.nowSecs();

@@ -2,8 +2,9 @@
 /**
  * Makes DNSSEC keys, the first ones of a zone and those of a rollover, and the key states that name
  * them. It also recovers a key state from key files if the store has none. A key state is one row
- * of the store. Many results here are either a value or a `Fault`; only a fault has the field
- * `place`.
+ * of the store, and its `step` counts the changes of what is served. The keyring has the private
+ * keys. Many results here are either a value or a `Fault`; `"place" in result` tests for the fault.
+ * A "foreign" DS is one that matches no key of the zone.
  *
  * Invariants
  *   N1  No key is made while the parent is seen to have DS records that match no key of the zone.
@@ -57,6 +58,7 @@ const SERVERS_MAX = 3;
 /** After a key could not be saved, other signers are preferred for this long. Milliseconds. */
 const UNABLE_MS = 300_000;
 
+/** A `Moment` is the zone and the time, which the pure functions on key states need. */
 export const getZoneMoment = ({ shared }: Tools, apex: string): Moment => ({
   apex,
   now: shared.clock.nowSecs(),
@@ -90,9 +92,9 @@ export async function findForeignDsFault(
 
 /**
  * Describes a DS that validators cannot use, because it matches no key that signs the DNSKEY set;
- * "" or undefined if there is none. With `replacesSignatures`, this server is a secondary that
- * signs the zone anew. It is usually in the delegation already, and for its answers a DS of its
- * provider's key does not help.
+ * "" or undefined if there is none. Normally the DS of another provider's key is accepted too. It
+ * is not with `replacesSignatures`, where this server is a secondary that signs the zone anew:
+ * validators already query it, and need a DS of its own key.
  */
 export async function describeUnusableDs(
   tools: Tools,
@@ -125,6 +127,7 @@ export async function saveNewKeys(tools: Tools, apex: string, pairs: readonly Ke
  * served DNSKEY set, which includes other providers.
  */
 async function makeKeys(tools: Tools, apex: string, needs: readonly KeyNeed[], taken: number[]) {
+  // `secondaries.rrset` reads the zone as this server itself serves it.
   const served = tools.secondaries.rrset(apex, nameFromText(apex)!, Type.DNSKEY)?.rdatas ?? [];
   const tags = new Set([...taken, ...served.map(keyTag)]);
   const spare = tools.spare.get(apex) ?? [];
@@ -208,6 +211,7 @@ export async function recoverKeyState(
   if (keys.length === 0 && copy === null) return null;
 
   const savedState = copy && decodeKeyState(apex, copy);
+  // The saved copy is unreadable: return its fault, with advice.
   if (savedState !== null && !isKeyState(savedState)) {
     return {
       ...savedState,
@@ -242,7 +246,8 @@ export async function createFirstKeys(
   before: KeyState | null,
   isDsGone = false,
 ): Promise<KeyState | Fault> {
-  // The served zone has our signatures, but no state. New keys would not match its DS (N2).
+  // The served zone has our signatures (`windows`), but no state. New keys would not match its DS
+  // (N2).
   if (
     !isDsGone &&
     before === null &&
@@ -252,10 +257,12 @@ export async function createFirstKeys(
       `${apex} is signed, but its keys and their state are gone. Restore them from a backup, or have the DS removed and run \`azimuth dnssec confirm no-ds ${apex}\``,
     );
   }
+  // With `awaitsImport` the operator is going to import keys, so none are made.
   if (policy.awaitsImport && !isDsGone) return createNotImportedFault(apex);
-  // A follower may still have keys from earlier, which must not be replaced either.
-  const earlier = isDsGone ? null : checkEarlierKeys(tools, apex);
-  if (earlier !== null) return earlier;
+  // A follower may still serve zones that were signed with keys which this cluster lacks. Those
+  // must not be replaced either (N2).
+  const earlierKeysFault = isDsGone ? null : checkEarlierKeys(tools, apex);
+  if (earlierKeysFault !== null) return earlierKeysFault;
 
   const answers = await tools.parents.ask(apex, policy, SERVERS_MAX);
   const foreign = await findForeignDsFault(tools, apex, { policy, keys: [] }, answers);
@@ -271,8 +278,9 @@ export async function createFirstKeys(
 
   const moment = getZoneMoment(tools, apex);
   const first = createFirstKeyState(policy, made, moment.now);
-  // The provider's DS matches nothing that is served from now on. The time 0 makes a query to the
-  // parent due at once, so that this is reported.
+  // This server replaces the provider's signatures, so the provider's DS matches nothing that is
+  // served from now on. The time 0 makes a query to the parent due at once, so that this is
+  // reported.
   if (policy.replacesSignatures) tools.askedAt.set(apex, 0);
   return before === null
     ? raiseAboveServed(tools, apex, first)

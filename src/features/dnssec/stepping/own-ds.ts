@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Maintains the DS records of a zone whose parent is a primary zone of this server, as a registry
- * would that follows CDS records. It records their origins: which DS records Azimuth has added, and
- * which the operator has, as lists of RDATA in hexadecimal.
+ * would that follows CDS records. It also keeps their "origins" in the store: which DS records
+ * Azimuth has added, and which the operator has, as lists of RDATA in hexadecimal. The keys of a
+ * zone are "handed over" when another signer has taken the zone with them.
  *
  * Invariants
  *   own-keys-only    DS records of other keys stay. A set with none of ours is not touched.
@@ -61,6 +62,7 @@ export async function maintainOwnDs(
   base: Base,
 ): Promise<number> {
   const { host, zoneOf } = tools.shared;
+  // Null unless the parent is a zone of this server.
   const parent = tools.parents.ownOf(apex, state.policy);
   // A zone with other providers needs their DS records too, so it is left to the operator.
   if (parent === null || state.policy.providers.length > 0) return NEVER;
@@ -68,6 +70,7 @@ export async function maintainOwnDs(
 
   const isRemoved = zoneOf(apex) === undefined;
   const owner = nameFromText(apex)!;
+  // `secondaries.rrset` reads a zone as this server itself serves it.
   const present = tools.secondaries.rrset(parent, owner, Type.DS);
   // Null: the parent is not served yet.
   if (present === null) return isRemoved ? PARENT_WAIT_SECS : NEVER;
@@ -81,7 +84,8 @@ export async function maintainOwnDs(
     : planUpdate(tools, delegation, state, origins);
   if (change !== null) return changeParent(tools, delegation, change, base);
 
-  // Store the origins now, because the history that shows them is eventually overwritten.
+  // Store the origins now. They were read from the history of changes, which is eventually
+  // overwritten.
   if (!sameValue(origins, stored)) {
     await submitKeyWrites(host, base, [putDsOrigins(apex, origins)]);
     return 1;
@@ -123,8 +127,9 @@ async function changeParent(
 }
 
 /**
- * Returns the origins with the present DS records of the zone's keys. Those that are not listed yet
- * are attributed by the history. Records of the operator that are gone are dropped.
+ * Brings the `stored` origins up to date with the DS records that the zone's keys have now. A
+ * record that is in neither list is assigned by the history of changes. Records of the operator
+ * that are gone are dropped.
  */
 async function updateOrigins(
   tools: Tools,
@@ -155,10 +160,11 @@ function planWithdrawal(ds: RRset, state: KeyState, origins: DsOrigins): DsChang
 }
 
 /**
- * Plans the DS of a zone that is served; null if nothing is to change. Both zones must be signed,
- * except a zone that is leaving (`dnssec: off`). A first DS, or one that returns after it was
- * removed with its zone, needs a delegation to this server (delegated-here). Any other change needs
- * a set that already has a DS of ours (own-keys-only), and a phase that waits for the parent.
+ * Plans the DS of a zone that is served; null if nothing is to change. The parent must be signed,
+ * and so must the zone, unless it is leaving (`dnssec: off`). A first DS, or one that returns after
+ * it was removed with its zone (`isWithdrawn`), needs a delegation to this server (delegated-here).
+ * Any other change needs a set that already has a DS of ours (own-keys-only), and a phase of a
+ * rollover that waits for the parent.
  */
 function planUpdate(
   tools: Tools,
@@ -168,20 +174,21 @@ function planUpdate(
 ): DsChange | null {
   if (!isSigned(tools, parent) || (!state.isLeaving && !isSigned(tools, apex))) return null;
 
-  // The parent has no DS that counts. A restore of the parent may bring back the DS of a key that
-  // was removed since, of which only the tag is known. Such a DS counts as none.
+  // This is the first DS if the parent has none, or only those of removed keys. A restore of the
+  // parent from a backup may bring such records back.
   const isFirstDs = ds.rdatas.every((rdata) => isOfRemovedKey(rdata, state));
-  const mustReturn = origins.isWithdrawn && !isTrusted(ds, state);
+  const mustReturn = origins.isWithdrawn && !hasDsOfSigningKey(ds, state);
   const isWanted =
     isFirstDs || mustReturn
       ? isDelegatedHere(tools, parent, ds.owner)
-      : isTrusted(ds, state) && awaitsParent(state);
+      : hasDsOfSigningKey(ds, state) && awaitsParent(state);
   const rdatas = isWanted ? computeNextDs(ds.owner, state, isFirstDs ? [] : ds.rdatas) : null;
   if (rdatas === null) return null;
 
   const [before, after] = [ds.rdatas.map(toHex), rdatas.map(toHex)];
   return {
     ds: { ...ds, ttl: isFirstDs ? state.policy.dnskeyTtlSecs : ds.ttl, rdatas },
+    /** A record that this change adds is Azimuth's. The others keep their origin. */
     origins: {
       byAzimuth: after.filter((hex) => origins.byAzimuth.includes(hex) || !before.includes(hex)),
       byOperator: after.filter((hex) => origins.byOperator.includes(hex)),
@@ -190,10 +197,11 @@ function planUpdate(
 }
 
 /** Whether a DS matches a key that signs the DNSKEY set. */
-function isTrusted({ owner, rdatas }: RRset, { keys }: KeyState): boolean {
+function hasDsOfSigningKey({ owner, rdatas }: RRset, { keys }: KeyState): boolean {
   return keys.some((key) => key.signsKeys && rdatas.some((ds) => isDsOf(ds, owner, key)));
 }
 
+/** Of removed keys only the tags are known. A tag that a present key has too does not count. */
 function isOfRemovedKey(ds: Uint8Array, { keys, removed }: KeyState): boolean {
   // A DS begins with the tag of its key.
   const hasTag = ({ tag }: Pick<PublicKey, "tag">): boolean => tag === get16(ds, 0);
@@ -235,6 +243,7 @@ function computeNextDs(
   // The DS of the old keys of a rollover goes, and with `dnssec: off` that of all keys.
   const leaving = state.keys.filter(({ side }) => state.isLeaving || side === "old");
   const kept = present.filter((ds) => !leaving.some((key) => isDsOf(ds, apex, key)));
+  // `isForParent` marks the keys that should have a DS now.
   const added = signingSpecFromState(state).keys.filter((key) => key.isForParent && !hasDs(key));
   if (added.length === 0 && kept.length === present.length) return null;
   return [...kept, ...added.map((key) => dsRdata(apex, dnskeyOf(key), DS_SHA256, digest))];

@@ -43,7 +43,10 @@ export function createParentServers(
   /** After a timeout of the resolver, lookups fail at once until this time. */
   let silentUntil = 0;
 
-  /** Returns null if the name is not a zone. */
+  /**
+   * Returns the name servers of `zone`, null if that name is not a zone, or a string with the
+   * reason for a failure.
+   */
   const lookUp = async (
     zone: string,
     resolver: Resolver,
@@ -55,6 +58,7 @@ export function createParentServers(
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       if (code === "ENODATA" || code === "ENOTFOUND") return null;
+      // `lookUpCached` cancels the resolver when its time is over.
       if (code === "ECANCELLED") silentUntil = performance.now() + KEPT_MS.failed;
       return describeFailedLookup(zone);
     }
@@ -69,6 +73,7 @@ export function createParentServers(
     return { name, addresses: firsts.map((host) => ({ host, port })) };
   };
 
+  // Like `lookUp`, with a time limit. A running lookup is cached too, so that callers share it.
   const lookUpCached = (zone: string): Promise<NamedServer[] | string | null> => {
     const cached = cache.get(zone);
     if (cached !== undefined && performance.now() < cached.until) return cached.found;
@@ -82,6 +87,8 @@ export function createParentServers(
       clearTimeout(timer);
       running.delete(resolver);
       resolver.cancel();
+      // Only servers that all have an address are kept for long. A failure, or a name that is no
+      // zone, is tried again soon.
       const isComplete =
         typeof result !== "string" && result?.every((server) => server.addresses.length);
       entry.until = performance.now() + (isComplete ? KEPT_MS.found : KEPT_MS.failed);
@@ -98,6 +105,7 @@ export function createParentServers(
     async find(apex) {
       if (RESERVED.test(apex)) return "the name is reserved, so its parent is not looked up";
 
+      // The parent is the closest ancestor that is a zone.
       for (
         let ancestor = parentName(nameFromText(apex)!);
         ancestor !== null;

@@ -67,23 +67,27 @@ export function createParents(asker: Asker, servers: ParentServers, ownZones: Ow
     return `${name}: ${found}`;
   };
 
-  const ownOf: Parents["ownOf"] = (apex, { parents }) =>
+  // A policy that names `parents` always has these queried, even if this server has the parent
+  // zone.
+  const findOwnParent: Parents["ownOf"] = (apex, { parents }) =>
     parents.length > 0 ? null : findLocalParent(ownZones, nameFromText(apex)!);
 
   return {
-    ownOf,
+    ownOf: findOwnParent,
     async ask(apex, policy, serversMax) {
       const name = nameFromText(apex)!;
-      const localParent = ownOf(apex, policy);
+      const localParent = findOwnParent(apex, policy);
       if (localParent !== null) return readLocalDs(ownZones, localParent, name);
 
+      // The servers to ask: those of the policy, or else the parent's name servers. A string is the
+      // reason why these are unknown.
       const configured = policy.parents.map((text) => ({
         name: text,
         addresses: [parseAddress(text)],
       }));
-      const list = configured.length > 0 ? configured : await servers.find(apex);
-      if (typeof list === "string") return { sets: [], trouble: list };
-      const asked = configured.length > 0 ? list : list.slice(0, serversMax);
+      const parentServers = configured.length > 0 ? configured : await servers.find(apex);
+      if (typeof parentServers === "string") return { sets: [], trouble: parentServers };
+      const asked = configured.length > 0 ? parentServers : parentServers.slice(0, serversMax);
 
       const answers = await Promise.all(asked.map((server) => askServer(server, name)));
       const trouble = answers.find((answer) => typeof answer === "string") ?? "";
@@ -93,6 +97,7 @@ export function createParents(asker: Asker, servers: ParentServers, ownZones: Ow
       const ask = async (text: string): Promise<[string, ProviderKeys | string]> => {
         const found = await asker.rrset(parseAddress(text), nameFromText(apex)!, Type.DNSKEY);
         if (typeof found === "string") return [text, found];
+        // Skip a record that is too short to have a key.
         const dnskeys = found.rdatas.filter(({ length }) => length > DNSKEY_HEAD_SIZE);
         return [
           text,
@@ -146,8 +151,9 @@ export function isDsOf(ds: Uint8Array, apex: Uint8Array, key: PublicKey): boolea
 }
 
 /**
- * Finds which keys have a DS at any and at all of the parent's servers. Keys are compared by
- * digest, because tags are not unique.
+ * Finds which keys have a DS at any (`atAny`) and at all (`atAll`) of the parent's servers that
+ * have answered. Keys are compared by digest, because tags are not unique. `ttlSecs` is null if no
+ * server has a DS.
  */
 export function matchDsToKeys(
   { sets, trouble }: ParentAnswers,
@@ -181,6 +187,7 @@ export function describeForeignDs(
   replace = "the DS replaced by that of `azimuth dnssec ds`",
 ): string {
   const { atAny, algorithms } = matchDsToKeys(answers, apex, keys);
+  // Without any algorithm there is no DS at all.
   if (atAny.length > 0 || algorithms.length === 0) return "";
 
   const all = answers.sets.flatMap(({ rdatas }) => rdatas);

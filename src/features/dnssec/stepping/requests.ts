@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The changes of a zone's key state that an operator requests: roll, abort, forget, confirm and
- * import. Each is a function from the present state to the next, which `changeKeyState` applies. Any
- * signer can make them, not only the one that makes the automatic steps.
+ * The changes of a zone's key state that an operator requests: roll (begin a rollover), abort it,
+ * forget the keys, confirm a change of the DS, and import ("adopt") keys. Each is a function from
+ * the present state to the next, which `changeKeyState` applies. Any signer can make them, not only
+ * the one that makes the automatic steps. Keys are "handed over" when another signer has taken the
+ * zone, so that the parent may keep their DS.
  */
 
 import type { Fault } from "../../../base/common/faults.ts";
@@ -56,6 +58,8 @@ export async function changeKeyState(tools: Tools, apex: string, change: Change)
     // Make sure that this server's store has all that the cluster has agreed on, and read it.
     await host.transfer.store({ method: "confirm" });
     host.store.poll();
+    // `base` is the version of the store, so that the write fails after another change. Without a
+    // key state, `trouble` gives the fault if the states cannot be read, and otherwise null.
     const [base, state] = [readChangeBase(host), book.states.get(apex) ?? book.trouble()];
     if (state !== null && !isKeyState(state)) return refused(state.detail);
 
@@ -65,6 +69,7 @@ export async function changeKeyState(tools: Tools, apex: string, change: Change)
     if (!isKeyState(next)) return refused(next.detail);
 
     if (await submitKeyWrites(host, base, [keyRowWrite(apex, next)])) {
+      // Drop the keys that were made for earlier attempts.
       retireSpareKeys(tools, apex, next);
       return DONE;
     }
@@ -86,24 +91,27 @@ export function createAbortChange(tools: Tools, apex: string): Change {
 
     const answers = await tools.parents.ask(apex, state.policy);
     const moment = getZoneMoment(tools, apex);
-    // This may be the last chance to see the TTL of the new DS. The view is marked as incomplete,
-    // so that it cannot end a wait.
+    // Note the parent's DS before the abort, which may be the last chance to see the TTL of the new
+    // DS. This view is marked as incomplete, so that it cannot end a wait.
     const view = { ...matchDsToKeys(answers, apex, state.keys), isComplete: false };
     const next = abortKeyRollover(withParent(state, view, moment.now), moment);
     if (typeof next === "string") return next;
 
-    const keepsSigningKeys = (id: string) =>
-      next.keys.some((key) => key.id === id && key.signsKeys);
+    const stillSignsKeys = (id: string) => next.keys.some((key) => key.id === id && key.signsKeys);
     // Refuse if the parent has the DS of a new key that would no longer sign the DNSKEY records.
-    const needed = state.keys.find(
-      ({ id, side }) => side === "new" && view.atAny.includes(id) && !keepsSigningKeys(id),
+    const keyWithDs = state.keys.find(
+      ({ id, side }) => side === "new" && view.atAny.includes(id) && !stillSignsKeys(id),
     );
-    return needed
-      ? `the rollover cannot be aborted, because the parent has the DS of the new key ${needed.tag} already: let it finish, or have the parent return to the former DS first`
+    return keyWithDs
+      ? `the rollover cannot be aborted, because the parent has the DS of the new key ${keyWithDs.tag} already: let it finish, or have the parent return to the former DS first`
       : next;
   };
 }
 
+/**
+ * Drops all keys of a zone, without waiting for the parent. A zone that still exists must be signed
+ * by another signer by now, unless `isForced`.
+ */
 export function createForgetChange(tools: Tools, apex: string, isForced: boolean): Change {
   return async (state) => {
     if (state === null) return describeNoKeys(apex);
@@ -121,9 +129,10 @@ export function createForgetChange(tools: Tools, apex: string, isForced: boolean
 }
 
 /**
- * The operator states that the parent has the DS, or has none. "None" also frees a zone that has no
- * keys in use: with a policy it gets keys, and otherwise the mark "handed over" is removed. In all
- * other cases the statement goes to the phase that waits for it.
+ * The operator states that the parent has the DS, or has none (`isGone`). There are three cases. If
+ * it has none, and the zone has a policy but no keys in use, the zone gets keys. If it has none,
+ * and the keys were handed over, that mark is removed. Otherwise the statement goes to the phase
+ * that waits for it.
  */
 export function createConfirmChange(
   tools: Tools,
@@ -135,20 +144,23 @@ export function createConfirmChange(
     const isGone = confirmation.kind === "ds-gone";
     if (isGone && typeof policy === "object" && (state === null || state.phase === "off")) {
       const recovered = state === null ? await recoverKeyState(tools, apex) : null;
+      // `true` passes on the operator's statement that no DS needs earlier keys.
       return recovered ?? createFirstKeys(tools, apex, policy, state, true);
     }
 
     if (state === null) return describeNoKeys(apex);
     if (isGone && state.isHandedOver)
+      // `false`: the keys no longer count as handed over.
       return dropAllZoneKeys(state, false, getZoneMoment(tools, apex));
 
     const { now } = getZoneMoment(tools, apex);
-    // `dnssec: off` first waits until all servers serve the CDS that asks for the removal of the
-    // DS. Without readable keys (a fault has `place`) the zone can never serve it. So if the DS is
-    // gone anyway, that wait counts as over.
-    const isStuck = "place" in tools.shared.keyring.privateKeysOf(apex, signingKeyIds(state));
-    const isExcused = isStuck && isGone && state.isLeaving && state.servedAt === null;
-    const served = isExcused ? recordServedByAll(state, state.zoneTtl.ttlSecs, now) : state;
+    // `dnssec: off` (`isLeaving`) first waits until all servers serve the CDS that asks for the
+    // removal of the DS; `servedAt` is null until then. Without readable keys (a fault has `place`)
+    // the zone can never serve it. So if the DS is gone anyway, that wait counts as over.
+    const areKeysUnreadable =
+      "place" in tools.shared.keyring.privateKeysOf(apex, signingKeyIds(state));
+    const canSkipWait = areKeysUnreadable && isGone && state.isLeaving && state.servedAt === null;
+    const served = canSkipWait ? recordServedByAll(state, state.zoneTtl.ttlSecs, now) : state;
     return applyDsConfirmation(served, confirmation, now);
   };
 }
@@ -165,8 +177,8 @@ export function createAdoptChange(
   { mayReplace = false, isDryRun = false } = {},
 ): Change {
   return async (state) => {
-    // Keys may be replaced as long as the parent was never asked for their DS (standing "early").
-    // They may have been made while the parent could not be seen.
+    // Present keys may be replaced as long as the parent was never asked for their DS (standing
+    // "early"). Such keys may have been made by mistake, while the parent's DS could not be seen.
     if (state !== null && state.ds.standing !== "early" && !mayReplace) {
       return `${apex} has keys already, and its parent may have a DS for them`;
     }
@@ -190,6 +202,7 @@ function findImportRefusal(apex: string, state: KeyState, pairs: readonly KeyPai
   // The state must survive being stored and read again.
   const written = new TextEncoder().encode(JSON.stringify(state));
   if (!isKeyState(decodeKeyState(apex, written))) return "the state of the keys is incomplete";
+  // Find a key that must sign, but has no private part in `pairs`.
   const id = signingKeyIds(state).find((signingId) =>
     pairs.every(({ key }) => key.id !== signingId),
   );
@@ -205,6 +218,7 @@ export async function dismissServer(tools: Tools, name: string): Promise<Outcome
     return refused(`${name} can be reached, so it cannot be confirmed as absent`);
   }
 
+  // Make sure that this server's store has all that the cluster has agreed on, and read it.
   await host.transfer.store({ method: "confirm" });
   host.store.poll();
   // The roster has a row in the store for each follower, and for each dismissed server.

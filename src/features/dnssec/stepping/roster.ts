@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tracks the servers of a cluster for key rollovers: which signer makes the steps, and which
- * servers are absent and may still serve old signatures.
+ * Tracks the servers of a cluster for key rollovers: which signer makes the steps of rollovers (the
+ * "stepper"), and which servers are absent and may still serve old signatures. In a
+ * `ClusterDocument`, `members` are the voters, and `subscribers` the followers, which only copy
+ * from the cluster.
  *
  * A cluster forgets an absent follower after a day or a restart, but the follower serves its
  * signatures until they expire. So the store keeps a "roster": a row for each follower, and for
@@ -14,10 +16,14 @@ import type { Write } from "../../../state/store/transaction.ts";
 import { OTHER_ZONES_SCOPE } from "../key-book.ts";
 
 export interface RosterEntry {
-  /** Null while it can be reached. */
+  /** When it went missing or was dismissed, in UNIX seconds. Null while it can be reached. */
   readonly absentSince: number | null;
   /** Rollovers do not wait for it, until it has returned. */
   readonly isDismissed: boolean;
+  /**
+   * It is a secondary of a zone, and no server of the cluster. It has a row only because it was
+   * dismissed.
+   */
   readonly isSecondary?: boolean;
 }
 
@@ -39,6 +45,7 @@ function decodeEntry(value: Uint8Array): RosterEntry {
   }
 }
 
+/** An `entry` of null deletes the row. */
 export function createRosterWrite(name: string, entry: RosterEntry | null): Write {
   const value = entry && new TextEncoder().encode(JSON.stringify(entry));
   return { kind: "put", scope: OTHER_ZONES_SCOPE, key: PREFIX + name, value };
@@ -86,13 +93,16 @@ export function planRosterWrites(
 
   return [...names].flatMap((name) => {
     const entry = roster.get(name);
-    const since = entry?.absentSince ?? null;
+    const absentSince = entry?.absentSince ?? null;
     if (entry?.isSecondary) return [];
-    // A member has a row only while it is dismissed.
+    // A member has a row only while it is dismissed, so its return deletes the row.
     if (members.has(name)) return present.has(name) && entry ? createRosterWrite(name, null) : [];
-    if (present.has(name)) return entry && since === null ? [] : createRosterWrite(name, PRESENT);
-    if (since === null) return createRosterWrite(name, { ...PRESENT, absentSince: now });
-    return now - since > keptSecs ? createRosterWrite(name, null) : [];
+    // A present follower gets a row that says so, unless it has one.
+    if (present.has(name))
+      return entry && absentSince === null ? [] : createRosterWrite(name, PRESENT);
+    // An absent follower gets the time at which it was first missed, and later loses its row.
+    if (absentSince === null) return createRosterWrite(name, { ...PRESENT, absentSince: now });
+    return now - absentSince > keptSecs ? createRosterWrite(name, null) : [];
   });
 }
 

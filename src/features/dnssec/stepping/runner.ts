@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Schedules the work on the DNSSEC keys of all zones. If this signer is the one chosen to make the
- * steps, it runs the checks (look.ts) of the zones that are due, many at a time. It also runs
- * operators' requests (requests.ts). Each zone has one piece of work at a time. The roster
- * (roster.ts) records in the store the followers, which may serve old signatures while they are
- * absent, and the dismissals: the operator's statements that a server is gone.
+ * Schedules the work on the DNSSEC keys of all zones. One signer of a cluster, the "stepper", takes
+ * the automatic steps of rollovers. If that is this one, it runs the checks (look.ts) of the zones
+ * that are due, many at a time. Every signer runs operators' requests (requests.ts). Each zone has
+ * one piece of work at a time. The roster (roster.ts) records in the store the followers, which may
+ * serve old signatures while they are absent, and the dismissals: the operator's statements that a
+ * server is gone.
  */
 import { reasonOf } from "../../../base/common/reason.ts";
 import { sameValue } from "../../../base/common/same-value.ts";
@@ -48,6 +49,7 @@ export interface Runner {
   run(): void;
   /** The rows of absent servers may have changed. */
   onRoster(): void;
+  /** The operator's requests. They are explained in requests.ts. */
   roll(apex: string, kind: Rollover): Promise<Outcome>;
   abort(apex: string): Promise<Outcome>;
   forget(apex: string, isForced: boolean): Promise<Outcome>;
@@ -55,8 +57,8 @@ export interface Runner {
   adopt(apex: string, state: KeyState, keys: readonly KeyPair[]): Promise<Outcome>;
   importKeys(apex: string, request: KeyImport): Promise<Outcome>;
   /**
-   * Stores a serial above the served one, unless the state has left `step`. If it fails, the next
-   * renewal makes the serials equal.
+   * Stores a serial above the served one. It does nothing if the key state is no longer at `step`.
+   * A failure does no lasting harm, because the next renewal of signatures makes the serials equal.
    */
   raiseSerial(apex: string, step: number): Promise<Outcome>;
   close(): void;
@@ -79,13 +81,13 @@ const ROSTER_SECS_MIN = 2 * 86_400;
 
 interface RunnerState {
   readonly tools: Tools;
-  /** By apex: the end of the zone's last queued work. */
+  /** By apex: a promise that resolves when the zone's last queued work has ended. */
   readonly running: Map<string, Promise<unknown>>;
   /** This signer is the one that makes the steps. */
   isStepper: boolean;
   /** The roster must be read from the store again. */
   isRosterDue: boolean;
-  /** When the cluster was last asked, by `host.now`. */
+  /** When the cluster was last asked for its servers (the "fleet"), by `host.now`. */
   fleetAt: number;
   /** A batch of checks is scheduled or being started. */
   isTurning: boolean;
@@ -140,6 +142,7 @@ function findHindrance({ host, keyring, clock, book, isClosed }: Shared): string
     return "this server has no keys: send the request to a server that signs";
   if (!clock.isTrusted()) return "the clock of this server has jumped, so key rollovers are paused";
   if (host.joining.isHolding()) return "this server is joining its cluster";
+  // The key states or the store may be unreadable.
   return book.trouble()?.detail ?? host.store.trouble();
 }
 
@@ -163,6 +166,10 @@ function queueForZone<T>(runner: RunnerState, apex: string, work: () => Promise<
   return result;
 }
 
+/**
+ * Starts a batch in the next turn of the event loop, if a zone is due, or the servers or the roster
+ * must be read again.
+ */
 function scheduleChecks(runner: RunnerState): void {
   const { shared } = runner.tools;
   const isFleetDue =
@@ -191,8 +198,9 @@ function logFailure(runner: RunnerState, error: unknown): void {
 async function startChecks(runner: RunnerState): Promise<number> {
   const { shared } = runner.tools;
   const wasRefreshed = await refreshClusterView(runner);
-  // A signer that makes no steps still checks its orphans, once for each answer of the cluster.
-  // These are key files without a row, which only the signer that has them knows.
+  // A signer that is not the stepper still checks its orphans, once after each refresh. An orphan
+  // is a zone with key files but no row in the store, which only the signer with those files knows
+  // of.
   if (findHindrance(shared) !== "" || (!runner.isStepper && !wasRefreshed)) return 0;
 
   let begun = 0;
@@ -206,6 +214,7 @@ async function startChecks(runner: RunnerState): Promise<number> {
   return begun;
 }
 
+/** Checks a zone, and sets the timer ("alarm") that makes it due again. */
 async function checkAndSetAlarm(runner: RunnerState, apex: string): Promise<void> {
   const { alarms } = runner.tools.shared;
   // `logFailure` returns nothing, so a failure gives `RETRY_SECS`.
@@ -213,8 +222,8 @@ async function checkAndSetAlarm(runner: RunnerState, apex: string): Promise<void
     (error) => logFailure(runner, error) ?? RETRY_SECS,
   );
   if (!Number.isFinite(secs)) return alarms.clear(apex);
-  // Distant alarms are rounded to minutes so that they fire together, since each firing visits all
-  // alarms. Others are rounded to seconds, which the clock counts.
+  // Alarms more than ten minutes away are rounded down to minutes so that they fire together, since
+  // each firing visits all alarms. Others are rounded to seconds, which the clock counts.
   const unitMs = secs > 600 ? 60_000 : 1000;
 
   const nowMs = Date.now();
@@ -222,7 +231,9 @@ async function checkAndSetAlarm(runner: RunnerState, apex: string): Promise<void
   alarms.set(apex, (atMs - (atMs % unitMs) - nowMs) / 1000);
 }
 
-/** After a new dismissal, all waiting zones are checked again. */
+/**
+ * Reads the roster again. After a new dismissal, all zones that wait for servers are checked again.
+ */
 function reloadRoster(tools: Tools): void {
   const before = tools.roster;
   tools.roster = readRoster(tools.shared.host);
@@ -245,7 +256,8 @@ async function refreshClusterView(runner: RunnerState): Promise<boolean> {
 
   [runner.fleetAt, runner.isStepper] = [host.now(), false];
   const base = readChangeBase(host);
-  // The cluster's thread starts later than this one, and reports its own failures.
+  // A failure gives undefined, and is not logged: the cluster's thread starts later than this one,
+  // and reports its own failures.
   const fleet = await askFleet(host).catch(() => undefined);
   if (fleet === undefined) return true;
   tools.fleet = fleet;
