@@ -11,9 +11,11 @@
  * ENETUNREACH, EHOSTUNREACH, ENETDOWN, EADDRNOTAVAIL or EAFNOSUPPORT. Every other end, even a
  * refused connection or a timeout, proves that packets leave this machine.
  *
- *   A1  No way out counts against a target only if an attempt to another target has left this
- *       machine since the target's first such failure, and was over before the failure that is to
- *       count began. Before that the round gives no result (`countsAgainst`).
+ *   A1  No way out counts against a target only with proof that this machine's network works. The
+ *       proof is an attempt to another target that has left this machine. It must have begun after
+ *       the target's first such failure, and ended before the attempt that is to count began. For
+ *       example, X fails at 0 s, Y is reached at 1 s, and so the failure of X at 3 s counts.
+ *       Without proof the round gives no result (`countsAgainst`).
  *   A2  After a failure has counted, the next one needs new proof. So when the uplink of this
  *       machine fails, no target is reported as down, neither at once nor later.
  *   A3  Targets on this machine, its own addresses and loopback, prove nothing about those beyond it.
@@ -32,10 +34,15 @@ import type { ProbeTarget } from "./types.ts";
 type Family = ProbeTarget["family"];
 
 /** What is known about the connectivity of this machine in one address family. */
-interface Way {
-  /** By target key: whether the target is outside this machine. */
+interface Connectivity {
+  /**
+   * By target key: whether reaching the target is a proof. That is so for those beyond this machine
+   * (A3).
+   */
   targets: ReadonlyMap<string, boolean>;
-  /** When the latest finished attempt that left this machine began. */
+  /**
+   * The time of the latest proof: when the latest finished attempt that left this machine began.
+   */
   provenAt: number;
   /**
    * The targets whose last attempt had no way out, with the times of the first and the last such
@@ -44,23 +51,24 @@ interface Way {
   readonly cut: Map<string, { firstAt: number; lastAt: number }>;
 }
 
-export type Ways = Readonly<Record<Family, Way>>;
+/** The connectivity by address family, which the exported names call "ways". */
+export type Ways = Readonly<Record<Family, Connectivity>>;
 
 /** A running attempt. `beginAttempt` returns it, and `endAttempt` takes it. */
 export interface AttemptMark {
   readonly target: ProbeTarget;
   readonly begunAt: number;
-  /** `Way.provenAt` when it began. */
+  /** The time of the latest proof when this attempt began. */
   readonly provenAt: number;
 }
 
 export function newWays(): Ways {
-  const way = (): Way => ({
+  const newConnectivity = (): Connectivity => ({
     targets: new Map(),
     provenAt: Number.NEGATIVE_INFINITY,
     cut: new Map(),
   });
-  return { 4: way(), 6: way() };
+  return { 4: newConnectivity(), 6: newConnectivity() };
 }
 
 /** Replaces the target set. `isOwn`: whether an address belongs to this machine. */
@@ -70,14 +78,15 @@ export function setWayTargets(
   isOwn: (address: string) => boolean,
 ): void {
   for (const family of [4, 6] as const) {
-    const way = ways[family];
+    const connectivity = ways[family];
     const familyTargets = targets.filter((target) => target.family === family);
     const beyond = new Set(familyTargets.filter(({ address }) => !isOwn(address)));
     // If all targets are on this machine, they serve as proof for one another.
-    way.targets = new Map(
+    connectivity.targets = new Map(
       familyTargets.map((target) => [target.key, beyond.size === 0 || beyond.has(target)]),
     );
-    for (const key of way.cut.keys()) if (!way.targets.has(key)) way.cut.delete(key);
+    for (const key of connectivity.cut.keys())
+      if (!connectivity.targets.has(key)) connectivity.cut.delete(key);
   }
 }
 
@@ -85,20 +94,23 @@ export function beginAttempt(ways: Ways, target: ProbeTarget, now: number): Atte
   return { target, begunAt: now, provenAt: ways[target.family].provenAt };
 }
 
-/** Notes the end of an attempt, whether it counts or not. */
+/**
+ * Notes the end of an attempt, whether it counts or not. `noWayOut`: it ended with one of the
+ * errors in the head.
+ */
 export function endAttempt(ways: Ways, mark: AttemptMark, noWayOut: boolean, now: number): void {
   const { key, family } = mark.target;
-  const way = ways[family];
-  const isBeyond = way.targets.get(key);
+  const connectivity = ways[family];
+  const isBeyond = connectivity.targets.get(key);
   // The target was removed in the meantime.
   if (isBeyond === undefined) return;
 
   if (noWayOut) {
-    way.cut.set(key, { firstAt: way.cut.get(key)?.firstAt ?? now, lastAt: now });
+    connectivity.cut.set(key, { firstAt: connectivity.cut.get(key)?.firstAt ?? now, lastAt: now });
     return;
   }
-  way.cut.delete(key);
-  if (isBeyond) way.provenAt = Math.max(way.provenAt, mark.begunAt);
+  connectivity.cut.delete(key);
+  if (isBeyond) connectivity.provenAt = Math.max(connectivity.provenAt, mark.begunAt);
 }
 
 /**
@@ -108,6 +120,7 @@ export function endAttempt(ways: Ways, mark: AttemptMark, noWayOut: boolean, now
 export function countsAgainst(ways: Ways, mark: AttemptMark, now: number): boolean {
   const cut = ways[mark.target.family].cut.get(mark.target.key);
   if (cut === undefined || mark.provenAt < cut.firstAt) return false;
+  // The next failure needs a proof that is later than now (A2).
   cut.firstAt = now;
   return true;
 }
@@ -117,6 +130,8 @@ export function listCutFamilies(ways: Ways): readonly Family[] {
   return ([4, 6] as const).filter((family) => {
     const { targets, provenAt, cut } = ways[family];
     if (cut.size === 0) return false;
+    // The family is not cut if any target beyond this machine has no such failure after the latest
+    // proof.
     for (const [key, isBeyond] of targets) {
       if (isBeyond && (cut.get(key)?.lastAt ?? Number.NEGATIVE_INFINITY) <= provenAt) return false;
     }

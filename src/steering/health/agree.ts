@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Combines the probe results of several servers into one status for each target.
+ * Combines the probe results of several servers into one status for each target. A track is the
+ * status of a target with its history. `Vantages` has the reports of the other servers, and a
+ * report has one letter, a vote, for each target. A quorum is more than half of all servers voting
+ * up or down; the status that it decides is the "common" one. A "place" is a group of regions for
+ * which certain servers, its speakers, may decide otherwise.
  *
  * Each server probes independently and sends the others a list of targets that are up or down. It
  * abstains for those that it cannot judge, as when its own network fails (abstain.ts). For example,
@@ -9,18 +13,19 @@
  * Invariants
  *   G1  A target is down if more than half of the servers that can judge it report it as down. So a
  *       network problem between one server and an endpoint moves no clients.
- *   G2  If only half of the servers or fewer can judge a target, the last common status stays: an
- *       isolated server knows too little to return an endpoint to service. It still takes out what
- *       its own probes find down, and returns it when they find it up. A failure that the others
- *       have overruled before takes nothing out when they fall silent.
+ *   G2  Without a quorum the last common status stays: an isolated server knows too little to
+ *       return an endpoint to service. It still takes out what its own probes find down, and
+ *       returns it when they find it up. The exception is a failure that the others have overruled
+ *       before: that takes nothing out when they fall silent.
  *   G3  Only reports about a known list of targets count, because targets are identified by their
  *       number in it (recent-lists.ts).
  *       Until the others have read a new configuration, the last common status stays where their votes
  *       may decide.
  *   G4  Regions with servers of their own may differ from the common status (speakers.ts). A server
  *       with reports from half of the others or fewer keeps the regional statuses that it had.
- *   G5  A target is unknown if more than half of the servers have no verdict about it. A pushed verdict needs
- *       no votes.
+ *   G5  A target whose verdict comes from a file or a command is unknown if more than half of the
+ *       servers have no such verdict. A verdict that is pushed by API is the same on all servers,
+ *       and needs no votes.
  */
 
 import { getOrCompute } from "../../base/common/remembered.ts";
@@ -114,8 +119,8 @@ type Tracks = ReadonlyMap<string, Track>;
 type Agreed = ReadonlyMap<string, AgreedTrack>;
 
 /**
- * The state of the incremental count for each result. A copy of a result, as in another thread, has
- * none, so all its targets are counted once.
+ * By result of `agreeOnTracks`: the object that has counted it, and can update it. A copy of a
+ * result, as in another thread, has none, so all its targets are counted once.
  */
 const agreements = new WeakMap<Agreed, Agreement>();
 
@@ -152,6 +157,7 @@ class Agreement {
   readonly tracks = new Map<string, Track>();
   /** By key: the number of the target in the list. */
   readonly #numbers: ReadonlyMap<string, number>;
+  /** Finds the own tracks that have changed since the last count. */
   readonly #ownChanges = new TrackChanges();
   #vantages: Vantages | null = null;
   /**
@@ -193,6 +199,7 @@ class Agreement {
    */
   #listDueTargets(tracks: Tracks, vantages: Vantages): Iterable<number> {
     const { keys } = this.list;
+    // The keys of the changed own tracks; null if they are not known.
     const changed = this.#ownChanges.take(tracks, Object.is);
     // Compares the reports without their fields `statuses` and `latencies`.
     const hasSameVoters = sameValue(this.#vantages, vantages, "statuses", "latencies");
@@ -239,15 +246,18 @@ function createTargetJudge(list: TargetList, vantages: Vantages, now: number) {
       ? findMajority(up, down, countVotes(votes, undefined), lastCommon)
       : lastCommon;
 
-    // Without a quorum, this server still takes out what it finds down itself (G2).
-    const isOut = own.status === "down" && !own.abstained && !hasQuorum && !isOverruled(last);
+    // Without a quorum, this server still takes out what it finds down itself, unless the others
+    // had overruled it (G2).
+    const isDownWithoutQuorum =
+      own.status === "down" && !own.abstained && !hasQuorum && !isOverruled(last);
     // "Down" by the rule above; else the last status of a quorum; else, if there never was one,
     // this server's own.
-    const status = isOut ? "down" : (common ?? own.status);
+    const status = isDownWithoutQuorum ? "down" : (common ?? own.status);
 
-    // A server that is cut off keeps the regional statuses that it had (G4).
+    // The places with another status. A server that is cut off (`speakers` is null) keeps those
+    // that it had (G4).
     let places: PlaceStatuses | undefined;
-    if (!isOut && status !== "unknown") {
+    if (!isDownWithoutQuorum && status !== "unknown") {
       places =
         speakers === null
           ? last?.places
@@ -315,6 +325,7 @@ function withoutVerdict(own: Track, last: AgreedTrack | undefined, now: number):
 
 /** Whether this server had found the target down, and the others kept it in service. */
 function isOverruled(last: AgreedTrack | undefined): boolean {
+  // `fallen`: the own track went down, and has not been up since.
   return last?.own.fallen === true && isUpAnywhere(last.track.status, last.places);
 }
 
@@ -338,14 +349,15 @@ function buildAgreedTrack(
   const hasChanged = last !== undefined && last.status !== status;
   const since = hasChanged ? now : (last?.since ?? own.since);
 
-  // Before the first count, the track restored at the start is the previous state
+  // The state before this count. At the first count, an own track that is unknown or provisional
+  // stands for it, because that was restored from before the start
   // (src/steering/planning/earlier.ts).
   const previous = last ?? (own.status === "unknown" || own.provisional ? own : undefined);
-  // "Away": down, or unknown since it was last down.
-  const wasAway =
+  // Down, or unknown since it was last down (`fallen`).
+  const wasDownInCommon =
     previous?.status === "down" || (previous?.status === "unknown" && previous.fallen);
   // A target that stayed up for one region has not been down.
-  const wasDown = wasAway && !isUpAnywhere(previous.status, before?.places);
+  const wasDown = wasDownInCommon && !isUpAnywhere(previous.status, before?.places);
   const hasRecovered = wasDown && isUpAnywhere(status, places);
 
   // The end of a failure that only this server saw is no recovery, and moves no clients.

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Encodes the health of all endpoints that a cluster has agreed on ("beliefs") as one small table
- * for its followers: a letter for each target, and four octets for each endpoint that reports its
- * load.
+ * for its followers: a letter for each probe target, and four octets for each endpoint that reports
+ * its load. A "place" is a group of regions, for which some servers may judge a target differently
+ * than the whole cluster.
  *
  * The table is always complete. A follower with the latest table needs no earlier one, and the work
  * is the same however many endpoints fail.
@@ -36,21 +37,28 @@ export interface Beliefs {
 /** What differs in single regions (speakers.ts). */
 export interface RegionBeliefs {
   readonly places: readonly string[];
-  /** By the number of the target. */
+  /**
+   * The targets whose status differs between places: the number of each in the list, and its
+   * statuses.
+   */
   readonly divided: readonly (readonly [target: number, statuses: PlaceStatuses])[];
 }
 
 export interface LoadBeliefs {
   /** The digest of the list of endpoints (L1). */
   readonly digest: string;
-  /** For each endpoint load and capacity, each the upper half of a 32-bit float; NaN if not known. */
+  /**
+   * For each endpoint its load and its capacity, in two octets each: the upper half of a 32-bit
+   * float. The load is NaN if it is not known.
+   */
   readonly octets: Uint8Array;
-  /** The same for further resources, by their names; not given: there are none. */
+  /** The same for further resources, such as memory, by their names. Absent if there are none. */
   readonly resources?: readonly (readonly [name: string, octets: Uint8Array])[];
   /** Endpoints that want no new clients. */
   readonly draining: readonly string[];
 }
 
+/** Returns `Beliefs.statuses`: one letter for each target of the list. */
 export function encodeStatuses(
   { keys }: TargetList,
   tracks: ReadonlyMap<
@@ -112,7 +120,10 @@ export function packLatencies(
 
 const OCTETS_PER_LOAD = 4;
 
-/** `ids`: all endpoints that are asked for their load. */
+/**
+ * Encodes the loads; null if there are none, and nothing drains. `ids` are all endpoints that are
+ * asked for their load, and `facts` has those whose load is known.
+ */
 export function packLoads(
   ids: Iterable<string>,
   facts: ReadonlyMap<string, LoadFact>,
@@ -150,8 +161,8 @@ export function unpackLoads(
   const list = listTargets(ids);
   if (list.digest !== digest || octets.length !== list.keys.length * OCTETS_PER_LOAD) return null;
 
-  // The loads themselves come first. A further resource is added to the endpoints that have one,
-  // and is ignored if its length is wrong.
+  // The loads themselves come first. A further resource is added only to endpoints with a load, and
+  // is ignored if its length is wrong.
   const facts = unpack(list.keys, octets);
   for (const [name, resourceOctets] of resources) {
     for (const [id, amount] of resourceOctets.length === octets.length

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The initial status of targets that are new because the configuration changed.
+ * Gives an initial status to probe targets that are new because the configuration changed. A target
+ * is known by its key, which contains the settings of its probe. Its track is its status with its
+ * history.
  *
- * An edited probe has new targets. An endpoint that was down would be unknown until the first
- * outcome, and steering would answer with it; one that was up would lose its clients. So the old
- * status holds until the new target has an outcome of its own: the track begins with it, and is
- * marked provisional (K5 of track.ts).
+ * So an edited probe has new targets. An endpoint that was down would be unknown until the first
+ * outcome, and steering would answer with it; one that was up would lose its clients. To prevent
+ * that, the new track begins with the old status. It is marked as provisional, so that its first
+ * outcome decides at once.
  *
  * Invariants
  *   H1  Only an endpoint that existed before, with the same address in the answer, passes its
@@ -14,15 +16,18 @@
  *       unknown if one was, else up, as in verdict.ts.
  *   H3  If none was removed, the probe was added. Its target begins as up: the other probes still
  *       decide, and an endpoint that had none, and therefore counted as up, stays in service.
- *   H4  Where several endpoints share a new target, what they inherit by H2 goes before H3. If it
- *       differs, the target is unknown: it is not known which of them the new result will confirm.
- *   H5  Where one target that is up can outweigh others, H3 does not apply: it would bring a dead
- *       endpoint back. A new address of a CNAME target inherits from a removed one that was up, if any.
+ *   H4  Where several endpoints share a new target, an inherited status (H2) wins over an assumed
+ *       "up" (H3). If they pass on different statuses, the target is unknown: it is not known which
+ *       of them the new result will confirm.
+ *   H5  H3 holds only if all probes of the endpoint must be up. If a few suffice, or one address of
+ *       a CNAME target, an assumed "up" would bring a dead endpoint back. A new address of a CNAME
+ *       target inherits from a removed one that was up, if any.
  */
 import type { EndpointTargets, TargetPlan } from "./targets.ts";
 import { newTrack, type Track } from "./track.ts";
 import type { ProbedConfiguration, ProbedEndpoint } from "./types.ts";
 
+/** A configuration, and the targets that were derived from it. */
 export interface ProbedWith {
   readonly configuration: ProbedConfiguration;
   readonly plan: TargetPlan;
@@ -57,7 +62,7 @@ export function inheritTracks(
   const newKeys = new Set(after.plan.targets.flatMap(({ key }) => (tracks.has(key) ? [] : [key])));
   if (newKeys.size === 0) return new Map();
 
-  // Usually no targets have changed: endpoints were only added and removed.
+  // Usually endpoints were only added and removed, so that nothing can be inherited.
   const changed = findChangedEndpoints(before.plan, after.plan);
   if (changed.size === 0) return new Map();
 
@@ -76,7 +81,9 @@ export function inheritTracks(
     const oldTargets = before.plan.endpoints.get(id)!;
     const newTargets = after.plan.endpoints.get(id)!;
     for (const field of listAnswerFields(endpoint)) {
-      // The members of a host endpoint have the same targets, and inherit for it.
+      // Skip a field whose address or name has changed (H1). Also skip an endpoint that is given as
+      // a host name: each of its addresses is an endpoint of its own with the same targets, and
+      // inherits for it.
       const isHostTarget = field === "target" && endpoint.host !== undefined;
       if (oldEndpoint[field] !== endpoint[field] || isHostTarget) continue;
       findPredecessors(inheritance, oldTargets, newTargets, field);
@@ -146,6 +153,7 @@ function listAnswerFields({ v4, v6 }: ProbedEndpoint): readonly AnswerField[] {
   return (["v4", "v6"] as const).filter((field) => (field === "v4" ? v4 : v6) !== null);
 }
 
+/** `whole` has the targets that judge the endpoint in all address families. */
 function listFieldKeys(targets: EndpointTargets, field: AnswerField): readonly string[] {
   return field === "target" ? targets.whole : [...(targets[field] ?? []), ...targets.whole];
 }
@@ -177,6 +185,10 @@ function mergePredecessors(other: Track | null | undefined, track: Track): Track
   return other === undefined || other?.status === track.status ? (other ?? track) : null;
 }
 
+/**
+ * Copies the status, and clears what belongs to the old probe. `against` counts outcomes that
+ * contradict the status. `isInheritedDown` keeps a "down" from expiring.
+ */
 function makeProvisional(track: Track, now: number): Track {
   return {
     ...track,

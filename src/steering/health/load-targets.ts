@@ -35,7 +35,10 @@ export interface LoadUse {
 export interface LoadPlan {
   /** By key. */
   readonly targets: ReadonlyMap<string, ProbeTarget>;
-  /** By `pool/endpoint`: endpoints of pools that name a source of load. */
+  /**
+   * By `pool/endpoint`: the endpoints of pools that name a source of load, the settings for how to
+   * get it.
+   */
   readonly endpoints: ReadonlyMap<string, LoadUse>;
 }
 
@@ -49,6 +52,7 @@ export function planLoads(configurations: readonly ProbedConfiguration[]): LoadP
   const hasLoads = configurations.some(({ pools }) => pools.some(({ load }) => load));
   if (!hasLoads) return { targets, endpoints };
 
+  // The ids of the endpoints that an earlier configuration has decided.
   const seen = new Set<string>();
   for (const { pools, loads = [] } of new Set(configurations)) {
     const sources = new Map(loads.map((source) => [source.id, source]));
@@ -59,7 +63,8 @@ export function planLoads(configurations: readonly ProbedConfiguration[]): LoadP
         if (seen.has(id)) continue;
         seen.add(id);
 
-        // The load of a host endpoint is that of all its addresses.
+        // An endpoint that is given as a host name has one load for all its addresses, so these get
+        // no target of their own.
         if (source === undefined || isHostAddress(endpoint)) continue;
 
         const target = findLoadTarget(source, endpoint, id);
@@ -92,7 +97,8 @@ function buildLoadUse(
 
 /**
  * A placeholder target for an endpoint that pushes its load. It has a key and an interval, but no
- * address.
+ * address. `load` and `capacity` name the numbers in a report, and `rate` would mark the load as a
+ * counter.
  */
 function createPushTarget(source: LoadSettings, id: string): ProbeTarget {
   const { format, load, capacity, tokenFile } = source;
@@ -101,7 +107,10 @@ function createPushTarget(source: LoadSettings, id: string): ProbeTarget {
   return { key, probe: buildLoadProbe(source), address: "", port: 0, family: 4, load: query };
 }
 
-/** Cached, because endpoints that a change does not touch stay the same objects. */
+/**
+ * `findTargets(source)(endpoint)` is `createLoadTarget` with a cache by identity. It works because
+ * endpoints that a change does not touch stay the same objects.
+ */
 const findTargets = remembered((source: LoadSettings) =>
   remembered((endpoint: ProbedEndpoint) => createLoadTarget(source, endpoint)),
 );
@@ -110,6 +119,7 @@ function createLoadTarget(source: LoadSettings, endpoint: ProbedEndpoint): Probe
   const octets = addressFromText(endpoint.probeAddress ?? endpoint.v4 ?? endpoint.v6 ?? "");
   if (octets === null) return null;
 
+  // The query: which numbers to read from the reply, and the credentials for the request.
   const {
     format,
     load,
@@ -138,7 +148,10 @@ function createLoadTarget(source: LoadSettings, endpoint: ProbedEndpoint): Probe
   return { key, probe, address, port, family: octets.length === 4 ? 4 : 6, load: query };
 }
 
-/** The further resources of a query. A pushed number is never a counter. */
+/**
+ * Returns the field `resources` of a query, for further numbers such as memory. `rate` marks a
+ * counter, which a pushed number never is.
+ */
 function resourcesOf({ resources, format }: LoadSettings): Pick<LoadQuery, "resources"> {
   if (resources === undefined) return {};
   const entries = Object.entries(resources).map(([name, resource]) => [
@@ -168,7 +181,8 @@ function buildLoadProbe(source: LoadSettings): ProbeSettings {
     expect: "",
     service: "",
     requestsPerConnection: REQUESTS_PER_CONNECTION,
-    // A failed request is not retried, since the next round comes soon enough.
+    // A failed request is not retried, since the next round comes soon enough. `rise` and `fall`
+    // are thresholds of health, which a load does not use.
     retries: 0,
     rise: 1,
     fall: 1,

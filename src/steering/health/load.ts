@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Computes the load of an endpoint from its reports.
+ * Computes the load of an endpoint from its reports. A "figure" is a number as it was reported, a
+ * "gauge" the accepted and smoothed value of one number, and a "track" all state of one endpoint's
+ * reports. An endpoint may report further "resources", such as memory, each with a load and a
+ * capacity.
  *
  * Clients are distributed by these numbers, so a wrong one does harm: a machine that seems idle
  * gets all clients, and one that seems full gets none. A value that cannot be a load is rejected
@@ -9,17 +12,18 @@
  *
  * Invariants
  *   L1  Without a report the load is unknown. Only an accepted report gives a number.
- *   L2  A number that is JUMP_RATIO times the last or more is accepted when it was seen JUMP_COUNT
- *       times in a row: a changed unit or an extra digit must not move all clients at once. Numbers
- *       below 1 count as 1 here, otherwise an idle machine could never get any load.
+ *   L2  A jump, a number that is at least JUMP_RATIO times the last, is accepted only when it was
+ *       seen JUMP_COUNT times in a row: a changed unit or an extra digit must not move all clients
+ *       at once. A last number below 1 counts as 1 here, otherwise an idle machine could never get
+ *       any load.
  *   L3  A number is forgotten LEASE_INTERVALS intervals after it was accepted.
  *   L4  For a counter, the growth per second is used. A counter that is smaller than before was
  *       reset, and gives no value until the next report.
  *   L5  A draining endpoint stays draining until a report ends the drain, because drained machines
  *       are usually switched off next.
  *
- * The load is smoothed by the time that passed, like the RTT of probes (track.ts): s ← s·λ^(Δt/T) +
- * x·(1 − λ^(Δt/T)).
+ * The load is smoothed by the time Δt that passed, like the RTT of probes (track.ts). With the
+ * report x, λ = LOAD_LAMBDA and T = SMOOTHING_MS: s ← s·λ^(Δt/T) + x·(1 − λ^(Δt/T)).
  */
 import type { Figure, LoadQuery, LoadReading } from "./types.ts";
 
@@ -34,6 +38,7 @@ export interface LoadFact {
 
 /** The latest reports of a load, not smoothed. */
 export interface LoadTrend {
+  /** The last report. */
   readonly latest: number;
   /** The lowest report of the last HELD_MS, so that a short peak does not count. */
   readonly held: number;
@@ -85,7 +90,9 @@ export interface LoadTrack {
   /** The last value of a counter, from which the next rate is computed (L4). */
   readonly counter: { readonly value: number; readonly at: number } | null;
   readonly draining: boolean;
-  /** The follower that has passed on the report that last changed `draining`. */
+  /**
+   * If a follower has passed on the report that last changed `draining`: the name of that follower.
+   */
   readonly drainFollower?: string | undefined;
   /** When a load was last accepted, even if it has expired since. Absent if none ever was. */
   readonly knownAt?: number;
@@ -93,7 +100,10 @@ export interface LoadTrack {
   readonly resources?: Readonly<Record<string, LoadTrack>>;
 }
 
-/** What is read from the reports of a target, and how often they come. */
+/**
+ * What is read from the reports of a target, and how often they come. `load` and `capacity` are the
+ * names of the numbers in a report, and `rate` says that the load is a counter.
+ */
 export interface LoadRule extends Pick<LoadQuery, "load" | "rate" | "capacity" | "resources"> {
   readonly intervalMs: number;
 }
@@ -101,7 +111,10 @@ export interface LoadRule extends Pick<LoadQuery, "load" | "rate" | "capacity" |
 /** λ of the smoothing for each SMOOTHING_MS: a time constant of 31 s. */
 const LOAD_LAMBDA = 0.85;
 const SMOOTHING_MS = 5000;
-/** Two reports at the usual interval, even if the second is a little early. */
+/**
+ * The span of `LoadTrend.held`. It covers two reports at the usual interval, even if the second is
+ * a little early.
+ */
 const HELD_MS = 4000;
 /** Bound of `Gauge.recent`. */
 const RECENT_MAX = 64;
@@ -165,6 +178,7 @@ export function mapResources<T, R>(
 /** Folds one reading into a track. Readings older than the last one are ignored. */
 export function observeLoad(track: LoadTrack, reading: LoadReading, rule: LoadRule): LoadTrack {
   const { at, figures, reason } = reading;
+  // Compare with the times of the last accepted number and of the last value of a counter.
   if (Math.max(track.load.seenAt ?? at, track.counter?.at ?? at) > at) return track;
   if (figures === null) return refuse(track, { cause: "unanswered", reason });
 
@@ -212,6 +226,7 @@ export function observeLoad(track: LoadTrack, reading: LoadReading, rule: LoadRu
 export function expireLoad(track: LoadTrack, now: number, intervalMs: number): LoadTrack {
   const next = expireGauges(track, now, intervalMs);
   const expire = (resource: LoadTrack): LoadTrack => expireGauges(resource, now, intervalMs);
+  // Keep the object if no further resource has expired.
   if (
     track.resources === undefined ||
     Object.values(track.resources).every((resource) => expire(resource) === resource)
@@ -224,7 +239,8 @@ function expireGauges(track: LoadTrack, now: number, intervalMs: number): LoadTr
   const endOf = (at: number): number => at + LEASE_INTERVALS * intervalMs;
   const isExpired = ({ value, seenAt }: Gauge): boolean => value !== null && endOf(seenAt!) < now;
 
-  // Without any reading it is the prober that is late, as at a start, and not the endpoint.
+  // A waiting track becomes unknown after the same time, but only if a reading has come. Without
+  // any, it is the prober that is late, as at a start, and not the endpoint.
   const wasAsked = track.load.refusal !== NO_REPORT_YET;
   const isLate = track.status === "waiting" && wasAsked && endOf(track.since) < now;
   if (!isExpired(track.load) && !isExpired(track.capacity) && !isLate) return track;
@@ -260,8 +276,8 @@ export function readLoadTrend(track: LoadTrack): LoadTrend | null {
   return {
     latest: recent.at(-1)!.value,
     /**
-     * Until the reports span HELD_MS, the smoothed load counts too, so that a first peak is not
-     * held.
+     * Until the reports span HELD_MS, the smoothed load counts too, so that a peak in the first
+     * report does not count as lasting.
      */
     held: seenAt! - recent[0]!.at >= HELD_MS ? least : Math.min(least, value),
     isStill: same.count >= STILL_COUNT && seenAt! - same.since >= STILL_MS,
@@ -291,6 +307,9 @@ function refuse(track: LoadTrack, refusal: LoadRefusal): LoadTrack {
   return { ...track, load: { ...load, refusal }, capacity: { ...capacity, refusal } };
 }
 
+/**
+ * Refuses a report whose own time is too old or in the future. `ageMs` is null if it gives no time.
+ */
 function refuseAge(ageMs: number | null, { intervalMs }: LoadRule): LoadRefusal | null {
   if (ageMs === null) return null;
   const secs = Math.round(Math.abs(ageMs) / 1000);
@@ -312,7 +331,8 @@ function readLoad(
   const { load, counter } = track;
   const read = readFigure(figure, rule.load);
   if (typeof read !== "number") return { load: { ...load, refusal: read }, counter };
-  if (!rule.rate) return { load: accept(load, read, at, true), counter: null };
+  // `true` marks the value as a load, which is smoothed.
+  if (!rule.rate) return { load: acceptIntoGauge(load, read, at, true), counter: null };
 
   const next = { value: read, at };
   const wait = (reason: string) => {
@@ -324,7 +344,7 @@ function readLoad(
   if (read < counter.value) return wait("the counter was reset");
   const secs = (at - counter.at) / 1000;
   if (secs === 0) return { load, counter };
-  return { load: accept(load, (read - counter.value) / secs, at, true), counter: next };
+  return { load: acceptIntoGauge(load, (read - counter.value) / secs, at, true), counter: next };
 }
 
 function readCapacity(
@@ -337,7 +357,7 @@ function readCapacity(
   if (figures.capacity === null && rule.capacity === "") return { ...capacity, refusal: null };
   const read = readFigure(figures.capacity, rule.capacity || "capacity");
   if (typeof read !== "number") return { ...capacity, refusal: read };
-  return accept(capacity, read, at, false);
+  return acceptIntoGauge(capacity, read, at, false);
 }
 
 function readFigure(figure: Figure, name: string): number | LoadRefusal {
@@ -355,9 +375,9 @@ function readFigure(figure: Figure, name: string): number | LoadRefusal {
 
 /**
  * Accepts a value into the gauge, unless it is too large or a jump that has not been confirmed
- * (L2). `smooth` is true for a load, and false for a capacity, which is taken as it is.
+ * (L2). A load (`isLoad`) is smoothed, and a capacity is taken as it is.
  */
-function accept(gauge: Gauge, value: number, at: number, smooth: boolean): Gauge {
+function acceptIntoGauge(gauge: Gauge, value: number, at: number, isLoad: boolean): Gauge {
   if (value > LOAD_MAX) {
     return { ...gauge, refusal: { cause: "invalid", reason: `${value} is implausibly large` } };
   }
@@ -368,7 +388,7 @@ function accept(gauge: Gauge, value: number, at: number, smooth: boolean): Gauge
     seenAt: at,
     refusal: null,
     jump: null,
-    ...(smooth && withReport(gauge, value, at)),
+    ...(isLoad && withReport(gauge, value, at)),
   });
   if (last === null || seenAt === null) return accepted(value);
 
@@ -384,7 +404,7 @@ function accept(gauge: Gauge, value: number, at: number, smooth: boolean): Gauge
     return { ...gauge, refusal: { cause: "jump", reason }, jump: { value, count } };
   }
 
-  if (!smooth) return accepted(value);
+  if (!isLoad) return accepted(value);
   const keep = LOAD_LAMBDA ** ((at - seenAt) / SMOOTHING_MS);
   return accepted(last * keep + value * (1 - keep));
 }

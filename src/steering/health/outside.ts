@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Targets whose verdict comes from outside: by API, from a file, or from a command.
+ * Builds the probe targets whose verdict comes from outside: by API (kind `push`), from a file, or
+ * from a command.
  *
  * A verdict is about a subject: `pool/endpoint`, an address, or a host name. A target lists all
  * subjects that refer to it. One verdict `down` among them decides, so the report of a failure
@@ -27,7 +28,7 @@ const SUBJECT_MAX = 255;
 /** Normalizes a subject, so that it can be compared. Null if the text is no valid subject. */
 export function normaliseVerdictSubject(text: string): string | null {
   if (text.length > SUBJECT_MAX) return null;
-  // A prefix is no endpoint.
+  // A network such as 192.0.2.0/24 would match the form `pool/endpoint`, but is none.
   if (text.includes("/")) return ENDPOINT.test(text) && !isPrefix(text) ? text : null;
   const octets = addressFromText(text);
   return octets === null ? normaliseHost(text) : addressText(octets);
@@ -52,7 +53,7 @@ export function findDecidingVerdict<T extends Verdict>(
 
 /**
  * Whether a target's verdict is pushed by API. All servers get it from the store, so they neither
- * probe it nor vote on it.
+ * probe it nor vote on it. A key is JSON that begins with the kind of the probe.
  */
 export const isPushed = (key: string): boolean => key.startsWith('[["push"');
 
@@ -67,40 +68,56 @@ export function createOutsideTarget(
   probedAddress: string,
 ): ProbeTarget {
   const { kind, file, command, otherwise, maxAgeSecs, observe } = probe;
+  // `target` is a CNAME target. `host` is the host name that the addresses came from, and
+  // `probeAddress` an address that is probed in place of the endpoint's own.
   const { v4, v6, target, host, probeAddress } = endpoint;
-  const isName = host === undefined && (v4 ?? v6 ?? probeAddress) === null;
+  const isCnameOnly = host === undefined && (v4 ?? v6 ?? probeAddress) === null;
   const name = normaliseHost(host ?? target ?? "");
-  const address = isName ? (name ?? "") : probedAddress;
+  const address = isCnameOnly ? (name ?? "") : probedAddress;
   const family = address.includes(":") ? 6 : 4;
 
+  // The key of a target has all that makes it distinct: among others the timing, and for a pushed
+  // or only observing probe its id.
   const pace = [probe.intervalMs, probe.timeoutMs, probe.retries, probe.rise, probe.fall];
   const id = kind === "push" || observe ? plainId(probe.id ?? "") : "";
 
   if (kind === "command") {
     const port = endpoint.probePort || probe.port;
     const values = { address, host: name ?? address, port: String(port) };
+    // The first word is the program, and has no placeholders.
     const words = command!.map((word, i) => (i === 0 ? word : fillPlaceholders(word, values)));
     const key = JSON.stringify([[kind, address], id, words, pace]);
     return { key, probe: { ...probe, command: words }, address, port: 0, family };
   }
 
-  const written = `${plainId(pool)}/${writtenId(endpoint)}`;
-  // A `probeAddress` is shared by all members of a host, so it identifies none of them.
-  const isMember = host !== undefined && address !== "" && probeAddress === null;
-  const endpointSubject = isMember ? `${written}@${address}` : `${plainId(pool)}/${endpoint.id}`;
-  const answered =
+  // The subjects are all names by which a verdict may mean this endpoint. For the address 192.0.2.1
+  // of the endpoint `web/a` with the host a.example, they are `web/a@192.0.2.1`, `web/a`,
+  // `192.0.2.1` and `a.example`.
+  const configuredSubject = `${plainId(pool)}/${writtenId(endpoint)}`;
+  // A `probeAddress` is shared by all addresses of a host, so it identifies none of them.
+  const isAddressOfHost = host !== undefined && address !== "" && probeAddress === null;
+  const endpointSubject = isAddressOfHost
+    ? `${configuredSubject}@${address}`
+    : `${plainId(pool)}/${endpoint.id}`;
+  // With a `probeAddress`, the addresses in the answer are subjects too.
+  const answeredAddresses =
     probeAddress === null
       ? []
       : [v4, v6].map((answer) => answer && normaliseVerdictSubject(answer));
-  const subjects = [...new Set([endpointSubject, written, address, ...answered, name])].flatMap(
-    (subject) => subject || [],
-  );
+  const subjects = [
+    ...new Set([endpointSubject, configuredSubject, address, ...answeredAddresses, name]),
+  ].flatMap((subject) => subject || []);
 
+  // `file.written` is the path as the configuration has it.
   const settings = [file?.written, otherwise, maxAgeSecs, observe];
   const key = JSON.stringify([[kind, address], id, subjects, settings, pace]);
   return { key, probe, address, port: 0, family, subjects };
 }
 
+/**
+ * The id that the configuration has. For an address of a host name, that is the id of the endpoint
+ * with the name.
+ */
 function writtenId({ id, from }: ProbedEndpoint): string {
   return from !== undefined && "endpoint" in from ? from.endpoint : id;
 }

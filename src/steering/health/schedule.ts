@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides when each target is probed: a heap of times, and for each target a phase from the hash of
- * its key.
+ * Decides when each target is probed. A round is one probe of a target, with its retries. The
+ * schedule is a heap of the next rounds, and each target has a phase, an offset within its
+ * interval, from the hash of its key.
  *
  * Why a hashed phase and not "now + interval": a thousand targets that arrive in one message would
  * always be probed at the same moment, and a restart would begin with a burst. The phase spreads
@@ -59,7 +60,8 @@ export function setTargets(schedule: Schedule, targets: readonly ProbeTarget[], 
   const slots = new Map<string, Slot>();
   for (const target of targets) {
     const slot = schedule.slots.get(target.key) ?? newSlot(target, schedule.seed, now, spreadMs);
-    // `isLimited` is not part of the key, so it may change for a target that stays.
+    // `isLimited` (only API users with limited rights have configured the target) is not part of
+    // the key. So a target that stays is replaced if that has changed.
     slots.set(target.key, slot.target.isLimited === target.isLimited ? slot : { ...slot, target });
   }
   schedule.slots = slots;

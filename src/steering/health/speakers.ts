@@ -1,24 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Computes the status of a target for single regions, from the votes of the servers that "speak
- * for" them (`node.cluster.speaksFor`).
+ * for" them (`node.cluster.speaksFor`). A vote is `u` for up or `d` for down; with any other letter
+ * the server cannot judge the target.
  *
  * When a network between two places fails, an endpoint is dead for some clients and healthy for all
  * others. The majority of all servers cannot express that. So a server may be configured to speak
  * for some regions, and the votes of these servers decide for the clients there. The "common
  * status" is that of the whole cluster (agree.ts).
  *
- * Places are location paths. A region belongs to the most specific place that contains it, and to
- * `default` if none does (src/steering/rules/absent.ts).
+ * A place is a location path, such as that of a continent or a country. A region belongs to the
+ * most specific place that contains it, and to `default` if none does
+ * (src/steering/rules/absent.ts).
  *
  * Invariants
  *   V1  A server speaks for all regions within its paths. Without paths, as in versions that lack
  *       the option, it speaks for all regions.
  *   V2  The servers of a place decide if at least two of them, and more than half of those that
- *       report to this server, can judge the target. If fewer can, the last status of the place
- *       stays as long as they find the same, or have yet to read a new configuration: neither that
- *       nor a restart sends clients back to a dead POP. Otherwise the common status applies there,
- *       and also if as many find the target up as down.
+ *       report to this server, can judge the target. A tie gives the common status. If fewer can
+ *       judge, the last status of the place stays as long as these few agree with it, or while none
+ *       can and one has yet to read a new configuration. So neither a new configuration nor a
+ *       restart sends clients back to a dead POP. Otherwise the common status applies.
  *   V3  If all servers speak for a place, the common status applies, because it also accounts for
  *       silent servers.
  */
@@ -104,12 +106,15 @@ function countPlaceVotes(
   const votersFor = (vote: string) => servers.filter((server) => votes[server] === vote);
   const [up, down] = [votersFor("u"), votersFor("d")];
   const judging = up.length + down.length;
+  // Nobody can judge. Keep the last status if a vote is still to come from a server with another
+  // list of targets.
   if (judging === 0)
     return servers.some((server) => votes[server] === undefined) ? last : undefined;
 
   const majority = down.length > up.length ? "down" : "up";
   const status = up.length === down.length ? common : majority;
   const isEnough = judging >= 2 && judging * 2 > servers.length;
+  // Too few votes can only confirm the last status.
   if (!isEnough && status !== last?.status) return undefined;
 
   const reporters = (status === "down" ? down : up).map((server) => names[server]!);

@@ -50,9 +50,11 @@ export interface EndpointTargets {
   readonly upMin?: number;
   /** For a CNAME target: the keys of `whole` by address. One of the addresses must be up. */
   readonly addresses?: readonly { readonly family: 4 | 6; readonly keys: readonly string[] }[];
-  /** Set if its name has no address. This status then replaces that of probes. */
+  /** Set if the endpoint's host name has no address. This status then replaces that of probes. */
   readonly unresolved?: { readonly status: "up" | "unknown" | "down"; readonly reason: string };
-  /** Keys of `TargetPlan.observed`; not given: none. */
+  /**
+   * The keys of its targets that only observe (`TargetPlan.observed`). Absent if there are none.
+   */
   readonly observed?: readonly string[];
 }
 
@@ -72,7 +74,8 @@ export interface TargetPlan {
 interface CachedTargets {
   readonly endpoint: ProbedEndpoint;
   /**
-   * The probes of the configuration and the pool's choice of them. They are compared by identity.
+   * The probes of the configuration, the pool's list of probes, and how many of them must be up.
+   * They are compared by identity.
    */
   readonly rules: readonly unknown[];
   readonly keys: EndpointTargets;
@@ -132,9 +135,9 @@ function buildCacheEntry(
 /** Adds the targets of one endpoint to those of all. */
 function addSharedTargets(byKey: Map<string, ProbeTarget>, targets: readonly ProbeTarget[]): void {
   for (const target of targets) {
-    // A "limited" endpoint was configured by an API user with limited rights, and some addresses
-    // are not probed for it. An endpoint of the operator is probed, even if a limited one shares
-    // its target.
+    // A "limited" endpoint was configured by an API user with limited rights, and is not probed at
+    // addresses of this machine. If an endpoint of the operator shares its target, the unlimited
+    // target wins.
     const shared = byKey.get(target.key);
     if (shared === undefined || shared.isLimited) byKey.set(target.key, target);
   }
@@ -170,7 +173,8 @@ export function targetKeyPrefix(key: string): string {
 
 /**
  * The part of a key for optional settings; empty if there are none. It is a digest, because they
- * can be long and keys are written to files.
+ * can be long and keys are written to files. A probe that only observes adds its id, so that it
+ * shares no target with one that decides.
  */
 function optionalPart(probe: ProbeSettings): readonly string[] {
   const { sni, headers, withholdsSecrets, sendHex, expectHex } = probe;
@@ -219,7 +223,8 @@ function planEndpointTargets(
   probes: ReadonlyMap<string, ProbeSettings>,
   byKey: Map<string, ProbeTarget>,
 ): EndpointTargets {
-  // Set if the endpoint's host name has given no address.
+  // Set if the endpoint's host name has given no address. Unless it counts as up even so, nothing
+  // is probed.
   const unresolved = endpoint.unresolved && {
     status: unresolvedStatus(endpoint),
     reason: unresolvedText(endpoint),
@@ -227,6 +232,7 @@ function planEndpointTargets(
   if (unresolved && unresolved.status !== "up")
     return { v4: null, v6: null, whole: [], unresolved };
 
+  // The probes that apply, and how many of them must be up. The endpoint may override its pool.
   const choice = resolveProbeChoice(pool, endpoint);
   const settings = choice.probes
     .flatMap((id) => probes.get(id) ?? [])
@@ -245,8 +251,8 @@ function planEndpointTargets(
         : createNetworkTarget(probe, endpoint, address);
       if (target === null) continue;
 
-      // Probes that differ only in `host` send the same request to a CDN. Each needs its own key,
-      // to count in `probesUpMin`.
+      // Two probes can give the same key, as when they differ only in `host` and the endpoint is a
+      // CDN that overrides it. Each needs its own key, to count in `probesUpMin`.
       if (choice.probesUpMin !== undefined && keys.has(target.key)) {
         target = { ...target, key: JSON.stringify([...JSON.parse(target.key), probeIdOf(probe)]) };
       }
@@ -292,8 +298,8 @@ function assignTargets(
   isJudged: boolean,
 ): EndpointTargets {
   if (probeAddress !== null) {
-    const none = (text: string | null) => (text === null ? null : []);
-    return { v4: none(v4), v6: none(v6), whole: addTargetsFor(probeAddress) };
+    const noKeysFor = (text: string | null) => (text === null ? null : []);
+    return { v4: noKeysFor(v4), v6: noKeysFor(v6), whole: addTargetsFor(probeAddress) };
   }
 
   if (probeAddresses === undefined) {

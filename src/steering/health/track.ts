@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Combines probe outcomes into a track: the status of one target as this server sees it.
+ * Combines probe outcomes into a track: the status of one target as this server sees it. A target
+ * goes down after `fall` failed rounds in a row, and up after `rise` passed ones. A "fall" is also
+ * one change to down.
  *
  * Invariants
  *   K1  The first outcome sets the status at once, so that a start does not wait for the thresholds.
@@ -13,8 +15,9 @@
  *       effect. With `rise: 2`, a target that has gone down three times in a minute needs 8 passes.
  *   K5  A provisional track, which has its status from before a change of the configuration
  *       (inherit.ts), is decided by its first outcome like a new one.
- *   K6  While the prober cannot reach its control targets, statuses stay as they were. The server
- *       itself is cut off then, which shows nothing about the endpoints.
+ *   K6  Control targets are addresses in other networks that should always answer. While the prober
+ *       reaches none, statuses stay as they were: the server itself is cut off then, which shows
+ *       nothing about the endpoints.
  *   K7  An external verdict (by API, file or command) has no RTT, and K4 does not apply, because its
  *       sender has its own thresholds. When it expires, the target is unknown at once.
  *   inherited-down  A "down" from before a start or an edit has no lease, and lasts until a probe passes. On a
@@ -24,9 +27,9 @@
  * The lease is the time for which an outcome stays valid. A prober abstains when it cannot send a
  * probe, for example to an IPv6 address from a server without IPv6.
  *
- * The RTT is smoothed by the time that passed and not by the count of samples, so that a missed
- * round does not give old samples more weight:
- * s ← s·λ^(Δt/T) + x·(1 − λ^(Δt/T)).
+ * The RTT is smoothed by the time Δt that passed and not by the count of samples, so that a missed
+ * round does not give old samples more weight. With the sample x, λ = RTT_LAMBDA and T =
+ * RTT_INTERVAL_MS: s ← s·λ^(Δt/T) + x·(1 − λ^(Δt/T)).
  */
 import { isOutside } from "../../base/common/probe.ts";
 import type { CertificateDates, Outcome, ProbeSettings, Thresholds } from "./types.ts";
@@ -106,7 +109,7 @@ export function observeOutcome(
   if (track.seenAt !== null && outcome.at < track.seenAt) return track;
   if (outcome.abstained === true) return recordAbstention(track, outcome);
 
-  const seen = outcome.passed ? "up" : "down";
+  const outcomeStatus = outcome.passed ? "up" : "down";
   const isExternal = rule.kind !== undefined && isOutside(rule.kind);
   const next: Track = {
     ...track,
@@ -120,19 +123,22 @@ export function observeOutcome(
     ...(track.isInheritedDown && { isInheritedDown: !outcome.passed && !outcome.noVerdict }),
   };
 
+  // An external verdict is missing or has expired (K7).
   if (outcome.noVerdict) {
     const since = track.status === "unknown" ? track.since : outcome.at;
     return { ...next, status: "unknown", since, provisional: false, noVerdict: true };
   }
-  // The outcome agrees with the status; or it is the first, and decides (K1, K5); or it counts
-  // towards a change (K2).
-  if (track.status === seen) return track.provisional ? { ...next, provisional: false } : next;
-  if (track.status === "unknown" || track.provisional) return changeStatus(next, seen, outcome.at);
+  // An outcome that agrees with the status changes nothing. Otherwise the first one decides at once
+  // (K1, K5), and a later one counts towards a change (K2).
+  if (track.status === outcomeStatus)
+    return track.provisional ? { ...next, provisional: false } : next;
+  if (track.status === "unknown" || track.provisional)
+    return changeStatus(next, outcomeStatus, outcome.at);
 
   const against = track.against + 1;
   const rise = isExternal ? rule.rise : riseNeeded(track, rule, outcome.at);
   const needed = outcome.passed ? rise : rule.fall;
-  if (against >= needed) return changeStatus(next, seen, outcome.at);
+  if (against >= needed) return changeStatus(next, outcomeStatus, outcome.at);
   if (!outcome.passed) return { ...next, against };
 
   // "down (status 200)" alone would look like a mistake.
@@ -141,15 +147,17 @@ export function observeOutcome(
 }
 
 /**
- * Records a round that the prober could not send. An inherited "down" gets its lease now. With
- * `holds`, the lease is renewed (K6).
+ * Records a round that the prober could not send. An inherited "down" gets its lease now. The
+ * outcome has `holds` if the control targets cannot be reached (K6), or this server lacks a secret
+ * or the like. The lease is then renewed.
  */
 function recordAbstention(track: Track, { at, reason, holds }: Outcome): Track {
   if (track.isInheritedDown) {
     return { ...track, isInheritedDown: false, abstained: true, reason, seenAt: at };
   }
 
-  // The lease is not renewed, so a target that cannot be probed becomes unknown (K3), except under K6.
+  // Without `holds` the lease is not renewed, so a target that cannot be probed becomes unknown
+  // (K3).
   const renewsLease = holds === true && track.seenAt !== null;
   return { ...track, abstained: true, reason, seenAt: renewsLease ? at : track.seenAt };
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The types of health checks: targets that are probed, outcomes of probes, and the resulting
- * statuses.
+ * statuses. The prober is the part that sends probes. A round is one probe of a target, and
+ * consists of a first attempt and its retries. The prober "abstains" if it cannot send a probe, so
+ * that the round says nothing about the target.
  *
  * This folder does not import pools and policies. `ProbedPool` defines the parts of a
  * configuration that it needs, and the resources of src/steering/resource have matching shapes. So
@@ -36,7 +38,7 @@ export interface ProbeTarget {
    * this machine.
    */
   readonly isLimited?: true;
-  /** It is asked for its load, and not whether it works. */
+  /** Set if the target is asked for its load, instead of whether it works. */
   readonly load?: LoadQuery;
   /** For the kinds `push` and `file`: the subjects whose verdicts apply to it (outside.ts). */
   readonly subjects?: readonly string[];
@@ -58,13 +60,19 @@ export interface ControlStatus {
 export interface LoadQuery {
   /** With `push` the endpoint sends its load, and is not polled. */
   readonly format: "agent" | "json" | "prometheus" | "push";
-  /** A number of the agent, a path in JSON, or a metric. */
+  /**
+   * Where the load is in the answer: the name of a number of the agent, a path in JSON, or a
+   * metric.
+   */
   readonly load: string;
   /** It is a counter: its growth per second is the load. */
   readonly rate: boolean;
   /** The name of the capacity, in the same form. "" if the endpoint does not report it. */
   readonly capacity: string;
-  /** Further numbers, by their names; not given: none. */
+  /**
+   * Further resources such as memory, by name, each with a load and a capacity. Absent if there are
+   * none.
+   */
   readonly resources?: Readonly<Record<string, Pick<LoadQuery, "load" | "rate" | "capacity">>>;
   /** Path of the bearer token; "" for none. */
   readonly tokenFile: string;
@@ -79,6 +87,7 @@ export interface LoadQuery {
  */
 export type Figure = number | string | null;
 
+/** The numbers in one report of an endpoint, not yet checked. */
 export interface LoadFigures {
   readonly load: Figure;
   readonly capacity: Figure;
@@ -87,6 +96,7 @@ export interface LoadFigures {
   readonly ageMs: number | null;
   /** The endpoint wants no new clients. */
   readonly draining: boolean;
+  /** The round trips to its clients that an agent measures, and why it cannot measure them. */
   readonly latencies?: ClientLatencies;
   readonly latencyProblem?: LatencyProblem;
 }
@@ -107,7 +117,10 @@ export interface LoadReading {
   /** Null: there was no readable answer, see `reason`. */
   readonly figures: LoadFigures | null;
   readonly reason: string;
-  /** Set if a follower has passed the load on, and it begins or ends a drain. */
+  /**
+   * Set if a follower has passed the report on, and the report begins or ends a drain of this
+   * endpoint.
+   */
   readonly passedDrain?: { readonly follower: string; readonly endpoint: string };
 }
 
@@ -132,11 +145,11 @@ export interface Outcome {
   /** No external verdict exists for it, so it is unknown. `passed` has no meaning. */
   readonly noVerdict?: boolean;
   /**
-   * With `abstained`: the last status stays until the prober can judge again. By default it
+   * With `abstained`: the last status stays until the prober can judge again. Without this flag it
    * expires.
    */
   readonly holds?: boolean;
-  /** This server lacks something that the probe needs, such as a secret. */
+  /** The probe was not sent because this server lacks something for it, such as a secret. */
   readonly blocked?: true;
   /** The validity of the endpoint's certificate, if it sent one. */
   readonly certificate?: CertificateDates | null;
@@ -144,6 +157,7 @@ export interface Outcome {
 
 /** The prober's own statistics: gauges, and totals since its start. */
 export interface ProberStats {
+  /** Rounds that are running now. */
   readonly inFlight: number;
   /** Rounds skipped because they could not start in time. */
   readonly late: number;
@@ -157,7 +171,7 @@ export interface ProberStats {
    * src/features/probes/controls.ts).
    */
   readonly cutFamilies: readonly ProbeTarget["family"][];
-  /** Why some probes cannot be sent until the operator acts; not given: all can. */
+  /** Why some probes cannot be sent until the operator acts. Absent if all can. */
   readonly obstacles?: readonly string[];
   /** The results of the control targets. Absent if there are none. */
   readonly controls?: readonly ControlStatus[];
@@ -188,6 +202,7 @@ export interface LoadSettings extends LoadQuery {
   readonly timeoutMs: number;
 }
 
+/** `ProbeChoice` says which probes apply, and how many of them must be up. */
 export interface ProbedPool extends ProbeChoice {
   readonly id: string;
   readonly endpoints: readonly ProbedEndpoint[];
@@ -203,11 +218,11 @@ export interface ProbedEndpoint extends ProbeChoice {
   readonly v6: string | null;
   /** The CNAME target; null if it has none. */
   readonly target: string | null;
-  /** The name that its addresses came from. */
+  /** The host name that its addresses came from. */
   readonly host?: string;
   /** An address that is probed in place of its own; null if there is none. */
   readonly probeAddress: string | null;
-  /** Why its name has given no address; not given: it has some, or needs none. */
+  /** Why its host name has given no address. Absent if it has some, or needs none. */
   readonly unresolved?: "pending" | "missing" | "empty" | "refused";
   /**
    * For an endpoint that was not configured directly: the host endpoint or discovery source that it
@@ -224,18 +239,25 @@ export interface ProbedEndpoint extends ProbeChoice {
   readonly loadPort?: number;
   /** Its configured capacity. 0 if none is set. */
   readonly capacity?: number;
+  /** The same for further resources, by name. */
   readonly capacities?: Readonly<Record<string, number>>;
 }
 
 /** The votes of one server: a letter for each target, in the order of their keys. */
 export interface VantageReport {
-  /** The digest of the list of targets that the letters refer to (agree.ts G3). */
+  /**
+   * The digest of the list of targets that the letters refer to. Votes about an unknown list do not
+   * count.
+   */
   readonly digest: string;
   /** `u` up, `d` down, `n` without a verdict, `-` not judged. */
   readonly statuses: string;
-  /** Not given by a server that does not know its place. */
+  /** Absent if the server does not know its location. */
   readonly latencies?: PlacedLatencies;
-  /** Location paths of the regions that it speaks for; not given: all. */
+  /**
+   * The location paths of the regions for which its votes decide (speakers.ts). Absent means all
+   * regions.
+   */
   readonly speaksFor?: readonly string[];
   /** The reporting server. Added by the receiver. */
   readonly name?: string;
@@ -260,7 +282,7 @@ export interface Vantages {
   /** The number of servers in the cluster, including this one. */
   readonly servers: number;
   readonly reports: readonly VantageReport[];
-  /** The name and (`speaksFor`) the regions of this server, as in its own report. */
+  /** The name of this server, and the regions for which its votes decide, as in its own report. */
   readonly name?: string;
   readonly speaksFor?: readonly string[];
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Computes the verdict on an endpoint from its tracks: its status in each address family, and as a
- * whole.
+ * Computes the verdict on an endpoint: its status in each address family, and as a whole. Each of
+ * its probe targets has a key, and a track with its status under that key.
  *
  * In a family: any probe down makes it down, else any unknown makes it unknown, else it is up.
  * Down beats unknown because one proof of failure suffices, and unknown beats up because an
@@ -32,8 +32,8 @@ export interface ForcedState {
   /** The status of each of these endpoints, in all its address families. */
   readonly state: "draining" | "down" | "up";
   /**
-   * `verb`: a command or the API. `configuration`: `drain: true`. `agent`: the machine itself wants
-   * no new clients. `discovery`: its discovery source drains it.
+   * Where it comes from. `verb`: a command or the API. `configuration`: `drain: true`. `agent`: the
+   * machine itself wants no new clients. `discovery`: its discovery source drains it.
    */
   readonly source: "verb" | "configuration" | "agent" | "discovery";
   /** The user that ran the command; "" for other sources. */
@@ -46,7 +46,7 @@ export interface ForcedState {
   readonly until: number | null;
   /** Set for a gradual drain. Without it, clients leave at once. */
   readonly leaving?: Leaving;
-  /** All servers of the cluster have it; not given: this server alone. */
+  /** Set if all servers of the cluster have it. Otherwise it applies to this server alone. */
   readonly shared?: true;
 }
 
@@ -57,9 +57,15 @@ export interface Leaving {
   readonly ms: number;
 }
 
-/** How an endpoint fails for the regions of one place, which some servers probe for (speakers.ts). */
+/**
+ * How an endpoint fails for one place: a group of regions for which certain servers decide
+ * (speakers.ts).
+ */
 export interface PlaceDown {
-  /** endpointFlags in which it is down there, though it serves others. */
+  /**
+   * The families (a mask of `endpointFlags`) in which it is down there, though it serves other
+   * places.
+   */
   readonly families: number;
   /** The servers that report the failure; empty if it follows from the status of the whole cluster. */
   readonly servers: readonly string[];
@@ -67,7 +73,10 @@ export interface PlaceDown {
 
 const BROWSERS = "browsers:";
 
-/** The place under which an endpoint is down for the browsers of a region. */
+/**
+ * Reports of browsers can take an endpoint out for one region too. This is the name of the place
+ * for that.
+ */
 export const browsersPlace = (region: string): string => BROWSERS + region;
 
 /** The region of a place made by `browsersPlace`. Null for a place that servers report for. */
@@ -79,7 +88,10 @@ export interface EndpointVerdict {
   /** Null if the endpoint has no address of the family. Draining: forced, or waiting (delay.ts). */
   readonly v4: JudgedStatus | "draining" | null;
   readonly v6: JudgedStatus | "draining" | null;
-  /** When the last of its targets came up after having been down; null if none ever did. */
+  /**
+   * When the last of its targets came up after having been down; null if none ever did. A recovery
+   * of IPv6 alone sets this, but not `returnedAt`.
+   */
   readonly recoveredAt: number | null;
   /** When it began to serve again after having served in no family; null if it never did. */
   readonly returnedAt: number | null;
@@ -97,9 +109,9 @@ export interface EndpointVerdict {
   readonly lingers?: number;
   /** Families (endpointFlags) that are unknown because this server cannot probe them. */
   readonly unprobed?: number;
-  /** Its state in every place; undefined if that is the same for all regions. */
+  /** By place: how it is down there. Undefined if its status is the same for all regions. */
   readonly downFor?: Readonly<Record<string, PlaceDown>>;
-  /** Its source is adding or removing it, so its absence is no failure. */
+  /** Its discovery source is adding or removing it, so its absence is no failure. */
   readonly phase?: "starting" | "leaving";
   /**
    * It was added to its pool and has never been up, so `minUpRatio` does not count it as failed.
@@ -167,7 +179,7 @@ function judgeAnew(targets: EndpointTargets, tracks: ReadonlyMap<string, Track>)
   const judgeFamily = (familyKeys: readonly string[] | null): AddressHealth | null =>
     familyKeys === null ? null : judgeAddress([...familyKeys, ...whole], upMin, tracks);
   const [v4Health, v6Health] = [judgeFamily(targets.v4), judgeFamily(targets.v6)];
-  const healths = [v4Health, v6Health].filter((way) => way !== null);
+  const healths = [v4Health, v6Health].filter((health) => health !== null);
   // Neither family: a CNAME target.
   if (healths.length === 0) {
     healths.push(
@@ -175,16 +187,17 @@ function judgeAnew(targets: EndpointTargets, tracks: ReadonlyMap<string, Track>)
     );
   }
 
-  const keys = healths.flatMap((way) => way.decisive);
+  const decisiveKeys = healths.flatMap((health) => health.decisive);
   const returnedAt = findReturnTime(healths, whole, tracks);
-  const recoveredAt = findLastRecovery(keys, tracks);
-  const times = { recoveredAt, returnedAt, upSince: findUpSince(keys, tracks) };
-  const suspect = hasSuspectTrack(keys, tracks);
+  const recoveredAt = findLastRecovery(decisiveKeys, tracks);
+  const times = { recoveredAt, returnedAt, upSince: findUpSince(decisiveKeys, tracks) };
+  const suspect = hasSuspectTrack(decisiveKeys, tracks);
 
-  const status = combineFamilies(healths.map((way) => way.status));
+  const status = combineFamilies(healths.map((health) => health.status));
   // An unknown family is not reported while the other one is up.
-  const reason = status === "up" ? "" : findFirstReason(targets, keys, tracks);
+  const reason = status === "up" ? "" : findFirstReason(targets, decisiveKeys, tracks);
   const [v4, v6] = [v4Health?.status ?? null, v6Health?.status ?? null];
+  // The families that are unknown because this server cannot probe them, as a bit mask.
   const unprobed =
     (isUnprobed(v4Health, tracks) ? endpointFlags.V4 : 0) |
     (isUnprobed(v6Health, tracks) ? endpointFlags.V6 : 0);
@@ -200,8 +213,8 @@ function findReturnTime(
   whole: readonly string[],
   tracks: ReadonlyMap<string, Track>,
 ): number | null {
-  const up = healths.filter((way) => way.status === "up");
-  const recoveries = up.map((way) => findLastRecovery(way.decisive, tracks));
+  const up = healths.filter((health) => health.status === "up");
+  const recoveries = up.map((health) => findLastRecovery(health.decisive, tracks));
   // Of the families that are up, the one that recovered first counts. One that never failed gives
   // null.
   return recoveries.length === 0 ? findLastRecovery(whole, tracks) : recoveries.reduce(earlierTime);
@@ -239,9 +252,9 @@ function findFirstReason(
 }
 
 /** Whether a family is unknown because the prober could not send one of its probes. */
-function isUnprobed(way: AddressHealth | null, tracks: ReadonlyMap<string, Track>): boolean {
-  if (way?.status !== "unknown") return false;
-  return way.decisive.some((key) => {
+function isUnprobed(health: AddressHealth | null, tracks: ReadonlyMap<string, Track>): boolean {
+  if (health?.status !== "unknown") return false;
+  return health.decisive.some((key) => {
     const track = tracks.get(key);
     return track?.status === "unknown" && track.abstained;
   });
@@ -256,7 +269,7 @@ interface AddressHealth {
 
 /**
  * Judges one address by its probes, of which `upMin` must be up; by default all. If more are up
- * than needed, the steadiest are decisive.
+ * than needed, only the steadiest (`bySteadiness`) are decisive.
  */
 function judgeAddress(
   keys: readonly string[],
@@ -272,6 +285,7 @@ function judgeAddress(
     else if (status === "down") down += 1;
   }
 
+  // Too few are up. It is down if even all unknown ones could not make up for that.
   if (up < needed) {
     return { status: keys.length - down < needed ? "down" : "unknown", decisive: keys };
   }
@@ -302,11 +316,15 @@ function judgeName(
   const lost = families.find((familyHealths) =>
     familyHealths.every(({ status }) => status === "down"),
   );
-  const decisive = (lost ?? healths).flatMap((way) => way.decisive);
+  const decisive = (lost ?? healths).flatMap((health) => health.decisive);
   return { status: lost === undefined ? "unknown" : "down", decisive };
 }
 
-/** Sorts first the targets that have been up for longer, then those without recent failures. */
+/**
+ * Compares two sets of targets. The one whose last recovery is earlier comes first, and one that
+ * never failed before all. In a tie, the one with fewer targets whose last round failed comes
+ * first.
+ */
 function bySteadiness(
   a: readonly string[],
   b: readonly string[],
