@@ -39,10 +39,10 @@ const adviceByState = new WeakMap<
  */
 export function listAdvice(state: DesiredState, maps: Maps, placeOf: PlaceOf): readonly Fault[] {
   const cached = adviceByState.get(state);
-  const isSame =
+  const hasSameRegions =
     cached?.maps.size === maps.size &&
     maps.entries().every(([id, { regions }]) => cached.maps.get(id)?.regions === regions);
-  if (isSame) return cached.faults;
+  if (hasSameRegions) return cached.faults;
 
   const faults = findAdvice(state, maps, placeOf);
   // The core changes `maps` in place, so the cache needs a copy to compare with.
@@ -51,7 +51,10 @@ export function listAdvice(state: DesiredState, maps: Maps, placeOf: PlaceOf): r
   return faults;
 }
 
-/** Leaves out the hidden resources of ALIAS records, which an operator cannot edit. */
+/**
+ * Computes the advice without the cache. It leaves out the "hidden" POPs, pools and policies, which
+ * are generated for ALIAS records and which an operator cannot edit.
+ */
 function findAdvice(fullState: DesiredState, maps: Maps, placeOf: PlaceOf): readonly Fault[] {
   const isShown = ({ id }: { readonly id: string }): boolean => !isHidden(id);
   const pops = fullState.pops.filter(isShown);
@@ -68,17 +71,21 @@ function findAdvice(fullState: DesiredState, maps: Maps, placeOf: PlaceOf): read
   ];
 }
 
-/** A cached warning keeps its path in the configuration, because an edit elsewhere changes its line. */
+/**
+ * The place of a cached warning. `at` is its path in the configuration, which is resolved to a line
+ * at each use, because an edit elsewhere changes that line.
+ */
 type UnresolvedPlace = Place & { readonly at: Parameters<PlaceOf> };
 
 /** The input and the warnings of the last call of `adviseOnFailover`. */
 interface Examined extends Pick<DesiredState, "pools" | "policies"> {
   /** The inputs that the warnings of all policies depend on. */
   readonly common: readonly unknown[];
+  /** The warnings by policy id, with unresolved places. */
   readonly byPolicy: Map<string, Fault[]>;
 }
 
-let examined: Examined | null = null;
+let lastExamined: Examined | null = null;
 
 /**
  * Following a policy through all regions is slow, so only the policies that have changed since the last call are
@@ -93,31 +100,33 @@ function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly 
   const common = [pops, usedPops.size, [...regions], [...inner]];
   // The last warnings can be reused only if the common inputs are the same. Otherwise all policies
   // count as changed.
-  const last = sameValue(examined?.common, common) ? examined : null;
+  const last = sameValue(lastExamined?.common, common) ? lastExamined : null;
   const changed = findChangedPolicies(last ?? { pools: [], policies: [] }, state);
 
   const byId = indexById(policies);
-  const reach = (policy: Policy) => [...collectPolicyReach(policy, byId).policies];
+  const listReachedPolicies = (policy: Policy) => [...collectPolicyReach(policy, byId).policies];
   // Each changed top-level policy is examined, with all policies that it leads to.
-  const due = new Set(
-    policies.filter(({ id }) => changed.has(id) && !inner.has(id)).flatMap(reach),
+  const toExamine = new Set(
+    policies.filter(({ id }) => changed.has(id) && !inner.has(id)).flatMap(listReachedPolicies),
   );
   const warnings = findFailoverFaults({
-    state: { ...state, policies: [...due] },
+    state: { ...state, policies: [...toExamine] },
     regions,
     placeOf: (...at): UnresolvedPlace => ({ file: "", line: 0, column: 0, at }),
   });
 
-  // The path of a warning begins with "policies" and the id of its policy.
-  const locate = ({ place }: Fault) => (place as UnresolvedPlace).at;
+  // Returns the arguments for `placeOf` that were recorded above. The first is the path, which
+  // begins with "policies" and the id of the policy.
+  const getPathArguments = ({ place }: Fault) => (place as UnresolvedPlace).at;
   const byPolicy = last?.byPolicy ?? new Map<string, Fault[]>();
   for (const id of changed) byPolicy.delete(id);
   for (const warning of warnings) {
-    const [path] = locate(warning);
+    const [path] = getPathArguments(warning);
     const id = String(path[1]);
+    // An unchanged policy that was only reached from a changed one keeps its cached warnings.
     if (changed.has(id)) getOrCompute(byPolicy, id, () => []).push(warning);
   }
-  examined = { pools, policies, common, byPolicy };
+  lastExamined = { pools, policies, common, byPolicy };
 
   // A warning about IPv6 applies only to a policy that steers AAAA somewhere. Steered names change
   // without their policies, so this filter is not cached.
@@ -130,7 +139,7 @@ function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly 
 
   return policies
     .flatMap(({ id }) => byPolicy.get(id)?.filter((warning) => applies(warning, id)) ?? [])
-    .map((warning) => ({ ...warning, place: placeOf(...locate(warning)) }));
+    .map((warning) => ({ ...warning, place: placeOf(...getPathArguments(warning)) }));
 }
 
 function listPoliciesSteeringAaaa({ zones }: Pick<DesiredState, "zones">): ReadonlySet<string> {

@@ -2,8 +2,10 @@
 /**
  * Tracks the ALIAS records of all zones, in the table or waiting for publication, and adds their
  * hidden policies to the desired state. An ALIAS is served as a steered name whose policy is
- * generated, and hidden from the operator. Its "chain" is the path from its target through local
- * zones to the addresses. A server and the commands that compile offline both use this file.
+ * generated, and hidden from the operator. The id of that policy encodes the record, so equal
+ * records share one. The "chain" of an ALIAS is the path from its target through local zones to the
+ * addresses. A target outside the local zones needs a "lookup" at a resolver. A server and the
+ * commands that compile offline both use this file.
  *
  * Invariants
  *   L1  The state has a policy for each id that a zone in the table names.
@@ -46,7 +48,7 @@ export interface Aliases {
   readonly zones: ReadonlyMap<string, readonly string[]>;
   /** By target: the apexes of the zones that have an ALIAS with it. */
   readonly byTarget: ReadonlyMap<string, ReadonlySet<string>>;
-  /** By id, as of the last `expand`. */
+  /** By policy id: what each ALIAS answers with, as of the last `expand`. */
   resolved(): ReadonlyMap<string, Resolved>;
   /**
    * Reserves room within the limits for a new version of a zone with these policies. Returns the
@@ -54,8 +56,8 @@ export interface Aliases {
    */
   admit(apex: string, policies: readonly string[]): Fault | null;
   /**
-   * Reports that a version of the zone with these policies is waiting, or that the zone has changed
-   * in the table. The result is about all zones: it is false if none has left work for `expand`.
+   * Notes that the zone has changed in the table, or that a version of it with these policy ids is
+   * waiting. Returns true if this zone or any other has left work for `expand`.
    */
   touch(apex: string, policies: readonly string[]): boolean;
   /** Whether the chain of an ALIAS passes through this zone. */
@@ -93,8 +95,11 @@ interface Entry {
 
 /** The state of this tracker. A parameter named `state` is the desired state instead. */
 interface State {
+  /** The reconciler's record of each zone, which has the version that waits for publication. */
   readonly core: Pick<ControlCore, "zones">;
+  /** Returns the table in force. */
   readonly image: () => TableImage;
+  /** The longest wait for the first lookup of a new ALIAS (see HOLD_MS). */
   readonly holdMs: number;
   /** Reads the zones of the table, signed or not. */
   readonly table: SignedTable;
@@ -115,7 +120,9 @@ interface State {
    * it was made from.
    */
   readonly subnets: Map<string, { readonly digest: Uint8Array; readonly of: SubnetsOf }>;
-  /** The zones that one call of `expand` has opened. */
+  /**
+   * By apex: the zones that the running call of `expand` has opened. Null for a zone without data.
+   */
   readonly opened: Map<string, LocalZone | null>;
   /**
    * The last result of `expand`, with the desired state (`from`) and the maps that it was made
@@ -166,11 +173,11 @@ export function createAliases(
 
   // Starts with the ALIAS records of the saved table. Their zones are served already, so they may
   // not wait (`false`).
-  const saved = image();
-  for (const zone of saved.steering?.policyIds.some(isHidden) ? allHeaders(saved) : []) {
-    const ids = policiesAt(saved, zone).filter(isHidden);
+  const savedTable = image();
+  for (const zone of savedTable.steering?.policyIds.some(isHidden) ? allHeaders(savedTable) : []) {
+    const ids = policiesAt(savedTable, zone).filter(isHidden);
     if (ids.length > 0)
-      setZonePolicyIds(tracker, nameToText(apexAt(saved.views, zone)), ids, false);
+      setZonePolicyIds(tracker, nameToText(apexAt(savedTable.views, zone)), ids, false);
   }
 
   return {
@@ -178,6 +185,7 @@ export function createAliases(
     byTarget: tracker.byTarget,
     resolved: () => tracker.last?.resolved ?? NOTHING,
     admit(apex, policies) {
+      // `take` reserves the room and returns null, or else returns the reason for a refusal.
       const detail = policies.some(isHidden)
         ? tracker.room.take(apex, policies.filter(isHidden))
         : null;
@@ -186,6 +194,8 @@ export function createAliases(
       return fault("ZONE_ALIAS_LIMIT", { file, line: 0, column: 0 }, detail);
     },
     touch(apex, policies) {
+      // The zone matters if it has ALIAS records, a chain passes through it, or its new version has
+      // some.
       if (tracker.room.has(apex) || tracker.passing.has(apex) || policies.some(isHidden))
         tracker.touched.add(apex);
       return tracker.touched.size > 0 || tracker.isChanged;
@@ -211,9 +221,9 @@ function updateTouchedZones(tracker: State): void {
   for (const apex of tracker.touched) {
     const record = tracker.core.zones.get(apex);
     // The offset of the zone's header; 0 if it is not in the table.
-    const zone = findHeaderRef(tracker.image(), nameFromText(apex)!);
+    const headerRef = findHeaderRef(tracker.image(), nameFromText(apex)!);
     const ids = [
-      ...(zone === 0 ? [] : policiesAt(tracker.image(), zone)),
+      ...(headerRef === 0 ? [] : policiesAt(tracker.image(), headerRef)),
       ...(record?.waiting?.policies ?? []),
     ];
 
@@ -283,7 +293,10 @@ function setZonePolicyIds(
   else tracker.zones.delete(apex);
 }
 
-/** Whether a chain may enter a private zone depends on the zones that use it. */
+/**
+ * Has the chain followed again after the entry's users have changed. Whether a chain may enter a
+ * private zone (one with `allowQuery`) depends on the zones that use it.
+ */
 function recheckAccess(tracker: State, entry: Entry): void {
   if (!entry.meetsPrivateZone) return;
   entry.end = null;
@@ -324,10 +337,10 @@ function addAliasPolicies(tracker: State, state: DesiredState, world: AliasWorld
   }
   tracker.opened.clear();
 
-  const isSame =
+  const hasSameResults =
     last?.resolved.size === resolved.size &&
     resolved.entries().every(([id, result]) => last.resolved.get(id) === result);
-  if (isSame && last.from === state) {
+  if (hasSameResults && last.from === state) {
     tracker.last = { ...last, maps };
     return last.state;
   }
@@ -371,9 +384,10 @@ function resolveEntry(
 
   // The target is steered by a policy that the new state lacks, so its zone is about to be compiled
   // again. The earlier result is kept until then.
-  const isTransient = end.kind === "steered" && !hasPolicy(state, end.policy);
+  const lacksTargetPolicy = end.kind === "steered" && !hasPolicy(state, end.policy);
   const result = resolveAlias(entry.alias.type, end, outside);
-  if (!sameValue(entry.resolved, result) && !(isTransient && entry.resolved))
+  // An equal result keeps the earlier object, because `addAliasPolicies` compares by identity.
+  if (!sameValue(entry.resolved, result) && !(lacksTargetPolicy && entry.resolved))
     entry.resolved = result;
 
   // The wait begins at the first call, and ends with a lookup result or after `holdMs`. `expand` is
@@ -389,8 +403,9 @@ function resolveEntry(
 }
 
 /**
- * Returns the lookup of local zones for the chain of an entry. It also records which zones the
- * chain passes through.
+ * Returns the function with which `followAlias` opens the local zone at an apex. It gives null if
+ * there is no such zone, and "forwarded", "private" or "empty" if the chain cannot enter it. It
+ * also records in `passing` which zones the chain passes through.
  */
 function createZoneFinder(tracker: State, entry: Entry, state: DesiredState): ZoneAt {
   return (apex) => {
@@ -409,8 +424,9 @@ function createZoneFinder(tracker: State, entry: Entry, state: DesiredState): Zo
 }
 
 /**
- * Whether a zone that uses the entry allows clients that the private zone does not. Equal ALIAS
- * records share one policy, so one such zone decides for all of them.
+ * Whether the ALIAS would reveal data of a private zone: a zone that uses the entry answers clients
+ * that `allowed`, the private zone's `allowQuery`, does not cover. Equal ALIAS records share one
+ * policy, so one such zone decides for all of them.
  */
 function exposesZone(
   { users }: Entry,
@@ -434,6 +450,7 @@ function openLatestVersion({ core, table }: State, apex: string): LocalZone | nu
   // A zone in the table without a SOA is a placeholder, and has no data.
   if (waiting === null && !inForce?.header.negativeSoa.length) return null;
 
+  // The chain is followed in the unsigned form of the zone.
   const source = openSource(waiting?.signing?.source ?? waiting, inForce);
   return {
     policies: source.built.policies,

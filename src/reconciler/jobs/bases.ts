@@ -18,12 +18,19 @@ export interface Bases {
   /** The zones that have a served or a waiting basis. */
   apexes(): string[];
   /**
-   * The zones that are served from another file than their rows belong to. The store still needs
-   * their rebase.
+   * The zones that are served from another file than their rows were written for. The store still
+   * needs their "rebase", which rewrites the rows for the new file.
    */
   readonly unsettled: ReadonlySet<string>;
-  /** The counts of child names in the latest version of a zone, once an edit has needed them. */
+  /**
+   * By apex: the number of names below each name in the latest version of the zone. Only zones
+   * whose edits have needed these counts have an entry.
+   */
   readonly children: Map<string, Children>;
+  /**
+   * The serials that were served before the store had them, so that other records never get the
+   * same serial.
+   */
   readonly floors: SerialFloors;
   /**
    * Records the basis of a version that is about to wait for publication. Undefined means that the
@@ -39,6 +46,7 @@ export interface Bases {
   serve(apex: string, basis: ZoneBasis): void;
   /** Called after a publication has added, replaced or removed these zones. */
   published(apexes: readonly string[]): void;
+  /** Adds a listener that is called whenever `serve` has recorded a basis. */
   onServed(listener: (apex: string) => void): void;
 }
 
@@ -88,6 +96,8 @@ export function createBases({ zones }: CoreView, stateFolder: string): Bases {
         (candidate) => waiting.has(candidate) || served.has(candidate),
       )) {
         const [record, basis] = [zones.get(apex), waiting.get(apex)];
+        // A zone that is gone, or is no primary any more, loses its bases. The expected basis of
+        // any other becomes the served one, unless its version still waits.
         if (record === undefined || !isPrimary(record.zone)) forget(apex);
         else if (basis !== undefined && record.waiting === null) serve(apex, basis);
       }

@@ -3,7 +3,8 @@
  * The jobs that read the files of a zone: builds, edits from a changed text, and checks of texts
  * received by transfer. Builds are gathered during a turn of the queue, and go to the compilers
  * together. A good result becomes a draft, which signing.ts signs if needed. The core gets every
- * result as the event `zone-compiled`.
+ * result as the event `zone-compiled`. `Work` is the outstanding work of one zone (queue.ts). A
+ * "shard" is one of the pieces in which the table keeps a zone's names.
  *
  * Invariants
  *   known-shards    A job leaves out the shards of the served version only if no other version waits. They are then
@@ -61,7 +62,7 @@ export interface Builds {
   canEdit(apex: string): boolean;
   /** Tries the edit at once. If it is refused, the zone stays outdated, and is built next. */
   edit(work: Work): void;
-  /** False if the job has to wait. */
+  /** Begins a full build. Returns false if too many builds run, so that the zone has to wait. */
   build(work: Work): boolean;
   /** Checks the next text that was received by transfer for the zone. */
   check(work: Work): void;
@@ -74,7 +75,10 @@ export interface Builds {
   interrupt(work: Work): void;
   /** By apex: texts of secondaries that could not be saved, and are read in the place of their files. */
   readonly unsaved: Map<string, Uint8Array>;
-  /** Why a version with these policies must not be served; null if it may. */
+  /**
+   * Reserves room for the ALIAS records among these policy ids. Returns the fault if the version
+   * exceeds their limits and must not be served, and otherwise null. The loop sets this function.
+   */
   admit: (apex: string, policies: readonly string[]) => Fault | null;
   close(): void;
 }
@@ -86,13 +90,16 @@ const INTERRUPT_AFTER_MS = 3000;
  * repetition at once.
  */
 export const MEMORY_RETRY_MS = 60_000;
-/** A zone whose settings change all the time must not hold back new steering for ever. */
+/**
+ * At most this many results in a row count as "superseded": made with settings that have changed
+ * since. A zone whose settings change all the time must not hold back new steering for ever.
+ */
 const SUPERSEDED_MAX = 3;
 
 export function createBuilds(parts: RowParts, edits: Edits): Builds {
   // Keeps the results of checks, so that a received text is not compiled a second time.
-  const checked = createCheckedZones();
-  const gathered: Build[] = [];
+  const checkResults = createCheckedZones();
+  const gatheredBuilds: Build[] = [];
   const findWantedZone = ({ apex }: Work): ZoneToCompile => {
     const { zone } = parts.core.zones.get(apex)!;
     const unsaved = isSecondary(zone) ? builds.unsaved.get(apex) : undefined;
@@ -107,19 +114,23 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
   const builds: Builds = {
     unsaved: new Map(),
     admit: () => null,
-    canEdit: (apex) => checked.has(apex) || edits.has(apex),
+    canEdit: (apex) => checkResults.has(apex) || edits.has(apex),
     edit(work) {
       const zone = findWantedZone(work);
+      // A received text that was just checked needs no edit, because the result of its check is
+      // kept.
       const checkedResult = zone.unsaved
         ? null
-        : checked.take(zone, () => sourceInForce(parts, work.apex));
+        : checkResults.take(zone, () => sourceInForce(parts, work.apex));
       const result = checkedResult ?? edits.ofFiles(zone);
+      // Without a result the zone stays outdated, and its next job is a build.
       work.isEditRefused = work.isOutdated = result === null;
       if (result !== null) acceptResult(work, zone, result);
     },
     build(work) {
       if (!parts.queue.begin(work, "build")) return false;
       work.isEditRefused = work.isOutdated = false;
+      // This build is the retry of a blocked zone, so no further one is due.
       if (work.blocked !== null) work.blocked.retryAt = NEVER;
       const zone = findWantedZone(work);
       // A null result means that a later change has interrupted the build. `queue.end` is false if
@@ -130,7 +141,7 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
       };
 
       const result = compileWithoutJob(parts, zone);
-      if (result === null) gathered.push({ zone, done });
+      if (result === null) gatheredBuilds.push({ zone, done });
       else done(result);
       return true;
     },
@@ -138,28 +149,33 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
       const zone = work.checks[0]!;
       work.checks = work.checks.slice(1);
       parts.queue.begin(work, "check");
+      // A job in the compilers passes its own `job`. The default is for the edit below, which has
+      // none.
       const done: Build["done"] = (result, job = makeZoneJob(parts, zone, null)) => {
         // A check is never interrupted.
-        if (parts.queue.end(work)) checked.keep(job, result!);
+        if (parts.queue.end(work)) checkResults.keep(job, result!);
         zone.check!.done(result!);
       };
 
       const result = edits.has(work.apex) ? edits.ofFiles(zone) : null;
-      if (result === null) gathered.push({ zone, done });
+      if (result === null) gatheredBuilds.push({ zone, done });
       else done(result);
     },
     flush(isUrgent, backlog) {
-      if (gathered.length > 0)
-        parts.compilers.build(gathered.splice(0), makeBuildOptions(parts, isUrgent, backlog));
+      if (gatheredBuilds.length > 0)
+        parts.compilers.build(gatheredBuilds.splice(0), makeBuildOptions(parts, isUrgent, backlog));
     },
     interrupt: ({ apex, restarts }) =>
       parts.compilers.interrupt(apex, INTERRUPT_AFTER_MS * 2 ** restarts),
-    close: checked.close,
+    close: checkResults.close,
   };
   return builds;
 }
 
-/** Shortcuts for a secondary whose file is missing or small. Returns null for any other zone. */
+/**
+ * Compiles a secondary at once, in this thread, if its file is small (`compileReceived`) or missing
+ * (`compileUnreceived`). Returns null for any other zone.
+ */
 function compileWithoutJob(
   { core, publisher }: RowParts,
   zone: ZoneToCompile,
@@ -176,11 +192,14 @@ function makeBuildOptions(parts: RowParts, isUrgent: boolean, backlog: number): 
   return {
     isUrgent,
     backlog,
-    // Before the first table this thread has nothing else to do, so it builds larger zones itself.
+    // The largest zone that this thread builds itself. Before the first table (root 0) it has
+    // nothing else to do, so the limit is higher.
     ownSizeMax: currentRoot(control) === 0 ? HELPER_SIZE_MIN - 1 : QUICK_SIZE_MAX,
     jobOf: (zone) => makeZoneJob(parts, zone, findUpdates(zone)),
     common: { ...commonStoreJob(parts), tableOctets: shared.table.byteLength },
-    // A pack does not check file bounds, and leaves zones with includes to their own jobs.
+    // Whether the zone can be built in a pack, with the settings in `common`. It cannot if it needs
+    // its own store settings, has a ZONEMD to verify, or has a journal of an earlier release. A
+    // pack does not check file bounds either, and leaves zones with includes to their own jobs.
     isCommon: (zone) =>
       hasCommonJob(parts, zone) &&
       !verifiesZonemd(zone) &&
@@ -190,13 +209,14 @@ function makeBuildOptions(parts: RowParts, isUrgent: boolean, backlog: number): 
 }
 
 /**
- * Only zone files of the operator have bounds. The server itself writes all others, into its state
- * folder.
+ * Returns the "bounds": the limits on which files a zone may read. Only zone files of the operator
+ * have them. The server itself writes all others, into its state folder.
  */
 function findBounds(parts: RowParts, zone: Zone): FileBounds | undefined {
   return hasOwnFile(zone) ? parts.bounds?.() : undefined;
 }
 
+/** `updates` is the path of the zone's journal from an earlier release, or null if it has none. */
 function makeZoneJob(parts: RowParts, zone: ZoneToCompile, updates: string | null): ZoneJob {
   const { apex, file, steered, aliases, strict = false } = zone;
   const text = getZoneTextOrFile(zone);
@@ -241,8 +261,9 @@ function takeResult(
 
     // If the settings of the zone have changed during the job, the result is superseded, and the
     // core waits for the next one. That happens at most SUPERSEDED_MAX times in a row.
-    const wanted = work.isOutdated ? parts.core.zones.get(apex)?.zone : undefined;
-    const isSuperseded = !!wanted && !isSameZone(wanted, zone) && work.superseded < SUPERSEDED_MAX;
+    const latestSettings = work.isOutdated ? parts.core.zones.get(apex)?.zone : undefined;
+    const isSuperseded =
+      !!latestSettings && !isSameZone(latestSettings, zone) && work.superseded < SUPERSEDED_MAX;
     work.superseded = isSuperseded ? work.superseded + 1 : 0;
 
     const outcome = {
@@ -262,10 +283,12 @@ function takeResult(
 }
 
 /**
- * Whether the result equals the zone in the saved table. A start compiles all zones that known-zones.ts cannot prove
- * unchanged, and one that turns out unchanged need not wait for the steering (whole-changes of src/reconciler/core/core.ts).
+ * Whether, at a start, the result equals the zone in the saved table. A start compiles all zones
+ * that known-zones.ts cannot prove unchanged. A changed zone is published together with new
+ * steering, but one that turns out unchanged need not wait for that.
  */
 function isAsSaved({ core, table }: RowParts, { apex, built }: CompiledZone): boolean {
+  // `awaited` has the zones whose compilation new steering waits for.
   if (core.hasStarted || built === null || !core.zones.awaited.has(apex)) return false;
   const saved = table.zoneOf(apex);
   return saved !== null && isSourceOf(saved, unpackZone(built));
@@ -279,11 +302,14 @@ function reportEdit(
 ): void {
   const readBefore = parts.filesRead.zones.get(apex);
   const record = parts.core.zones.get(apex);
+  // The review is for edits, so a build of the same files as last time is skipped.
   if (record === undefined || (readBefore !== undefined && sameFiles(readBefore, files))) return;
 
   const isFirstBuild = readBefore === undefined;
   if (isFirstBuild) {
-    // A start builds many zones in packs. Reviewing those with an unchanged serial would take too long.
+    // The first build of this run is reviewed only if the saved table has the zone, and the zone
+    // has a file. A start builds many zones in packs, and reviewing those with an unchanged serial
+    // would take too long.
     const hasSameSerial = built instanceof PackedZone && built.serial === record.serial;
     if (!record.inForce || record.zone.isFromStore || hasSameSerial) return;
   }
@@ -297,9 +323,10 @@ function reportEdit(
 }
 
 /**
- * For a failed build: its cause and the time of the retry. A lack of memory or another passing
- * failure is retried after a pause. A missing revision or store is retried when it arrives. Null if
- * only a change of the zone can help.
+ * For a failed build: what blocks the zone, and when to retry. A lack of memory or another passing
+ * failure ("system") is retried after a pause. A zone whose rows belong to a revision that has not
+ * arrived, or whose store cannot be read, is retried when that ends. Null if only a change of the
+ * zone can help.
  */
 function findBlockage({ now }: RowParts, { blocked }: Work, result: CompiledZone): Blocked | null {
   const lack = findZoneLack(result);
@@ -333,12 +360,12 @@ function noteResult(
   parts.last.compilations += 1;
 
   const readBefore = parts.filesRead.zones.get(apex);
-  const before =
+  const previousVersion =
     readBefore && built ? findPreviousVersion(parts.publisher.image, core, apex) : null;
   const faults = [
     ...lateFaults,
     ...result.faults,
-    ...warnOfUnraisedSerial(before, readBefore, result),
+    ...warnOfUnraisedSerial(previousVersion, readBefore, result),
   ];
   parts.filesRead.zones.set(apex, files);
   parts.onFiles(files, readBefore ?? []);
@@ -349,7 +376,9 @@ function noteResult(
     .tracer?.()
     ?.compiled(`zone ${apex}`, built === null ? (faults[0]?.detail ?? "refused") : "");
 
-  // The same file may be compiled again before the store has followed it. Its overrides must not be reported twice.
+  // A new file can override changes that were made at run time. The same file may be compiled again
+  // before the store has followed it, so only a file other than the served one has its overrides
+  // reported.
   if (basis?.file !== bases.served.get(apex)?.file) {
     logOverridden(log, result);
     if (built && result.overridden?.length) parts.overridden.set(apex, result.overridden);
@@ -360,8 +389,8 @@ function noteResult(
   // basis becomes the served one with the publication.
   if (built === null) adoptSavedBasis(parts, apex);
   else bases.expect(apex, basis);
-  // Outside a cluster, a serial that is served before the store has it is noted as a floor, so that
-  // other records never get it.
+  // With a `rebase`, the new serial is served before the store has it. Outside a cluster (no
+  // revision) it is noted as a "floor", so that other records never get it.
   if (built && basis?.rebase && parts.revision?.() === undefined) bases.floors.note(apex, basis);
 
   // Rows that only wait for their revision have not failed.

@@ -43,6 +43,8 @@ export interface Edits {
 }
 
 export function createEdits(parts: RowParts): Edits {
+  // `sources` keeps the texts of zone files, to compare a changed text with. `steering` keeps what
+  // an edit of steered names needs.
   const sources = createSources();
   const steering = createSteeringEditor();
 
@@ -69,6 +71,7 @@ export function createEdits(parts: RowParts): Edits {
       }
     },
     ofRows(work) {
+      // The kept text does not describe the zone after this edit, so it is dropped (null).
       sources.keep(work.apex, null);
       editByRows(parts, work);
     },
@@ -88,7 +91,8 @@ function editByFiles(
 ): ZoneResult | null {
   const { apex, file } = zone;
   const text = getZoneTextOrFile(zone);
-  // A text in memory cannot be edited, nor can a zone with the journal of an earlier release.
+  // A string is the path of a file, and anything else is a text in memory, which cannot be edited.
+  // Nor can a zone with the journal of an earlier release.
   if (typeof text !== "string" || createUpdatesFinder(parts.stateFolder)(zone) !== null)
     return null;
 
@@ -105,8 +109,8 @@ function editByFiles(
   const result = { apex, ...edit, faults: [], files, recordCount: edit.source.recordCount };
   if (makeStoreJob(parts, zone).updatable !== true) return result;
 
-  // A zone that may be changed at run time needs a basis. It has no rows yet, so the version of the
-  // store is 0.
+  // A zone that may be changed at run time (`updatable`) needs a basis. It has no rows yet, so the
+  // version of the store is 0, and the store has no serial for it (`counter`).
   const digest = digestOfFiles([sha256(edit.source.text.octets)]);
   const { serial } = edit.built;
   return { ...result, basis: { file: digest, version: 0, resets: 0, counter: null, serial } };
@@ -125,7 +129,7 @@ function editByRows(parts: RowParts, work: Work): void {
   const takeEdit = takeRowEdit.bind(null, parts, work, rows.version);
   if (inForce === null) return void takeEdit(null);
 
-  // The served version has these rows already.
+  // The rows that the served version has already are dropped.
   for (const [key, { version }] of rows.changed)
     if (version <= basis.version) rows.changed.delete(key);
 
@@ -147,11 +151,12 @@ function editByRows(parts: RowParts, work: Work): void {
 
   rows.failure = null;
   parts.queue.begin(work, "edit-rows");
-  const copy = { ...job, rows: new Map(job.rows) };
+  const poolJob = { ...job, rows: new Map(job.rows) };
   // `withHold` keeps the table's memory from being reused while the job reads it.
-  void withHold(parts, () => parts.compilers.editRows(copy, work.isUrgent))
+  void withHold(parts, () => parts.compilers.editRows(poolJob, work.isUrgent))
     .catch(() => null)
     .then((poolEdit) => {
+      // `end` is false if the job was cancelled.
       if (!parts.queue.end(work)) return;
       // A build that was requested meanwhile reads all rows by itself.
       if (work.rows === rows && !work.isOutdated) takeEdit(poolEdit);
@@ -171,10 +176,10 @@ function takeRowEdit(parts: RowParts, work: Work, attempted: number, edit: RowEd
   if (edit === null || work.isEditRefused) return;
 
   const basis = { ...edit.basis, resets: parts.store.head().resets };
-  // `record` is `serve` for a basis that is in force now, or `expect` for one that awaits its
+  // `recordBasis` is `serve` for a basis that is in force now, or `expect` for one that awaits its
   // publication.
-  const keepBasis = (record: typeof bases.serve): void => {
-    record(apex, basis);
+  const keepBasis = (recordBasis: typeof bases.serve): void => {
+    recordBasis(apex, basis);
     bases.children.set(apex, edit.children);
   };
   work.rows!.failure = null;
@@ -186,7 +191,8 @@ function takeRowEdit(parts: RowParts, work: Work, attempted: number, edit: RowEd
     else if (work.rows !== null) Object.assign(work.rows, { attempted, failure });
   });
 
-  // The change may have removed the record that made the file or a steered name fail.
+  // The change may have removed the record that made the file or a steered name fail, so a zone
+  // with such a fault is read again.
   if (parts.core.zones.get(apex)?.faults.some(mayBeOfRows)) reloadZone(parts, apex);
 }
 
@@ -203,6 +209,8 @@ function putEdited(
   putDraft(work, {
     built: edited,
     deliver(built, faults) {
+      // `updated` tells the core that the file was not read, so the file's earlier faults still
+      // apply.
       const updated = built !== null;
       onSigned(updated ? null : uncompiledText(faults));
       parts.feed({

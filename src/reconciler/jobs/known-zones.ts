@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Lets a start skip the compilation of unchanged zones. Whenever the table is saved, this file
- * records what each zone was compiled from, as a row in a file of its own
- * (src/state/files/known-zones.ts). At the next start, a zone whose files, settings and changes in
- * the store still match that row is served from the saved table.
+ * records what each zone was compiled from, in a file of its own (src/state/files/known-zones.ts).
+ * An entry of that file is called a "row" here, and is not a row of the store. At the next start, a
+ * zone whose files, settings and changes in the store still match its row is served from the saved
+ * table.
  *
  * Large zone files are compiled anyway, because their text must be in memory for quick edits.
  */
@@ -68,8 +69,9 @@ export function createKnownZones(
   log: Log,
   store: StoreReader = openStoreReader(stateFolder),
 ): KnownZones {
-  let isTaken = false;
+  let wasTakeCalled = false;
   let isSearching = false;
+  // The count of publications at the last save.
   let savedAtPublication = 0;
   /** How many more rows may be appended to the file. If negative, the next save rewrites it. */
   let appendableRows = -1;
@@ -78,9 +80,9 @@ export function createKnownZones(
 
   return {
     take(zones, onKnown, onOthers) {
-      const isFirst = !isTaken && image().zoneCount > 0 && isWorthwhile(zones, image());
-      isTaken = true;
-      if (!isFirst) return onOthers(zones);
+      const shouldSearch = !wasTakeCalled && image().zoneCount > 0 && isWorthwhile(zones, image());
+      wasTakeCalled = true;
+      if (!shouldSearch) return onOthers(zones);
 
       const portions = readKnownZones(stateFolder, getProgramId());
       const search = {
@@ -115,18 +117,19 @@ export function createKnownZones(
         return;
 
       savedAtPublication = last.publications;
-      const rows = (records: Iterable<ZoneRecord>) =>
+      const listRows = (records: Iterable<ZoneRecord>) =>
         listKnownZoneRows(records, loop, image, stateFolder);
       // Only the zones whose record has changed (`touched`) are appended. If they are too many, or
       // that fails, the file is rewritten.
       appendableRows -= core.zones.touched.size;
       const touched = takeTouched(core.zones);
-      if (appendableRows >= 0 && (await appendKnownZones(stateFolder, [...rows(touched)]))) return;
+      if (appendableRows >= 0 && (await appendKnownZones(stateFolder, [...listRows(touched)])))
+        return;
 
       // Draining the generator empties the list of touched zones.
       touched.forEach(() => {});
       try {
-        await writeKnownZones(stateFolder, getProgramId(), rows(core.zones.values()));
+        await writeKnownZones(stateFolder, getProgramId(), listRows(core.zones.values()));
         appendableRows = Math.max(APPENDED_MAX, core.zones.size / 2);
       } catch (error) {
         appendableRows = -1;
@@ -136,7 +139,7 @@ export function createKnownZones(
   };
 }
 
-/** The state of comparing the saved records with the zones of a start. */
+/** The state of comparing the saved rows with the zones of a start. */
 interface Search {
   /** Sorted by apex. */
   readonly zones: readonly Zone[];
@@ -155,27 +158,30 @@ interface Search {
  */
 function findUnchanged(search: Search, rows: readonly KnownZone[]): readonly UnchangedZone[] {
   const { zones, store, image } = search;
-  const updatesOf = createUpdatesFinder(search.stateFolder);
+  const findJournal = createUpdatesFinder(search.stateFolder);
 
-  // Returns a list of one candidate, or an empty list. The stamps are checked afterwards, all at
-  // once.
+  // Returns a list of one candidate, or an empty list if the row does not match its zone. `head` is
+  // the zone's state in the store, and `resets` counts how often the store was replaced by a copy.
+  // The stamps are checked afterwards, all at once.
   const matchRow = (row: KnownZone, resets: number, head?: ZoneHead) => {
-    const at =
+    const zoneIndex =
       zones[search.next]?.apex === row.apex ? search.next : findLowerBound(zones, row.apex, apexOf);
-    const zone = zones[at];
-    search.next = at + 1;
+    const zone = zones[zoneIndex];
+    search.next = zoneIndex + 1;
     if (zone?.apex !== row.apex || row.digest !== readZoneDigest(image(), zone.apex)) return [];
 
     const basis = head && isPrimary(zone) ? storedBasis(head, resets) : undefined;
-    if (row.settings !== serializeSettings(zone, basis, row) || updatesOf(zone) !== null) return [];
+    if (row.settings !== serializeSettings(zone, basis, row) || findJournal(zone) !== null)
+      return [];
 
     const files = row.files.map((stamp) => replacePath(stamp, "", zone.file));
-    return [{ at, zone, files, basis, owners: row.owners, faults: row.faults }];
+    return [{ at: zoneIndex, zone, files, basis, owners: row.owners, faults: row.faults }];
   };
 
   try {
     const candidates = store.consistently(() => {
       const { version, resets } = store.head();
+      // Version 0 is an empty store, which has nothing to read.
       const scopes = version === 0 ? [] : rows.map(({ apex }) => zoneScope(apex));
       const heads = readZoneHeads(store, scopes);
       return rows.flatMap((row, i) => matchRow(row, resets, heads[i]));
@@ -189,7 +195,8 @@ function findUnchanged(search: Search, rows: readonly KnownZone[]): readonly Unc
       ({ files }) => files.filter(({ stamp }) => stamp !== stamps[stampIndex++]).length === 0,
     );
 
-    // A zone that was compiled twice from the same files has two rows.
+    // Counts each row in `found`, and keeps only the first of a zone. A zone that was compiled
+    // twice from the same files has two rows.
     return unchanged.filter(({ at }) => search.found[at]!++ === 0);
   } catch {
     // The compilations report that the store cannot be read.
@@ -220,7 +227,7 @@ function* listKnownZoneRows(
   image: () => TableImage,
   stateFolder: string,
 ): Generator<KnownZone> {
-  const updatesOf = createUpdatesFinder(stateFolder);
+  const findJournal = createUpdatesFinder(stateFolder);
   for (const record of records) {
     const { zone, owners, faults } = record;
     const { apex } = zone;
@@ -230,8 +237,10 @@ function* listKnownZoneRows(
     const files = filesRead.zones.get(apex) ?? [];
     const digest = readZoneDigest(image(), apex);
     const basis = rows.served(apex) ?? undefined;
-    // A zone with a journal or an unfinished rebase must be compiled again.
-    if (digest === null || updatesOf(zone) !== null || basis?.rebase !== undefined) continue;
+    // A zone must be compiled again if it has the journal of an earlier release, or if its changes
+    // in the store are still to be rewritten for a new file (`rebase`).
+    if (digest === null || findJournal(zone) !== null || basis?.rebase !== undefined) continue;
+    // Large files get no row, since a start must read their text anyway.
     if (!zone.isFromStore && !areSmall(files)) continue;
 
     const storedFiles = files.map((stamp) => replacePath(stamp, zone.file, ""));
@@ -258,11 +267,11 @@ function serializeSettings(
   basis: ZoneBasis | undefined,
   { files, faults }: Pick<KnownZone, "files" | "faults">,
 ): string {
-  const rows = basis?.version ? ` ${basis.resets} ${basis.version} ${basis.serial}` : "";
+  const storeState = basis?.version ? ` ${basis.resets} ${basis.version} ${basis.serial}` : "";
   const path = files.length === 1 && faults.length === 0 ? "" : ` ${file}`;
   const zonemd = transfer.zonemd === undefined ? "" : ` zonemd ${transfer.zonemd}`;
   const regions = aliases === undefined ? "" : JSON.stringify(aliases);
-  return `${steered.length === 0 ? "" : steeringKey(steered)}${regions}${strict ? " strict" : ""}${zonemd}${path}${rows}`;
+  return `${steered.length === 0 ? "" : steeringKey(steered)}${regions}${strict ? " strict" : ""}${zonemd}${path}${storeState}`;
 }
 
 /** The basis of a version that has all rows of the zone, and the file that they belong to. */
@@ -277,11 +286,12 @@ function storedBasis({ file, serial, version }: ZoneHead, resets: number): ZoneB
  */
 function readZoneDigest(image: TableImage, apex: string): number | null {
   const name = nameFromText(apex);
-  const zone = name === null ? 0 : findHeaderRef(image, name);
-  if (zone === 0) return null;
+  const headerRef = name === null ? 0 : findHeaderRef(image, name);
+  if (headerRef === 0) return null;
 
   const { u32 } = image.views;
-  const word = (zone + SEGMENT_DIGEST) >> 2;
+  // `>> 2` turns the offset in octets into an index of 32-bit words.
+  const word = (headerRef + SEGMENT_DIGEST) >> 2;
   // All 32 bits of the first word and the upper 21 of the second, which a number holds exactly.
   return u32[word]! * 2 ** 21 + (u32[word + 1]! >>> 11);
 }

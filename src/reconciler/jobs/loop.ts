@@ -76,7 +76,10 @@ export interface Loop extends Pick<LoopParts, "publisher" | "feed" | "filesRead"
   readonly signing: Signing;
   /** The zones that another server signs for this one. */
   readonly received: ReceivedZones;
-  /** The forced states that transfers follow. */
+  /**
+   * The forced states of endpoints, pools and POPs (such as drains) that also apply to the steered
+   * addresses in zone transfers.
+   */
   followedStates(): readonly ForcedState[];
   /**
    * Checks a received text that is to become the file of a zone. The text is acceptable if none of
@@ -95,11 +98,17 @@ export interface Loop extends Pick<LoopParts, "publisher" | "feed" | "filesRead"
    * Sets the text of a secondary that could not be saved. Null means that its file is up to date.
    */
   setUnsaved(apex: string, text: Uint8Array | null): void;
+  /**
+   * The link to the failover thread, which judges health and writes the plans: the endpoints that
+   * each region gets.
+   */
   readonly failover: Omit<Failover, "steer">;
+  /** Tells whether a change is served, pending or failed. */
   readonly serving: ServingView;
   /**
-   * Sets the one listener that is called when a version with these policies waits, or the zone has
-   * changed in the table. `admit` may refuse a version.
+   * Sets the two hooks that track ALIAS records. `listener` is called with the policy ids of each
+   * new version of a zone, and with none when the zone has changed in the table. `admit` may refuse
+   * a version.
    */
   watchZones(listener: Required<LoopState>["onZone"], admit: Builds["admit"]): void;
   /** Ends the compilers; results that are still on their way are dropped at once. */
@@ -130,6 +139,7 @@ export interface LoopOptions extends Surroundings {
   readonly store?: RowParts["store"];
   /** Finds places in the configuration in force. Without it, faults of steering have no place. */
   readonly places?: () => PlaceOf;
+  /** The history of changes of state, to which the loop adds the core's notes. */
   readonly transitions: TransitionRing;
   /**
    * Finds the zones of the first configuration that need no compiling. Without it, all are
@@ -147,8 +157,9 @@ interface LoopState extends RowParts, Pick<LoopOptions, "known" | "transitions">
   readonly builds: Builds;
   readonly adviser: Adviser;
   readonly failover: Failover;
+  /** The listener of `watchZones`. */
   onZone?: (apex: string, policies: readonly string[]) => void;
-  /** Maps that are about to be read again. */
+  /** The ids of the maps whose retry after a passing failure is scheduled. */
   readonly retriedMaps: Set<string>;
   /** `readZones` has run, so the zones of the start are known. */
   hasReadZones: boolean;
@@ -207,6 +218,7 @@ function findFollowedStates({ core, revision }: LoopState): readonly ForcedState
   return listFollowedStates(core.forced, revision?.() !== undefined);
 }
 
+/** The health options of a server without a cluster. */
 const ALONE: Required<LoopOptions>["health"] = { node: { name: "" }, post() {}, onProbes() {} };
 
 const NO_STORE: RowParts["store"] = {
@@ -227,10 +239,11 @@ function createState(options: LoopOptions): LoopState {
     compilers: options.compilers ?? createCompilers(options.compilerEntry),
     table: createSignedTable(() => publisher.image),
     filesRead: { zones: createFilesRead(), maps: createFilesRead() },
+    /** Counters for the metrics and the status. */
     last: { publications: 0, placedOctets: 0, refused: 0, wordsWritten: 0, compilations: 0 },
   };
 
-  const withRows = {
+  const rowParts = {
     ...parts,
     store,
     received: createReceivedZones(parts),
@@ -239,12 +252,12 @@ function createState(options: LoopOptions): LoopState {
     overridden: new Map(),
   };
 
-  const edits = createEdits(withRows);
+  const edits = createEdits(rowParts);
   const loop: LoopState = {
-    ...withRows,
+    ...rowParts,
     edits,
-    builds: createBuilds(withRows, edits),
-    signing: createSigning(parts, withRows.received.has),
+    builds: createBuilds(rowParts, edits),
+    signing: createSigning(parts, rowParts.received.has),
     adviser: createAdviser((faults) => logFaults(log, "steering", faults), places),
     failover: createFailover({
       ...(options.health ?? ALONE),
@@ -281,7 +294,8 @@ function createRunner(loop: LoopState): Runner {
     isReceived: loop.received.has,
     canEditFiles: builds.canEdit,
   };
-  // A zone with changed rows has had a step since the last flush.
+  // Whether a zone with changed rows has had a step since the last flush. The flush then reports
+  // how far the store is served.
   let hasSeenRows = false;
 
   return {
@@ -310,6 +324,7 @@ function createRunner(loop: LoopState): Runner {
         case "edit-rows":
           edits.ofRows(work);
           return true;
+        /** All other kinds are steps of signing. */
         default:
           return signing.run(work, job);
       }
@@ -326,12 +341,13 @@ function createRunner(loop: LoopState): Runner {
   };
 }
 
+/** With this many zones in the queue, only an urgent flush reports how far the store is served. */
 const REPORTED_ZONES_MAX = 1000;
 
 /** Passes an event to the core, and carries out its effects. */
 function feed(loop: LoopState, event: ControlEvent): void {
   if (loop.isClosed) return;
-  // These are the events "zone-compiled" and "zone-signed".
+  // Only the events "zone-compiled" and "zone-signed" have both fields.
   if ("built" in event && "apex" in event) loop.onZone?.(event.apex, event.built?.policies ?? []);
   if (event.kind === "configured") freeRemovedMaps(loop.core, event.state);
 
@@ -345,6 +361,8 @@ function feed(loop: LoopState, event: ControlEvent): void {
     loop.compilers.retainMaps(loop.core.maps);
     loop.signing.configured();
   }
+  // No publication is scheduled any more, so the signing reviews that have waited for one can go
+  // on.
   if (event.kind === "turn-ended" && !loop.core.isPublishScheduled) loop.queue.afterPublication();
 
   if (event.kind === "tick" || event.kind === "publication-tick") runPeriodicWork(loop);
@@ -360,8 +378,9 @@ function runPeriodicWork(loop: LoopState): void {
 }
 
 /**
- * Lays out the plan rows anew, because the spare ones have run out. A save may hold the memory that
- * this needs, and then the next tick tries again.
+ * Lays out the plan rows anew, because the spare ones have run out. A plan row is the memory that
+ * holds the plan of one region, and not a row of the store. A save may hold the memory that this
+ * needs, and then the next tick tries again.
  */
 function renewPlanRows(loop: LoopState): void {
   const noteEffects: NoteEffect[] = [];
@@ -378,8 +397,8 @@ function renewPlanRows(loop: LoopState): void {
 }
 
 /**
- * Marks a secondary as expired if its saved copy is. Otherwise that data would be served until the
- * transfer thread reports the expiry.
+ * Marks each secondary as expired that is not in the table yet, and whose copy on disk has expired.
+ * Otherwise that copy would be served until the transfer thread reports the expiry.
  */
 function expireOldCopies(loop: LoopState, zones: readonly Zone[]): void {
   for (const { apex, file } of zones.filter(isSecondary)) {
@@ -454,9 +473,11 @@ async function compileMap(loop: LoopState, job: MapJob): Promise<void> {
  */
 function publishAndReport(loop: LoopState, effect: PublishEffect): void {
   const { core } = loop;
+  // `hold` lists the zones that get a placeholder. `steering` is null if it stays as it is.
   const { remove, hold, steering } = effect;
-  const apexes = [...remove, ...(core.publishing?.put.map(({ zone }) => zone.apex) ?? [])];
-  // With a `keep` list, other zones or expired data may leave the table too.
+  // The zones that this publication removes or puts into the table.
+  const removedOrPut = [...remove, ...(core.publishing?.put.map(({ zone }) => zone.apex) ?? [])];
+  // With a `keep` list, every zone that it does not name leaves the table too.
   if (remove.length > 0 || effect.keep !== null) forgetZones(loop, remove);
   loop.bases.floors.save();
 
@@ -466,20 +487,23 @@ function publishAndReport(loop: LoopState, effect: PublishEffect): void {
     publishTable(loop, effect, (layout) => {
       noteEffects.push(...loop.failover.steer({ kind: "commit", now: loop.now() }, layout));
     });
+  // A tracer, if there is one, runs the publication and records its first fault.
   const report =
     loop.tracer?.()?.publish(publish, ({ faults }) => faults[0]?.detail ?? "") ?? publish();
   for (const notes of noteEffects) recordTransitions(loop, notes);
 
   feed(loop, { kind: "publication-done", now: loop.now(), ...report });
-  loop.queue.wake(apexes);
+  loop.queue.wake(removedOrPut);
   if (report.faults.length > 0) return;
 
   if (steering !== null && !report.unchanged) loop.adviser.published(core);
-  const changed = [...apexes, ...hold];
+  const changed = [...removedOrPut, ...hold];
   loop.bases.published(changed);
   for (const apex of changed) loop.onZone?.(apex, []);
   // New steering concerns every zone with signed steered answers.
-  loop.signing.published(steering === null ? apexes : [...apexes, ...core.signedVersions.keys()]);
+  loop.signing.published(
+    steering === null ? removedOrPut : [...removedOrPut, ...core.signedVersions.keys()],
+  );
 }
 
 function forgetZones(loop: LoopState, removed: readonly string[]): void {
@@ -501,24 +525,26 @@ function readZones(loop: LoopState, wanted: readonly Zone[]): void {
 
   const isFirst = !loop.hasReadZones;
   loop.hasReadZones = true;
+  // Only the zones of the start are compared with the saved table.
   if (!isFirst || loop.known === undefined) return void queueOutdatedZones(loop, zones);
 
-  let count = 0;
-  // A zone that has changed between the turns of the search has been queued by that change.
-  const isDue = ({ apex }: Zone): boolean =>
+  let unchangedCount = 0;
+  // The search for unchanged zones takes several turns. A zone that was changed, removed or handed
+  // to its signer meanwhile is left to that change.
+  const isStillUnhandled = ({ apex }: Zone): boolean =>
     loop.core.zones.compiling.has(apex) && !loop.queue.isReplaced(apex) && !loop.received.has(apex);
   const onKnown = (unchanged: readonly UnchangedZone[]): void => {
-    count += unchanged.length;
+    unchangedCount += unchanged.length;
     acceptUnchangedZones(
       loop,
-      unchanged.filter(({ zone }) => isDue(zone)),
+      unchanged.filter(({ zone }) => isStillUnhandled(zone)),
     );
   };
 
   loop.known.take(zones, onKnown, (others) => {
     const text = "zone files are as they were when the saved table was built";
-    if (count > 0) loop.log.info({ zones: count }, text);
-    queueOutdatedZones(loop, others.filter(isDue));
+    if (unchangedCount > 0) loop.log.info({ zones: unchangedCount }, text);
+    queueOutdatedZones(loop, others.filter(isStillUnhandled));
   });
 }
 

@@ -65,14 +65,19 @@ export interface LoopParts extends Surroundings {
 
 /** Counters for the metrics and the status. */
 export interface LastPublication {
+  /** The number of publications that have changed the table. */
   publications: number;
+  /** The octets that the latest of these has placed in the table. */
   placedOctets: number;
+  /** The number of refused publications. */
   refused: number;
+  /** The total of words that were written to the plans. */
   wordsWritten: number;
   /** The number of results for zones and maps, good or bad. */
   compilations: number;
 }
 
+/** Has the zone read again, as if its file had changed. */
 export function reloadZone({ feed, now }: LoopParts, apex: string): void {
   feed({ kind: "files-changed", now: now(), zones: [apex], maps: [] });
 }

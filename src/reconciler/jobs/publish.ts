@@ -106,6 +106,7 @@ export function freeRemovedMaps({ maps }: CoreView, wanted: DesiredState): void 
 function addShortageCause(
   fault: Fault,
   put: readonly ZoneRecord[],
+  /** Only the first of the maps that do not fit is named. */
   [map]: readonly UnfitMap[],
 ): Fault {
   if (fault.key !== "TABLE_FULL") return fault;
@@ -176,8 +177,8 @@ function listZonesToRemove(
   { keep, remove }: PublishEffect,
 ): readonly Uint8Array[] {
   if (keep === null) return remove.flatMap((apex) => nameFromText(apex) ?? []);
-  // The core counts all zones but the `absent` ones as being in the table. If the table has just
-  // that many, it has no others, and a million need not be compared.
+  // `absent` has the configured zones that the table lacks. If the table has exactly as many zones
+  // as the rest, it has no others, and a million need not be compared.
   const hasOthers = image.zoneCount !== core.zones.size - core.zones.absent.size;
   return hasOthers ? listZonesNotKept(image, new Set(keep)) : [];
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The queue of zones. It holds the outstanding work of each zone (src/reconciler/core/zone-work.ts), and decides which zone
- * gets its next step. The `Runner` of loop.ts carries out the step.
+ * The queue of zones. It holds the outstanding work of each zone
+ * (src/reconciler/core/zone-work.ts), and decides which zone gets its next step. The `Runner` of
+ * loop.ts carries out the step. Zones wait in four lines, called "lanes" (see `State`). A "turn"
+ * serves each lane for a limited time, and then leaves the thread to other work.
  *
  * Example: a reload changes 100,000 zones, which go into the backlog and are built pack by pack. A record that the API
  * changes meanwhile puts its zone into the urgent lane, which each turn serves first.
@@ -36,6 +38,7 @@ export interface Work extends ZoneWork {
   rows: ChangedRows | null;
   checks: readonly ZoneToCompile[];
   draft: Draft | null;
+  /** The zone is part of a small change, so it uses the urgent lane. */
   isUrgent: boolean;
   /** Aborts the signing of a large zone in the pool. */
   abort?: AbortController | undefined;
@@ -69,6 +72,7 @@ export interface Runner {
 }
 
 export interface Queue {
+  /** By apex: the outstanding work. A zone without any has no entry. */
   readonly works: ReadonlyMap<string, Work>;
   /** Lets `update` add to the work of each zone, and queues the zones. */
   want(apexes: readonly string[], update: (work: Work) => void): void;
@@ -79,6 +83,10 @@ export interface Queue {
    * happened.
    */
   wake(apexes: readonly string[]): void;
+  /**
+   * Drops the outstanding builds and drafts of these zones. The results of their running jobs are
+   * dropped too.
+   */
   cancel(apexes: readonly string[]): void;
   /**
    * Registers a job that takes time. False if too many of its kind run. The zone then gets another step when
@@ -87,7 +95,7 @@ export interface Queue {
   begin(work: Work, kind: Running["kind"], isLarge?: boolean): boolean;
   /** Registers the end of the job. False if its result must be dropped. */
   end(work: Work): boolean;
-  /** Without an apex: for any zone. */
+  /** Whether a job runs or is due for the zone, or without an apex for any zone. */
   isWorking(apex?: string): boolean;
   /** Whether another version of the zone is on its way. */
   isReplaced(apex: string): boolean;
@@ -173,6 +181,7 @@ export function createQueue(): Queue {
       // Of very many zones, those without work only go into the backlog (bounded-backlog).
       if (isMany) for (const apex of apexes) if (!works.has(apex)) state.backlog.add(apex);
       state.hasGarbage ||= apexes.length >= COLLECT_ZONES_MIN;
+      // The others are marked as outdated in their `Work`.
       addWork(state, isMany ? withWork(apexes) : apexes, (work) => void (work.isOutdated = true));
     },
     wake: (apexes) => addWork(state, withWork(apexes), () => {}),
@@ -216,7 +225,10 @@ export function putDraft(work: Work, draft: Draft): void {
   requestSigningReview(work);
 }
 
-/** Returns the work of a zone. The zone leaves the backlog, and if it was there, it is outdated. */
+/**
+ * Returns the work of a zone, and takes the zone out of the backlog. New work of a zone that was in
+ * the backlog begins as outdated.
+ */
 function getOrCreateWork({ works, backlog }: State, apex: string): Work {
   const existing = works.get(apex);
   if (existing !== undefined) {
@@ -269,7 +281,8 @@ function scheduleTurn(state: State): void {
 }
 
 function beginJob(state: State, work: Work, kind: Running["kind"], isLarge: boolean): boolean {
-  // This limit is above what the backlog can reach, so other changes can overtake the backlog.
+  // The backlog stops feeding at BUILDS_MAX, plus at most one pack. This limit is higher, so other
+  // changes can overtake the backlog.
   const isPoolFull = state.running.build >= BUILDS_MAX + 2 * PACK_ZONES_MAX;
   if (kind === "build" && !work.isUrgent && isPoolFull) {
     state.backlog.add(work.apex);
@@ -288,10 +301,10 @@ function beginJob(state: State, work: Work, kind: Running["kind"], isLarge: bool
   return true;
 }
 
-const maySign = (state: State): boolean =>
+const mayServeUnsigned = (state: State): boolean =>
   state.unsigned.size > 0 && state.running.sign < SIGNINGS_MAX;
 /** The backlog feeds more zones only while the pool and the ordinary lane have room. */
-const mayBuild = (state: State): boolean =>
+const mayServeBacklog = (state: State): boolean =>
   state.backlog.size > 0 &&
   state.running.build <= BUILDS_MAX &&
   state.ordinary.size <= 2 * BUILDS_MAX;
@@ -306,24 +319,31 @@ function runTurn(state: State): void {
 
   try {
     drainLane(state, runner, urgent);
-    // The flush has built small zones at once, and their next step is urgent too.
+    // The flush at the end of `drainLane` builds small zones at once, which queues them again.
+    // Their next step is urgent too.
     if (urgent.size > 0) drainLane(state, runner, urgent);
-    if (maySign(state)) drainLane(state, runner, unsigned, () => maySign(state));
-    if (mayBuild(state)) drainLane(state, runner, backlog, (count) => count < PACK_ZONES_MAX);
+    if (mayServeUnsigned(state)) drainLane(state, runner, unsigned, () => mayServeUnsigned(state));
+    if (mayServeBacklog(state))
+      drainLane(state, runner, backlog, (count) => count < PACK_ZONES_MAX);
     if (ordinary.size > 0) drainLane(state, runner, ordinary);
   } finally {
-    state.isScheduled = urgent.size + ordinary.size > 0 || maySign(state) || mayBuild(state);
+    state.isScheduled =
+      urgent.size + ordinary.size > 0 || mayServeUnsigned(state) || mayServeBacklog(state);
     if (state.isScheduled) setImmediate(runTurn, state);
   }
 
   const isIdle = !state.isScheduled && state.running.build === 0;
   if (state.hasGarbage && isIdle) {
     state.hasGarbage = false;
+    // The garbage is collected in a quiet moment, and then the freed memory is returned.
     collectWhenCalm(trimSoon);
   }
 }
 
-/** Advances the zones of a lane until it is empty, its time is over, or `mayGoOn` is false. */
+/**
+ * Advances the zones of a lane until it is empty, its time is over, or `mayGoOn` is false.
+ * `mayGoOn` gets the number of zones that were taken so far.
+ */
 function drainLane(
   state: State,
   runner: Runner,
@@ -335,7 +355,7 @@ function drainLane(
 
   for (let count = 0; lane.size > 0 && mayGoOn(count) && performance.now() < deadline; count += 1) {
     const apex = lane.shift();
-    // A zone in another lane may have settled since it was queued.
+    // Outside the backlog, a zone without `Work` has finished since it was queued.
     if (lane !== state.backlog && !state.works.has(apex)) continue;
 
     const work = getOrCreateWork(state, apex);

@@ -21,11 +21,15 @@ export interface Supplier {
    * is called.
    */
   want(apex: string, isAwaited: boolean): void;
-  /** Why the rows of the zone up to this version are not served; null while they are only late. */
+  /**
+   * Why the zone's rows up to this version of the store are not served; null while they are only
+   * late. `isOfDisk` means that a server's disk is the cause, and not the change.
+   */
   lagOf(apex: string, version: number): Pick<Lag, "reason" | "isOfDisk"> | null;
   /**
-   * The reason why no change of the zone can be prepared. "" if one can, and null if the caller
-   * must wait.
+   * Returns the reason why no change of the zone can be prepared now, "" if one can, and null if
+   * the caller must wait. `hasBasis` is false if the zone's basis is still unknown. `isSameFile`
+   * tells whether this server's file is the one that the served version was made from.
    */
   obstacleOf(apex: string, hasBasis: boolean, isSameFile: () => boolean): string | null;
 }
@@ -37,8 +41,8 @@ export interface ReceivedZones extends Omit<Supplier, "want"> {
   has(apex: string): boolean;
   any(): boolean;
   /**
-   * Whether any received zone is served, or is a zone of the files. The others do not affect a
-   * revision.
+   * Whether any received zone is in the table, or comes from the configuration files. An unserved
+   * zone of the API does not affect a revision.
    */
   concernsRevision(): boolean;
   /** A signed version is in force, or waits. */
@@ -48,7 +52,10 @@ export interface ReceivedZones extends Omit<Supplier, "want"> {
   markUnsigned(apex: string): void;
   /** Sets the one listener for zones that are marked as unsigned. */
   onUnsigned(listener: (apexes: readonly string[]) => void): void;
-  /** Takes a version from the signer. `built` is null if the signer has none. */
+  /**
+   * Takes a version from the signer. `built` is null if the signer has none. `of` describes the
+   * zone on the signer.
+   */
   put(apex: string, built: BuiltZone | null, of: Origin): void;
   /**
    * Ends the compilation of the zone with these faults. Returns false if there is neither a signed
@@ -77,7 +84,7 @@ export interface ReceivedStage extends ReceivedZones {
 export function createReceivedZones(context: LoopParts): ReceivedStage {
   const { core, bases, queue, filesRead, feed, now, onFiles } = context;
   // The zones that are received.
-  const apexes = new Set<string>();
+  const receivedApexes = new Set<string>();
   const unsigned = new Set<string>();
   let onUnsigned: ((apexes: readonly string[]) => void) | null = null;
   // The supplier is opened on first use: `open` is set by `use`, `opened` is its promise, and
@@ -88,21 +95,21 @@ export function createReceivedZones(context: LoopParts): ReceivedStage {
 
   const requestFromSupplier = async (
     taken: readonly string[],
-    known: ReadonlyMap<string, unknown>,
+    signedInSavedTable: ReadonlyMap<string, unknown>,
   ) => {
     supplier = await (opened ??= open!());
-    // A zone that the saved table has signed (`known`) is served meanwhile, so it is not awaited.
-    for (const apex of taken) supplier.want(apex, !known.has(apex));
+    // A zone that the saved table has signed is served meanwhile, so it is not awaited.
+    for (const apex of taken) supplier.want(apex, !signedInSavedTable.has(apex));
   };
 
   return {
     use(openSupplier) {
       open = openSupplier;
     },
-    has: (apex) => apexes.has(apex),
-    any: () => apexes.size > 0,
+    has: (apex) => receivedApexes.has(apex),
+    any: () => receivedApexes.size > 0,
     concernsRevision: () =>
-      apexes.values().some((apex) => {
+      receivedApexes.values().some((apex) => {
         const record = core.zones.get(apex);
         return record !== undefined && (record.inForce || !record.zone.isFromApi);
       }),
@@ -126,31 +133,33 @@ export function createReceivedZones(context: LoopParts): ReceivedStage {
     },
     settle: (apex, faults) => settleCompilation(context, apex, faults),
     take(zones, isToReceive) {
+      // Without a supplier, all zones are compiled here.
       if (open === null) return zones;
-      const taken = new Set(zones.filter(isToReceive).map(({ apex }) => apex));
-      if (taken.size + apexes.size === 0) return zones;
+      const toReceive = new Set(zones.filter(isToReceive).map(({ apex }) => apex));
+      if (toReceive.size + receivedApexes.size === 0) return zones;
 
       // A zone that was received so far, and is now compiled here, loses its signer's fault.
-      const toCompile = zones.filter(({ apex }) => !taken.has(apex));
-      for (const { apex } of toCompile) if (apexes.delete(apex)) core.signingFaults.delete(apex);
-      if (taken.size === 0) return zones;
+      const toCompile = zones.filter(({ apex }) => !toReceive.has(apex));
+      for (const { apex } of toCompile)
+        if (receivedApexes.delete(apex)) core.signingFaults.delete(apex);
+      if (toReceive.size === 0) return zones;
 
-      const newlyReceived = [...taken].filter((apex) => !apexes.has(apex));
+      const newlyReceived = [...toReceive].filter((apex) => !receivedApexes.has(apex));
       for (const apex of newlyReceived) {
-        apexes.add(apex);
+        receivedApexes.add(apex);
         unsigned.delete(apex);
       }
-      // The own jobs of newly received zones end, and their files are no longer watched.
+      // This server's jobs for the newly received zones end, and their files are no longer watched.
       queue.cancel(newlyReceived);
       onFiles([], filesRead.zones.forget(newlyReceived));
 
       const saved = findSavedSigned(context, newlyReceived);
-      void requestFromSupplier([...taken], saved);
+      void requestFromSupplier([...toReceive], saved);
       if (saved.size > 0) feed({ kind: "zones-known", now: now(), zones: [...saved.values()] });
       return toCompile;
     },
     forget(removed) {
-      for (const set of [apexes, unsigned])
+      for (const set of [receivedApexes, unsigned])
         if (set.size > 0) for (const apex of removed) set.delete(apex);
     },
   };

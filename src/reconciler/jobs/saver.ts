@@ -3,10 +3,11 @@
  * Saves the table shortly after each change, and once more at the end.
  *
  * A save runs in parallel with the other work of the control thread
- * (src/runtime/dataplane/saved/table-file.ts) and does not affect the data plane. The pause between
- * two saves grows with their duration, so a large table that changes constantly is not saved
- * constantly. That duration includes waits for a busy thread or disk, so the size of a save limits
- * the pause after it.
+ * (src/runtime/dataplane/saved/table-file.ts) and does not affect the data plane. It appends the
+ * changes to the file as an "increment", or else replaces the file. The pause between two saves
+ * grows with their duration, so a large table that changes constantly is not saved constantly. A
+ * small save may be slow only because the thread or the disk was busy, so the pause is also capped
+ * by the size of the save.
  *
  * Invariants
  *   S1  One save runs at a time. Changes during a save are saved by the next one.
@@ -36,7 +37,10 @@ const SMALL_PAUSE_MS_MAX = 3000;
  * something else.
  */
 const RATE_MIN = 20_000;
-/** The plans of a failover are written within this time of its report. Milliseconds. */
+/**
+ * How long after `hurry` saves use the short pause. The plans of a failover are written within this
+ * time of its report. Milliseconds.
+ */
 const HURRY_MS = 1000;
 /** The time from a failed save to the next attempt. */
 const RETRY_MS = 10_000;
@@ -84,7 +88,9 @@ export function createSaver(
   let hurriesUntil = 0;
   // The table has changes that no save has begun to write.
   let dirty = false;
-  /** When the table last changed: from then on clients got what is saved next. */
+  /**
+   * The UNIX time of the last change, since which clients have got the table that is saved next.
+   */
   let changedAtSecs = 0;
   let closed = false;
   let problem: string | null = null;
@@ -93,14 +99,14 @@ export function createSaver(
     dirty = false;
     const startedAt = performance.now();
     try {
-      const saveRules = onSaving?.();
+      const saveRelatedData = onSaving?.();
       // A save appends an increment to the file if it can. If nothing was appended (0 octets), or
       // at the end, it replaces the file.
       const appended = closed ? 0 : await table.append(changedAtSecs);
       const inForceSecs = changedAtSecs;
       const octets = appended || (await table.replace(nowSecs()));
       if (octets > 0) addToHistory(folder, inForceSecs, historyMiB, log);
-      await Promise.all([saveRules?.(), onSaved()]);
+      await Promise.all([saveRelatedData?.(), onSaved()]);
 
       const tookMs = performance.now() - startedAt;
       pauseMs = computePause(tookMs, octets);
@@ -153,6 +159,7 @@ export function createSaver(
       closed = true;
       if (timer !== null) clearTimeout(timer);
       await running;
+      // With `closed` set, a save replaces the file, which leaves no increments (S2).
       if (dirty) await save();
       // After a failure the increments stay, and nothing is lost.
       else if (table.hasIncrements()) await table.replace(nowSecs()).catch(() => 0);

@@ -38,7 +38,10 @@ export interface ServedRows {
   changed(changes: StoreChanges): void;
   /** One lag for each zone with rows that are not served. */
   lags(): readonly Lag[];
-  /** Waits for the basis of the zone. A string is the reason why the zone cannot be changed now. */
+  /**
+   * Waits for the basis of the zone, on which a change is then prepared. A string is the reason why
+   * the zone cannot be changed now.
+   */
   basisOf(apex: string): Promise<ZoneBasis | string>;
   /** Sets the zones of the revision that is being rolled out; null if there is none. */
   stage(zones: Pick<DesiredState, "zones"> | null): void;
@@ -46,7 +49,11 @@ export interface ServedRows {
   served(apex: string): ZoneBasis | null;
   /** Zones that are served from another file than their rows belong to. */
   readonly unsettled: ReadonlySet<string>;
-  /** Zones whose rebase has not ended. Its last step reads a changed file, even after the zone has left `unsettled`. */
+  /**
+   * Zones whose rows are still being rewritten for a new file (a "rebase"). The last step of that
+   * reads a changed file, even after the zone has left `unsettled`. This file only provides the
+   * set.
+   */
   readonly rebasing: Set<string>;
   /** Zones that were not built, because their rows belong to a later revision. */
   early(): string[];
@@ -66,6 +73,7 @@ const QUICK_OWNERS_MAX = 5000;
 
 export function createServedRows(parts: RowParts): ServedRows {
   const listLagging = () => parts.queue.works.values().filter(({ rows }) => rows !== null);
+  // The zones of the revision that is being rolled out.
   let staged: Pick<DesiredState, "zones"> | null = null;
   return {
     changed: (changes) => queueStoreChanges(parts, changes),
@@ -96,8 +104,8 @@ const awaitsLaterRevision = (work: Work | undefined): boolean => work?.blocked?.
 
 /** Requests a new build of the zones whose revision has arrived. */
 export function retryZonesAwaitingRevision(parts: RowParts): void {
-  // The rows name the revision of their file. Once it is loaded here, `retryAt` 0 makes the build
-  // due.
+  // The rows name the revision of their file. Once that revision or a later one is loaded here,
+  // `retryAt` 0 makes the build due.
   for (const { apex, blocked } of parts.queue.works.values().filter(awaitsLaterRevision))
     if ((tryReadZoneHead(parts, apex)?.file?.revision ?? 0) <= (parts.revision?.() ?? 0))
       blocked!.retryAt = 0;
@@ -115,10 +123,14 @@ export function recheckBasisWaiters({ questions }: RowParts): void {
 function describeLag(parts: RowParts, work: Work): Lag {
   const { apex, rows, blocked } = work;
   const served = parts.bases.served.get(apex);
-  // `since` is the first version of the store that is not served. Without a valid basis, none is.
+  // `since` is the first version of the store that is not served. It is 1 if the zone has no basis,
+  // or one from before a reset of the store. With 0 as the wanted version, `isBasisCurrent` checks
+  // only for such a reset.
   const since = served !== undefined && isBasisCurrent(parts, served, 0) ? served.version + 1 : 1;
   const lag = { scope: zoneScope(apex), since };
 
+  // Why the table refuses the zone, if it does. Otherwise, the signer of a received zone knows the
+  // reason.
   const refusal = listZoneRefusalFaults(parts.core, apex)[0]?.detail ?? null;
   if (refusal === null && parts.received.has(apex))
     return { ...lag, ...parts.received.lagOf(apex, rows!.version) };
@@ -128,6 +140,7 @@ function describeLag(parts: RowParts, work: Work): Lag {
   if (!rows!.isExhausted || parts.core.zones.compiling.has(apex)) return lag;
   const reason = findFailure(parts, work) ?? refusal;
   if (reason === null) return lag;
+  // `isOfDisk` blames this server's disk, and not the change.
   return { ...lag, reason, ...(blocked?.by === "store" && { isOfDisk: true }) };
 }
 
@@ -137,6 +150,7 @@ function describeLag(parts: RowParts, work: Work): Lag {
  */
 function findFailure(parts: RowParts, { apex, rows }: Work): string | null {
   const { failure, isExhausted } = rows!;
+  // Other causes are sought only if no job is left and no version waits for publication.
   if (failure !== null || !isExhausted || parts.core.zones.waiting.has(apex)) return failure;
 
   const differs = classifyFileOfRows(parts, apex) === "other";
@@ -174,7 +188,8 @@ function waitForBasis(parts: RowParts, apex: string): Promise<ZoneBasis | string
  * saved table.
  */
 function expedite(parts: RowParts, apex: string): void {
-  // An empty update only makes the zone urgent. A small zone without a job is compiled at once.
+  // If a new version is on its way, an empty update makes the zone urgent. Otherwise it waits for
+  // the comparison with the saved table, and a small zone is compiled at once instead.
   if (parts.queue.isReplaced(apex)) parts.queue.want([apex], () => {});
   else if ((parts.table.zoneOf(apex)?.header.ownerCount ?? 0) < QUICK_OWNERS_MAX)
     reloadZone(parts, apex);
@@ -182,7 +197,8 @@ function expedite(parts: RowParts, apex: string): void {
 
 /**
  * Returns the basis, or as a string the reason why there is none. Null means that the caller must
- * wait and try again.
+ * wait and try again. It waits in turn for a running build, for the signer of a received zone, for
+ * the reading of a changed file, and for the publication of that file.
  */
 function findBasis(parts: RowParts, apex: string, waitedMs: number): ZoneBasis | string | null {
   const record = parts.core.zones.get(apex);
@@ -190,15 +206,16 @@ function findBasis(parts: RowParts, apex: string, waitedMs: number): ZoneBasis |
     return "this server is not a primary for the zone";
 
   const work = parts.queue.works.get(apex);
-  const isLate = waitedMs > AWAITED_MS_MAX;
-  const awaitsRevision = awaitsLaterRevision(work) && !isLate;
+  const hasWaitedLong = waitedMs > AWAITED_MS_MAX;
+  const awaitsRevision = awaitsLaterRevision(work) && !hasWaitedLong;
   if (record.compiling || isReplaced(work) || awaitsRevision) return null;
 
   const served = parts.bases.served.get(apex);
   const waiting = parts.bases.waiting(apex);
   const isGood = record.phase === "loaded";
   const isReceived = parts.received.has(apex);
-  // Most files are read without a digest, so a good zone may have no basis yet. Reading a bad one again gives none.
+  // Most files are read without a digest, so a good zone may have no basis yet, and is read again
+  // below to get one. That would not help a zone with errors, so it counts as having one.
   const hasBasis = !isGood || (served ?? waiting) !== undefined;
 
   // Whether this server's file is the one that the served version was made from. A large file is
@@ -219,7 +236,7 @@ function findBasis(parts: RowParts, apex: string, waitedMs: number): ZoneBasis |
   if (waiting && waiting.file !== served?.file)
     return listZoneRefusalFaults(parts.core, apex)[0]?.detail ?? null;
 
-  return completeBasis(parts, { record, work, served, isReceived }, isLate);
+  return completeBasis(parts, { record, work, served, isReceived }, hasWaitedLong);
 }
 
 interface ZoneStatus {
@@ -229,11 +246,15 @@ interface ZoneStatus {
   readonly isReceived: boolean;
 }
 
-/** Like `findBasis`, once no build or publication has to come first. It adds the server's present state to the served basis. */
+/**
+ * The last step of `findBasis`, with the same kinds of result, once no build or publication has to
+ * come first. It adds the server's present state to the served basis. After a long wait, an old
+ * journal is a reason and no longer awaited.
+ */
 function completeBasis(
   parts: RowParts,
   { record, work, served, isReceived }: ZoneStatus,
-  isLate: boolean,
+  hasWaitedLong: boolean,
 ): ZoneBasis | string | null {
   const isGood = record.phase === "loaded";
   // In a cluster the other servers may have loaded the file that fails here.
@@ -243,14 +264,15 @@ function completeBasis(
   if (!served) return uncompiledText(record.faults);
   // A null `file` means that the journal of an earlier release is still on top of the file.
   if (served.file === null)
-    return isLate
+    return hasWaitedLong
       ? "the zone's journal from an earlier Azimuth release is still being imported: try again later"
       : null;
 
   // `trouble` is the reason why later rows are not served.
   const trouble =
     work?.rows && (isReceived ? describeLag(parts, work).reason : findFailure(parts, work));
-  // A received basis has infinite `resets`, and gets those of this server's store.
+  // `resets` counts how often the store was replaced by a copy. A basis received from a signer has
+  // infinity there, and gets the count of this server's store.
   const { resets } = Number.isFinite(served.resets) ? served : parts.store.head();
   const room = measureRoom(parts.publisher.image);
   return { ...served, resets, revision, isStale: !isGood, trouble: trouble ?? undefined, room };

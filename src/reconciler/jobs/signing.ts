@@ -2,8 +2,10 @@
 /**
  * Runs the signing jobs of zones. When keys, policies or the time have changed, it queues a
  * "review" of a zone's signatures. src/reconciler/core/next-signing.ts decides what the review
- * leads to, and this file carries that out. A draft is a new version of a zone that has not been
- * signed yet.
+ * leads to, and this file carries that out. Up to three versions of a zone exist at once: the
+ * "draft" (new and not signed yet), the "waiting" one (not published yet), and the "served" one. A
+ * signature covers every answer that steering can give, so a zone is signed for the steering in
+ * force and for the wanted one.
  *
  * Example: an edit gives a draft, and the review returns `sign`. The result goes to the core. The next review
  * finds nothing left to sign, and sets the alarm for the renewal.
@@ -52,7 +54,10 @@ export interface FirstKeys {
 }
 
 export interface Signing {
-  /** `orderOf` is called for each version of each zone. */
+  /**
+   * Sets the source of signing orders and the state of first keys. An order says whether and how a
+   * zone is signed. `orderOf` is called for each version of each zone.
+   */
   use(orderOf: (zone: Zone) => SigningOrder, keys?: FirstKeys): void;
   readonly keys: FirstKeys;
   /** The signing orders of these zones may have changed. Renewals and changed policies need no call. */
@@ -82,7 +87,7 @@ export interface SigningStage extends Signing {
   orderOf(zone: Zone): SigningOrder;
   /** False if the job has to wait. */
   run(work: Work, job: SigningJob): boolean;
-  /** Policies may have changed. */
+  /** Called after a new configuration, whose policies may need other signatures. */
   configured(): void;
   /** Called when these zones were added, replaced or removed, or are served with other steering. */
   published(apexes: readonly string[]): void;
@@ -116,6 +121,7 @@ export function createSigning(parts: LoopParts, isReceived: (apex: string) => bo
 
   const signedAtStart = new Set<string>();
   for (const [apex, { versions }] of table.allSigned()) {
+    // `versions` has, by policy, the versions of it that the zone's steered answers are signed for.
     if (Object.keys(versions).length > 0) core.signedVersions.set(apex, versions);
     signedAtStart.add(apex);
   }
@@ -124,6 +130,7 @@ export function createSigning(parts: LoopParts, isReceived: (apex: string) => bo
 
   const stage: SigningStage = {
     signedAtStart,
+    /** These two defaults leave all zones unsigned, until `use` replaces them. */
     orderOf: () => ({ kind: "plain" }),
     keys: { areAwaited: () => false, whyUnsaved: () => null, missed: () => [], forgetMissed() {} },
     use: (orderOf, keys = stage.keys) => void Object.assign(stage, { orderOf, keys }),
@@ -148,15 +155,16 @@ export function createSigning(parts: LoopParts, isReceived: (apex: string) => bo
         signing?.fault && core.zones.get(apex)?.zone.steered.length !== 0;
       stage.changed(Array.from(queue.works.values().filter(mayRecover), ({ apex }) => apex));
 
-      // All zones with signed steered answers are reviewed, and so are the signed ones that wait.
-      // `among` selects those with an alarm.
-      const waiting = state.alarms.among(core.zones.waiting.keys());
+      // Three groups are reviewed: the zones with signed steered answers, the waiting zones that
+      // this server signs (they have an alarm), and once those that were signed at the start.
+      const waitingSigned = state.alarms.among(core.zones.waiting.keys());
       queue.want(
-        [...core.signedVersions.keys(), ...waiting, ...unreviewed.splice(0)],
+        [...core.signedVersions.keys(), ...waitingSigned, ...unreviewed.splice(0)],
         requestSigningReview,
       );
     },
     published(apexes) {
+      // Only the zones that this server signs have an alarm.
       const signed = state.alarms.among(apexes);
       // A zone that only has a ZONEMD digest goes through the signer too, but does not concern the
       // listeners.
@@ -172,10 +180,11 @@ export function createSigning(parts: LoopParts, isReceived: (apex: string) => bo
 }
 
 /**
- * Carries out the result of a review, and returns false if a signing has to wait for room. With
- * "pass" and "receive" a draft goes on unsigned, and with "blocked" it is dropped. "confirm" means
- * that the zone is signed as wanted, and "offer" has a refused renewal published again. "wait" and
- * "defer" do nothing now.
+ * Carries out the result of a review, and returns false if a signing has to wait for room. "pass"
+ * (no signatures needed) and "receive" (another server signs) deliver the draft unsigned. "blocked"
+ * (signing is impossible) drops it. "confirm" means that the zone is signed as wanted. "offer" asks
+ * the core again to publish a renewal that the table has refused. "wait" and "defer" do nothing
+ * now.
  */
 function runJob(state: State, work: Work, job: SigningJob): boolean {
   const { apex } = work;
@@ -249,11 +258,15 @@ function restateFault(
   // its way.
   if (draft !== null || blocked?.by !== "signing" || record?.compiling !== false) return;
 
-  const earlier = signing?.fault?.detail;
-  if (earlier === newFault.detail || !record.faults.some(({ detail }) => detail === earlier))
+  const earlierDetail = signing?.fault?.detail;
+  // Nothing is replaced if the reason is the same, or the zone does not show the earlier one.
+  if (
+    earlierDetail === newFault.detail ||
+    !record.faults.some(({ detail }) => detail === earlierDetail)
+  )
     return;
 
-  const faults = record.faults.map((shown) => (shown.detail === earlier ? newFault : shown));
+  const faults = record.faults.map((shown) => (shown.detail === earlierDetail ? newFault : shown));
   state.last.compilations += 1;
   state.feed({ kind: "zone-compiled", now: state.now(), apex, built: null, faults });
 }
@@ -270,7 +283,10 @@ function reportSigned(
   feed({ kind: "zone-signed", now: now(), apex, built, fault: signing?.steeringFault ?? null });
 }
 
-/** Records why the zone is not signed as wanted; null clears that. `steeringFault` also refuses new steering. */
+/**
+ * Records why the zone is not signed as wanted; null clears that. `steeringFault` is the fault for
+ * which the core refuses new steering. It is the same one, unless the caller passes null.
+ */
 function setFault(
   state: State,
   work: Work,
@@ -278,15 +294,16 @@ function setFault(
   steeringFault = newFault,
 ): void {
   const trouble = getOrCreateTrouble(work);
+  // No event reports the end of such a failure, so it is retried after a pause.
   if (newFault?.key === "DNSSEC_FAILED") trouble.retryAt = state.now() + RETRY_MS;
 
-  const isNew = trouble.fault?.detail !== newFault?.detail;
-  if (!isNew && trouble.steeringFault?.detail === steeringFault?.detail) return;
+  const isFaultChanged = trouble.fault?.detail !== newFault?.detail;
+  if (!isFaultChanged && trouble.steeringFault?.detail === steeringFault?.detail) return;
 
   Object.assign(trouble, { fault: newFault, steeringFault });
-  if (isNew && newFault !== null) logFaults(state.log, `zone ${work.apex}`, [newFault]);
+  if (isFaultChanged && newFault !== null) logFaults(state.log, `zone ${work.apex}`, [newFault]);
   reportSigned(state, work, null);
-  if (isNew) for (const listener of state.faultListeners) listener(work.apex);
+  if (isFaultChanged) for (const listener of state.faultListeners) listener(work.apex);
 }
 
 /**
@@ -294,6 +311,8 @@ function setFault(
  * later version or later steering is still not signed.
  */
 function clearFault(state: State, work: Work): boolean {
+  // `refused` is a steering that the zone could not be signed for, and `blocked` shows a dropped
+  // draft.
   if (work.signing?.refused || work.blocked?.by === "signing") return false;
   if (work.signing !== null) setFault(state, work, null);
   return true;
@@ -314,16 +333,16 @@ function startSigning(state: State, work: Work, wanted: Sign): boolean {
   const isLarge = isLargeSigning(job);
   if (!state.queue.begin(work, "sign", isLarge)) return false;
   work.abort = isLarge ? new AbortController() : undefined;
-  // The mark changes when the table gets another version of the zone.
+  // The fingerprint changes when the table gets another version of the zone.
   const fingerprint = state.table.markOf(apex);
   const onProgress = (percent: number) => state.log.info({ zone: apex, percent }, "signing a zone");
 
   // The first job only loads the signer. It has no result, so the next review requests it again.
-  const signed =
+  const pendingResult =
     signer === null
       ? import("../compile/sign-job.ts").then((loaded) => void (signer = loaded))
       : withHold(state, () => state.compilers.sign(job, work.isUrgent, onProgress, work.abort));
-  void signed
+  void pendingResult
     .catch((error) => describeFailure(apex, error))
     .then((result) => {
       // A result for another version of the table is dropped (same-table). The review is still
@@ -366,7 +385,8 @@ function takeResult(
   if (faults.length > 0) state.warnings.set(apex, faults);
   else state.warnings.delete(apex);
   state.signaturesMade += value.signing?.made ?? 0;
-  // `published` recognises signed zones by their alarms.
+  // `published` recognises signed zones by their alarms, so a zone without one gets one that is due
+  // now.
   if (state.alarms.among([apex]).length === 0) state.alarms.set(apex, 0);
 
   if (job.of === "draft") return void finishDraft(work, value, faults);
@@ -377,8 +397,9 @@ function takeResult(
 }
 
 /**
- * A renewal of the served version replaces the waiting version, which becomes a draft again unless a later one
- * exists.
+ * Called when the served version was renewed. The renewal takes the place of the waiting version,
+ * which becomes a draft again unless a later draft exists. Once signed, it waits again with its
+ * former basis.
  */
 function withdrawWaiting(state: State, work: Work): void {
   const basis = state.bases.withdraw(work.apex);
@@ -399,9 +420,10 @@ function withdrawWaiting(state: State, work: Work): void {
 }
 
 /**
- * Decides what follows a failed signing. If it was for several steerings, the next attempt leaves
- * out the latest. If it was for one steering, a served or waiting version is tried again after a
- * pause, and a draft is dropped.
+ * Decides what follows a failed signing. `of` is the version that was signed, and `states` are the
+ * steerings that it was signed for, the one in force first. If they were several, the next attempt
+ * leaves out the last. If it was one, a served or waiting version is tried again after a pause, and
+ * a draft is dropped.
  */
 function takeFailure(
   state: State,
@@ -411,7 +433,7 @@ function takeFailure(
 ): void {
   const trouble = getOrCreateTrouble(work);
   const cause = mainFault(faults) ?? null;
-  // Only the draft is to blame, so the fault does not refuse new steering.
+  // If the draft alone is to blame, the fault does not refuse new steering.
   const isOfDraft = of === "draft" && states.length < 2;
   setFault(state, work, cause, isOfDraft ? null : cause);
 

@@ -27,15 +27,20 @@ import type { ControlCore } from "../core/state.ts";
 export interface SignedTable {
   /** The zone as it is served. It may be a placeholder. */
   zoneOf(apex: string): ZoneInForce | null;
-  /** Null for a zone that was never signed, even if it has got a ZONEMD. */
+  /** How the zone is signed. Null for a zone that was never signed, even if it has got a ZONEMD. */
   factsOf(apex: string): SignedFacts | null;
-  /** A fingerprint that changes when the zone has other segments. */
+  /**
+   * A fingerprint of the zone's records and signatures in the table. It is "" for a missing zone or
+   * a placeholder.
+   */
   markOf(apex: string): string;
   /** The zones that Azimuth has signed, by apex. */
   allSigned(): Map<string, SignedFacts>;
 }
 
 export function createSignedTable(getImage: () => TableImage): SignedTable {
+  // Calls `extract` with the offset of the zone's header. Returns null if the table lacks the zone
+  // (offset 0).
   const read = <T>(apex: string, extract: (image: TableImage, zone: number) => T): T | null => {
     const [image, name] = [getImage(), nameFromText(apex)];
     const zone = name === null ? 0 : findHeaderRef(image, name);
@@ -50,8 +55,9 @@ export function createSignedTable(getImage: () => TableImage): SignedTable {
         policies: policiesAt(image, zone),
       })),
     factsOf: (apex) => read(apex, ({ views }, zone) => readSignedFacts(views, zone)),
-    // A placeholder has no fingerprint, since no job builds upon it. Policy numbers are ignored, as
-    // they change only the header.
+    // A placeholder, whose `negativeSoa` is empty, has no fingerprint, since no job builds upon it.
+    // The numbers by which the zone refers to policies are left out, as they change only the
+    // header.
     markOf: (apex) =>
       read(apex, ({ views }, zone) => {
         const { negativeSoa, shardDigests, denialDigests, signing } = readZoneHeader(views, zone);
@@ -103,6 +109,7 @@ export function findPreviousVersion(
   apex: string,
 ): ZoneVersion | null {
   const latest = core.zones.get(apex)?.waiting ?? null;
+  // Of a signed version, the unsigned source is compared.
   const waiting = latest?.signing?.source ?? latest;
   if (waiting !== null) return { serial: waiting.serial, digests: shardDigestsOf(waiting) };
 

@@ -3,7 +3,9 @@
  * Connects the jobs with the rows of the store, which are the record changes made by API or UPDATE.
  * It queues work for each zone whose rows have changed, and gives jobs the facts about the store
  * that they need. The "basis" of a zone is the file and the version of the store that it was made
- * from (bases.ts).
+ * from (bases.ts). Its "head" is what the store has about it: the file that its rows were written
+ * for, its serial and its latest version. A "rebase" rewrites the rows for a new file. A "reset"
+ * replaces the whole store by a copy.
  */
 
 import { serialNewer } from "../../dns/zone/serial.ts";
@@ -63,7 +65,8 @@ export function queueRowsOfNewZones(
   if (!isFirst) {
     const added = zones.filter(({ apex, isFromStore }) => isFromStore && !isTracked(parts, apex));
     const apexes = added.map(({ apex }) => apex);
-    // Version 1 stands for any rows. They count as missed, so only a full build can include them.
+    // Both 1s are versions, and stand for any rows. They count as missed, so only a full build can
+    // include them.
     return void parts.queue.want(apexes, (work) => markRowsWanted(work, 1, 1));
   }
 
@@ -79,7 +82,8 @@ export function queueRowsOfNewZones(
  * held in memory.
  */
 function markRowsWanted(work: Work, version: number, missed: number): ChangedRows {
-  // `attempted` is -1 while no build has been tried for these rows.
+  // `attempted` is -1 while no build has been tried for these rows. `isExhausted` would mean that
+  // no job is left to serve them.
   const initial = { version, missed, attempted: -1, isExhausted: false, failure: null };
   const rows = (work.rows ??= { ...initial, changed: new Map() });
   rows.version = Math.max(rows.version, version);
@@ -100,6 +104,7 @@ function queueChangedRows(parts: RowParts, rows: readonly (Row | Omit<Row, "valu
       // The rows of a zone that another server signs are applied on that server, so they are not
       // kept here.
       const isKept = "value" in row && !parts.received.has(work.apex);
+      // A `missed` of 0 means that no row is missed.
       const { changed } = markRowsWanted(work, row.version, isKept ? 0 : row.version);
       if (isKept) changed.set(row.key, row);
     }
@@ -111,6 +116,8 @@ function queueChangedRows(parts: RowParts, rows: readonly (Row | Omit<Row, "valu
  * behind.
  */
 function queueOutdatedZones(parts: RowParts): void {
+  // The rows held in memory are dropped, and a zone that was blocked by an unreadable store is
+  // retried now.
   parts.queue.want([...parts.queue.works.keys()], (work) => {
     work.rows = null;
     if (work.blocked?.by === "store") work.blocked.retryAt = 0;
@@ -127,12 +134,14 @@ function queueOutdatedZones(parts: RowParts): void {
 
   parts.queue.want(behind, (work) => {
     const version = versions.get(work.apex)!;
+    // All its rows count as missed, so the zone gets a full build.
     markRowsWanted(work, version, Math.max(1, version));
   });
 }
 
 /** By apex: the version that has last changed each zone that has rows, or has had some. */
 function readZoneVersions({ store, bases, core }: RowParts): Map<string, number> {
+  // A zone that has a basis, and no rows any more, keeps version 0.
   const versions = new Map(bases.apexes().map((apex) => [apex, 0]));
   try {
     for (const [scope, version] of store.reader.versions(ZONE_SCOPES, [FILE_KEY, SERIAL_KEY])) {
@@ -155,6 +164,7 @@ export function isBasisCurrent(
   basis: ZoneBasis | undefined,
   wanted: number,
 ): boolean {
+  // A basis without rows is current only if none are wanted.
   if (basis === undefined || basis.version === 0) return wanted === 0;
   return basis.resets >= parts.store.head().resets && basis.version >= wanted;
 }
@@ -187,12 +197,15 @@ export function areFilesUnchanged({ filesRead }: LoopParts, apex: string): boole
   );
 }
 
+/** Creates the answers about rows that next-job.ts needs to choose the job of a zone. */
 export function createRowFacts(parts: RowParts): RowFacts {
   const { bases, core } = parts;
   return {
+    /** Whether the waiting or the served version (`which`) includes the rows up to `version`. */
     hasRows(apex, which, version) {
       if (which === "waiting") return isBasisCurrent(parts, bases.waiting(apex), version);
-      // A basis is forgotten as soon as a version without rows waits.
+      // A basis is forgotten as soon as a version without rows waits. So a missing basis proves
+      // nothing about the served version while another waits.
       const served = bases.served.get(apex);
       return (
         isBasisCurrent(parts, served, version) &&
@@ -207,43 +220,48 @@ export function createRowFacts(parts: RowParts): RowFacts {
 
 /**
  * In a cluster, compares the file that the zone's rows belong to with the served one. `own`:
- * nothing prevents building. `later`: the rows belong to a later revision. `other`: they belong to
- * another file of the same revision. Servers whose files differ in that way would replace each
- * other's rows for ever.
+ * nothing prevents building, which is always so outside a cluster. `later`: the rows belong to a
+ * later revision. `other`: they belong to another file of the same revision. Servers whose files
+ * differ in that way would replace each other's rows for ever.
  */
 export function classifyFileOfRows(parts: RowParts, apex: string): "own" | "later" | "other" {
   const [revision, served] = [parts.revision?.(), parts.bases.served.get(apex)];
   if (revision === undefined || served === undefined || served.file === null) return "own";
 
-  const file = tryReadZoneHead(parts, apex)?.file;
+  const fileOfRows = tryReadZoneHead(parts, apex)?.file;
   // There is no conflict if the rows name no revision or the served file, or if the file has
   // changed and is yet to be read.
   if (
-    file?.revision === undefined ||
-    file.digest === served.file ||
+    fileOfRows?.revision === undefined ||
+    fileOfRows.digest === served.file ||
     !areFilesUnchanged(parts, apex)
   )
     return "own";
-  // With a `rebase`, this server is about to move the rows to its own file.
-  if (file.revision === revision && served.rebase === undefined) return "other";
-  return file.revision > revision ? "later" : "own";
+  // Another file of the same revision is a conflict, unless this server is about to move the rows
+  // to its own file (`rebase`).
+  if (fileOfRows.revision === revision && served.rebase === undefined) return "other";
+  return fileOfRows.revision > revision ? "later" : "own";
 }
 
-/** The fields that the job of a zone needs to find its rows. */
+/**
+ * The fields that the job of a zone needs to find its rows. `updatable` makes the job compute a
+ * basis.
+ */
 export function makeStoreJob(parts: RowParts, zone: Zone): Pick<ZoneJob, "store" | "updatable"> {
   if (!isPrimary(zone)) return {};
   const updatable = zone.transfer.allowUpdate.length > 0 || isTracked(parts, zone.apex);
   if (isStoreEmpty(parts) && zone.isFromStore !== true) return { updatable };
 
   const revision = parts.revision?.();
-  // In a cluster the serial must not depend on what one server has seen.
+  // The floor is a serial that was served before the store had it, and that other records must not
+  // get. A cluster has none, because its serials must not depend on what one server has seen.
   const floor = revision === undefined ? parts.bases.floors.get(zone.apex) : undefined;
   return { updatable, store: { stateFolder: parts.stateFolder ?? "", floor, revision } };
 }
 
 /**
- * The same fields for all zones for which `hasCommonJob` is true. Such a zone gets a basis only if
- * it has rows.
+ * Like `makeStoreJob`, but shared by all zones of a pack (see `hasCommonJob`). Such a zone gets a
+ * basis only if it has rows.
  */
 export function commonStoreJob(parts: RowParts): Pick<ZoneJob, "store"> {
   return isStoreEmpty(parts)
@@ -267,10 +285,11 @@ export function mayHaveRows(parts: RowParts, zone: Zone): boolean {
 }
 
 /**
- * Creates the `SettledBasis` lookup for edits of steered names
- * (src/reconciler/compile/steering-edit.ts). It returns the served basis if the zone has no
- * unserved rows, failure, journal or rebase, and none of `owners` has a row. Otherwise it returns
- * null, and the zone is built.
+ * Creates the function that tells an edit of steered names
+ * (src/reconciler/compile/steering-edit.ts) whether it may ignore the store. `owners` are the names
+ * that the edit touches. The function returns the served basis if the zone has no unserved rows,
+ * failure, old journal or rebase, and none of `owners` has a row. Otherwise it returns null, and
+ * the zone is built.
  */
 export const settledBasis =
   (parts: RowParts): SettledBasis =>
@@ -294,9 +313,9 @@ export const settledBasis =
 
 /**
  * Finds a basis for a zone that is served from the saved table, because its file has errors at the
- * start. A serial identifies one content, so with the store's serial the saved zone is up to date.
- * After a crash it may lack the latest rows. Each row is a whole RRset, so all of them are then
- * applied to it again.
+ * start. A serial identifies one content, so there are three cases. If the saved zone has the
+ * store's serial, it is up to date. If its serial is older, as after a crash, all rows are applied
+ * to it again, which is safe because each is a whole RRset. Otherwise it gets no basis.
  */
 export function adoptSavedBasis(parts: RowParts, apex: string): void {
   const record = parts.core.zones.get(apex);
@@ -322,8 +341,9 @@ export function adoptSavedBasis(parts: RowParts, apex: string): void {
   // The saved zone must come from the file that the rows belong to, so its serial must lie between
   // that file's and the store's. A server of a cluster may have missed whole files, so this is not
   // tried there.
-  const isOfFile = parts.revision?.() === undefined && !serialNewer(head.file.serial, serial);
-  if (!isOfFile || !serialNewer(head.serial, serial)) return;
+  const isNotOlderThanFile =
+    parts.revision?.() === undefined && !serialNewer(head.file.serial, serial);
+  if (!isNotOlderThanFile || !serialNewer(head.serial, serial)) return;
 
   const rows = readRowsOnFile(parts, apex, head);
   if (rows.length === 0) return;
@@ -334,8 +354,8 @@ export function adoptSavedBasis(parts: RowParts, apex: string): void {
 }
 
 /**
- * Reads the zone's rows, except those that were deleted in favour of the file. Returns none if the
- * store cannot be read.
+ * Reads the zone's rows that apply on top of its file. A deleted row (null) counts only if it was
+ * deleted after the store took that file. Returns none if the store cannot be read.
  */
 function readRowsOnFile({ store }: RowParts, apex: string, { fileVersion }: ZoneHead): Row[] {
   try {
