@@ -127,6 +127,7 @@ export function authorityFaults({
       return [fault("REMOTE_CERTIFICATE", place, `remote ${id}: ${loaded}`)];
     }),
     ...loads.flatMap(({ id, certificate, key }) => {
+      // The "" stands for no CA file, since that was checked above.
       const loaded = certificate === "" ? null : loadIdentity("", certificate, key);
       if (typeof loaded !== "string") return [];
       const place = { file: certificate, line: 0, column: 0 };
@@ -180,6 +181,7 @@ function commandObstacle(folder: string | undefined, program: string): string | 
  */
 function clusterFaults({ name, cluster }: Pick<NodeConfig, "name" | "cluster">): Fault[] {
   if (!cluster) return [];
+  // With etcd, the server has a certificate of its own only if it publishes to followers.
   const files = "etcd" in cluster ? cluster.publish?.files : cluster.files;
   return [
     ...("etcd" in cluster ? etcdFaults(cluster.etcd) : []),

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides which files are watched (watch.ts does the watching), and handles their changes. A change of the
- * configuration or of a zone folder causes a reload. A changed certificate or secret is read again. Any other file
- * becomes a `files-changed` event for the zones and maps that have read it.
+ * Decides which files are watched (watch.ts does the watching), and handles their changes. A change
+ * of the configuration or of a zone folder causes a reload. A changed certificate or secret is read
+ * again. Any other file becomes a `files-changed` event for the zones and maps that have read it. A
+ * "revision" is a numbered set of files that a cluster distributes. The "members" of a zone folder
+ * are its zone files.
  *
  * Invariant
  *   revision-is-whole  The zone files of a revision wait for its configuration. A secondary would otherwise get the
@@ -33,8 +35,8 @@ import { AWAITED, createWatcher, type Watcher } from "./watch.ts";
 /** Jobs report what they have read one by one; the watcher gets it in batches. Milliseconds. */
 const GROUP_MS = 100;
 /**
- * Finding unused files takes a pass over all zones, so it waits until this many files per zone may
- * be unused.
+ * Finding the watched files that no job uses any more takes a pass over all zones. So it waits
+ * until the files that may be unused exceed this fraction of the number of zones.
  */
 const GONE_SHARE_MAX = 1 / 20;
 
@@ -43,9 +45,15 @@ export interface ChangedFiles {
   check(): void;
   /** Whether `check` is still running, which takes a while with very many files. */
   isChecking(): boolean;
-  /** Watches the files of the configuration in force, and all that jobs have read. */
+  /**
+   * Called after a configuration has come into force. Watches its files, and all that jobs have
+   * read.
+   */
   configured(): void;
-  /** A job has read `files`. The previous job of that zone or map had read `before`. */
+  /**
+   * Notifies that a job has read `files`, so that they are watched. The previous job of that zone
+   * or map had read `before`.
+   */
   read(files: readonly FileStamp[], before: readonly FileStamp[]): void;
   close(): void;
 }
@@ -62,18 +70,22 @@ export interface ChangedFilesOptions {
 }
 
 export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
-  const reloadListed = createListedReload(options);
-  /** revision-is-whole: changed files that wait for the next `check`. */
+  const backgroundReload = createBackgroundReload(options);
+  /**
+   * Changed files of a revision that is not loaded yet. They wait for the next `check`
+   * (revision-is-whole).
+   */
   const postponed = new Set<string>();
-  let isInCheck = false;
+  let isInsideCheckCall = false;
   const watcher: Watcher = createWatcher(
     (files, members) => {
-      // A requested `check` holds nothing back, since it is what releases the postponed files.
-      const isOfCheck = isInCheck || watcher.isChecking();
-      const waiting = isOfCheck ? [] : listFilesOfNextRevision(options, files);
-      for (const file of waiting) postponed.add(file);
-      const due = waiting.length === 0 ? files : files.filter((file) => !postponed.has(file));
-      if (due.length > 0) handleChangedFiles(options, reloadListed, due, members);
+      // A requested `check` holds nothing back, since it is what releases the postponed files. Its
+      // changes arrive during the call, or with very many files later, while `isChecking` is true.
+      const isRequested = isInsideCheckCall || watcher.isChecking();
+      const toPostpone = isRequested ? [] : listFilesOfNextRevision(options, files);
+      for (const file of toPostpone) postponed.add(file);
+      const due = toPostpone.length === 0 ? files : files.filter((file) => !postponed.has(file));
+      if (due.length > 0) handleChangedFiles(options, backgroundReload, due, members);
     },
     options.active,
     (path) => isReceived(options, path),
@@ -85,26 +97,29 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
   /** How many watched files may be unused by now. */
   let maybeUnusedCount = 0;
   // The configuration whose files are watched.
-  let watched: LastGood | null = null;
+  let watchedConfiguration: LastGood | null = null;
 
   // Replaces the whole set of watched files, which also drops the unused ones.
   const watchAll = (): void => {
     const { loaded, readAt } = options.configuration().state;
-    const before = new Set(watched?.files);
-    watched = loaded;
+    const watchedBefore = new Set(watchedConfiguration?.files);
+    watchedConfiguration = loaded;
     maybeUnusedCount = 0;
 
     const { zones, maps } = options.loop().filesRead;
-    // These files come without a stamp (""), so the watcher reads one itself.
-    const others = loaded.files.map((file) => ({ file, stamp: "" }));
-    const list = [...others, ...listAwaitedFiles(loaded.state.zones)];
+    // The watcher gets three kinds of stamp: "" for the files of the configuration, whose stamps it
+    // reads itself; AWAITED for zone files, whose stamps a job will report; and the stamps that
+    // jobs have reported already.
+    const configurationFiles = loaded.files.map((file) => ({ file, stamp: "" }));
+    const list = [...configurationFiles, ...listAwaitedFiles(loaded.state.zones)];
     for (const files of zones.all()) list.push(...files);
     for (const files of maps.all()) list.push(...files);
     watcher.setFiles(list, loaded.folders);
 
-    // These may have changed between the reading of the configuration and now.
+    // The configuration file and the folders that were not watched so far may have changed since
+    // the configuration was read.
     const added = [resolve(options.configFile), ...loaded.folders].filter(
-      (path) => !before.has(path),
+      (path) => !watchedBefore.has(path),
     );
     watcher.recheck(added, readAt);
   };
@@ -123,25 +138,27 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
 
   return {
     check() {
+      // The watcher first gets the batch of files that still waits.
       if (timer !== null) {
         clearTimeout(timer);
         watchNewFiles();
       }
 
       const { folders } = options.configuration().state.loaded;
-      // Postponed folders are dropped, and only the postponed files are handled here.
+      // A changed zone folder would only cause another reload, so just the postponed files are
+      // handled.
       for (const folder of folders) postponed.delete(folder);
-      if (postponed.size > 0) handleChangedFiles(options, reloadListed, [...postponed], null);
+      if (postponed.size > 0) handleChangedFiles(options, backgroundReload, [...postponed], null);
       postponed.clear();
 
-      isInCheck = true;
+      isInsideCheckCall = true;
       watcher.check();
-      isInCheck = false;
+      isInsideCheckCall = false;
     },
     isChecking: watcher.isChecking,
     configured() {
       const { loaded } = options.configuration().state;
-      const before = watched;
+      const before = watchedConfiguration;
       if (before === null) return watchAll();
       const hasSameFiles = sameValue(
         [before.files, before.folders],
@@ -149,24 +166,27 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
       );
       if (!hasSameFiles) return watchAll();
 
-      // The files of a removed zone are reported when it leaves the table.
+      // Only zones have changed. The file of an added or changed zone (`put`) is watched from now
+      // on, unless its last job has read that very file. Removed zones need nothing here: `read` is
+      // called for them when they leave the table.
       const { zones } = options.loop().filesRead;
       const { put } = diffZones(before.state, loaded.state);
       watcher.addFiles(
         listAwaitedFiles(put.filter(({ apex, file }) => zones.get(apex)?.[0]?.file !== file)),
       );
-      watched = loaded;
+      watchedConfiguration = loaded;
     },
     read(files, before) {
       unwatchedFiles.push(...files);
-      // The files are only counted here, because another zone may still read them.
+      // Files that this zone or map no longer reads are only counted, because another may still
+      // read them.
       maybeUnusedCount += before.length === 0 ? 0 : countGone(before, files);
       timer ??= setTimeout(watchNewFiles, GROUP_MS);
     },
     close() {
       if (timer !== null) clearTimeout(timer);
       clearInterval(retry);
-      reloadListed.close();
+      backgroundReload.close();
       watcher.close();
     },
   };
@@ -188,20 +208,22 @@ function listFilesOfNextRevision(
   // This marker exists while the files of a revision are being written.
   if (existsSync(join(stateFolder, SHARED_INCOMPLETE))) return shared;
 
-  // The list of the written files begins with the number of their revision. If it is unreadable,
-  // the number is 0.
+  // The list of the written files begins with the number of their revision, within its first 12
+  // octets. `readRegular` returns a string if it fails, and then the number is 0.
   const list = readRegular(join(stateFolder, SHARED_LOADED));
   const writtenRevision =
     typeof list === "string"
       ? 0
       : Number.parseInt(String.fromCharCode(...list.subarray(0, 12)), 10);
+  // The files wait if a later revision is written, unless the last reading of the configuration was
+  // refused.
   return writtenRevision > loaded.revision && !isRefused ? shared : [];
 }
 
 /**
- * Whether the transfer thread writes this file, so that events near it are ignored (W11 of
- * watch.ts). If the state folder is also the folder of the configuration, its subfolder `zones` may
- * be a zone folder of the operator.
+ * Whether the transfer thread writes this path, so that the watcher can ignore its events unless
+ * the file is watched. If the state folder is also the folder of the configuration, its subfolder
+ * `zones` may be a zone folder of the operator, which does not count.
  */
 function isReceived(
   { savedZonesFolder, configuration }: ChangedFilesOptions,
@@ -217,8 +239,11 @@ function countGone(before: readonly FileStamp[], files: readonly FileStamp[]): n
   return before.filter(({ file }) => !names.has(file)).length;
 }
 
-/** Reads the configuration after its large folders were listed. Requests share a listing that has not begun. */
-function createListedReload({ configuration }: ChangedFilesOptions) {
+/**
+ * Creates a reload that first lists the large zone folders in the background, to find their changed
+ * members. All requests that come during one listing cause just one more.
+ */
+function createBackgroundReload({ configuration }: ChangedFilesOptions) {
   let isRunning = false;
   let isWanted = false;
   let isClosed = false;
@@ -242,7 +267,10 @@ function createListedReload({ configuration }: ChangedFilesOptions) {
   };
 }
 
-/** A file that could not be read for a lack of descriptors does not change, so no event comes. */
+/**
+ * Repeats the reading of the configuration or of the credentials after a passing failure, such as a
+ * lack of descriptors. The file does not change then, so the watcher reports nothing.
+ */
 function retryTransient({ state, reload, refresh }: Configuration): void {
   const hasTransient = (faults: readonly Fault[]) =>
     faults.some(({ detail }) => isTransient(detail));
@@ -256,7 +284,7 @@ function retryTransient({ state, reload, refresh }: Configuration): void {
  */
 function handleChangedFiles(
   options: ChangedFilesOptions,
-  listed: ReturnType<typeof createListedReload>,
+  backgroundReload: ReturnType<typeof createBackgroundReload>,
   files: readonly string[],
   members: Members,
 ): void {
@@ -267,30 +295,33 @@ function handleChangedFiles(
   const hasChanged = (path: string): boolean => changed.has(path);
 
   const needsReload = hasChanged(resolve(options.configFile)) || folders.some(hasChanged);
-  // Large folders with unknown changes are listed in the background first. Otherwise the reload is
-  // made now, and repeated once if it lacked memory. `false` means that no operator has asked for
-  // it.
-  const needsListing = needsReload && members === null && hasLargeFolders(state.loaded);
-  if (needsListing) void listed.request();
-  const isReloaded = needsReload && !needsListing && reload(false, members);
-  if (needsReload && !needsListing && !isReloaded)
-    void reloadAfterShortage({ state, reload }, false);
+  // The `false` in both reloads means that no operator has asked for them.
+  let isReloaded = false;
+  if (needsReload && members === null && hasLargeFolders(state.loaded)) {
+    // The changed members are unknown, and listing large folders here would block the thread.
+    void backgroundReload.request();
+  } else if (needsReload) {
+    isReloaded = reload(false, members);
+    // A reload that was refused for a lack of memory is repeated once.
+    if (!isReloaded) void reloadAfterShortage({ state, reload }, false);
+  }
 
-  // Even if the new configuration is refused, the one in force needs its renewed certificates.
+  // Without a successful reload, the configuration in force still needs its renewed certificates.
   if (!isReloaded && listCredentialFiles(state.loaded).some(hasChanged)) refresh();
 
-  // `filesRead` lacks the files of a first compilation that still runs, and this change may be their repair.
+  // `filesRead` lacks the files of a first compilation that still runs, and this change may be
+  // their repair. So zones and maps are also found by the files that their configuration names.
   const compilingZones = loop.core.zones.compiling
     .values()
     .filter(({ zone }) => changed.has(zone.file))
     .map(({ zone }) => zone.apex);
-  const namingMaps = loop.core.desired.maps
+  const configuredMaps = loop.core.desired.maps
     .filter((map) => listMapFiles(map).some(hasChanged))
     .map(({ id }) => id);
 
   const readers = new Set([...compilingZones, ...loop.filesRead.zones.readersOf(changed)]);
-  const zones = [...readers].filter((apex) => !isAnnounced(loop, apex));
-  const maps = [...new Set([...namingMaps, ...loop.filesRead.maps.readersOf(changed)])];
+  const zones = [...readers].filter((apex) => !isAnnouncedByTransfer(loop, apex));
+  const maps = [...new Set([...configuredMaps, ...loop.filesRead.maps.readersOf(changed)])];
   if (zones.length + maps.length > 0) {
     loop.feed({ kind: "files-changed", now: options.now(), zones, maps });
   }
@@ -300,17 +331,17 @@ function handleChangedFiles(
  * Whether the zone is a secondary whose file is unchanged or has only grown. The transfer thread
  * announces such changes itself.
  */
-function isAnnounced({ core, filesRead }: Loop, apex: string): boolean {
+function isAnnouncedByTransfer({ core, filesRead }: Loop, apex: string): boolean {
   const zone = core.zones.get(apex)?.zone;
-  const [read] = filesRead.zones.get(apex) ?? [];
-  if (zone === undefined || read === undefined || !isSecondary(zone)) return false;
-  const stamp = readFileStamp(read.file);
-  return stamp === read.stamp || hasGrown(read.stamp, stamp);
+  const [lastRead] = filesRead.zones.get(apex) ?? [];
+  if (zone === undefined || lastRead === undefined || !isSecondary(zone)) return false;
+  const stamp = readFileStamp(lastRead.file);
+  return stamp === lastRead.stamp || hasGrown(lastRead.stamp, stamp);
 }
 
 /**
- * Lists the zone files that jobs will read. Those of secondaries are left out, since the transfer
- * thread announces them.
+ * Lists the zone files that jobs will read, with AWAITED in place of a stamp. Those of secondaries
+ * are left out, since the transfer thread announces them.
  */
 function listAwaitedFiles(zones: readonly Zone[]): readonly FileStamp[] {
   return zones.filter(hasOwnFile).map(({ file }) => ({ file, stamp: AWAITED }));

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the configuration for the control thread, and skips what has not changed: the whole text, or
- * all but a few rows of it (src/state/config/edit.ts).
+ * Reads the configuration for the control thread, and skips what has not changed: the whole text,
+ * or all but a few of its entries (src/state/config/edit.ts). The "members" of a zone folder are
+ * its zone files.
  *
  * The main thread has read the file already when it starts the control thread, and most reloads are
  * caused by a zone file. With fifty thousand zones, reading the configuration takes a second.
@@ -40,8 +41,8 @@ import { joinMembers, type Members } from "./folder-events.ts";
 export type ConfigReader = (members?: Members) => Result<Loaded>;
 
 /**
- * The options with which a server loads its configuration. The database is found lazily, because
- * that takes longer than reading a file that does not need it.
+ * The options with which a server loads its configuration. The default country database is found
+ * lazily, because that takes longer than reading a file that does not need it.
  */
 export const AS_SERVED: LoadOptions = {
   get defaultCountryFile() {
@@ -77,44 +78,48 @@ export function createConfigReader(
 ): ConfigReader {
   /** The last good result. It has no `octets` until this reader has seen its text. */
   let last: (Omit<LoadedText, "octets"> & Partial<LoadedText>) | null = null;
-  /** The members of zone folders that may have changed since `last`. */
-  let unread: Members = null;
+  /** The members of zone folders that may have changed since `last`. Null if any may have. */
+  let changedMembers: Members = null;
   if (known !== null) {
     const { faults = [], readAt = 0, ...rest } = known;
-    // A folder that is older than the known reading has no changed members. Otherwise `unread`
-    // stays null, and all are listed.
-    if (known.folders.every((folder) => isUnchangedSince(folder, readAt))) unread = new Set();
+    // If no folder has changed since the known reading, no member has. Otherwise the value stays
+    // null, and all are listed.
+    if (known.folders.every((folder) => isUnchangedSince(folder, readAt)))
+      changedMembers = new Set();
     const placeOf = known.placeOf ?? createLazyPlaceOf(() => placesOfKnown(file, known));
     last = { value: { ...rest, placeOf }, faults };
   }
 
   /** The buffer to read into next (C3). */
-  let spare: Uint8Array | undefined;
+  let spareBuffer: Uint8Array | undefined;
 
   return (members = null) => {
-    unread = joinMembers(unread, members);
-    const { value: readOctets, faults: unreadable } = readConfigFile(file, spare);
+    changedMembers = joinMembers(changedMembers, members);
+    const { value: readOctets, faults: unreadable } = readConfigFile(file, spareBuffer);
     if (readOctets === null) return bad(unreadable);
 
     const lastOctets = last?.octets;
-    const isSame = last !== null && isTextOf(readOctets, last.value, lastOctets);
+    const isSameText = last !== null && isTextOf(readOctets, last.value, lastOctets);
     // The same text keeps its earlier buffer.
-    const octets = (isSame && lastOctets) || readOctets;
-    if (last !== null && isSame) last = { ...last, octets };
+    const octets = (isSameText && lastOctets) || readOctets;
+    if (last !== null && isSameText) last = { ...last, octets };
 
-    // With zone folders, even the same text may give other zones (C1).
-    const next = last && isSame && last.value.folders.length === 0 ? last : load(octets);
+    // The last result is reused if the text is the same and there are no zone folders. With those,
+    // even the same text may give other zones (C1).
+    const next = last && isSameText && last.value.folders.length === 0 ? last : load(octets);
     const { value, faults } = next;
-    if (value !== null) [last, unread] = [{ ...next, value, octets }, new Set()];
+    // Only a good result replaces `last`, and it includes all changed members.
+    if (value !== null) [last, changedMembers] = [{ ...next, value, octets }, new Set()];
 
     // The buffer that `last` does not keep is free for the next read (C3).
-    spare = last?.octets === readOctets ? lastOctets : readOctets;
+    spareBuffer = last?.octets === readOctets ? lastOctets : readOctets;
     return { value, faults };
   };
 
-  /** Loads only the edited rows if that is possible, and otherwise the whole text. */
+  /** Loads only the edited entries if that is possible, and otherwise the whole text. */
   function load(octets: Uint8Array): Result<Loaded> {
-    const edited = last?.octets && loadEdit(file, { ...last, octets: last.octets }, octets, unread);
+    const edited =
+      last?.octets && loadEdit(file, { ...last, octets: last.octets }, octets, changedMembers);
     // The octets are copied, because the result of a full load may keep them.
     return edited ?? loadConfigText(file, octets.slice(), options);
   }
@@ -132,8 +137,8 @@ function isUnchangedSince(folder: string, unixMs: number): boolean {
 }
 
 /**
- * Whether `octets` are the text of that configuration. Comparing with `seen` is quicker, but in a
- * cluster only the digest also covers the shared part.
+ * Whether `octets` are the text of that configuration. `seen` is its text, if this reader has it.
+ * Comparing with that is quicker, but in a cluster only the digest also covers the shared part.
  */
 function isTextOf(octets: Uint8Array, { digest, node }: LastGood, seen?: Uint8Array): boolean {
   if (seen !== undefined && !node.cluster) return Buffer.compare(octets, seen) === 0;

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Holds the configuration in force, and the result of the last reading. `reload` reads the file, checks it together
- * with the changes of the API and of catalogs, and passes it to `onApply`.
+ * Holds the configuration in force, and the result of the last reading. `reload` reads the file,
+ * checks it together with the changes of the API and of catalogs, and passes it to `onApply`. The
+ * "last good" configuration is the one that was last in force, which is kept on disk
+ * (last-good.ts). The "saved table" holds the answers of the last run, and can serve without any
+ * configuration.
  *
  * The previous configuration stays in force in three cases:
  * - The new one has an error, or its plans do not fit into memory.
@@ -39,7 +42,10 @@ import { createLastGoodWriter, createPacker, openLastGood, readLastGood } from "
 export interface ConfigurationState {
   /** The configuration in force. Without a good one, this is an empty stand-in while the saved table is served. */
   readonly loaded: LastGood;
-  /** False while the saved table serves as it is, and nothing is compared with it. */
+  /**
+   * False until there is a configuration to apply. Meanwhile the saved table, if any, serves as it
+   * is.
+   */
   readonly isConfigured: boolean;
   /** The errors and warnings of the last configuration that was read. */
   readonly faults: readonly Fault[];
@@ -51,7 +57,7 @@ export interface ConfigurationState {
   readonly isHeld: boolean;
   /** Keys of section `node` that wait for the next start. */
   readonly unapplied: readonly string[];
-  /** When the last reading began. Milliseconds of UNIX time. */
+  /** When the last reading began, in milliseconds of UNIX time; 0 before the first. */
   readonly readAt: number;
 }
 
@@ -62,14 +68,16 @@ export interface Configuration {
    * applied. A POP, pool or endpoint counts as drained outside its scheduled period.
    */
   desired(): DesiredState;
+  /** Finds the file and line of a path in the configuration in force. */
   readonly placeOf: PlaceOf;
   /** Reads the file, unless that was done when it was opened. */
   readFirst(): void;
   /** Applies what was read first, if that was good. */
   begin(): void;
   /**
-   * Reads the file and applies it. Returns false if it was refused. `asked` is true if an operator
-   * has requested the reload.
+   * Reads the file and applies it. Returns false if it was refused, and true also if it only waits
+   * for the cluster. `asked` is true if an operator has requested the reload. `members` are the
+   * files of zone folders that may have changed; without them the folders are listed.
    */
   reload(asked: boolean, members?: Members): boolean;
   /** Reads certificates and secrets of the configuration in force again, and not its file. */
@@ -82,11 +90,13 @@ export interface Configuration {
 
 export interface ConfigurationOptions {
   readonly data: Pick<ControlData, "configFile" | "lastGood" | "node">;
+  /** `extend` adds to the files what comes from the API, catalogs and lookups. */
   readonly composer: Pick<Composer, "extend">;
   readonly log: Log;
   readonly transitions: Pick<TransitionRing, "record">;
   /** A saved table is served: a start without any good configuration is possible. */
   readonly servesSaved: boolean;
+  /** `holds` is true while a configuration must wait for this server to join its cluster. */
   readonly joining?: Pick<Joining, "holds">;
   /**
    * Brings `loaded` into force. `keep` saves it, and returns it packed for a restart of this thread, or null if
@@ -95,6 +105,7 @@ export interface ConfigurationOptions {
   readonly onApply: (loaded: LastGood, keep: () => Packed | null) => void;
 }
 
+/** The two endings of the log line about a refused configuration. */
 const LAST_GOOD = "the last good one stays in use";
 const SAVED = "there is no last good one, so only the saved table is served";
 
@@ -121,6 +132,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
     const chosen = chooseFirst(options, passedLastGood, read());
     Object.assign(state, createFirstState(options, chosen, readAt));
     startRefusal = chosen.unasked;
+    // The configuration that takes the place of a refused file is on disk already.
     if (state.isRefused) saveLastGood = createLastGoodSaver(options, chosen.good);
   };
   // The file is read now, unless there is no last good configuration and a saved table serves. Then
@@ -128,7 +140,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
   // meanwhile.
   if (passedLastGood !== null || !options.servesSaved) readFirst();
 
-  const notes = createTransitionRecorder(options);
+  const recorder = createTransitionRecorder(options);
   // `wanted` is the configuration with what the API, catalogs and lookups add. `desired` also has
   // the active periods applied.
   const wanted = (): DesiredState => composer.extend(state.loaded.state);
@@ -158,22 +170,24 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       // it and printed its warnings, as with large folders.
       const isUnreported = state.isRefused || passedLastGood === null;
       if (isUnreported) for (const fault of state.faults) log.warn(faultLine(fault));
-      if (state.isRefused) notes.refused(state, startRefusal);
+      if (state.isRefused) recorder.refused(state, startRefusal);
       apply();
     },
     reload(asked, members) {
       state.readAt = Date.now();
-      // The folders of a refused configuration are not watched.
+      // The folders of a refused configuration are not watched, so they are listed in full (null).
       const next = read(state.isRefused ? null : members);
       state.isHeld = next.value !== null && awaitsJoining(options, next.value);
       if (state.isHeld) return true;
 
-      const refusal = next.value && refuseExtended(options, desired, next.value, asked);
+      // `next.value` is null if the file has errors. `refusal` is the reason to refuse a file
+      // without any.
+      const refusal = next.value && findRefusal(options, desired, next.value, asked);
       state.faults = refusal === null ? next.faults : [...next.faults, refusal];
       for (const fault of state.faults) log.warn(faultLine(fault));
       state.isRefused = next.value === null || refusal !== null;
       if (next.value === null || refusal !== null) {
-        notes.refused(state, refusal);
+        recorder.refused(state, refusal);
         return false;
       }
 
@@ -184,7 +198,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       // revision comes.
       if (next.value.awaitsRevision && state.loaded.revision !== undefined) return true;
 
-      notes.loaded(state, next.value);
+      recorder.loaded(state, next.value);
       state.loaded = next.value;
       state.credentialFaults = readCredentials(state, wanted, log);
       state.isConfigured ||= !state.loaded.awaitsRevision;
@@ -195,10 +209,11 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
 }
 
 /**
- * Returns the fault for which valid files are refused, together with what catalogs and the API add
- * to them, or null.
+ * Returns the fault for which a configuration without errors is refused, or null. The checks
+ * include what catalogs and the API add to it. In this order: it removes most zones unasked, its
+ * plans or its new zones do not fit into memory, or its steered answers need too many signatures.
  */
-function refuseExtended(
+function findRefusal(
   { composer, data }: ConfigurationOptions,
   desired: () => DesiredState,
   next: LastGood,
@@ -259,7 +274,7 @@ function refuseZoneGrowth(before: DesiredState, after: DesiredState, file: strin
  * At a start, refuses steering that does not fit into memory, if the last good configuration needs
  * less. Returns the fault and that configuration, or null if the steering is accepted.
  */
-function refuseAtStart(options: ConfigurationOptions, { state }: LastGood) {
+function refuseSteeringAtStart(options: ConfigurationOptions, { state }: LastGood) {
   const { data, servesSaved } = options;
   const refusal = servesSaved
     ? refuseSteeringGrowth(NOTHING_DESIRED, state, data.configFile)
@@ -311,8 +326,8 @@ function createFirstState(
 
 /**
  * Whether the configuration must wait until this server has merged its store with the cluster's.
- * The call begins that wait if one is needed. Its argument tells whether this is a revision of the
- * cluster.
+ * Despite its name, the call also begins that wait if one is needed. `holds` is told whether the
+ * configuration is a revision of the cluster.
  */
 const awaitsJoining = ({ joining }: ConfigurationOptions, { revision }: LastGood): boolean =>
   joining?.holds(revision !== undefined) ?? false;
@@ -329,7 +344,7 @@ function chooseFirst(
   first: ReturnType<ReturnType<typeof createConfigReader>>,
 ) {
   const { data, servesSaved } = options;
-  const tooLarge = first.value && refuseAtStart(options, first.value);
+  const tooLarge = first.value && refuseSteeringAtStart(options, first.value);
   if (tooLarge) return { good: tooLarge.last, first, unasked: tooLarge.refusal };
 
   // After a restart of this thread alone, no operator has asked for the present file, so it may not
@@ -366,6 +381,7 @@ function readSaved({ data, log }: ConfigurationOptions): LastGood | null {
   return readLastGood(data.node.stateFolder, data.configFile, (problem) => log.error(problem));
 }
 
+/** The main thread passes the configuration either as an object, or as serialized pieces. */
 function unpackLastGood({ lastGood, configFile }: ConfigurationOptions["data"]): LastGood | null {
   return Array.isArray(lastGood) ? openLastGood(Buffer.concat(lastGood), configFile) : lastGood;
 }
@@ -376,8 +392,9 @@ function findPlaces(loaded: LastGood & Partial<Pick<Loaded, "placeOf">>, file: s
 }
 
 /**
- * Returns a function that saves each configuration once, for a start while the file has errors. That function returns
- * the packed form for a restart of this thread, or null if it has done so before. `onDisk` is saved already.
+ * Returns a function that saves a configuration as the last good one, for a later start while the
+ * file has errors. It returns the serialized form, which a restart of this thread needs, or null if
+ * this configuration was the last one saved. `onDisk` is one that counts as saved already.
  */
 function createLastGoodSaver(
   { data, log }: ConfigurationOptions,
@@ -421,6 +438,8 @@ function createTransitionRecorder({ log, transitions }: ConfigurationOptions) {
       const isChanged = next.digest !== before.digest;
       const cause =
         next.revision === undefined ? "its files have changed" : `revision ${next.revision}`;
+      // The end of a refusal is always recorded, and otherwise only a change of a configuration in
+      // force.
       if (refusal !== null)
         record(
           "refused",
@@ -441,8 +460,8 @@ function createTransitionRecorder({ log, transitions }: ConfigurationOptions) {
 }
 
 /**
- * Names the first error without its detail, which may quote the file. Transitions are saved and
- * exported.
+ * Names the first error by its place and key. Its detail is left out, because it may quote the
+ * file, and transitions are saved and exported.
  */
 function summariseErrors(faults: readonly Fault[]): string {
   const [first, ...more] = errorsOf(faults);
@@ -490,19 +509,23 @@ export function listChangesNeedingRestart(
     .map((key) => `node.${NODE_KEYS[key] ?? key}`);
 }
 
-/** `desired` applies the periods that are active now. `check` calls `onChange` once a period has begun or ended. */
+/**
+ * A period is a scheduled time of a POP, pool or endpoint. `desired` applies those that are active
+ * now. `check` calls `onChange` once one has begun or ended.
+ */
 function createPeriods(wanted: () => DesiredState, onChange: () => void) {
-  let endsAt = Number.POSITIVE_INFINITY;
+  // The UNIX time at which the next period begins or ends.
+  let nextBoundaryAt = Number.POSITIVE_INFINITY;
   return {
     desired(): DesiredState {
       const applied = applyPeriods(wanted(), Date.now());
       // The earlier time stays, or a call just after the end of a period would make `check` miss that end.
-      endsAt = Math.min(endsAt, applied.nextAt);
+      nextBoundaryAt = Math.min(nextBoundaryAt, applied.nextAt);
       return applied.state;
     },
     check(): void {
-      if (Date.now() < endsAt) return;
-      endsAt = Number.POSITIVE_INFINITY;
+      if (Date.now() < nextBoundaryAt) return;
+      nextBoundaryAt = Number.POSITIVE_INFINITY;
       onChange();
     },
   };

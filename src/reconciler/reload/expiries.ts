@@ -86,6 +86,7 @@ const USES = {
 export interface CertificateWatch {
   /** The same list object as long as its content is the same. */
   warnings(): readonly string[];
+  /** The same warnings in structured form, one for each certificate. */
   symptoms(): readonly Symptom[];
   /** The metric with the expiry time of each file. */
   families(): readonly Family[];
@@ -108,12 +109,12 @@ export function watchCertificates(
   let warnings: readonly string[] = [];
 
   // After a failed renewal the previous certificate stays in use, so its expiry still counts.
-  const isKept = ({ key, place }: Fault): boolean =>
+  const isFailedRenewal = ({ key, place }: Fault): boolean =>
     key === "TLS_CERTIFICATE" && expiries.some(({ file }) => file === place.file);
   const getExpiries = (): readonly Expiry[] => {
     if (faultsAtLastRead === state.credentialFaults) return expiries;
     faultsAtLastRead = state.credentialFaults;
-    if (!faultsAtLastRead.some(isKept))
+    if (!faultsAtLastRead.some(isFailedRenewal))
       expiries = use.filesOf(nodeInForce()).flatMap(readCertificateExpiries);
     return expiries;
   };
@@ -186,9 +187,9 @@ function expirySymptoms(
 }
 
 /**
- * Returns the earliest expiry in the certificate's chain, and that of its issuer in `ca`. The other
- * certificates in `ca` are ignored: other servers warn of their own, and replaced ones may stay in
- * the file.
+ * Returns up to two expiries: the earliest in the certificate's chain, and that of its issuer in
+ * `ca`. The other certificates in `ca` are ignored: other servers warn of their own, and replaced
+ * ones may stay in the file.
  */
 export function readCertificateExpiries({ certificate, ca }: CertificateFiles): readonly Expiry[] {
   const chain = readCertificates(certificate).map((x509) => ({

@@ -2,7 +2,8 @@
 /**
  * Reads and checks the secrets that the configuration keeps in separate files: those of TSIG keys,
  * cookies, tokens and webhooks. The keyring holds the TSIG secrets, and reads them whenever a
- * configuration comes into force.
+ * configuration comes into force. A "follower" is a server that copies a cluster's state without
+ * voting in it. A path of "" means that no file is configured.
  *
  * Invariants
  *   K1  A file that cannot be read, or has no secret, changes nothing: the key in force stays, with
@@ -37,7 +38,7 @@ import type { DesiredState, TsigKey } from "../../steering/resource/types.ts";
 const FILE_SIZE_MAX = 4096;
 
 export interface Keyring {
-  /** The keys with their secrets. */
+  /** Returns the usable keys with their secrets, and remembers them as the keys in force. */
   read(keys: readonly TsigKey[]): readonly WantedKey[];
 }
 
@@ -87,8 +88,8 @@ export function createKeyring(warn: (text: string) => void): Keyring {
 }
 
 /**
- * A fingerprint of the secret, by which servers compare their keys. It is "" without a secret, and
- * too short to confirm a guess.
+ * A fingerprint of the secret, by which servers compare their keys. It has three hexadecimal
+ * digits, too few to confirm a guess, and is "" if the secret cannot be read.
  */
 export function fingerprintTsigSecret(key: TsigKey): string {
   const secret = readTsigSecret(key);
@@ -214,10 +215,13 @@ function keyFaults({ id, name, algorithm, secretFile }: TsigKey): Fault[] {
 
   const secret = parseTsigSecret(text, algorithm);
   if (typeof secret !== "string") {
-    // A text of Base64 characters alone is still used, even if truncated. It has its own fault.
-    const unusable = secretFault(secretFile, `key ${id}`, secret);
+    // A text of Base64 characters alone is still used as the secret, although it may be truncated.
+    // It gets the fault SECRET_FILE_INCOMPLETE instead.
+    const parseFault = secretFault(secretFile, `key ${id}`, secret);
     return [
-      parseBareSecret(text) === null ? unusable : { ...unusable, key: "SECRET_FILE_INCOMPLETE" },
+      parseBareSecret(text) === null
+        ? parseFault
+        : { ...parseFault, key: "SECRET_FILE_INCOMPLETE" },
     ];
   }
 

@@ -8,10 +8,11 @@
  * It contains cookie secrets, so only the user of the server may read it. It is ignored if it comes
  * from another configuration file.
  *
- * All versions share the file, so that it survives an upgrade and a rollback. It has the decoded
- * configuration and not its text, because another version may refuse that text. So members of
+ * All releases share the file, so that it survives an upgrade and a rollback. It has the decoded
+ * configuration and not its text, because another release may refuse that text. So members of
  * NodeConfig and DesiredState are only added, and a new one is optional or is filled in by `adopt`.
- * V8's format is used within the process; src/state/files/value-file.ts has that of the file.
+ * To "pack" is to serialize in V8's format, which is used within the process.
+ * src/state/files/value-file.ts has the format on disk.
  *
  * If the configuration file has not changed since, a start takes it from here, and saves the time to
  * import the parsers and the schema.
@@ -71,8 +72,8 @@ const WRITER = `<azimuth ${version}>`;
 const WRITER_END_MAX = 128;
 
 /**
- * The result of checking the text. It is valid only for the program that read the text, since
- * another may judge differently.
+ * The result of checking the configuration's text: the digest of that text, and its warnings. It is
+ * valid only for the program that read the text, since another may judge differently.
  */
 interface Verdict {
   readonly digest: string;
@@ -88,11 +89,14 @@ interface Saved {
   /** WRITER; missing before release 0.5.0. */
   readonly writer?: string;
   readonly configFile: string;
-  /** Written with NO_VERDICT, because release 0.2.0 would trust it, and fail on unknown faults. */
+  /**
+   * The configuration. Its own `digest` and `faults` are those of NO_VERDICT, because release 0.2.0
+   * would trust them, and fail on unknown faults.
+   */
   readonly lastGood: LastGood;
   /** With FORMAT_WITH_RUNS: the zones, of which `lastGood` has none. */
   readonly runs?: ReturnType<typeof zonesToRuns>;
-  /** Missing in files of release 0.2.0. */
+  /** The real digest and warnings. Missing in files of release 0.2.0. */
   readonly verdict?: Verdict | undefined;
   /** Identifies the program and the machine that read the text. Missing in older files. */
   readonly reader?: string;
@@ -116,7 +120,7 @@ interface SavedEdit extends Verdict {
   readonly verdict?: Verdict;
 }
 
-/** With more changed rows, the whole configuration is packed again. */
+/** With more changed zones and policies than this, the whole configuration is packed again. */
 const CHANGES_MAX = 256;
 
 let readerId: string | undefined;
@@ -178,11 +182,12 @@ export function packLastGood(
     revision,
     awaitsRevision,
   } = lastGood;
-  // If the steered names can be unpacked, the file gets the old FORMAT. With null they stay packed.
-  const zones = unpackZoneNames(state.zones);
+  // Steered names have a compact form that release 0.2.0 cannot read. If they can be converted to
+  // the plain form, the file gets the old FORMAT. With null they stay compact, in PACKED_FORMAT.
+  const plainZones = unpackZoneNames(state.zones);
   const essentials = {
     node,
-    state: zones === null ? state : { ...state, zones },
+    state: plainZones === null ? state : { ...state, zones: plainZones },
     files,
     folders,
     ...NO_VERDICT,
@@ -190,7 +195,7 @@ export function packLastGood(
   };
 
   const saved: Saved = {
-    version: zones === null ? PACKED_FORMAT : FORMAT,
+    version: plainZones === null ? PACKED_FORMAT : FORMAT,
     writer: WRITER,
     configFile,
     lastGood: {
@@ -224,6 +229,8 @@ export function createPacker(configFile: string): (lastGood: LastGood) => Packed
   let baseline: { lastGood: LastGood; octets: Uint8Array; id: string } | null = null;
   return (lastGood) => {
     // A result has one piece, the whole configuration, or two: the edit and its base.
+    // `withEqualParts` reuses the base's objects for equal parts, so that they do not count as
+    // changed.
     const changes =
       baseline && findSmallChanges(baseline.lastGood, withEqualParts(baseline.lastGood, lastGood));
     if (baseline === null || changes === null) {
@@ -243,12 +250,14 @@ export function createPacker(configFile: string): (lastGood: LastGood) => Packed
 
 /** Returns the changes for an edit, or null if there are too many or other parts have changed. */
 function findSmallChanges(before: LastGood, after: LastGood): StateChanges | null {
-  const isAlike = (["node", "files", "folders"] as const).every(
+  const hasSameOtherParts = (["node", "files", "folders"] as const).every(
     (key) => before[key] === after[key],
   );
-  const changes = isAlike ? diffStates(before.state, after.state) : null;
+  const changes = hasSameOtherParts ? diffStates(before.state, after.state) : null;
   const lists = changes === null ? [] : [changes.zones, changes.policies];
   const count = lists.reduce((sum, { removed, put }) => sum + removed.length + put.length, 0);
+  // `withoutEqualNames` replaces unchanged steered names with references to the base. It returns
+  // null if the changes are still too large.
   return changes === null || count > CHANGES_MAX ? null : withoutEqualNames(before.state, changes);
 }
 
@@ -263,7 +272,10 @@ export function openLastGood(octets: Uint8Array, configFile: string): LastGood |
 /** The whole configuration, and the edit of it if there is one. */
 type SavedParts = readonly [Saved, SavedEdit?];
 
-/** In an edit, the octets of its base configuration come last. */
+/**
+ * Deserializes the joined pieces of a packer. After an edit follow the `baseSize` octets of its
+ * base.
+ */
 function unpack(octets: Uint8Array): SavedParts {
   const decoded = deserialize(octets) as Saved | SavedEdit;
   return "baseSize" in decoded
@@ -284,13 +296,13 @@ function expandRuns({ runs, ...saved }: Saved): Saved {
  */
 function restoreConfiguration([whole, edit]: SavedParts, configFile: string): LastGood | null {
   const saved = edit === undefined ? expandRuns(whole) : applyEdit(edit, expandRuns(whole));
-  const isKnown = saved.version === FORMAT || saved.version === PACKED_FORMAT;
-  if (!isKnown || saved.configFile !== configFile) return null;
+  const isKnownFormat = saved.version === FORMAT || saved.version === PACKED_FORMAT;
+  if (!isKnownFormat || saved.configFile !== configFile) return null;
 
   const { state } = saved.lastGood;
   const lastGood = { ...saved.lastGood, state: { ...state, zones: packZoneNames(state.zones) } };
-  const isOwn = saved.reader === getReaderId();
-  return isOwn ? { ...lastGood, ...saved.verdict } : adopt(lastGood);
+  const isSameReader = saved.reader === getReaderId();
+  return isSameReader ? { ...lastGood, ...saved.verdict } : adopt(lastGood);
 }
 
 /**
@@ -309,6 +321,7 @@ function adopt(lastGood: LastGood): LastGood {
 
 function applyEdit({ baseId, changes, nodes, verdict }: SavedEdit, saved: Saved): Saved {
   if (saved.id !== baseId) throw new Error("the edit belongs to another configuration");
+  // `withAllNames` puts back the steered names that the edit has as references to the base.
   const state = changeState(saved.lastGood.state, withAllNames(saved.lastGood.state, changes));
   return { ...saved, verdict, lastGood: { ...saved.lastGood, state, ...(nodes && { nodes }) } };
 }
@@ -326,12 +339,12 @@ export function writeLastGood(folder: string, whole: Uint8Array): void {
  */
 export function createLastGoodWriter(folder: string): (pieces: Packed) => void {
   const baseFile = join(folder, LAST_BASE_NAME);
-  let written: Uint8Array | null = null;
+  let writtenBase: Uint8Array | null = null;
   // `first` is the whole configuration if there is no `base`, and otherwise the edit.
   return ([first, base]) => {
     if (base === undefined) return writeLastGood(folder, first!);
-    if (base !== written || !existsSync(baseFile)) writePieces(baseFile, encodeValueFile(base));
-    written = base;
+    if (base !== writtenBase || !existsSync(baseFile)) writePieces(baseFile, encodeValueFile(base));
+    writtenBase = base;
     writePieces(join(folder, LAST_GOOD_NAME), encodeValueFile(first!));
   };
 }
@@ -363,8 +376,8 @@ function readSavedParts(folder: string): SavedParts {
 }
 
 /**
- * Whether the last good configuration has large folders. Only the start of its file is read. A
- * wrong "no" costs nothing but time.
+ * Whether the last good configuration has large zone folders, which shows in its format. Only the
+ * start of its file is read. A wrong "no" costs nothing but time.
  */
 export function hadLargeFolders(folder: string): boolean {
   // V8 writes the fields of an object in their order, and strings as they are.

@@ -2,7 +2,10 @@
 /**
  * Watches files and folders, and reports each change once the file is completely written. Events of
  * the operating system trigger a check, which compares stamps (modification time, size, change time
- * and inode) with the known ones. A "careful" check holds back files that may be half written.
+ * and inode) with the known ones. A missing file has the stamp "". A "careful" check holds back
+ * files that may be half written. A "full" check covers all files, and a "sweep" is its first pass
+ * in the background. A "job" compiles a zone or a map, and reports the stamps of the files that it
+ * has read. The "members" of a folder are the files in it.
  *
  * Folders are watched and not files: a file that is replaced by a rename takes its own watch with
  * it. From time to time all stamps are compared, which finds changes without an event, such as on
@@ -42,6 +45,10 @@ import { createFolderEvents, type FolderEvents, type Members } from "./folder-ev
 import { SLICE_FILES, sweepFileStamps } from "./sweep.ts";
 import { createWatchedPlaces, listParentFolders } from "./watched-places.ts";
 
+/**
+ * `members` are the files that may have been added to or removed from folders; null if any may
+ * have.
+ */
 export type OnChange = (files: readonly string[], members: Members) => void;
 
 export interface Watcher {
@@ -96,7 +103,10 @@ const CLOCK_LAG_MS = 20;
 /** The most paths that are tracked as being written. Further ones are not recorded. */
 const WRITTEN_MAX = 1000;
 
-/** A file as it was last reported. For most files this is the object that their job has passed. */
+/**
+ * A file as it was last reported: its stamp, and whether it ended with a newline. For most files
+ * this is the object that their job has passed.
+ */
 type Known = Pick<FileStamp, "stamp" | "endsLine">;
 
 /** The entry of a file while its stamp is AWAITED. */
@@ -113,6 +123,7 @@ interface WatchState {
   readonly onChange: OnChange;
   /** Collects the members of folders that events have named. */
   readonly events: FolderEvents;
+  /** If false, there are no events and no timers, and files are checked only on request. */
   readonly active: boolean;
   /** Whether the server writes this path itself, among the received zones (W11). */
   readonly isOwn: (path: string) => boolean;
@@ -144,7 +155,7 @@ interface WatchState {
    * (W5). Unlike an AWAITED file, they have a real stamp in `files`.
    */
   readonly unread: Set<string>;
-  /** When a file was last reported by itself (W5). */
+  /** When a renamed file was last reported at once (W5). */
   aloneAt: number;
   /** The last sweep that was requested (W10). */
   sweeping: Promise<void>;
@@ -303,8 +314,9 @@ function checkAll(state: WatchState, careful: boolean): Promise<void> | null {
     return state.sweeping;
   }
 
-  const next = { careful };
-  state.nextSweep = next;
+  const sweep = { careful };
+  state.nextSweep = sweep;
+  // The sweep covers the events so far, so names are collected anew from here on.
   state.touched ??= new Set();
   state.sweeping = state.sweeping.then(async () => {
     state.nextSweep = null;
@@ -316,9 +328,9 @@ function checkAll(state: WatchState, careful: boolean): Promise<void> | null {
     // they name are checked first. Then the suspects, whose stamps have differed, are checked as a
     // full check. If the events were too many to name files (`isFlooded`), another sweep follows.
     const isFlooded = state.touched === null;
-    if (!isFlooded) checkFiles(state, next.careful);
+    if (!isFlooded) checkFiles(state, sweep.careful);
     state.touched = null;
-    checkFiles(state, next.careful, null, new Set([...suspects, ...listCandidates(state)]));
+    checkFiles(state, sweep.careful, null, new Set([...suspects, ...listCandidates(state)]));
     if (isFlooded) void checkAll(state, true);
   });
   return state.sweeping;
@@ -326,23 +338,22 @@ function checkAll(state: WatchState, careful: boolean): Promise<void> | null {
 
 /**
  * Compares stamps, and reports the changed files. With `careful`, files that may be half written
- * are left for a later check. There are three kinds of call. With `only`, just those files are
- * examined, and `state.touched` is left for later. With `all`, those files are examined. With
- * neither, the files of `listCandidates` are. The last two use up `state.touched`, and count as a
- * full check if it was null.
+ * are left for a later check. It examines `onlyFiles`, or else `givenFiles`, or else those of
+ * `listCandidates`. A call with `onlyFiles` is a side check, which leaves `state.touched` alone.
+ * Any other empties `state.touched`, and counts as a full check if that was null.
  */
 function checkFiles(
   state: WatchState,
   careful: boolean,
-  only: Iterable<string> | null = null,
-  all?: Iterable<string>,
+  onlyFiles: Iterable<string> | null = null,
+  givenFiles?: Iterable<string>,
 ): void {
   const { events, written } = state;
   const now = performance.now();
-  const wanted = only ?? all ?? listCandidates(state);
+  const wanted = onlyFiles ?? givenFiles ?? listCandidates(state);
   const named = state.touched;
-  const isFullCheck = only === null && named === null;
-  if (only === null) state.touched = new Set();
+  const isFullCheck = onlyFiles === null && named === null;
+  if (onlyFiles === null) state.touched = new Set();
 
   const check: FileCheck = {
     careful,
@@ -351,12 +362,13 @@ function checkFiles(
     changed: [],
     waitMs: Number.POSITIVE_INFINITY,
     skippedCount: 0,
-    // A check of `only` some files does not examine the folders, so their members must be kept.
-    holdsFolder: only !== null,
+    // A side check does not examine the folders, so their changed members must be kept.
+    holdsFolder: onlyFiles !== null,
   };
   for (const file of wanted) checkFile(state, check, file);
   const { changed, waitMs, holdsFolder } = check;
 
+  // A write is forgotten when no wait can depend on it any more, or when its file is reported.
   for (const [path, writtenAt] of written) if (now - writtenAt >= CUT_MS) written.delete(path);
   for (const file of changed) written.delete(file);
   if (isFullCheck) noteUnrelatedWrites(state, check);
@@ -409,8 +421,8 @@ function checkFile(state: WatchState, check: FileCheck, file: string): void {
     return;
   }
 
-  // The members that events have named are trusted only in a careful check, and if it is still the
-  // same folder.
+  // The members that events have named are trusted only in a careful check, and if the folder has
+  // the same inode. Otherwise any member counts as changed.
   if (isFolder) events.changed(file, careful && inodeOf(stamp) === inodeOf(known.stamp), now);
   pending.delete(file);
   files.set(file, readKnown(file, stamp, isFolder));
@@ -422,15 +434,17 @@ function noteUnrelatedWrites(
   state: WatchState,
   { changed, skippedCount, waitMs }: FileCheck,
 ): void {
-  const isFound = changed.length + state.pending.size + skippedCount > 0 || Number.isFinite(waitMs);
-  if (!isFound) for (const path of state.unwatchedWrites) state.unrelated.add(path);
+  const mayHaveChanges =
+    changed.length + state.pending.size + skippedCount > 0 || Number.isFinite(waitMs);
+  if (!mayHaveChanges) for (const path of state.unwatchedWrites) state.unrelated.add(path);
   state.unwatchedWrites.clear();
 }
 
 /**
- * Whether a folder with an unchanged stamp must be reported anyway (W8): events have named members,
- * or its delayed full listing is due (`isRecheck`, M3 of folder-events.ts). A report causes a
- * reload, so that listing waits while a watched file is being written.
+ * Whether a folder with an unchanged stamp must be reported anyway (W8). Either events have named
+ * members, or the full listing is due that follows a while after each report with names
+ * (`isRecheck`). A report causes a reload, so that listing waits while a watched file is being
+ * written.
  */
 function isFolderDue({ events, files, written }: WatchState, folder: string, now: number): boolean {
   if (events.isNamed(folder)) return true;
@@ -465,10 +479,11 @@ function computeWaitMs(
   if (stamp === "") return 0;
   if (state.folderNames.has(file)) return waitForMember(state, file, now);
 
-  const sameFile = inodeOf(stamp) === inodeOf(known.stamp);
+  const isSameInode = inodeOf(stamp) === inodeOf(known.stamp);
   const writtenAt = state.written.get(file);
-  if (!sameFile && writtenAt === undefined) return 0;
+  if (!isSameInode && writtenAt === undefined) return 0;
 
+  // The quiet time begins when this stamp was first seen, or at the last write if that is later.
   const before = state.pending.get(file);
   const seenAt = before?.stamp === stamp ? before.since : (writtenAt ?? now);
   const since = Math.max(seenAt, writtenAt ?? 0);
@@ -526,6 +541,8 @@ function onEvent(
   if (path === null || (state.touched?.size ?? 0) > state.files.size + WRITTEN_MAX)
     state.touched = null;
   else state.touched?.add(path);
+  // A rename, or an event without a name, is checked soon. A write in place is recorded, and
+  // checked after QUIET_MS.
   if (event === "rename" || path === null) {
     state.timers.soon();
     if (path !== null) reportLoneRename(state, path);
@@ -542,10 +559,11 @@ function onEvent(
 function reportLoneRename(state: WatchState, file: string): void {
   const now = performance.now();
   const known = state.files.get(file);
-  if (known === undefined || !isRead(state, file, known) || now - state.aloneAt < QUIET_RENAME_MS)
+  if (known === undefined || !isInUse(state, file, known) || now - state.aloneAt < QUIET_RENAME_MS)
     return;
 
   const stamp = readFileStamp(file);
+  // The file was not renamed into place if it is gone, has the same inode, or was written to.
   if (stamp === "" || inodeOf(stamp) === inodeOf(known.stamp) || state.written.has(file)) return;
 
   state.aloneAt = now;
@@ -556,7 +574,7 @@ function reportLoneRename(state: WatchState, file: string): void {
 }
 
 /** Whether the file is in use: a job has read it, and it is no folder. */
-const isRead = ({ unread, folderNames }: WatchState, file: string, { stamp }: Known): boolean =>
+const isInUse = ({ unread, folderNames }: WatchState, file: string, { stamp }: Known): boolean =>
   stamp !== AWAITED && !unread.has(file) && !folderNames.has(file);
 
 /**
@@ -568,7 +586,8 @@ function addFile(state: WatchState, reported: FileStamp): void {
   const { file, stamp } = reported;
   const { files } = state;
   const before = files.get(file);
-  // The new file may be one of the unwatched files, or a link to one.
+  // A newly watched file may be one whose writes were ignored, or a link to one, so none is ignored
+  // any more (W6).
   if (
     before === undefined &&
     state.unrelated.size + state.unwatchedWrites.size > 0 &&
@@ -594,10 +613,9 @@ function addFile(state: WatchState, reported: FileStamp): void {
 
   if (before !== undefined && before.stamp !== AWAITED) return;
   const known = readKnown(file, readFileStamp(file), false);
-  // The file has changed since it was reported if its stamp differs now. It then keeps the reported
-  // stamp, so that the next check finds the change. "" for a new file only means that no stamp is
-  // known. From an awaited job it means that there was no file, so one that has appeared since is a
-  // change.
+  // Without a stamp from a job there is nothing to compare: "" for a new file only means that none
+  // is known. From an awaited job, "" means that there was no file. A file whose stamp differs from
+  // the reported one keeps that one, so that the next check finds the change.
   const hasChanged = stamp !== known.stamp && (stamp !== "" || before !== undefined);
   files.set(file, hasChanged ? { ...known, stamp } : known);
   if (!hasChanged) return;
@@ -628,7 +646,10 @@ interface CheckTimers {
   close(): void;
 }
 
-/** Calls `onTime` for each request, and for the slow poll, which waits `pollMs`; never if it is not `active`. */
+/**
+ * Creates the timers, which call `onTime`. The slow poll passes true, and runs when `pollMs()` has
+ * passed since the last one, at most every POLL_INTERVAL_MS. Without `active` there are no timers.
+ */
 function createTimers(
   active: boolean,
   onTime: (isSlow: boolean) => void,
@@ -636,13 +657,13 @@ function createTimers(
 ): CheckTimers {
   if (!active) return { soon() {}, within() {}, close() {} };
 
-  // `timer` belongs to `soon`, and `later` to `within`.
-  let timer: NodeJS.Timeout | null = null;
+  // Each of `soon` and `within` has its own timer.
+  let soonTimer: NodeJS.Timeout | null = null;
   let waitingSince = 0;
-  let later: NodeJS.Timeout | null = null;
-  let laterAt = Number.POSITIVE_INFINITY;
+  let withinTimer: NodeJS.Timeout | null = null;
+  let withinDueAt = Number.POSITIVE_INFINITY;
   let polledAt = performance.now();
-  const slow = setInterval(() => {
+  const pollTimer = setInterval(() => {
     if (performance.now() - polledAt < pollMs()) return;
     onTime(true);
     polledAt = performance.now();
@@ -650,30 +671,30 @@ function createTimers(
 
   return {
     soon() {
-      if (timer === null) waitingSince = performance.now();
-      else clearTimeout(timer);
+      if (soonTimer === null) waitingSince = performance.now();
+      else clearTimeout(soonTimer);
       const leftMs = WAIT_MS_MAX - (performance.now() - waitingSince);
       const waitMs = Math.max(0, Math.min(QUIET_RENAME_MS, leftMs));
-      timer = setTimeout(() => {
-        timer = null;
+      soonTimer = setTimeout(() => {
+        soonTimer = null;
         onTime(false);
       }, waitMs);
     },
     within(waitMs) {
       const dueAt = performance.now() + waitMs;
-      if (dueAt >= laterAt) return;
-      if (later !== null) clearTimeout(later);
-      laterAt = dueAt;
-      later = setTimeout(() => {
-        later = null;
-        laterAt = Number.POSITIVE_INFINITY;
+      if (dueAt >= withinDueAt) return;
+      if (withinTimer !== null) clearTimeout(withinTimer);
+      withinDueAt = dueAt;
+      withinTimer = setTimeout(() => {
+        withinTimer = null;
+        withinDueAt = Number.POSITIVE_INFINITY;
         onTime(false);
       }, Math.ceil(waitMs));
     },
     close() {
-      clearInterval(slow);
-      if (timer !== null) clearTimeout(timer);
-      if (later !== null) clearTimeout(later);
+      clearInterval(pollTimer);
+      if (soonTimer !== null) clearTimeout(soonTimer);
+      if (withinTimer !== null) clearTimeout(withinTimer);
     },
   };
 }
