@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Estimates the load that the clients of each region cause, so that a prediction can move this load
- * with them. A site is the part of a pool at one POP. Sites report only their total load.
+ * with them. A "site" is the part of a pool at one POP, and reports only its total load. The
+ * "spread" of a region gives the fraction (`part`) of its clients that goes to each site. A "scene"
+ * has the spreads of all regions in one version of the steering.
  *
- * Where load sharing has an estimate for a region, it is used: it allows for the lag of reports
- * behind answers, and in a cluster it includes the queries of all servers. The rest of a site's
- * reported load is divided among its other regions in proportion to their queries. These are, for
+ * "Load sharing" is the planner's balancing of sites by their reported load, for which it estimates
+ * the load of regions. Such an estimate is used here: it allows for the lag of reports behind
+ * answers, and in a cluster it includes the queries of all servers. The load that estimates do not
+ * explain is divided among a site's other regions, in proportion to their queries. These are, for
  * example, the regions of policies that share by weight.
  */
 
@@ -35,7 +38,10 @@ export type Clients = Readonly<Record<keyof Amount, Float64Array>>;
  */
 const ADDRESS_WEIGHT = 1e-13;
 
-/** Returns for each site the load that a client causes there, relative to other sites. */
+/**
+ * Returns the "cost" of each site: the load that a client causes there, relative to other sites.
+ * Load sharing keeps its logarithm, as `trim`.
+ */
 export function computeSiteCosts({ trims }: ImpactJob): ReadonlyMap<PoolAtPopKey, number> {
   return new Map(trims.map(({ pool, pop, trim }) => [toPoolAtPopKey(pool, pop), Math.exp(trim)]));
 }
@@ -45,11 +51,15 @@ export function computeSiteCosts({ trims }: ImpactJob): ReadonlyMap<PoolAtPopKey
  * `background`, the load of sites to which no client is steered. Background load does not move.
  */
 export function estimateLoads(job: ImpactJob, scene: Scene) {
-  const reported = collectReportedLoads(job, scene);
+  const reportedLoads = collectReportedLoads(job, scene);
   const costs = computeSiteCosts(job);
-  // Without load reports there is nothing to divide, so no policy is summed.
-  const queriedPolicies = new Set(reported.size === 0 ? [] : job.handovers.map(({ from }) => from));
-  const { explained, openWeights } = sumBySite(job, scene, queriedPolicies);
+  // The policies that have clients before the change, each of which is the `from` of a handover.
+  // Without load reports there is nothing to divide, so none is summed.
+  const policiesWithClients = new Set(
+    reportedLoads.size === 0 ? [] : job.handovers.map(({ from }) => from),
+  );
+  // By site: the load of its regions that have an estimate, and the weight of those that have none.
+  const { explained, openWeights } = sumBySite(job, scene, policiesWithClients);
 
   // Returns the unexplained load for each unit of weight, averaged over the reporting sites of a
   // spread (the sites that a region's clients go to). It is NaN if none of them reports. Example: a
@@ -58,8 +68,9 @@ export function estimateLoads(job: ImpactJob, scene: Scene) {
   const findLoadPerWeight = remembered(({ sites }: Spread): number => {
     let [sum, reportingPart] = [0, 0];
     for (const [site, part] of sites) {
-      if (!reported.has(site)) continue;
-      const unexplainedLoad = reported.get(site)! / (costs.get(site) ?? 1) - explained.get(site)!;
+      if (!reportedLoads.has(site)) continue;
+      const unexplainedLoad =
+        reportedLoads.get(site)! / (costs.get(site) ?? 1) - explained.get(site)!;
       sum += (part * Math.max(0, unexplainedLoad)) / openWeights.get(site)!;
       reportingPart += part;
     }
@@ -70,7 +81,7 @@ export function estimateLoads(job: ImpactJob, scene: Scene) {
     const counted = countClients(job, scene, policy);
     // `job.asked` has the estimates of load sharing. Without them and without reports, no load is
     // known.
-    if (reported.size === 0 && !job.asked.has(policy)) return counted;
+    if (reportedLoads.size === 0 && !job.asked.has(policy)) return counted;
 
     const outcomes = scene.listOutcomes(policy);
     // An estimate of 0 or NaN counts as none. Such a region gets its part of the unexplained load.
@@ -81,7 +92,8 @@ export function estimateLoads(job: ImpactJob, scene: Scene) {
   };
   return {
     findClients,
-    background: new Map([...reported].filter(([site]) => !explained.has(site))),
+    /** `explained` has an entry for every site that clients are steered to. */
+    background: new Map([...reportedLoads].filter(([site]) => !explained.has(site))),
   };
 }
 
@@ -115,7 +127,9 @@ function countClients(job: ImpactJob, { policies }: Scene, policy: string): Clie
   };
 }
 
-/** Returns the load of each site that reports one. */
+/**
+ * Returns the load of each site that reports one. There are none without load sharing (`balance`).
+ */
 function collectReportedLoads(
   job: ImpactJob,
   { planned }: Scene,
@@ -141,8 +155,8 @@ function collectReportedLoads(
 }
 
 /**
- * Sums the clients of each site. `explained` is the load of those with an estimate, and
- * `openWeights` the weight of those without.
+ * Sums the clients of each site. `explained` is the load of the regions with an estimate, and
+ * `openWeights` the weight of the regions without one.
  */
 function sumBySite(job: ImpactJob, scene: Scene, policies: Iterable<string>) {
   const createSum = () => ({ load: 0, weight: 0 });

@@ -2,7 +2,9 @@
 /**
  * Builds and runs the job that predicts how a change would move traffic. The job is a copy of
  * everything that the prediction needs from the control core. It runs in a separate thread, because
- * it plans every region twice and may have to compile a map.
+ * it plans every region twice and may have to compile a map. A "site" is the part of a pool at one
+ * POP. "Load sharing" (`balance`) moves clients between sites by their reported load, and estimates
+ * the load of each region for that.
  */
 
 import { isHidden } from "../../base/common/alias-id.ts";
@@ -25,8 +27,8 @@ import type { DesiredState } from "../../steering/resource/types.ts";
 import type { CoreView } from "../core/state.ts";
 
 /**
- * The change to predict: either other forced states and delays (a drain, for example), or another
- * configuration.
+ * The change to predict. It is either new forced states (an operator's drain, for example) with the
+ * delays of pools that go with them, or another configuration.
  */
 export type Change =
   | { readonly forced: readonly ForcedState[]; readonly delays: Delays }
@@ -62,14 +64,20 @@ export interface Handover {
 }
 
 export interface ImpactJob {
+  /** The name of the server that predicts. */
   readonly server: string;
   readonly versions: readonly [before: Version, after: Version];
   readonly handovers: readonly Handover[];
   /** The maps in force. */
   readonly maps: ReadonlyMap<string, MapFacts>;
+  /**
+   * The planner's inputs, as they are now: load reports, the scores of strategies, measured
+   * latencies, and what other servers have found about health.
+   */
   readonly facts: Pick<CoreView, "loads" | "scores" | "measured" | "vantages" | "following">;
   /** By endpoint id: the last load report, for endpoints that have none in `facts.loads`. */
   readonly lastLoads: CoreView["loadTable"]["lastFacts"];
+  /** The ids of the endpoints whose agents ask for no new clients. */
   readonly drains: readonly string[];
   /**
    * The endpoints of either version that were added and have never been up
@@ -78,7 +86,10 @@ export interface ImpactJob {
   readonly newcomers: readonly string[];
   /** By policy and region: queries per second. Policies without queries are left out. */
   readonly rates: ReadonlyMap<string, Float64Array>;
-  /** By policy or branch, and region: the load that load sharing attributes to it. */
+  /**
+   * The estimates of load sharing: the load of each region, by policy. A policy with shares has an
+   * entry for each branch (share).
+   */
   readonly asked: ReadonlyMap<string, Float64Array>;
   /**
    * For each site, the logarithm of the relative load that a client causes there. See
@@ -111,7 +122,7 @@ export function createImpactJob(
     return byRegion === null || isHidden(id) ? [] : [[id, byRegion] as const];
   });
 
-  const isWeightChanging = strengths.some(
+  const hasSlowStartOrDrain = strengths.some(
     ({ leaving, weight, fullWeight }) => leaving || weight < fullWeight,
   );
 
@@ -132,7 +143,7 @@ export function createImpactJob(
     trims: (balance?.rows.sites.sites ?? []).map(({ pool, pop }, site) => {
       return { pool, pop: pop.id, trim: balance!.demand.trim[site]! };
     }),
-    notes: [...described.notes, ...(isWeightChanging ? [UNDER_WAY_NOTE] : [])],
+    notes: [...described.notes, ...(hasSlowStartOrDrain ? [UNDER_WAY_NOTE] : [])],
   };
 }
 
@@ -235,6 +246,8 @@ function computeVerdicts(
 ): Version["judged"] {
   const { desired, endpoints, byProbes, drains } = servingConfiguration(core);
   const table = buildForcedTable(desired, forced, drains);
+  // The verdicts of the probes get the delays of their pools, and then the regions that cannot
+  // reach each endpoint.
   const { judged } = applyPoolDelays(endpoints, byProbes, delays, table, now);
   const verdicts = judgeUnreached(endpoints, core.unreached, judged);
   return new Map(endpoints.endpoints.map(({ id }, i) => [id, verdicts[i]!]));
@@ -248,13 +261,14 @@ function listHandovers([before, after]: readonly [
   DesiredState,
   DesiredState,
 ]): readonly Handover[] {
-  // The sample has every changed owner, but only 1 of the unchanged owners that a zone steers
-  // alike. `more` counts the others that it stands for. `names[0]` is before the change, and
-  // `names[1]` after it.
+  // The sample has every changed owner, but only one (the argument 1) of the unchanged owners that
+  // a zone steers alike. `more` counts, by owner, the others that it stands for. `names[0]` has the
+  // steered names before the change, and `names[1]` those after it.
   const { names, more } = sampleNames(before.zones, after.zones, 1);
   const newRowsByOwner = Map.groupBy(names[1], ({ owner }) => owner);
 
   return [...Map.groupBy(names[0], ({ policy }) => policy)].flatMap(([from, oldRows]) => {
+    // By new policy: how many names of `from` get it. Null is for names that are no longer steered.
     const counts = new Map<string | null, number>();
     for (const { owner, types } of oldRows) {
       const rows = newRowsByOwner.get(owner) ?? [];
@@ -297,24 +311,24 @@ function collectEstimatedLoads(
   const loadsByPolicy = new Map<string, Float64Array>();
   // `demand.asked` has the regions of all policies in one array. `rows.first[i]` is where those of
   // policy `i` begin.
-  balance?.structures.forEach(({ policy: owner }, i) => {
+  balance?.structures.forEach(({ policy: estimatedPolicy }, i) => {
     const regionLoads = balance.demand.asked.subarray(
       balance.rows.first[i],
       balance.rows.first[i + 1],
     );
     if (regionLoads.every((load) => load === 0)) return;
 
-    // Load sharing merges the lines of equal policies, and has one estimate for them. A line is the
-    // part of a policy that applies to some regions; `lineOf` gives it by region. The estimate is
-    // divided among the policies by their queries, or equally if there are none. An unmerged policy
-    // is its own only member.
+    // Load sharing may keep one estimate for the equal "lines" of several policies, its `members`.
+    // A line is the part of a policy that applies to some regions, and `lineOf` gives it by region.
+    // Each region's estimate is divided among the members whose line covers it, by their queries,
+    // or equally if there are none (EPSILON). An unmerged policy is its own only member.
     const { merging } = balance.rows;
-    const members = merging?.lines.get(owner.id)?.members.map(({ source, line }) => {
+    const members = merging?.lines.get(estimatedPolicy.id)?.members.map(({ source, line }) => {
       const { policy, lineOf } = merging.sources[source]!;
       const rate = traffic.ofPolicy(policy.id) || Number.EPSILON;
       return { policy, weigh: (region: number) => (lineOf[region] === line ? rate : 0) };
-    }) ?? [{ policy: owner, weigh: () => 1 }];
-    const totals = regionLoads.map((_, region) =>
+    }) ?? [{ policy: estimatedPolicy, weigh: () => 1 }];
+    const totalWeights = regionLoads.map((_, region) =>
       members.reduce((sum, { weigh }) => sum + weigh(region), 0),
     );
 
@@ -325,7 +339,7 @@ function collectEstimatedLoads(
       if (isHidden(copyOf)) continue;
       const sums = getOrCompute(loadsByPolicy, copyOf, () => new Float64Array(regionLoads.length));
       for (let region = 0; region < regionLoads.length; region += 1)
-        sums[region]! += regionLoads[region]! * (weigh(region) / (totals[region] || 1));
+        sums[region]! += regionLoads[region]! * (weigh(region) / (totalWeights[region] || 1));
     }
   });
   return loadsByPolicy;

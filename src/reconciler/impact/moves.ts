@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds how the clients of a region move between sites in a change. Regions of one policy that move
- * in the same way are grouped into one move, and the moves are ordered by traffic.
+ * Finds how the clients of a region move between sites in a change. A site, or "place", is the part
+ * of a pool at one POP. An `Outcome` says where a region's clients go, and its `spread` has the
+ * fraction for each site. Regions of one policy that move in the same way (a `Movement`) are
+ * grouped into one move. Moves are ranked by `weight`: the query rate, plus a tiny amount for the
+ * size of the regions.
  */
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import type { Impact } from "../../state/documents/documents.ts";
@@ -21,15 +24,22 @@ interface Movement
   readonly part: number;
 }
 
+/**
+ * The limits of the report: its moves, the regions named for each, and the sites on each side of
+ * one.
+ */
 const MOVES_MAX = 40;
 const REGIONS_MAX = 10;
 const PLACES_MAX = 6;
 /** Smaller parts are errors of rounding. */
 const PART_MIN = 1e-6;
-/** Load sharing itself ignores smaller changes. */
+/**
+ * A smaller fraction that moves only by load or scores is left out, since load sharing itself
+ * ignores such changes.
+ */
 const BY_LOAD_MIN = 0.01;
 
-/** The values of `Move.left`, indexed by `service` of src/steering/planning/served.ts. */
+/** The values of `Move.left`, indexed by `serviceLevels` of src/steering/planning/served.ts. */
 const LEFT_BY_SERVICE = ["none", "down", "draining"] as const;
 
 /** A number of regions, and the queries per second of their affected clients. */
@@ -41,6 +51,7 @@ interface Sum {
 /** The regions of one policy that move in the same way. */
 interface Movers extends Sum {
   readonly policy: string;
+  /** The movement that these regions have in common. */
   readonly way: Movement;
   weight: number;
   /** The REGIONS_MAX regions with the largest weight, in descending order. */
@@ -59,6 +70,7 @@ export class Moves {
   /** The moves that did not fit into `#largest`. */
   readonly #omitted = { regions: 0, rate: 0, moves: 0 };
   readonly #largest: Movers[] = [];
+  /** By movement, as JSON: the moves since the last `endPolicy`. */
   readonly #currentPolicyMoves = new Map<string, Movers>();
 
   add(policy: string, region: string, movement: Movement, clients: Readonly<Amount>): void {
@@ -160,13 +172,16 @@ function compareOutcomes(before: Outcome, after: Outcome | null): Movement | nul
   const [loss] =
     after === null ? [{ level: 0, family: null }] : listServiceLosses(before.served, after.served);
 
-  const [leaving, coming] = [listSurplusSites(old, next), listSurplusSites(next, old)];
+  const [losingSites, gainingSites] = [listSurplusSites(old, next), listSurplusSites(next, old)];
+  // The fraction of clients that moves. The two sums differ if one side has no sites at all.
   const part = Math.max(
-    ...[leaving, coming].map((sites) => sites.reduce((sum, [, sitePart]) => sum + sitePart, 0)),
+    ...[losingSites, gainingSites].map((sites) =>
+      sites.reduce((sum, [, sitePart]) => sum + sitePart, 0),
+    ),
   );
 
-  // `calm` is the spread before load or scores move any client. If it is unchanged, they alone
-  // cause the move.
+  // `calm` is the spread before load or scores (such as latencies) move any client. If it is the
+  // same before and after, only they cause the move.
   const isByBalance =
     part > 0 &&
     after !== null &&
@@ -177,7 +192,7 @@ function compareOutcomes(before: Outcome, after: Outcome | null): Movement | nul
   // If the service gets worse but no client moves, all sites are listed on both sides.
   const [from, to] =
     part > 0
-      ? [leaving, coming]
+      ? [losingSites, gainingSites]
       : [listSurplusSites(old, NOWHERE), listSurplusSites(next, NOWHERE)];
   const listPlaces = (sites: typeof from) =>
     sites
@@ -189,6 +204,7 @@ function compareOutcomes(before: Outcome, after: Outcome | null): Movement | nul
     morePlaces: Math.max(0, from.length - PLACES_MAX) + Math.max(0, to.length - PLACES_MAX),
     left: loss === undefined ? null : LEFT_BY_SERVICE[loss.level]!,
     family: loss?.family ?? null,
+    /** Without scores on either side, load is the only cause. */
     isByLoad: isByBalance && !before.isScored && !after.isScored,
     part: roundPart(part),
   };

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Predicts the impact of a change on traffic. It plans the steering before and after the change
- * (two scenes), and follows the clients of each region from their old endpoints to their new ones.
- * A handover says which policy the clients of an old policy get.
+ * (two "scenes"), and follows the clients of each region from their old endpoints to their new
+ * ones. A "handover" says which policy the clients of an old policy get. "Demand" is the load of
+ * each region, as estimated by load sharing, which balances POPs by their reported load.
  */
 
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
@@ -30,17 +31,18 @@ export function predictImpact(job: ImpactJob): Impact {
   const oldMaps = prepareMaps(job.maps, versions[0].state, versions[0].state);
   const newMaps = prepareMaps(oldMaps, versions[0].state, versions[1].state);
 
-  const regions = collectPolicyRegions(versions[0].state, oldMaps);
+  const oldRegions = collectPolicyRegions(versions[0].state, oldMaps);
   // No handovers are passed, so the demand stays with its present policies.
   const before = planScene(
     job,
     versions[0],
     oldMaps,
-    transferDemand(job, [], regions, versions[0].state, oldMaps),
+    transferDemand(job, [], oldRegions, versions[0].state, oldMaps),
   );
-  const learned = transferDemand(job, job.handovers, regions, versions[1].state, newMaps);
-  const after = planScene(job, versions[1], newMaps, learned, before);
+  const demandAfter = transferDemand(job, job.handovers, oldRegions, versions[1].state, newMaps);
+  const after = planScene(job, versions[1], newMaps, demandAfter, before);
 
+  // `background` is the load of sites to which no client is steered.
   const { findClients, background } = estimateLoads(job, before);
   const totals: ClientTotals = { moves: new Moves(), rate: 0, isByFamily: false };
   for (const [policy, handovers] of Map.groupBy(job.handovers, ({ from }) => from)) {
@@ -105,7 +107,8 @@ function collectPolicyRegions(
 
 /**
  * Maps each policy id to that of the first policy with equal rules. Load sharing merges equal
- * policies if there are many, so the first can carry the demand of all.
+ * policies if there are many, so the first can carry the demand of all. Policies with `skip` or
+ * `strategy` are left out.
  */
 function findFirstEqual(policies: DesiredState["policies"]): ReadonlyMap<string, string> {
   const groups = Map.groupBy(
@@ -118,9 +121,10 @@ function findFirstEqual(policies: DesiredState["policies"]): ReadonlyMap<string,
 }
 
 /**
- * Builds the state that load sharing starts from. The estimated load follows the clients to their
- * new policy and region. The state has no shares, so that `moveMaxRatio` does not limit the
- * predicted move.
+ * Builds the state that load sharing starts from. The estimated load (`job.asked`) follows the
+ * clients to their new policy and region. The state does not say how regions are divided at present
+ * (`shares` is empty), so that `moveMaxRatio`, the limit of one step, does not limit the predicted
+ * move.
  */
 function transferDemand(
   job: ImpactJob,
@@ -130,18 +134,21 @@ function transferDemand(
   maps: ImpactJob["maps"],
 ): LearnedBalance {
   const newRegions = collectPolicyRegions({ policies }, maps);
+  // Only a large configuration has its equal policies merged.
   const firstEqual = findFirstEqual(
     isLargeConfiguration([...job.asked.values()], ({ length }) => length) ? policies : [],
   );
 
   const byPolicy = Map.groupBy(handovers, ({ from }) => from);
   const sums = new Map<string, Float64Array>();
-  // `id` is a policy, or a branch of one that has shares. A policy without handovers keeps its
-  // load.
+  // `id` is a policy, or a "branch": one share of a policy that divides its clients. A policy
+  // without handovers keeps its load.
   for (const [id, estimatedLoads] of job.asked) {
     const from = policyOfBranch(id);
     for (const { to, part } of byPolicy.get(from) ?? [{ to: from, part: 1 }]) {
       const [old, next] = [oldRegions.get(from), newRegions.get(to ?? "")];
+      // The load is dropped if its clients have no policy afterwards, or the estimates do not fit
+      // the old regions.
       if (next === undefined || old?.length !== estimatedLoads.length) continue;
 
       // A branch keeps its own load while its clients keep their policy. Otherwise the load goes to
@@ -152,6 +159,7 @@ function transferDemand(
         firstEqual.get(policy) ?? policy,
         () => new Float64Array(next.length),
       );
+      // The successor of an old region is the new region that gets its clients.
       findSuccessors(old)(next).forEach((successor, region) => {
         regionLoads[successor]! += part * estimatedLoads[region]!;
       });
@@ -177,6 +185,7 @@ function createSuccessorFinder(old: readonly Region[], next: readonly Region[]) 
 
   const byName = new Map(next.map(({ name }, i) => [name, i]));
   const findNearest = ({ latitude, longitude }: Region): number => {
+    // A region without coordinates goes to the region `default`.
     let [best, bestKm] = [byName.get("default") ?? 0, Number.POSITIVE_INFINITY];
     next.forEach((candidate, i) => {
       if (latitude === null || candidate.latitude === null) return;
@@ -230,6 +239,7 @@ function followClients(
     amount.weight = part * clients.weight[region]!;
     amount.load = part * clients.load[region]!;
 
+    // Each scene has its own outlets, so the two loops fill different sums.
     for (const share of old.spread.outlets) addAmount(share.outlet.received, amount, share.part);
     for (const share of spread.outlets) addAmount(share.outlet.received, amount, share.part);
     totals.rate += amount.rate;
@@ -250,10 +260,10 @@ function listAssumptions(
       probes.length > 0 && endpoints.some((endpoint) => !next.judged.has(`${id}/${endpoint.id}`)),
   );
 
-  const policies = new Map(next.state.policies.map((policy) => [policy.id, policy]));
+  const newPolicies = new Map(next.state.policies.map((policy) => [policy.id, policy]));
   const hasOtherMap =
     old.state.maps.some((map) => !next.state.maps.some((newMap) => sameValue(newMap, map))) ||
-    old.state.policies.some(({ id, map }) => (policies.get(id)?.map ?? map) !== map);
+    old.state.policies.some(({ id, map }) => (newPolicies.get(id)?.map ?? map) !== map);
 
   const notes = {
     "New and changed endpoints count as healthy.": hasUnprobedEndpoints,

@@ -2,7 +2,8 @@
 /**
  * Builds the part of an impact report that lists the receivers of traffic, POPs and endpoints, with
  * their queries and load before and after a change. Only those that the change affects are listed.
- * A site is the part of a pool at one POP.
+ * A site is the part of a pool at one POP. A scene says where all clients go in one version of the
+ * steering.
  */
 import { getOrCompute } from "../../base/common/remembered.ts";
 import type { Impact } from "../../state/documents/documents.ts";
@@ -85,16 +86,16 @@ function selectTopRows<T extends { readonly before: ReceiverState; readonly afte
   { shown }: ReceiversInput,
 ) {
   // 1 if the change leaves the receiver at or above its capacity and fuller than before, else 0.
-  const overflows = ({ before, after }: T): number =>
+  const rankOverflow = ({ before, after }: T): number =>
     Number((after.fullRatio ?? 0) >= 1 && after.fullRatio! > (before.fullRatio ?? 0));
-  const change = ({ before, after }: T): number => Math.abs(after.weight - before.weight);
+  const measureChange = ({ before, after }: T): number => Math.abs(after.weight - before.weight);
   const formatState = ({ rate, fullRatio }: ReceiverState) => ({
     queriesPerSecond: shown(rate),
     fullRatio,
   });
 
   return rows
-    .toSorted((a, b) => overflows(b) - overflows(a) || change(b) - change(a))
+    .toSorted((a, b) => rankOverflow(b) - rankOverflow(a) || measureChange(b) - measureChange(a))
     .slice(0, ROWS_MAX)
     .map(({ before, after, ...names }) => {
       return { ...names, before: formatState(before), after: formatState(after) };
@@ -109,6 +110,10 @@ function addPart<K>(sums: Map<K, Amount>, key: K, amount: Readonly<Amount>, part
   );
 }
 
+/**
+ * Sums the clients of each site and endpoint. An outlet is a set of endpoints that regions share,
+ * and `received` has the clients that predict.ts has sent to it.
+ */
 function sumReceived({ outlets }: Scene) {
   const [bySite, byEndpoint] = [new Map<PoolAtPopKey, Amount>(), new Map<string, Amount>()];
   for (const { sites, endpoints, received: amount } of outlets.values()) {
@@ -123,7 +128,7 @@ function sumReceived({ outlets }: Scene) {
  * (`side` 0) or after it (1).
  */
 function createReceiverView({ job, scenes, background }: ReceiversInput, side: 0 | 1) {
-  const { endpoints: index, balance } = scenes[side].planned;
+  const { endpoints: endpointIndex, balance } = scenes[side].planned;
   const { bySite, byEndpoint } = sumReceived(scenes[side]);
   // By site: the relative load that a client causes there.
   const costs = computeSiteCosts(job);
@@ -151,7 +156,8 @@ function createReceiverView({ job, scenes, background }: ReceiversInput, side: 0
   const computeSiteRatio = (site: PoolAtPopKey): number | null => {
     const capacity = capacities.get(site);
     const steeredLoad = (bySite.get(site)?.load ?? 0) * (costs.get(site) ?? 1);
-    // A site without capacity counts as empty unless clients are steered to it.
+    // Background load is left out for a site of capacity 0, so it counts as empty unless clients
+    // are steered to it.
     return computeFullRatio(
       site,
       steeredLoad + (capacity === 0 ? 0 : (background.get(site) ?? 0)),
@@ -161,8 +167,9 @@ function createReceiverView({ job, scenes, background }: ReceiversInput, side: 0
 
   // By endpoint id: its site.
   const endpoints = new Map(
-    index.endpoints.map(({ id, pool, pop }) => [id, toPoolAtPopKey(pool, pop.id)]),
+    endpointIndex.endpoints.map(({ id, pool, pop }) => [id, toPoolAtPopKey(pool, pop.id)]),
   );
+  // By POP id: its sites.
   const pops = Map.groupBy(new Set(endpoints.values()), (site) => splitPoolAtPopKey(site).pop);
   return {
     endpoints,
@@ -184,7 +191,8 @@ function createReceiverView({ job, scenes, background }: ReceiversInput, side: 0
       const site = endpoints.get(id);
       if (site === undefined) return { rate, weight, fullRatio: null };
 
-      const { endpoint } = index.endpoints[index.at.get(id)!]!;
+      const { endpoint } = endpointIndex.endpoints[endpointIndex.at.get(id)!]!;
+      // The configured capacity counts, or else the reported one. 0 means that there is none.
       const capacity = endpoint.capacity || reports.get(id)?.capacity || undefined;
       return {
         rate,

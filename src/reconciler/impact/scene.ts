@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Builds a scene: where the clients of each region go in one version of the steering, once all slow
- * starts are over. It calls the planner of the live server, with the present health and demand. A
- * spread gives the fraction of a region's clients that goes to each site and endpoint. An outlet is
- * one weighted set of endpoints, which many spreads share. As in the planner, a policy has `plans`,
- * made before load or scores move clients, and `rows`, the plans in force after that.
+ * Builds a "scene": where the clients of each region go in one version of the steering, once all
+ * slow starts are over. It calls the planner of the live server, with the present health and load.
+ * A "spread" gives the fraction of a region's clients that goes to each site (a pool at one POP)
+ * and endpoint. An "outlet" is one weighted set of endpoints, which many spreads share. Each policy
+ * has two lists of plans, by region: `plans` are the "calm" ones, made before load or scores move
+ * clients, and `rows` are those in force after that.
  */
 
 import { planStates } from "../../base/layout/plan.ts";
@@ -31,6 +32,7 @@ export interface Outcome {
   readonly spread: Spread;
   /** The spread of the plan before load or scores move any client. */
   readonly calm: Spread;
+  /** The POPs and pools that answer, and how healthy their endpoints are. */
   readonly served: Served;
   /** True if scores such as latencies, and not load alone, make `spread` differ from `calm`. */
   readonly isScored: boolean;
@@ -47,8 +49,8 @@ export interface Scene extends PlanSet {
 }
 
 /**
- * Plans one version in a scratch core. The plans of `earlier` are reused where the change does not
- * affect them.
+ * Plans one version in a scratch core. `learned` has the estimated load of each region. The plans
+ * of `earlier` are reused where the change does not affect them.
  */
 export function planScene(
   job: ImpactJob,
@@ -63,7 +65,7 @@ export function planScene(
   // Load sharing starts from the estimated demand in `learned`, as a restarted server starts from
   // what it had saved. Here that never expires.
   core.earlierBalance = { balance: learned, until: Number.POSITIVE_INFINITY };
-  // Only the plans before balancing are taken over. Load sharing and its moves are computed anew.
+  // Only the calm plans are taken over. The moves by load and scores are computed anew.
   if (earlier !== undefined) {
     core.planned = { ...earlier.planned, balance: null };
     for (const [id, record] of earlier.policies)
@@ -71,7 +73,8 @@ export function planScene(
   }
 
   const endpoints = indexEndpoints(state);
-  // Slow starts count as over.
+  // `settleVerdict` counts a slow start as over. An endpoint without a verdict is new, and counts
+  // as unprobed.
   const settled = endpoints.endpoints.map(({ id }) =>
     settleVerdict(judged.get(id) ?? VERDICT_UNPROBED),
   );
@@ -121,11 +124,15 @@ function createScene({ policies, planned }: PlanSet): Scene {
    * waste memory here. The outcome of an ALL_DOWN plan depends on the policy's `allDown`.
    */
   const sharedOutcomes = new Map<RegionPlan, Outcome>();
-  const createOutcomes = ({ structure, plans }: PolicyRecord, rows: readonly RegionPlan[]) => {
+  const createOutcomes = (
+    { structure, plans }: PolicyRecord,
+    plansInForce: readonly RegionPlan[],
+  ) => {
     const policyOutcomes = new Map<RegionPlan, Outcome>();
     return plans.map((plan, region) => {
-      // A plan that balancing has changed is not cached.
-      if (rows[region] !== plan) return createOutcome(structure, rows[region]!, plan);
+      // A plan that load or scores have changed is not cached.
+      if (plansInForce[region] !== plan)
+        return createOutcome(structure, plansInForce[region]!, plan);
 
       const cache =
         plan.branches === undefined && plan.state !== planStates.ALL_DOWN
@@ -140,11 +147,11 @@ function createScene({ policies, planned }: PlanSet): Scene {
     | undefined;
   const listOutcomes = (policy: string): readonly Outcome[] => {
     const record = policies.get(policy)!;
-    const rows = listRowsInForce(policies, record);
+    const plansInForce = listRowsInForce(policies, record);
     // Consecutive policies with the same inputs get the same list.
-    const inputs = [rows, record.plans, record.structure.policy.allDown];
+    const inputs = [plansInForce, record.plans, record.structure.policy.allDown];
     if (!last?.inputs.every((input, i) => input === inputs[i]))
-      last = { inputs, outcomes: createOutcomes(record, rows) };
+      last = { inputs, outcomes: createOutcomes(record, plansInForce) };
     return last.outcomes;
   };
   return { policies, planned, outlets, listOutcomes };

@@ -61,6 +61,7 @@ export interface Spread {
   readonly isByFamily: boolean;
 }
 
+/** The spread of clients that get no endpoint. */
 export const NOWHERE: Spread = { outlets: [], sites: new Map(), isByFamily: false };
 
 export function addAmount(
@@ -75,6 +76,7 @@ export function addAmount(
 
 /** Returns `findSpread`, and the map in which it collects all outlets that it creates. */
 export function createSpreads(planned: PlannedWith) {
+  // `index.at` gives the position of an endpoint id in `index.endpoints`.
   const { endpoints: index } = planned;
   const weightsOf = createPlanWeights({ planned }, ({ id }) => id);
   const outlets = new Map<string, Outlet>();
@@ -90,7 +92,8 @@ export function createSpreads(planned: PlannedWith) {
     return { endpoints, sites, received: { rate: 0, weight: 0, load: 0 } };
   };
 
-  // Returns a key that is equal for plans with the same groups, families and parts.
+  // Returns a key that is equal for plans that answer alike. Each entry of a plan names a group of
+  // endpoints, the address families that it serves (as bits), and its part of the clients.
   const describeEntries = remembered(({ entries }: RegionPlan) =>
     entries.map(({ group, families, part }) => `${group}.${families}.${part}`).join(),
   );

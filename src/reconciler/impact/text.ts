@@ -8,6 +8,10 @@ import { type Cell, cell, paint, tableText } from "../../runtime/terminal/table.
 import type { Impact } from "../../state/documents/documents.ts";
 
 type Move = Impact["moves"][number];
+/**
+ * The queries and load of one POP or endpoint, before and after the change. `fullRatio` is load
+ * divided by capacity, and null is unknown.
+ */
 type Sides = Pick<Impact["pops"][number], "before" | "after">;
 
 /** The limits of the tables. `--json` shows more. */
@@ -21,7 +25,7 @@ const percent = (part: number): string => `${Math.round(100 * part)} %`;
 const rateText = (rate: number | null): string => (rate === null ? "-" : String(rate));
 const regionsText = (count: number): string => `${count} region${count === 1 ? "" : "s"}`;
 
-/** Returns "" if nothing moves and no POP gets fuller. */
+/** Returns "" if the change affects no region, POP or endpoint. */
 export function formatImpact(impact: Impact, colour: boolean): string {
   const { moves, pops, endpoints } = impact;
   if (moves.length + pops.length + endpoints.length === 0) return "";
@@ -44,6 +48,7 @@ export function formatImpact(impact: Impact, colour: boolean): string {
   return parts.filter((part) => part !== "").join("\n");
 }
 
+/** Whether the change leaves a POP or endpoint at or above its capacity, and fuller than before. */
 const isOverflowing = ({ before, after }: Sides): boolean =>
   (after.fullRatio ?? 0) >= 1 && after.fullRatio! > (before.fullRatio ?? 0);
 
@@ -62,6 +67,8 @@ function formatMovesTable({ moves, moreMoves }: Impact, colour: boolean): string
   if (moves.length === 0) return "";
 
   const rows = moves.slice(0, ROWS_SHOWN).map((move) => {
+    // `left` is null unless the service gets worse, and `family` is null if that concerns IPv4 and
+    // IPv6 alike. `regions` are the largest of `count` regions.
     const { policy, from, to, left, family, regions, count } = move;
     const names = regions
       .slice(0, REGIONS_SHOWN)
