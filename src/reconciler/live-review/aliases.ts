@@ -46,6 +46,8 @@ export function reviewAliasesOfZones(
   changes: ListChanges<Zone>,
   includesZone: (apex: string) => boolean = () => true,
 ): string[] {
+  // `lost` has the targets that lose their zone or their steering. `effects` leaves out those that
+  // have ordinary records in the table.
   const lost = findLostAliasTargets(before, changes, () => sources.services.aliasTargets().keys());
   const effects = lost.effects(readServedNames(sources.memory).recordTypes);
   return reviewAliases(
@@ -56,8 +58,9 @@ export function reviewAliasesOfZones(
 }
 
 /**
- * Warns of CNAME records that point to removed steered names. `owners` are the names that the zones
- * in `put` may have lost. These zones are searched first.
+ * Warns of CNAME records that point to removed steered names. `put` are the new versions of the
+ * changed zones, and `owners` the names that they may have lost. The changed zones are searched
+ * first.
  */
 export function reviewCnames(
   memory: Memory,
@@ -66,6 +69,7 @@ export function reviewCnames(
   owners: readonly string[],
 ): string[] {
   const lost = findLostAliasTargets({ zones }, { removed: [], put }, () => owners);
+  // `ended` has the names that had addresses, and give none afterwards.
   const { ended } = lost.effects(readServedNames(memory).recordTypes);
   if (ended.size === 0) return [];
 

@@ -71,7 +71,10 @@ export function prepareAddressReview(
 export class ResteeredZones {
   readonly #memory: Memory;
   readonly #loop: () => Loop;
-  /** By apex: the serial and the state that its secondaries have. The operator may raise the serial a little later. */
+  /**
+   * By apex: the serial and the desired state that the zone's secondaries still have. They are
+   * kept, because the operator may raise the serial a little later.
+   */
   readonly #secondaryVersions = new Map<
     string,
     { readonly serial: number | null; readonly state: DesiredState }
@@ -87,6 +90,7 @@ export class ResteeredZones {
   /** Notes an edit, before it is served. */
   add({ before, after }: Pick<ConfigEdit, "before" | "after">): void {
     const unraised = new Set(this.#pruneAndListUnraised());
+    // These are the zones whose flattened records differ between the two states.
     for (const apex of listZonesToResend(before, after)) {
       this.#unreported.add(apex);
       // After several edits without a new serial, the secondaries still have the oldest state.
@@ -120,8 +124,8 @@ export class ResteeredZones {
   }
 
   /**
-   * Lists the zones that still have their old serial, and forgets the others. A signed zone raises
-   * its serial by itself.
+   * Lists the zones that still have their old serial, and forgets the others. It also forgets
+   * signed zones, which raise their serial by themselves.
    */
   #pruneAndListUnraised(): string[] {
     if (this.#secondaryVersions.size === 0) return [];

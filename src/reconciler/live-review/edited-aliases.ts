@@ -2,7 +2,7 @@
 /**
  * Reviews the ALIAS and CNAME records of edited zones. A target may be in another zone of the same
  * edit, or its lookup may still be running. So the changes are collected first, and reviewed once
- * all zones are served.
+ * all zones are served. A "harm" is a loss of addresses that clients had before.
  */
 
 import { type AliasEffects, aliasOf } from "../../base/common/alias-id.ts";
@@ -18,6 +18,9 @@ import type { EditReport } from "./report.ts";
 import { reviewServedTargets } from "./targets.ts";
 
 export interface AliasHost extends AliasSources {
+  /**
+   * `zonePart` returns the status of a zone, with the present result of each of its ALIAS records.
+   */
   readonly services: AliasSources["services"] & { zonePart(apex: string): Partial<ZoneStatus> };
 }
 
@@ -28,8 +31,8 @@ export class EditedAliases {
   /** By apex: the new ALIAS targets, and the names that have lost their addresses. */
   readonly #effects = new Map<string, AliasEffects>();
   /**
-   * The names whose target has changed, where their own zone alone cannot show whether this loses
-   * addresses.
+   * By edit: the names that point to a new target, if their own zone alone cannot show whether they
+   * lose addresses by that. `before` is the desired state before the edit.
    */
   readonly #repointed: { apex: string; before: DesiredState; names: readonly Repointed[] }[] = [];
   /** By apex of each edited or new zone: the ALIAS targets that it had before, or that were reviewed already. */
@@ -59,6 +62,7 @@ export class EditedAliases {
     this.#knownTargets.set(apex, targets);
   }
 
+  /** Collects what the review of one zone file has found, for `reportHarms`. */
   addChanges(apex: string, before: DesiredState, { aliases, repointed }: RecordHarms): void {
     if (repointed.length > 0) this.#repointed.push({ apex, before, names: repointed });
     if (aliases.ended.size + aliases.targets.size === 0) return;
@@ -81,6 +85,7 @@ export class EditedAliases {
         report.addHarms(reviewAliases(this.#host, effects), apex);
         const { aliases } = this.#host.services.zonePart(apex);
         report.addHarms(warnOfFailingAliases(effects.targets, aliases), apex);
+        // These targets are reviewed now, so `reportBrokenTargets` skips them.
         for (const target of effects.targets.values()) this.#knownTargets.get(apex)?.push(target);
       }
     } catch (error) {
@@ -107,6 +112,7 @@ export class EditedAliases {
       const newAliases = services
         .zonePart(apex)
         .aliases?.filter(({ target }) => !known.includes(target));
+      // With no earlier warnings (`[]`), all count as new.
       this.#report.addNewWarnings([], findBrokenAliases(zone, newAliases), apex);
     }
   }

@@ -5,8 +5,11 @@
  * a cluster, also those made while it was stopped, and the revision that replaces a server's own
  * files when it joins a cluster. Later revisions were reviewed before they were committed.
  *
- * A review begins before an edit is served, while the table still shows the old state (`configured`, `edited`). It ends
- * when all zones are served (`tick`, or the end of a reload). This file orders these steps, and report.ts keeps the result.
+ * A review begins before an edit is served, while the table still shows the old state
+ * (`configured`, `edited`). It ends when all zones are served (`tick`, or the end of a reload).
+ * This file orders these steps, and report.ts keeps the result. Besides harms, it reports
+ * "findings": warnings of `azimuth check` that the edit has added. "Joining" is the time in which
+ * the cluster's first revision replaces the server's own files.
  */
 
 import type { Fault } from "../../base/common/faults.ts";
@@ -55,10 +58,14 @@ export interface EditReview {
   configured(loaded: LastGood, state: DesiredState, faults: readonly Fault[]): void;
   /** Reviews a changed zone file that is compiled, but not served yet. */
   edited(zone: EditedZone): void;
+  /**
+   * Ends the open reviews once all zones are served, and drops a report that no reload has fetched
+   * in time.
+   */
   tick(): void;
   /**
-   * Call it when a reload begins. The reload gets the harms and new findings that no reload has
-   * reported until then.
+   * Call it when a reload begins, and the returned function when it ends. That gives the harms and
+   * new findings that no reload has reported yet.
    */
   beginReport(): FinishReport;
   /** The harms of replacing the server's own files by those of its cluster. */
@@ -97,6 +104,7 @@ class EditReviewer {
   readonly #reader: () => StoreReader;
   readonly #storedZones: ZoneRows;
   readonly #aliases: EditedAliases;
+  /** The zones whose secondaries need a new serial to get an edit of steering. */
   readonly resteered: ResteeredZones;
   readonly #signing: ReturnType<typeof createSigningReview>;
 
@@ -110,7 +118,10 @@ class EditReviewer {
   #isJoining = false;
   /** Resolves when all reviews that have begun are in the report. */
   #pending: Promise<unknown> = Promise.resolve();
-  /** The second step of the review of addresses. */
+  /**
+   * The second step of the review of addresses, which runs once the edit is served. Null if none is
+   * open.
+   */
   #findAddressHarms: (() => readonly string[]) | null = null;
   /** The steering before the first edit that no reload has reported. */
   #formerSteering: Steering | null = null;
@@ -158,6 +169,8 @@ class EditReviewer {
       const before = previous
         ? core.desired
         : readStateBeforeStart(this.#host, core.desired, loaded, state);
+      // At a start, null means that there is nothing to review, or that large zone folders make it
+      // too slow.
       if (before === null) return;
 
       // Warns if the files are an export that lacks later changes through the API.
@@ -168,7 +181,8 @@ class EditReviewer {
       const changes = diffZones(before, state);
       if (isOwnFiles) this.#signing.configured(before, state, changes);
 
-      // A zone folder can bring other zones although the text of the configuration is the same.
+      // The review ends here if nothing has changed. The digest of the text does not show that
+      // alone, because a zone folder can bring other zones.
       const hasSameZones =
         changes.removed.length === 0 && before.zones.length === state.zones.length;
       if (previous?.digest === loaded.digest && hasSameZones) return;
@@ -176,6 +190,8 @@ class EditReviewer {
       // The review of an earlier edit ends here, before this one changes the table.
       this.#finishAddresses();
       this.#isJoining = !isOwnFiles;
+      // The steering is compared only when a reload takes the report, so its former state is kept
+      // until then.
       if (previous && isOwnFiles && !isSameSteering(before, state)) {
         this.#formerSteering ??= snapshotSteering(core);
         this.report.postponeExpiry();
@@ -187,8 +203,9 @@ class EditReviewer {
   }
 
   /**
-   * Tracks a later revision of the cluster. `apply` has already reviewed it and warned of stale
-   * secondaries, but these are listed as a trouble until the serial rises.
+   * Tracks a later revision of the cluster. `azimuth apply` has already reviewed it and warned of
+   * stale secondaries, so they count as reported. `listStaleZones` still names them until the
+   * serial rises.
    */
   #trackRevision(before: DesiredState, after: DesiredState): void {
     try {
@@ -199,6 +216,10 @@ class EditReviewer {
     }
   }
 
+  /**
+   * Reports the harms that the two states show at once, and prepares the reviews that need the new
+   * table.
+   */
   #compareStates(edit: ConfigEdit): void {
     const { before, after, changes } = edit;
     const { report } = this;
@@ -225,9 +246,9 @@ class EditReviewer {
         this.#aliases.noteNewZone(apex);
       }
 
-      // A zone can have settings from the API (a row in the store) that the files now override. If
-      // the row is unsettled (still to be rewritten in the store), they are logged when it is
-      // written, so here they are only added to the report.
+      // The files may override settings that a zone has got from the API. If the store still has to
+      // be rewritten for that (`unsettled`), they are logged then, so here they are only added to
+      // the report. Otherwise they are harms if the files take over a zone of the API.
       if (this.#storedZones.unsettled.has(apex))
         for (const line of this.#storedZones.overriddenOf(apex)) report.addLine(line);
       else if (!isFromApi && formerZone?.isFromApi)
@@ -235,6 +256,10 @@ class EditReviewer {
     }
   }
 
+  /**
+   * Compares the served version of a zone with the newly built one. The comparison runs in slices,
+   * and its result joins the report later.
+   */
   reviewZoneFile({ before: { views, header, policies }, built, faults }: EditedZone): void {
     // In a cluster, only the first revision is reviewed here.
     if (this.#hasRevision() && !this.#isJoining) return;
@@ -250,19 +275,23 @@ class EditReviewer {
     const children = createChildZoneView(views, getRoot, next.apex, digest);
     this.#snapshot ??= takeSnapshot(this.#loop(), this.#loop().core.desired);
     const { state: before, zones: served } = this.#snapshot;
+    // What the review needs from around the zone: its present records, its child zones, and the
+    // other zones as they were before the edits.
     const neighbours = { inTable: listTypesInTable, children, isZone: this.#isZone, served };
     const work = finishInSlices(reviewBuilt(views, header, policies, next, neighbours));
     const reviewed = work.catch((error) => void this.report.logFailure(error));
 
     // The results are reported in the order of the edits, because an edit may repair the harms of
     // earlier ones.
-    const findings = this.#isJoining ? null : faults;
+    const faultsToCompare = this.#isJoining ? null : faults;
     this.#pending = this.#pending.then(async () => {
       // The lines reported so far for this zone belong to earlier edits, which this one may repair.
       this.report.markAsEarlier(apex);
-      if (findings !== null) this.report.addNewWarnings(findings.before, findings.after, apex);
+      if (faultsToCompare !== null)
+        this.report.addNewWarnings(faultsToCompare.before, faultsToCompare.after, apex);
 
       const recordHarms = await reviewed;
+      // Undefined means that the review has failed.
       if (recordHarms === undefined) return;
       this.report.addHarms(recordHarms.harms, apex);
       this.#aliases.addChanges(apex, before, recordHarms);
@@ -321,7 +350,8 @@ class EditReviewer {
   }
 
   #finishSigning(): void {
-    // No other code makes these findings, so they are logged here.
+    // Reports the new DNSSEC warnings of the edited zones. No other code finds them, so they are
+    // logged here.
     const finished = this.#signing.take().then(
       ({ before, after }) =>
         logFaults(this.#host.log, "signing", this.report.addNewWarnings(before, after)),
@@ -330,6 +360,7 @@ class EditReviewer {
     this.#pending = this.#pending.then(() => finished);
   }
 
+  /** Reports the warnings and harms of the added zones, which are compiled by now. */
   #finishNewZones(): void {
     if (this.#newZones.length === 0) return;
     for (const apex of this.#newZones) {

@@ -69,6 +69,7 @@ export class EditReport {
       this.logHarm(harm);
       this.addLine(harm, apex);
     }
+    // In a cluster only the first revision is reviewed here, so all harms are those of joining.
     if (this.#isInCluster())
       this.#joiningHarms = [...this.#joiningHarms, ...harms].slice(0, LINES_MAX);
   }
@@ -89,6 +90,7 @@ export class EditReport {
   markAsEarlier(apex: string): void {
     for (const [line, zone] of this.#lines) {
       if (zone !== apex) continue;
+      // The line is added again without its apex, so it is marked only once.
       this.#lines.delete(line);
       this.addLine(`after an earlier edit: ${line}`);
     }

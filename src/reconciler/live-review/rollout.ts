@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Warns if a change by API sets records or steered names that the revision being rolled out (the
- * staged revision) will not serve. That revision was reviewed before the change was made, so its
- * own review could not name them.
+ * Warns if a change by API sets records or steered names that the next revision of the cluster will
+ * not serve. Each such case is a "loss". That revision is "staged": it is being rolled out, and is
+ * not in force yet. It was reviewed before the change was made, so its own review could not name
+ * these losses.
  */
 
 import { join } from "node:path";
@@ -62,9 +63,9 @@ export interface RolloutReview {
    */
   stage(files: DesiredState | null, steering: DesiredState | null): void;
   /**
-   * Returns one warning for each cause of a loss. `changed` is called only during a rollout.
-   * `isMade` means that the change is already in the store. Only then can the result warn that the
-   * staged zone will fail to compile with it.
+   * Returns one warning for each cause of a loss. `changed` lists the types that the change
+   * touches, and is called only during a rollout. `isMade` means that the change is already in the
+   * store. Only then can the result warn that the staged zone will fail to compile with it.
    */
   losses(apex: string, changed: () => readonly ChangedType[], isMade: boolean): Promise<string[]>;
   /**
@@ -79,16 +80,22 @@ interface Rollout {
   readonly files: DesiredState;
   /** `files`, plus the steering changes made through the API. */
   steering: DesiredState;
-  /** The zone as it will be with these files. The result is cached, and wrapped so that undefined is cached too. */
+  /**
+   * Returns the zone as it will be with these files, or undefined if they remove it. The result is
+   * wrapped so that undefined is cached too.
+   */
   readonly findStaged: (zone: Zone) => { readonly zone: Zone | undefined };
-  /** By apex: the last comparison, and the version of the store up to which it holds. */
+  /**
+   * By apex: the last result of `compareWithStaged`, and the version of the store up to which it
+   * holds.
+   */
   readonly compared: Map<string, { readonly result: Promise<StagedZone>; version: number }>;
 }
 
 const LINES_MAX = 10;
 /** After this many changed rows, a zone is compared again whatever they are. */
 const CHANGED_ROWS_MAX = 1000;
-/** These decide whether other names and types are valid. */
+/** The record types that decide whether other names and types are valid. */
 const STRUCTURAL_TYPES: readonly number[] = [Type.NS, Type.DS, Type.DNAME, Type.ALIAS];
 
 const describeFailure = (error: unknown): string =>
@@ -137,12 +144,13 @@ async function findHiddenNames(host: Host, rollout: Rollout, apex: string): Prom
   // The parent is not in the revision's files, so they add nothing to it.
   if (!findZoneByApex(rollout.files, stagedParent.apex)) return null;
 
-  // If a zone of the API lies between the two, it hides the names already.
+  // If a zone of the API lies between the parent and the new zone, it hides the names already.
   const parentInForce = findZoneByApex(desired, stagedParent.apex);
   const nearest = findEnclosingZone(desired, apex);
   if (nearest?.isFromApi && nearest.apex.length > stagedParent.apex.length) return null;
 
-  // A delegation between them hides the names too.
+  // So does a delegation between them or at `apex`, whether it is served or added. `added` has, by
+  // owner, the types that the staged file adds.
   const { added } = await compareWithStaged(host, rollout, [parentInForce, stagedParent], []);
   const { recordTypes } = readServedNames(host.memory);
   for (let name = apex; name !== stagedParent.apex; name = parentOf(name)) {
@@ -151,6 +159,8 @@ async function findHiddenNames(host: Host, rollout: Rollout, apex: string): Prom
   }
 
   const isInNewZone = (name: string): boolean => name === apex || name.endsWith(`.${apex}`);
+  // The names in the new zone that the revision steers and that are not steered now, with their
+  // types.
   const newlySteered = [apex, ...listOwnersBelow(stagedParent.steered, apex)]
     .filter((owner) => listSteeredTypesAt(parentInForce, owner).length === 0)
     .map((owner) => [owner, listSteeredTypesAt(stagedParent, owner)] as const);
@@ -173,12 +183,14 @@ async function findLosses(
 ): Promise<string[]> {
   const { desired } = host.loop.core;
   const zone = findZoneByApex(desired, apex);
-  // The member zones of a catalog are not part of any revision.
+  // Only zones of the API and of the files are concerned. The member zones of a catalog are not
+  // part of any revision.
   const isConcerned =
     zone?.isFromApi || findZoneByApex(host.configuration.state.loaded.state, apex);
   if (zone === undefined || !isConcerned || changed.length === 0) return [];
 
-  // The revision may remove the whole zone, or replace all its records.
+  // First come the losses of the whole zone: the revision removes it, takes its records from other
+  // servers, fails with it, or has a signed file for it.
   const staged = rollout.findStaged(zone).zone;
   const additions = changed.filter(({ change }) => change !== "delete");
   // Deletions lose nothing here, so there is a line only if the change adds something.
@@ -198,7 +210,7 @@ async function findLosses(
   if (added.get(apex)?.includes(Type.RRSIG))
     return [lostToRolloutText(`has a signed file for ${apex}`)];
 
-  // Otherwise it may still hide single names.
+  // Otherwise the revision may still hide single names.
   const isNewZone = (name: string): boolean =>
     findZoneByApex(rollout.files, name) !== undefined &&
     findZoneByApex(desired, name) === undefined &&
@@ -242,8 +254,9 @@ function findCauseOfLoss(
 }
 
 /**
- * Finds the records that the staged file adds to a zone. A comparison reads the whole zone in a
- * thread. Most changes cannot alter its result, so they reuse the last one.
+ * Returns the types that the staged file adds to a zone, by owner, and the error if it does not
+ * compile. `changed` is the change under review. A comparison reads the whole zone in a thread.
+ * Most changes cannot alter its result, so they reuse the last one.
  */
 async function compareWithStaged(
   host: Host,
@@ -252,6 +265,7 @@ async function compareWithStaged(
   changed: readonly ChangedType[],
 ): Promise<StagedZone> {
   const { apex, file, aliases, steered, strict } = next;
+  // The staged file is the served one, with the same steered names and the same `strict`.
   const staysTheSame = (): boolean =>
     digestOfStaged(findZoneByApex(files, apex)!) === host.loop.rows.served(apex)?.file &&
     zone !== undefined &&
@@ -259,26 +273,26 @@ async function compareWithStaged(
     zone.strict === strict;
   if (!hasOwnFile(next) || staysTheSame()) return { added: new Map() };
 
-  const earlier = compared.get(apex);
-  const last = earlier && (await earlier.result);
+  const cached = compared.get(apex);
+  const cachedResult = cached && (await cached.result);
   const { reader } = host.store;
   const { version } = reader.head();
   // The last result is reused if it has no error, the zone is not strict, and no change since then
   // has touched a structural type or an owner that the file adds.
-  if (last && !last.error && !strict) {
+  if (cachedResult && !cachedResult.error && !strict) {
     const altersResult = ({ owner, type }: NamedType): boolean =>
-      STRUCTURAL_TYPES.includes(type) || last.added.has(owner);
+      STRUCTURAL_TYPES.includes(type) || cachedResult.added.has(owner);
     const isOutdated =
-      changed.some(altersResult) || hasStoredChange(reader, apex, earlier.version, altersResult);
+      changed.some(altersResult) || hasStoredChange(reader, apex, cached.version, altersResult);
     if (!isOutdated) {
-      earlier.version = version;
-      return last;
+      cached.version = version;
+      return cachedResult;
     }
   }
 
   // Changes that have waited for the same comparison share the next one. If another caller has put
   // a new comparison into `compared` during the `await` above, this one starts none.
-  if (compared.get(apex) === earlier || !compared.has(apex)) {
+  if (compared.get(apex) === cached || !compared.has(apex)) {
     const folder = join(host.stateFolder, STAGED_FOLDER);
     const bounds = { ...createRevisionBounds(host.configuration.state.loaded), folder };
     const job = { apex, file, aliases, steered, strict, bounds };
