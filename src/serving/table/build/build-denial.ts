@@ -74,6 +74,7 @@ export const NO_DENIAL: BuiltDenial = {
 
 /** The owners of the chain. The key of `owners[i]` is `keys[keyAt[i], keyAt[i + 1])`. */
 interface Chain {
+  /** Owner numbers of the ZoneIndex. */
   readonly owners: readonly number[];
   readonly keys: Uint8Array;
   readonly keyAt: Uint32Array;
@@ -111,9 +112,11 @@ export function buildChain(
 
   const segments: BuiltSegment[] = [];
   const order = sortKeys(keys, keyAt);
-  const begins = (i: number) => beginsSegment(keys, keyAt[order[i]!]!, keySizeAt(keyAt, order[i]!));
-  for (const { from, to } of splitKeysIntoSegments(order.length, begins)) {
+  const beginsSegmentAt = (i: number) =>
+    beginsSegment(keys, keyAt[order[i]!]!, keySizeAt(keyAt, order[i]!));
+  for (const { from, to } of splitKeysIntoSegments(order.length, beginsSegmentAt)) {
     const built = putSegment(job, order.subarray(from, to), digest);
+    // A result with a field `key` is a fault.
     if ("key" in built) return built;
     segments.push(built);
   }
@@ -135,6 +138,7 @@ export function splitKeysIntoSegments(
   begins: (i: number) => boolean,
 ): { from: number; to: number }[] {
   const segments: { from: number; to: number }[] = [];
+  // The first key always starts a segment. Each segment runs up to the next key that `begins`.
   for (let from = 0, to = 1; from < count; from = to, to += 1) {
     while (to < count && !begins(to)) to += 1;
     segments.push({ from, to });
@@ -153,14 +157,16 @@ export function beginsSegment(keys: Uint8Array, at: number, size: number): boole
   return (mixHash(hash) & (DENIAL_ENTRIES_MEAN - 1)) === 0;
 }
 
-/** The offset of each label of a name, which has at most 127. */
+/** Scratch of `putNsecKey`: the offset of each label of a name, which has at most 127. */
 const labelAt = new Uint16Array(128);
+/** The key that `putNsecKey` or `putNsec3Key` has written last. */
 const keyBuffer = new Uint8Array(DENIAL_KEY_SIZE_MAX);
 
 /** Collects the owners that have a record of the chain, with their keys, not yet sorted. */
 function gatherChain(zone: ZoneValue, index: ZoneIndex, form: DenialForm): Chain {
   const owners: number[] = [];
   const keyAt: number[] = [0];
+  // 24 octets for each key is only an estimate: the writer grows.
   const w = createWriter(index.ownerCount * 24);
   for (let owner = 0; owner < index.ownerCount; owner += 1) {
     const size =
@@ -180,6 +186,7 @@ function gatherChain(zone: ZoneValue, index: ZoneIndex, form: DenialForm): Chain
 function putNsecKey(zone: ZoneValue, index: ZoneIndex, owner: number): number {
   if (findRRset(zone, index, owner, Type.NSEC) < 0) return -1;
   const start = index.ownerAt[owner]!;
+  // The key is made of the labels in front of the apex.
   const end = start + index.ownerSize[owner]! - zone.apex.length;
 
   let labels = 0;
@@ -191,8 +198,8 @@ function putNsecKey(zone: ZoneValue, index: ZoneIndex, owner: number): number {
 }
 
 /**
- * Like `putNsecKey`, for an NSEC3 of the chain. Its owner is one label of 32 characters below the
- * apex.
+ * Like `putNsecKey`, for an NSEC3 of the chain. The owner of an NSEC3 is one label of 32 characters
+ * below the apex, and its key is the hash that this label encodes.
  */
 function putNsec3Key(zone: ZoneValue, index: ZoneIndex, owner: number, form: DenialForm): number {
   // 32 characters and the label's length octet.
@@ -204,7 +211,7 @@ function putNsec3Key(zone: ZoneValue, index: ZoneIndex, owner: number, form: Den
   return hash.length;
 }
 
-/** The indices of an owner's NSEC3 records that belong to the chain. */
+/** The indices of an owner's NSEC3 records that have the iterations and the salt of `form`. */
 function listChainRecords(
   zone: ZoneValue,
   index: ZoneIndex,
@@ -218,9 +225,12 @@ function listChainRecords(
   );
 }
 
+/** What all segments of one chain are written from. */
 interface Job {
+  /** The zone, with the scratch memory for writing its RRsets. */
   readonly source: RRsetSource;
   readonly index: ZoneIndex;
+  /** NSEC or NSEC3, and the hash parameters of NSEC3. */
   readonly form: DenialForm;
   readonly chain: Chain;
 }
@@ -238,7 +248,11 @@ function putSegment(job: Job, entries: Uint32Array, digest: Digest): BuiltSegmen
   return fault ?? built;
 }
 
-/** A segment of ascending keys. `putData` appends the NSEC3 of key `i`, whose DenialEntry is at `entry`. */
+/**
+ * Writes a segment of ascending keys: a list of fixed-size entries (DenialEntry), and behind it
+ * each key with its data. `putData` appends the NSEC3 of key `i`, whose entry is at offset `entry`.
+ * An NSEC chain has no data.
+ */
 export function writeDenial(
   keys: readonly Uint8Array[],
   digest: Digest,

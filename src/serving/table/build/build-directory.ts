@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Builds the inner segments of the table's tree: the directory (its root), the index shards (hash
- * tables of zones) and the zone headers. They refer to other segments by their position in the
- * arena. So the control thread builds them, after their children have been placed. They are small
- * enough for that.
+ * tables of zones) and the zone headers. They refer to other segments by "absolute refs", which are
+ * offsets in the table's memory (the arena). So the control thread builds them, after their
+ * children have been placed. They are small enough for that.
  *
  * Invariants
  *   I1  A digest covers the children's digests and not their refs (layout/table.ts T1), so two
@@ -87,8 +87,12 @@ export interface ZoneHeaderInput {
    * without data.
    */
   readonly negativeSoa: Uint8Array;
+  /** The SOA has signatures. */
   readonly signed: boolean;
-  /** Some RRset has hints (layout/table.ts T6). */
+  /**
+   * Some SVCB or HTTPS RRset has address hints that are filled in for each answer (layout/table.ts
+   * T6).
+   */
   readonly hinted: boolean;
   /**
    * ZONE_FLAG_NSEC, ZONE_FLAG_NSEC3 or 0. The refs and digests of the denial segments follow, in
@@ -100,7 +104,10 @@ export interface ZoneHeaderInput {
   readonly nsec3: Nsec3Form;
   /** Indices into Steering.policies, in the zone's own order. */
   readonly policies: readonly number[];
-  /** From `encodeAccess`; missing or empty for a public zone. */
+  /**
+   * Which clients may query a private zone, from `encodeAccess`; missing or empty for a public
+   * zone.
+   */
   readonly access?: Uint8Array;
   /**
    * Set if Azimuth has signed the zone: the header of the unsigned zone (its "source"), and what it
@@ -112,8 +119,8 @@ export interface ZoneHeaderInput {
 /** Builds a Zone segment. */
 export function buildZoneHeader(input: ZoneHeaderInput, digest: Digest): BuiltSegment {
   const { access = PUBLIC_ACCESS } = input;
-  const room = 512 + input.shardRefs.length * 4 + input.negativeSoa.length + access.length;
-  const w = writerOver(scratchOctets(room));
+  const estimatedSize = 512 + input.shardRefs.length * 4 + input.negativeSoa.length + access.length;
+  const w = writerOver(scratchOctets(estimatedSize));
   const start = beginSegment(w, SEGMENT_KIND_ZONE, layout.ZONE_SIZE);
   const head = start + layout.SEGMENT_SIZE;
   put32(w, head + layout.ZONE_SERIAL, input.serial);
@@ -122,7 +129,8 @@ export function buildZoneHeader(input: ZoneHeaderInput, digest: Digest): BuiltSe
   put16(w, head + layout.ZONE_TALLY, input.tally);
 
   const { signedFrom } = input;
-  const sourceRuns = signedFrom === undefined ? [] : [putSigning(w, signedFrom)];
+  // The position of the ref to the unsigned zone's header, if there is one.
+  const sourceRefRuns = signedFrom === undefined ? [] : [putSigning(w, signedFrom)];
   const shards = putWords(w, input.shardRefs);
   put32(w, head + layout.ZONE_SHARDS, shards);
   put32(w, head + layout.ZONE_POLICY_COUNT, input.policies.length);
@@ -135,25 +143,29 @@ export function buildZoneHeader(input: ZoneHeaderInput, digest: Digest): BuiltSe
   put32(w, head + layout.ZONE_APEX, putOctets(w, input.apex));
   align(w, 4);
   putOctets(w, access);
-  const privacy = access.length === 0 ? 0 : ZONE_FLAG_PRIVATE;
+  const privateFlag = access.length === 0 ? 0 : ZONE_FLAG_PRIVATE;
 
   // The digest leaves out these words, which differ from process to process (I1). A run is `count`
   // words, the first at `at`, `step` octets apart.
   const masked: WordRun[] = [
     { at: shards, count: input.shardRefs.length, step: 4 },
     ZONE_TALLY_RUN,
-    ...sourceRuns,
+    ...sourceRefRuns,
   ];
   if (input.denialRefs.length > 0) masked.push(putDenial(w, head, input));
   // A zone without a SOA has no data, and is marked as expired.
   if (input.negativeSoa.length > 0) {
-    const signed = input.signed ? ZONE_FLAG_SIGNED : 0;
-    const hinted = input.hinted ? ZONE_FLAG_HINTS : 0;
-    const source = signedFrom === undefined ? 0 : ZONE_FLAG_SOURCE;
-    put16(w, head + layout.ZONE_FLAGS, signed | hinted | source | privacy | input.denialFlag);
+    const signedFlag = input.signed ? ZONE_FLAG_SIGNED : 0;
+    const hintsFlag = input.hinted ? ZONE_FLAG_HINTS : 0;
+    const sourceFlag = signedFrom === undefined ? 0 : ZONE_FLAG_SOURCE;
+    put16(
+      w,
+      head + layout.ZONE_FLAGS,
+      signedFlag | hintsFlag | sourceFlag | privateFlag | input.denialFlag,
+    );
     put32(w, head + layout.ZONE_NEGATIVE_SOA, putOctets(w, input.negativeSoa));
   } else {
-    put16(w, head + layout.ZONE_FLAGS, ZONE_FLAG_EXPIRED | privacy);
+    put16(w, head + layout.ZONE_FLAGS, ZONE_FLAG_EXPIRED | privateFlag);
   }
   endSegment(w, start);
 
@@ -162,24 +174,28 @@ export function buildZoneHeader(input: ZoneHeaderInput, digest: Digest): BuiltSe
   return sealInner(w, masked, joinDigests(children), digest);
 }
 
-/** Recomputes the digest of a header that was changed in place, as `buildZoneHeader` would. */
+/**
+ * Recomputes the digest of a header that was changed in place, as `buildZoneHeader` would. `zone`
+ * is the offset of the header in `views`.
+ */
 export function resealZoneHeader(views: TableViews, zone: number, digest: Digest): void {
   const { u8, u32 } = views;
   const size = segmentLength(views, zone);
   // The words of the header that hold refs of its children, as indices into `u32`.
-  const refs: number[] = [];
+  const refWords: number[] = [];
   forEachChild(views, zone, (word) => {
-    // Words outside this segment belong to the header of its source.
-    if (word * 4 >= zone && word * 4 < zone + size) refs.push(word);
+    // `forEachChild` also visits the children of the unsigned zone. Their refs are in that zone's
+    // own header, outside this segment.
+    if (word * 4 >= zone && word * 4 < zone + size) refWords.push(word);
   });
 
-  // The input of the digest: the header with its own digest, its tally and its refs zeroed,
-  // followed by the digest of each child.
-  const input = scratchOctets(size + refs.length * DIGEST_SIZE);
+  // The input of the digest: the header with its own digest, its statistics counter (the "tally")
+  // and its refs zeroed, followed by the digest of each child.
+  const input = scratchOctets(size + refWords.length * DIGEST_SIZE);
   input.set(u8.subarray(zone, zone + size));
   input.fill(0, layout.SEGMENT_DIGEST, layout.SEGMENT_DIGEST + DIGEST_SIZE);
   input.fill(0, ZONE_TALLY_RUN.at, ZONE_TALLY_RUN.at + ZONE_TALLY_RUN.step);
-  refs.forEach((word, i) => {
+  refWords.forEach((word, i) => {
     input.fill(0, word * 4 - zone, word * 4 - zone + 4);
     const from = u32[word]! + layout.SEGMENT_DIGEST;
     for (let k = 0; k < DIGEST_SIZE; k += 1) input[size + i * DIGEST_SIZE + k] = u8[from + k]!;
@@ -189,7 +205,10 @@ export function resealZoneHeader(views: TableViews, zone: number, digest: Digest
   for (let k = 0; k < DIGEST_SIZE; k += 1) u8[zone + layout.SEGMENT_DIGEST + k] = value[k]!;
 }
 
-/** Writes the Signing part of a header. Returns the position of its absolute ref. */
+/**
+ * Writes the Signing part of a header: the ref of the unsigned zone, and what it was signed with.
+ * Returns the position of that ref, which the digest must leave out.
+ */
 function putSigning(w: Writer, signedFrom: NonNullable<ZoneHeaderInput["signedFrom"]>): WordRun {
   const facts = encodeFacts(signedFrom.facts);
   const signing = skip(w, layout.SIGNING_SIZE);
@@ -219,22 +238,28 @@ export interface IndexZones {
   readonly headers: number[];
 }
 
-/** Builds an IndexShard of zones in `views`; null if their hashes collide beyond PROBE_MAX. */
+/**
+ * Builds an IndexShard of zones in `views`. Returns null if so many hashes collide that a search
+ * would read more than PROBE_MAX slots.
+ */
 export function buildIndexShard(
   views: TableViews,
   { hashes, headers }: IndexZones,
   digest: Digest,
 ): BuiltSegment | null {
   const count = headers.length;
+  // `mixHash` spreads the bits of a hash. The mixed hash chooses the slot, but the slot stores the
+  // unmixed one. `order` lists the zones by mixed hash, and `sortedHashes` has their mixed hashes
+  // in that order.
   const mixed = new Uint32Array(hashes.map(mixHash));
-  const { order, mixed: inOrder } = sortByHash(mixed, count);
+  const { order, mixed: sortedHashes } = sortByHash(mixed, count);
   // Equal hashes are ordered by apex, so that the result does not depend on the order of input.
-  if (inOrder.some((hash, i) => hash === inOrder[i + 1])) {
+  if (sortedHashes.some((hash, i) => hash === sortedHashes[i + 1])) {
     const apexOf = (i: number): Uint8Array => apexAt(views, headers[i]!);
     order.sort((a, b) => mixed[a]! - mixed[b]! || compareApexes(apexOf(a), apexOf(b)));
   }
 
-  const placement = placeEntries(inOrder, 0, count);
+  const placement = placeEntries(sortedHashes, 0, count);
   if (placement === null) return null;
   const { slotCount, probeMax, entries } = placement;
 
@@ -246,21 +271,21 @@ export function buildIndexShard(
   const slots = skip(w, slotCount * layout.SLOT_SIZE);
 
   // The digests of the zone headers, in the order of their slots.
-  const children = new Uint32Array((count * DIGEST_SIZE) / 4);
+  const childDigests = new Uint32Array((count * DIGEST_SIZE) / 4);
   for (let slot = 0, word = 0; slot < slotCount; slot += 1) {
-    // An entry is an index into `inOrder`, or negative for a free slot.
+    // An entry is an index into `order`, or negative for a free slot.
     if (entries[slot]! < 0) continue;
     const zone = order[entries[slot]!]!;
     const slotAt = slots + slot * layout.SLOT_SIZE;
     put32(w, slotAt + layout.SLOT_HASH, hashes[zone]!);
     put32(w, slotAt + layout.SLOT_TARGET, headers[zone]!);
     const from = (headers[zone]! + layout.SEGMENT_DIGEST) >> 2;
-    for (let i = 0; i < DIGEST_SIZE / 4; i += 1) children[word++] = views.u32[from + i]!;
+    for (let i = 0; i < DIGEST_SIZE / 4; i += 1) childDigests[word++] = views.u32[from + i]!;
   }
   endSegment(w, start);
 
   const masked = [{ at: slots + layout.SLOT_TARGET, count: slotCount, step: layout.SLOT_SIZE }];
-  return sealInner(w, masked, new Uint8Array(children.buffer), digest);
+  return sealInner(w, masked, new Uint8Array(childDigests.buffer), digest);
 }
 
 /** Entries with an equal hash are ordered by their octets. */
@@ -274,7 +299,7 @@ function compareApexes(a: Uint8Array, b: Uint8Array): number {
 export interface DirectoryInput {
   readonly revision: number;
   readonly zoneCount: number;
-  /** Bit n of word n >> 5: some apex has n labels. */
+  /** Four words with one bit for each number of labels. Bit n is set if some apex has n labels. */
   readonly apexDepths: ArrayLike<number>;
   /** There are 2^indexBits index shards. */
   readonly indexBits: number;
@@ -282,7 +307,10 @@ export interface DirectoryInput {
   /** Sorted by id. */
   readonly maps: readonly PlacedSegment[];
   readonly steering: PlacedSegment | null;
-  /** First plan row of each policy, in the order of Steering.policies. */
+  /**
+   * For each policy, in the order of Steering.policies: where its plans are in plan memory
+   * (`planRows` of layout/table.ts).
+   */
   readonly planRows: ArrayLike<number>;
 }
 
@@ -339,8 +367,8 @@ export function buildDirectory(input: DirectoryInput, digest: Digest): BuiltSegm
 }
 
 /**
- * Finishes an inner segment: computes its digest without the `masked` words, and stores it in the
- * segment.
+ * Finishes an inner segment: computes its digest, and stores it in the segment. The `masked` words
+ * count as zeros, and `children`, the joined digests of its children, are appended.
  */
 function sealInner(
   w: Writer,

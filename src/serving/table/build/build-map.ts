@@ -1,14 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Builds the Map segment from a folded geographic map. The segment maps a client address to its
- * region, with one index lookup and a short binary search.
+ * Builds the Map segment from a "folded" geographic map: one whose databases and rules are merged
+ * into a single sorted list of networks. The segment maps a client address to its region, with one
+ * index lookup and a short binary search.
  *
- * It is a partition with a direct index of the top 16 bits, and not a binary trie. Two loads find
- * the bucket, most buckets have few networks, and the search inside a bucket has a constant bound
- * (MAP_SEARCH_STEPS_MAX). A trie would take up to 24 dependent loads. IPv6 has a second index (map-slices.ts).
+ * The networks cover the address space without gaps, so only the first address of each is stored,
+ * with its "leaf": a word that holds its region. The top 16 bits of an address choose a "bucket" of
+ * the list. This is faster than a binary trie: two loads find the bucket, most buckets have few
+ * networks, and the search inside a bucket has a constant bound (MAP_SEARCH_STEPS_MAX). A trie
+ * would take up to 24 dependent loads. IPv6 has a second, finer index (map-slices.ts).
  *
  * Invariants
- *   M1  buckets[b] = networks whose first address lies below b << 16; buckets[65,536] = all.
+ *   M1  buckets[b] is the number of networks whose first address lies below b << 16.
+ *       buckets[65,536] is the number of all networks.
  *   M2  The network of an address in bucket b is the last with a first address ≤ it: at least
  *       buckets[b] − 1 (one that began before the bucket), at most buckets[b + 1] − 1.
  *   M3  Two texts about the regions follow the name. Kernels do not need them, but they let a
@@ -39,7 +43,9 @@ import {
 export const MAP_BUCKETS = 65536;
 /** Marks an unknown latitude or longitude. */
 export const DEGREES_UNKNOWN = 0x7fffffff;
-/** The number of parts in a location path down to the subdivision. */
+/**
+ * The number of parts in a location path down to the subdivision: continent/country/subdivision.
+ */
 export const SUBDIVISION_DEPTH = 3;
 
 /** A map ready to be placed. */
@@ -57,11 +63,14 @@ export function buildMap(id: string, map: FoldedMap, digest: Digest): BuiltMap {
   const start = beginSegment(w, SEGMENT_KIND_MAP, layout.MAP_SIZE);
   const head = start + layout.SEGMENT_SIZE;
 
+  // Of an IPv6 address only the upper 64 bits are stored, in the words `v6High` and `v6Low`.
   const v6Buckets = buildBuckets(map.v6High);
+  // No field points to the second index of IPv6. It directly follows the Map struct.
   putWords(w, buildSliceIndex(v6Buckets, map.v6High));
 
   put32(w, head + layout.MAP_V4_COUNT, v4Count);
   put32(w, head + layout.MAP_V4_BUCKETS, putWords(w, buildBuckets(map.v4Starts)));
+  // The key of an IPv4 network is the low 16 bits of its first address. The bucket gives the rest.
   const keys = skip(w, v4Count * 2);
   for (let i = 0; i < v4Count; i += 1) put16(w, keys + i * 2, map.v4Starts[i]! & 0xffff);
   align(w, 4);
@@ -97,14 +106,17 @@ export function buildMap(id: string, map: FoldedMap, digest: Digest): BuiltMap {
  */
 function putPlaces(w: Writer, regions: readonly Region[]): void {
   const places = regions.filter(({ name, location }) => name !== location);
-  const names = new Map<string, string>();
+  // The name of each subdivision, by its path. An `alias` is the location path with the
+  // subdivision's name in place of its code.
+  const subdivisionNames = new Map<string, string>();
   for (const { location, alias } of regions) {
     const path = location.split("/").slice(0, SUBDIVISION_DEPTH).join("/");
     const subdivision = alias?.split("/")[SUBDIVISION_DEPTH - 1];
-    if (subdivision !== undefined && !names.has(path)) names.set(path, subdivision);
+    if (subdivision !== undefined && !subdivisionNames.has(path))
+      subdivisionNames.set(path, subdivision);
   }
   putText(w, places.map(({ name, location }) => `${name}\t${location}\n`).join(""));
-  putText(w, Array.from(names, ([path, name]) => `${path}\t${name}\n`).join(""));
+  putText(w, Array.from(subdivisionNames, ([path, name]) => `${path}\t${name}\n`).join(""));
 }
 
 /** Builds the bucket array (M1) for sorted first addresses, whose top 16 bits choose the bucket. */

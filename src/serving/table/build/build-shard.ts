@@ -1,8 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Writes the shards of a zone. A shard is a hash table with a share of the zone's names: slots,
- * then the nodes with their RRsets. Consecutive shards form a "range", which is one thread's unit
- * of work (zone-draft.ts).
+ * then the nodes. A "node" is one name with its RRsets. Consecutive shards form a "range", which is
+ * one thread's unit of work (zone-draft.ts).
+ *
+ * Words of this file:
+ *   steered   A type whose answer a policy chooses for each query. It has no records here.
+ *   hints     The addresses in an SVCB or HTTPS record that are filled in for each answer.
+ *   variant   One of the RRsets that a steered type, or an RRset with hints, can give.
+ *   block     The signatures of all variants of one type, made in advance.
+ *   overflow  The records of an RRset that do not fit into a message. Only transfers send them.
  *
  * Every shard is verified as soon as it is written, against the data of its zone. At that moment it
  * is in the processor's cache, and several threads can share the work. The control thread would
@@ -77,10 +84,11 @@ import { NO_POLICY, type SteeredType, type ZoneNodes } from "./zone-nodes.ts";
 /** The concatenated octets of the shards of one range. */
 export interface ShardRange {
   readonly octets: Uint8Array;
-  /** Where each ends in `octets`. */
+  /** Where each shard ends in `octets`. A shard that equals the published one has no octets. */
   readonly ends: Uint32Array;
+  /** DIGEST_SIZE octets for each shard. */
   readonly digests: Uint8Array;
-  /** Some RRset has hints (layout/table.ts T6). */
+  /** Some RRset has hints. */
   readonly hinted: boolean;
 }
 
@@ -104,8 +112,10 @@ export function estimateShardOctets(records: number, nodes: number): number {
 }
 
 /**
- * Writes the shards of one range and verifies them. `pieces` hold the zone's nodes, grouped by
- * range (zone-draft.ts). It uses `memory`, which must be zeroed, if that is large enough.
+ * Writes the shards of range number `range` and verifies them. `draft` has the numbers of shards
+ * and ranges. Each of the `pieces` is a copy of some of the zone's nodes, grouped by range
+ * (zone-draft.ts). The shards are written into `memory`, which must be zeroed, if that is large
+ * enough.
  */
 export function buildRange(
   input: ShardInput,
@@ -116,18 +126,19 @@ export function buildRange(
 ): ShardRange | Fault {
   const { digest, known } = input;
   const { apex } = input.zone;
+  // From here on, `nodes` are those of this range alone, and `nodes.zone` has only their records.
   const nodes = gatherRange(input.zone, draft, pieces, range);
 
   // The number of shards in a range, and the first shard of this one.
-  const count = 2 ** (draft.bits - draft.rangeBits);
-  const first = range * count;
-  const ends = new Uint32Array(count);
-  const digests = new Uint8Array(count * DIGEST_SIZE);
+  const shardCount = 2 ** (draft.bits - draft.rangeBits);
+  const firstShard = range * shardCount;
+  const ends = new Uint32Array(shardCount);
+  const digests = new Uint8Array(shardCount * DIGEST_SIZE);
   const room = estimateShardOctets(nodes.zone.recordCount, nodes.count);
   const w = writerOver(memory ?? scratchOctets(room));
   const job: Job = { w, nodes, source: createRRsetSource(nodes.zone), hinted: false };
 
-  const context = {
+  const zoneFacts = {
     apexHash: nameHash(apex, 0, apex.length),
     apexSize: apex.length,
     policyCount: draft.nodes.policies.length,
@@ -137,9 +148,9 @@ export function buildRange(
   const knownSize = DIGEST_SIZE * 2 ** draft.bits;
   let views = viewsOf(w.octets);
 
-  // The nodes are sorted by their mixed hash, whose top bits choose the shard. So each shard has a
-  // run of nodes, [from, to).
-  for (let shard = first, from = 0; shard < first + count; shard += 1) {
+  // The nodes are sorted by their mixed hash (the name's hash after `mixHash`), whose top bits
+  // choose the shard. So each shard has a run of nodes, [from, to).
+  for (let shard = firstShard, from = 0; shard < firstShard + shardCount; shard += 1) {
     const start = w.at;
     let to = from;
     while (to < nodes.count && shardOf(nodes.mixed[to]!, draft.bits) === shard) to += 1;
@@ -149,7 +160,7 @@ export function buildRange(
     const octets = w.octets.subarray(start, w.at);
     const shardDigest = leafDigest(octets, digest);
     octets.set(shardDigest, layout.SEGMENT_DIGEST);
-    digests.set(shardDigest, (shard - first) * DIGEST_SIZE);
+    digests.set(shardDigest, (shard - firstShard) * DIGEST_SIZE);
     if (known?.length === knownSize && equalDigests(known, shard * DIGEST_SIZE, shardDigest, 0)) {
       // The shard is published already, so it is taken back. The writer needs its unused octets to
       // be zero.
@@ -159,10 +170,10 @@ export function buildRange(
       // The writer may have grown into a new buffer.
       if (views.u8.buffer !== w.octets.buffer) views = viewsOf(w.octets);
       const part = { views, ref: start, length: w.at - start };
-      const checkFault = checkShard(part, { ...context, shard });
+      const checkFault = checkShard(part, { ...zoneFacts, shard });
       if (checkFault !== null) return checkFault;
     }
-    ends[shard - first] = w.at;
+    ends[shard - firstShard] = w.at;
     from = to;
   }
 
@@ -179,6 +190,7 @@ export function buildShard(
   whole: ZoneNodes,
 ): BuiltSegment | Fault {
   const { zone, index } = input;
+  // With `rangeBits` 0 there is only one range, number 0, and it has all nodes.
   const draft = { ...createZoneDraft(whole), rangeBits: 0 };
   const nodes = gatherRange(zone, draft, [dealNodes(zone, index, draft, 0, whole.count)], 0);
   const w = createWriter(estimateShardOctets(zone.recordCount, nodes.count));
@@ -197,7 +209,12 @@ export function zoneFault(key: FaultKey, zone: ZoneValue, record: number, detail
 /** The state of writing one range. */
 interface Job {
   readonly w: Writer;
+  /**
+   * The nodes of the range. Their records are sorted by node and type, so `recordOrder` is simply
+   * 0, 1, 2 …, and a position in it is also the number of a record.
+   */
   readonly nodes: RangeNodes;
+  /** What `putSigned` reads the records from. */
   readonly source: RRsetSource;
   /** Some RRset that was written has hints. */
   hinted: boolean;
@@ -223,8 +240,8 @@ function putShard(job: Job, from: number, to: number): Fault | null {
   put32(w, head + layout.ZONE_SHARD_NODE_COUNT, to - from);
   const slots = skip(w, slotCount * layout.SLOT_SIZE);
 
-  // The placement maps slots to nodes. Nodes are written in their own order, so the reverse is
-  // needed.
+  // `entries` has the node of each slot, or a negative number for a free one. Nodes are written in
+  // their own order, so the reverse is needed.
   if (slotOf.length < to - from) slotOf = new Uint32Array((to - from) * 2);
   for (let slot = 0; slot < slotCount; slot += 1) {
     const i = entries[slot]!;
@@ -249,10 +266,7 @@ function putShard(job: Job, from: number, to: number): Fault | null {
  */
 type OverflowRecords = ReadonlySet<number> | null;
 
-/**
- * Writes the overflow of nodes [from, to): the records of oversized RRsets that only transfers send
- * (T9 of layout/table.ts).
- */
+/** Writes the overflow of nodes [from, to), and returns the records that are in it. */
 function putOverflowRecords({ w, nodes }: Job, from: number, to: number): OverflowRecords {
   const { zone, recordOrder } = nodes;
   const rrsets: RRset[] = [];
@@ -272,11 +286,12 @@ function putOverflowRecords({ w, nodes }: Job, from: number, to: number): Overfl
       const type = recordType(zone, i);
       while (next < end && recordType(zone, next) === type) next += 1;
       const records = recordOrder.subarray(i, next);
-      const beyond = type === Type.RRSIG ? [] : recordsBeyond(zone, records, owner.length);
+      // The records that do not fit into a message behind the earlier ones.
+      const excess = type === Type.RRSIG ? [] : recordsBeyond(zone, records, owner.length);
       // An RRset of which no record fits is left as it is, and `putNode` reports it as too large.
-      if (beyond.length === 0 || beyond.length === records.length) continue;
-      for (const record of beyond) overflow.add(record);
-      const rdatas = beyond.map((record) => recordRdata(zone, record));
+      if (excess.length === 0 || excess.length === records.length) continue;
+      for (const record of excess) overflow.add(record);
+      const rdatas = excess.map((record) => recordRdata(zone, record));
       rrsets.push({ owner, type, ttl: lowestTtl(zone, records), rdatas });
     }
   }
@@ -290,8 +305,9 @@ function lowestTtl(zone: ZoneValue, records: Uint32Array): number {
 }
 
 /**
- * Like `putSigned`, without the records that are in the overflow. `run` and `signatures` are the
- * ranges [from, to) of the RRset's records and of its RRSIGs.
+ * Like `putSigned`, which writes an RRset with its signatures, but without the records that are in
+ * the overflow. `run` and `signatures` are the positions [from, to) of the RRset's records and of
+ * its RRSIGs.
  */
 function putWithoutOverflow(
   { w, nodes: { zone, recordOrder }, source }: Job,
@@ -306,61 +322,67 @@ function putWithoutOverflow(
   return putSigned(w, source, order, [0, kept.length], [kept.length, order.length], ttl);
 }
 
-const NONE: readonly SteeredType[] = [];
+const NO_TYPES: readonly SteeredType[] = [];
 
 /**
- * Writes a node, its refs and its own labels; then its RRsets and blocks of variants. Here a "ref"
- * is the node's entry for one type: type, flags, and the offset of the RRset or the number of the
- * policy. A "block" has the signatures of all answers that steering can give for a type. `start` is
- * the offset of the shard.
+ * Writes a node. Its parts are, in this order: its header; an entry for each type; its labels; the
+ * list of its blocks, if it has any; its RRsets; its blocks. An entry (RRsetRef in the layout) has
+ * the type, flags, and the offset of the RRset or the number of the policy. `shardAt` is the offset
+ * of the shard.
  */
-function putNode(job: Job, start: number, node: number, overflow: OverflowRecords): Fault | null {
+function putNode(job: Job, shardAt: number, node: number, overflow: OverflowRecords): Fault | null {
   const { w, nodes, source } = job;
   const { zone, recordOrder: order } = nodes;
-  // `tailored` may also have entries with NO_POLICY, which only carry the block of a static RRset
-  // with hints. `steered` leaves them out, because that RRset has a ref already.
-  const tailored = nodes.steered?.[node] ?? NONE;
-  const hasBlocks = tailored !== NONE && tailored.some(({ signed }) => signed !== undefined);
-  const steered = hasBlocks ? tailored.filter(({ policy }) => policy !== NO_POLICY) : tailored;
+  // The types whose answer depends on the client are of two kinds: steered types, and static RRsets
+  // with hints that have a block. The latter have NO_POLICY. They get their entry from their
+  // records, so `steered` leaves them out. The field `signed` is the block of a type, not a flag.
+  const clientDependent = nodes.steered?.[node] ?? NO_TYPES;
+  const hasBlocks =
+    clientDependent !== NO_TYPES && clientDependent.some(({ signed }) => signed !== undefined);
+  const steered = hasBlocks
+    ? clientDependent.filter(({ policy }) => policy !== NO_POLICY)
+    : clientDependent;
   const first = nodes.first[node]!;
   const end = nodes.end[node]!;
 
-  // Count the types. RRSIGs get no ref: they are stored behind the RRset that they cover.
-  let count = steered.length;
+  // Count the types. RRSIGs get no entry: they are stored behind the RRset that they cover.
+  // `signaturesStart` becomes the node's first RRSIG, or stays `end` if it has none.
+  let typeCount = steered.length;
   let signaturesStart = end;
-  for (let i = first, last = -1; i < end; i += 1) {
+  for (let i = first, previousType = -1; i < end; i += 1) {
     const type = recordType(zone, i);
-    if (type !== last && type !== Type.RRSIG) count += 1;
-    else if (type !== last) signaturesStart = i;
-    last = type;
+    if (type !== previousType && type !== Type.RRSIG) typeCount += 1;
+    else if (type !== previousType) signaturesStart = i;
+    previousType = type;
   }
-  if (count > NODE_TYPES_MAX)
-    return zoneFault("TABLE_NODE_TOO_FULL", zone, first, `${count} RR types`);
+  if (typeCount > NODE_TYPES_MAX)
+    return zoneFault("TABLE_NODE_TOO_FULL", zone, first, `${typeCount} RR types`);
 
   // Only the labels in front of the apex are stored.
   const ownerSize = nodes.size[node]! - zone.apex.length;
-  const nodeAt = skip(w, layout.NODE_SIZE + count * layout.RRSET_REF_SIZE + ownerSize);
+  const nodeAt = skip(w, layout.NODE_SIZE + typeCount * layout.RRSET_REF_SIZE + ownerSize);
   align(w, 4);
   // One word for each type: the offset of its block from the node, or 0.
-  const blockList = hasBlocks ? skip(w, count * 4) : 0;
+  const blockList = hasBlocks ? skip(w, typeCount * 4) : 0;
   put16(w, nodeAt + layout.NODE_FLAGS, nodes.flags[node]!);
-  put8(w, nodeAt + layout.NODE_RRSET_COUNT, count);
+  put8(w, nodeAt + layout.NODE_RRSET_COUNT, typeCount);
   put8(w, nodeAt + layout.NODE_OWNER_SIZE, ownerSize);
-  const refs = nodeAt + layout.NODE_SIZE;
-  const owner = refs + count * layout.RRSET_REF_SIZE;
+  const entriesAt = nodeAt + layout.NODE_SIZE;
+  const labelsAt = entriesAt + typeCount * layout.RRSET_REF_SIZE;
   const { octets } = zone;
   const nameAt = nodes.at[node]!;
-  for (let i = 0; i < ownerSize; i += 1) w.octets[owner + i] = octets[nameAt + i]!;
+  for (let i = 0; i < ownerSize; i += 1) w.octets[labelsAt + i] = octets[nameAt + i]!;
 
-  // Write one ref for each type in ascending order, merging the steered types with the static ones.
-  let ref = refs;
+  // Write one entry for each type in ascending order. Each round takes one static RRset, the
+  // records [i, to), after the steered types that sort before it.
+  let entryAt = entriesAt;
   let nextSteered = 0;
   for (let i = first; i < end; ) {
     const type = recordType(zone, i);
     for (; nextSteered < steered.length && steered[nextSteered]!.type < type; nextSteered += 1) {
-      ref = putRef(
+      entryAt = putTypeEntry(
         w,
-        ref,
+        entryAt,
         steered[nextSteered]!.type,
         RRSET_FLAG_STEERED,
         steered[nextSteered]!.policy,
@@ -374,17 +396,19 @@ function putNode(job: Job, start: number, node: number, overflow: OverflowRecord
     }
 
     const [rrsigFrom, rrsigTo] = signaturesFrom(zone, order, signaturesStart, end, type);
-    const rrset =
+    // The offset of the written RRset; negative if it is too large.
+    const rrsetAt =
       overflow === null
         ? putSigned(w, source, order, [i, to], [rrsigFrom, rrsigTo])
         : putWithoutOverflow(job, overflow, [i, to], [rrsigFrom, rrsigTo]);
-    if (rrset < 0) {
+    if (rrsetAt < 0) {
       return zoneFault("TABLE_RRSET_TOO_LARGE", zone, i, nameToText(octets, nameAt));
     }
-    const hints = hintsFlagOf(source, i, to);
-    if (hints !== 0) job.hinted = true;
-    const flags = rrsetFlagsOf(source, i) | hints | (rrsigFrom < rrsigTo ? RRSET_FLAG_SIGNED : 0);
-    ref = putRef(w, ref, type, flags, rrset - start);
+    const hintsFlag = hintsFlagOf(source, i, to);
+    if (hintsFlag !== 0) job.hinted = true;
+    const flags =
+      rrsetFlagsOf(source, i) | hintsFlag | (rrsigFrom < rrsigTo ? RRSET_FLAG_SIGNED : 0);
+    entryAt = putTypeEntry(w, entryAt, type, flags, rrsetAt - shardAt);
     // RRSIGs are sorted by the type that they cover, so the next search can begin behind these.
     signaturesStart = rrsigTo;
     i = to;
@@ -392,36 +416,44 @@ function putNode(job: Job, start: number, node: number, overflow: OverflowRecord
 
   // The steered types above the last static one.
   for (; nextSteered < steered.length; nextSteered += 1) {
-    ref = putRef(
+    entryAt = putTypeEntry(
       w,
-      ref,
+      entryAt,
       steered[nextSteered]!.type,
       RRSET_FLAG_STEERED,
       steered[nextSteered]!.policy,
     );
   }
-  if (hasBlocks) putBlocks(w, nodeAt, blockList, tailored);
+  if (hasBlocks) putBlocks(w, nodeAt, blockList, clientDependent);
   return null;
 }
 
 /**
- * Appends the blocks of variant signatures to a node whose RRsets are written (T10 of
- * layout/table.ts).
+ * Appends the blocks to the node at `nodeAt`, whose RRsets are written. It flags the entry of each
+ * type that has a block, and stores the block's offset in the list at `blockList`.
  */
-function putBlocks(w: Writer, node: number, list: number, tailored: readonly SteeredType[]): void {
-  for (let i = 0; i < w.octets[node + layout.NODE_RRSET_COUNT]!; i += 1) {
-    const ref = node + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
-    const type = w.view.getUint16(ref + layout.RRSET_REF_TYPE, true);
-    const block = tailored.find((entry) => entry.type === type)?.signed;
+function putBlocks(
+  w: Writer,
+  nodeAt: number,
+  blockList: number,
+  clientDependent: readonly SteeredType[],
+): void {
+  for (let i = 0; i < w.octets[nodeAt + layout.NODE_RRSET_COUNT]!; i += 1) {
+    const entryAt = nodeAt + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
+    const type = w.view.getUint16(entryAt + layout.RRSET_REF_TYPE, true);
+    const block = clientDependent.find((entry) => entry.type === type)?.signed;
     if (block === undefined) continue;
-    const flags = w.view.getUint16(ref + layout.RRSET_REF_FLAGS, true);
-    put16(w, ref + layout.RRSET_REF_FLAGS, flags | RRSET_FLAG_VARIANTS);
-    put32(w, list + i * 4, putOctets(w, block) - node);
+    const flags = w.view.getUint16(entryAt + layout.RRSET_REF_FLAGS, true);
+    put16(w, entryAt + layout.RRSET_REF_FLAGS, flags | RRSET_FLAG_VARIANTS);
+    put32(w, blockList + i * 4, putOctets(w, block) - nodeAt);
   }
 }
 
-/** Fills the ref at `at`, and returns the offset of the next one. */
-function putRef(w: Writer, at: number, type: number, flags: number, data: number): number {
+/**
+ * Fills the entry at `at`, and returns the offset of the next one. `data` is the offset of the
+ * RRset in its shard, or the number of the policy for a steered type.
+ */
+function putTypeEntry(w: Writer, at: number, type: number, flags: number, data: number): number {
   put16(w, at + layout.RRSET_REF_TYPE, type);
   put16(w, at + layout.RRSET_REF_FLAGS, flags);
   put32(w, at + layout.RRSET_REF_DATA, data);

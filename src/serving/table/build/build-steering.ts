@@ -9,8 +9,9 @@
  * Invariants
  *   G1  Policies, endpoints and POPs are sorted by id (code-unit order), so equal states give equal
  *       numbers on every node. An endpoint's id is `pool/endpoint`.
- *   G2  A hashSeed is the first 4 octets of SHA-256 of the id. It does not change when other
- *       endpoints are added or removed, so rendezvous picking moves only the clients that it must.
+ *   G2  The `hashSeed` of an endpoint is the first 4 octets of SHA-256 of its id. It does not
+ *       change when other endpoints are added or removed, so rendezvous hashing moves only the
+ *       clients that it must.
  */
 
 import { addressFromText } from "../../../base/common/address.ts";
@@ -67,7 +68,10 @@ export interface BuiltSteering extends BuiltSegment {
   readonly popIndex: ReadonlyMap<string, number>;
   /** `hashSeed` of each endpoint, by index. */
   readonly endpointSeeds: readonly number[];
-  /** The number of plan rows of each policy, in the order of policyIndex. */
+  /**
+   * The number of plan rows of each policy, in the order of policyIndex. A policy has one row in
+   * plan memory for each region.
+   */
   readonly policyRows: readonly number[];
   /** What the next build needs to copy unchanged policies from this segment. */
   readonly written: WrittenPolicies;
@@ -84,7 +88,8 @@ export function buildSteering(
   digest: Digest,
   before?: BuiltSteering,
 ): Result<BuiltSteering> {
-  // A policy with shares is expanded into further policies, its "branches" (shares.ts).
+  // A policy with `shares` splits its clients among several pools. Each share becomes a further
+  // policy, a "branch" (shares.ts).
   const policies = withBranches(state.policies);
   const pops = sortById(state.pops, (pop) => pop.id);
   const endpoints = sortById(
@@ -116,6 +121,7 @@ export function buildSteering(
 
   // Reads back the offset of one of the three lists that were reserved above.
   const listAt = (field: number): number => w.view.getUint32(head + field, true);
+  // `known` remembers the RRsets that are written already, so that endpoints share equal ones.
   const records: RecordWriter = { w, known: new Map() };
   const input = { state, maps: sortedMaps, digest, before };
   const written = putPolicies(w, listAt(layout.STEERING_POLICIES), input);
@@ -183,8 +189,8 @@ function findReferenceFaults(
     faults.push(tableFault("TABLE_REFERENCE", detail));
   };
 
-  // Policies of one "kind" have the same map, so one sample of each shows whether any must be
-  // reported.
+  // Policies of one "kind" have the same map, so one sample of each kind shows whether any map is
+  // missing. Only then are all policies sorted and visited.
   const lacksMap = listPolicyKinds(policies).some(({ sample }) => !mapIndex.has(sample.map));
   for (const policy of lacksMap ? sortById(policies, ({ id }) => id) : []) {
     if (!mapIndex.has(policy.map)) report(`the policy ${policy.id} names the map ${policy.map}`);
@@ -212,8 +218,8 @@ function findReferenceFaults(
 const seeds = new WeakMap<Endpoint, { readonly id: string; readonly seed: number }>();
 
 /**
- * The seed is cached, because discovery rebuilds the segment every second, with mostly the same
- * endpoints.
+ * Returns the `hashSeed` of an endpoint (G2). It is cached, because service discovery rebuilds the
+ * segment every second, with mostly the same endpoints.
  */
 function getEndpointSeed(id: string, endpoint: Endpoint, digest: Digest): number {
   const cached = seeds.get(endpoint);
@@ -224,6 +230,10 @@ function getEndpointSeed(id: string, endpoint: Endpoint, digest: Digest): number
   return seed;
 }
 
+/**
+ * Fills the endpoint's entry at `at`, and appends its target, its records and its id. `pop` is the
+ * index of its POP.
+ */
 function putEndpoint(
   records: RecordWriter,
   at: number,
@@ -251,17 +261,19 @@ function putEndpoint(
     w.octets.set(v6, at + layout.ENDPOINT_V6);
   }
 
-  const refs = (endpoint.records ?? []).map((row) => putRecords(records, row));
-  if (target !== null || refs.length > 0) {
+  // RRsets of other types than A, AAAA and CNAME. ENDPOINT_FLAG_OTHER means that the endpoint has
+  // such RRsets or a CNAME target.
+  const rrsetRefs = (endpoint.records ?? []).map((row) => putRecords(records, row));
+  if (target !== null || rrsetRefs.length > 0) {
     flags |= ENDPOINT_FLAG_OTHER;
     // Without a target, the field still marks where the node of the records begins.
     put32(w, at + layout.ENDPOINT_TARGET, target === null ? w.at : putOctets(w, lowerName(target)));
     put16(w, at + layout.ENDPOINT_TARGET_SIZE, target?.length ?? 0);
     align(w, 4);
   }
-  if (refs.length > 0) {
+  if (rrsetRefs.length > 0) {
     flags |= ENDPOINT_FLAG_RECORDS;
-    putRecordNode(w, refs);
+    putRecordNode(w, rrsetRefs);
   }
 
   put16(w, at + layout.ENDPOINT_POP, pop);
@@ -277,20 +289,23 @@ interface NamedEndpoint {
 
 /**
  * Returns a function that gives the stored weight of an endpoint. An endpoint with a host name is
- * replaced by a "member" for each address, and the members of one family share its weight. If each
- * had the whole weight, the picker `name` would mistake it for an endpoint in slow start.
+ * replaced by one "member" endpoint for each address. The members of one address family split its
+ * weight: with weight 90 and three IPv4 addresses, each stores 30. The picker `name` takes an
+ * endpoint whose planned weight is below the stored one to be in slow start, so a member must not
+ * store the whole weight.
  */
 function createWeightLookup(endpoints: readonly NamedEndpoint[]): (named: NamedEndpoint) => number {
-  // Only a member has a `seat`, its number within the endpoint. Its id is that of the endpoint, `@`
-  // and a suffix. The result is equal for the members of one endpoint and family, and null for
-  // other endpoints.
-  const familyOf = ({ id, endpoint: { from, v4 } }: NamedEndpoint): string | null =>
+  // `from` records where a generated endpoint comes from. Only that of a member has a `seat`, its
+  // number within the endpoint. A member's id is that of the endpoint, `@` and a suffix. The result
+  // is a key that is equal for the members of one endpoint and family, and null for other
+  // endpoints.
+  const familyKeyOf = ({ id, endpoint: { from, v4 } }: NamedEndpoint): string | null =>
     from !== undefined && "seat" in from
       ? `${v4 === null} ${id.slice(0, id.lastIndexOf("@"))}`
       : null;
-  const families = Map.groupBy(endpoints, familyOf);
+  const families = Map.groupBy(endpoints, familyKeyOf);
   return (named) => {
-    const [family, { weight }] = [familyOf(named), named.endpoint];
+    const [family, { weight }] = [familyKeyOf(named), named.endpoint];
     return family === null ? weight : Math.floor(weight / families.get(family)!.length);
   };
 }

@@ -9,16 +9,18 @@
  *   buildRange    the shards of a range (build-shard.ts)           by any threads, in any order
  *   joinRanges    the zone                                         once
  *
+ * A "node" is a name of the zone with its RRsets, and a "shard" a hash table of some of the nodes.
  * A "range" is a run of consecutive shards, and a "piece" a run of the zone's nodes. All shards of
  * a range are in one buffer: a million owners make four thousand shards, and as many buffers would
- * cost more than their content. The header is not completed here, since it has refs that only the
- * arena can assign, and policy numbers that only the steering segment knows.
+ * cost more than their content. The header is not completed here, since it has offsets that only
+ * the table's allocator can assign, and policy numbers that only the steering segment knows.
  *
  * Invariants
  *   B1  Equal zone values and steered owners give equal octets, whatever the order of records and
  *       owners in the value: nodes are sorted by (mixed hash, hash, name).
- *   B2  An owner is in the shard given by the top shardBits bits of its mixed hash, and its home
- *       slot is given by the low bits: two independent parts of one number.
+ *   B2  The mixed hash of an owner is its name's hash after `mixHash`. Its top shardBits bits
+ *       choose the shard, and its low bits the first slot to try: two independent parts of one
+ *       number.
  *   B3  Steered types name policies by their place in the zone's own sorted list, so a new policy
  *       elsewhere changes no shard.
  *   B4  The octets do not depend on how shards were divided into ranges.
@@ -67,7 +69,8 @@ import {
 import { gatherNodes } from "./zone-nodes.ts";
 
 /**
- * The 2^shardBits shard segments, concatenated in `parts`. Each part has the same number of shards.
+ * The 2^shardBits shard segments, concatenated in `parts`. A part is the buffer of one range, and
+ * each has the same number of shards.
  */
 export interface BuiltShards {
   readonly parts: readonly Uint8Array[];
@@ -101,16 +104,17 @@ export interface BuiltZone {
   readonly serial: number;
   /** Nodes, empty non-terminals included. */
   readonly ownerCount: number;
+  /** The zone has 2^shardBits shards. */
   readonly shardBits: number;
   readonly shards: BuiltShards;
   /**
-   * An RRset (layout/table.ts): the SOA with the TTL of negative answers, its signatures behind it.
-   * Empty: no data.
+   * The SOA with the TTL of negative answers, followed by its signatures, in the table's format for
+   * RRsets. Empty for a zone without data.
    */
   readonly negativeSoa: Uint8Array;
   /** The SOA is signed. */
   readonly signed: boolean;
-  /** Some RRset has hints that are filled in for each answer. */
+  /** Some SVCB or HTTPS RRset has address hints that are filled in for each answer. */
   readonly hinted: boolean;
   /** The NSEC or NSEC3 chain. */
   readonly denial: BuiltDenial;
@@ -125,7 +129,7 @@ export interface BuiltSigning {
   readonly source: BuiltZone;
   /** What it was signed with. */
   readonly facts: SignedFacts;
-  /** Signatures that this server has made for this version; the others were reused. */
+  /** How many signatures this server has made for this version; the others were reused. */
   readonly made?: number;
 }
 
@@ -144,22 +148,24 @@ export interface ZoneInput {
 
 /** Builds a checked zone. Faults: no SOA, an RRset or node beyond its bound, colliding names. */
 export function buildZone(input: ZoneInput): Result<BuiltZone> {
-  const served = { ...input, ...selectNodeRecords(input.zone, input.index) };
-  const draft = prepareZone(served);
+  // The shards are built without the NSEC3 records. Those go into the denial segments below.
+  const nodeInput = { ...input, ...selectNodeRecords(input.zone, input.index) };
+  const draft = prepareZone(nodeInput);
   // Only a fault has a `key`.
   if ("key" in draft) return bad([draft]);
 
-  const pieces = [dealNodes(served.zone, served.index, draft, 0, draft.nodes.count)];
+  // On a single thread, one piece has all nodes.
+  const pieces = [dealNodes(nodeInput.zone, nodeInput.index, draft, 0, draft.nodes.count)];
   const ranges: ShardRange[] = [];
   for (let i = 0; i < 2 ** draft.rangeBits; i += 1) {
-    const range = buildRange(served, draft, pieces, i);
+    const range = buildRange(nodeInput, draft, pieces, i);
     if ("key" in range) return bad([range]);
     ranges.push(range);
   }
 
   const denial = buildDenial(input.zone, input.index, input.digest);
   if ("key" in denial) return bad([denial]);
-  return good(joinRanges(served, draft, ranges, denial));
+  return good(joinRanges(nodeInput, draft, ranges, denial));
 }
 
 /** The part of a zone that becomes nodes: everything but its NSEC3 chain. */
@@ -171,7 +177,10 @@ export function selectNodeRecords(
   return findDenialForm(zone, index)?.kind === "nsec3" ? withoutNsec3(zone, make) : { zone, index };
 }
 
-/** The nodes of a zone in the order of the table; a fault if it has no SOA. */
+/**
+ * Lists the nodes of a zone, and decides its numbers of shards and ranges. Returns a fault if it
+ * has no SOA. `makeWords` allocates the arrays, in shared memory if other threads are to read them.
+ */
 export function prepareZone(
   input: Pick<ZoneInput, "zone" | "index" | "steered">,
   makeWords: MakeWords = ownWords,
@@ -196,6 +205,7 @@ export function joinRanges(
   const at = new Uint32Array(count + 1);
   const digests = new Uint8Array(count * DIGEST_SIZE);
 
+  // The `ends` of a range count from its own start, and `at` from the start of the first range.
   let shard = 0;
   for (const range of ranges) {
     const from = at[shard]!;
@@ -267,6 +277,7 @@ function describeSoa(zone: ZoneValue, index: ZoneIndex, apex: number): SoaFields
   // The last field of the SOA, MINIMUM, limits the TTL of negative answers (RFC 2308 §3).
   const minimum = Math.min(get32(rdata, rdata.length - 4), TTL_MAX);
   const signatures = findSignatureRange(zone, index, apex, Type.SOA);
+  // Writes the one SOA record and its signatures, with a TTL of at most `minimum`.
   putSigned(negative, createRRsetSource(zone), index.order, [soa, soa + 1], signatures, minimum);
   return {
     serial: soaSerial(rdata),

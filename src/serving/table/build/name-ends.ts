@@ -4,9 +4,10 @@
  * answer. A name in a template is either complete, or ends with a pointer to octets that every
  * answer contains anyway.
  *
- * Such a pointer holds a "place" instead of a message offset (layout/table.ts T4c): PLACE_APEX,
- * PLACE_OWNER, or the distance from the first RR to the rest of the name, in an earlier RDATA. The
- * kernels convert it to a position in the message.
+ * Such a pointer holds a "place" instead of a message offset. A place is PLACE_APEX for the apex,
+ * PLACE_OWNER for the RRset's owner, or the offset of a suffix in an earlier RDATA, counted from
+ * the template's first RR. The kernels, which answer queries, convert it to a position in the
+ * message.
  *
  * Names of several records are compared here, once, when the table is built. So answers are as
  * short as if the server had searched for common endings, without a search per answer.
@@ -19,7 +20,7 @@ import { PLACE_APEX, PLACE_MAX, PLACE_OWNER } from "../../../base/layout/limits.
  */
 const ENDS_MAX = 256;
 
-/** The suffixes of the names that were written so far in an RRset. */
+/** The suffixes ("ends") of the names that were written so far in an RRset. */
 export interface NameEnds {
   count: number;
   /**
@@ -28,7 +29,7 @@ export interface NameEnds {
   readonly at: Uint32Array;
   readonly sizes: Uint8Array;
   readonly places: Uint16Array;
-  /** How many of its last octets are the apex or the owner. */
+  /** The "tail" of each suffix: how many of its last octets are the apex or the owner. */
   readonly tails: Uint8Array;
 }
 
@@ -42,7 +43,10 @@ export function createNameEnds(): NameEnds {
   };
 }
 
-/** Remembers that the name octets[at, at + size) begins at `place` of the template. */
+/**
+ * Remembers that the suffix at `at` in the zone's octets, of `size` octets, was written at `place`
+ * of the template. It is dropped if the list is full, or if no pointer can hold the place.
+ */
 export function rememberNameEnd(
   ends: NameEnds,
   at: number,
@@ -80,7 +84,7 @@ export function findNameEnd(
   return -1;
 }
 
-/** The place that the pointer at `at` of a template holds. */
+/** The place that the pointer at `at` of a template holds: its low 14 bits (RFC 1035 §4.1.4). */
 export function placeAt(octets: Uint8Array, at: number): number {
   return ((octets[at]! & 0x3f) << 8) | octets[at + 1]!;
 }
@@ -101,6 +105,7 @@ export function expandNameEnd(
 ): number {
   let pointer = at;
   let writeAt = to;
+  // Each round follows one pointer. The name ends at the owner, at the apex or at the root label.
   for (;;) {
     const place = placeAt(octets, pointer);
     if (place === PLACE_OWNER) {
@@ -113,6 +118,7 @@ export function expandNameEnd(
     }
 
     pointer = first + place;
+    // Copies labels up to the next pointer, whose first octet is at least 0xc0.
     while (octets[pointer]! < 0xc0) {
       const size = octets[pointer]!;
       for (let i = 0; i <= size; i += 1) into[writeAt + i] = octets[pointer + i]!;

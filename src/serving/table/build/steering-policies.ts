@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Writes the policies of the Steering segment: a list of fixed-size entries, and further back the
- * id of each.
+ * "tail" of each, which is its data of variable size. A tail has the policy's id, and for some
+ * policies a hash in front of it.
  *
- * Most segments differ from the one before in a few policies. The octets of the others are copied, and only the refs
- * to their ids are moved.
+ * A new segment mostly differs from the one before in a few policies. The octets of the others are
+ * copied, and only the offsets of their ids are corrected.
  *
  * Invariant
  *   same-as-fresh  The earlier segment saves work, and never changes the result.
@@ -52,7 +53,7 @@ export interface WrittenPolicies {
   readonly basis: unknown;
   /** Offset of the list of entries. */
   readonly listAt: number;
-  /** The offset of each policy's variable-size data behind the list, and the end of the last. */
+  /** The offset of each policy's tail, and the end of the last. */
   readonly tails: Uint32Array;
 }
 
@@ -78,14 +79,16 @@ export function putPolicies(w: Writer, listAt: number, input: PolicyInput): Writ
     diffSortedLists(old, withBranches(state.policies), idOf),
     idOf,
   );
-  // Earlier versions refuse POLICY_FLAG_TARGET_HASH, so it is set only where it can matter.
+  // The picker `name` chooses endpoints by a hash of the name. Earlier releases refuse its flag
+  // POLICY_FLAG_TARGET_HASH, so the flag is set only if some policy has this picker. One sample of
+  // each kind of alike policies is enough to find that out.
   const picksByName = listPolicyKinds(state.policies).some(
     ({ sample }) => sample.picker === "name",
   );
-  const sizes = maps.map(({ id, regionCount }) => [id, regionCount]);
-  // The pools matter only if some policy may keep its answers within a bundle of endpoints
-  // (bundles.ts).
-  const basis = [picksByName, sizes, mayBundle(state.policies) && state.pools];
+  const mapSizes = maps.map(({ id, regionCount }) => [id, regionCount]);
+  // The pools matter only if some policy may use bundles: fixed sets of endpoints that are answered
+  // together, so that there are fewer answers to sign (bundles.ts).
+  const basis = [picksByName, mapSizes, mayBundle(state.policies) && state.pools];
 
   // For each policy its index in the earlier segment, or −1 if it must be written anew.
   const oldIndices = alignRows(sameValue(basis, before?.written.basis) ? old : [], policies, idOf);
@@ -115,7 +118,10 @@ export function putPolicies(w: Writer, listAt: number, input: PolicyInput): Writ
   return written;
 }
 
-/** Copies `count` consecutive policies of the earlier segment, beginning at its index `from`. */
+/**
+ * Copies `count` consecutive policies of the earlier segment, beginning at its index `from`. It
+ * appends them to the new segment's `rows` and `tails`.
+ */
 function copyPolicies(
   w: Writer,
   { rows, listAt, tails }: WrittenPolicies & { readonly rows: number[] },
@@ -132,13 +138,17 @@ function copyPolicies(
   const shift = putOctets(w, octets.subarray(tail, old.tails[from + count])) - tail;
 
   for (let i = 0; i < count; i += 1) {
-    const name = listAt + (to + i) * layout.POLICY_SIZE + layout.POLICY_NAME;
-    put32(w, name, w.view.getUint32(name, true) + shift);
+    const nameField = listAt + (to + i) * layout.POLICY_SIZE + layout.POLICY_NAME;
+    put32(w, nameField, w.view.getUint32(nameField, true) + shift);
     tails[to + i] = old.tails[from + i]! + shift;
     rows.push(old.rows[from + i]!);
   }
 }
 
+/**
+ * The flag for each value of `Policy.client`, which decides what locates a client: its ECS subnet,
+ * its resolver's address, or the server's own site.
+ */
 const CLIENT_FLAGS = { ecs: 0, resolver: POLICY_FLAG_IGNORE_ECS, site: POLICY_FLAG_SITE } as const;
 
 /** Returns a function that writes one policy at an offset and returns its number of regions. */
@@ -157,9 +167,9 @@ function createPolicyWriter(w: Writer, { state, maps, digest }: PolicyInput, pic
     // `bundledOf` gives one bit for each address family. The product shifts them to the flags that
     // begin at POLICY_FLAG_BUNDLED_V4.
     const bundled = bundledOf(policy) * POLICY_FLAG_BUNDLED_V4;
-    const named = target === null ? 0 : POLICY_FLAG_TARGET_HASH;
+    const targetFlag = target === null ? 0 : POLICY_FLAG_TARGET_HASH;
     put16(w, at + layout.POLICY_MAP, map);
-    put16(w, at + layout.POLICY_FLAGS, CLIENT_FLAGS[policy.client] | bundled | named);
+    put16(w, at + layout.POLICY_FLAGS, CLIENT_FLAGS[policy.client] | bundled | targetFlag);
     put32(w, at + layout.POLICY_HASH_SEED, findSeed(policy, digest));
     put32(w, at + layout.POLICY_REGION_COUNT, regionCount);
     put8(w, at + layout.POLICY_STICKY_V4_BITS, policy.stickyV4Bits);
@@ -185,11 +195,15 @@ const seeds = new WeakMap<Policy, number>();
  * have thousands.
  */
 function findSeed(policy: Policy, digest: Digest): number {
-  // A copy for an ALIAS and a staged version have the seed of their original, so they pick alike.
+  // `copyOf` names the original of a policy that was copied for an ALIAS, and `plainId` removes the
+  // mark of a staged rollout. So both have the seed of their original, and pick alike.
   return getOrCompute(seeds, policy, () => hashSeed(plainId(policy.copyOf ?? policy.id), digest));
 }
 
-/** The first 4 octets of SHA-256 of an id, as a number (G2 of build-steering.ts). */
+/**
+ * The first 4 octets of SHA-256 of an id, as a little-endian number. It depends on nothing else, so
+ * it stays the same when other policies or endpoints change.
+ */
 export function hashSeed(id: string, digest: Digest): number {
   const octets = digest(new TextEncoder().encode(id));
   return (octets[0]! | (octets[1]! << 8) | (octets[2]! << 16) | (octets[3]! << 24)) >>> 0;

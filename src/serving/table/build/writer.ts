@@ -3,10 +3,11 @@
  * The output buffer of the builders: it grows as needed, and writes integers in the table's byte
  * order.
  *
- * A builder writes a segment from its first octet to its last and keeps offsets, never pointers, so
- * the memory may move while it grows. One writer may contain several segments, one behind the
- * other; refs are then relative to the start of each. `put8`, `put16` and `put32` fill room that
- * was skipped before, in little-endian order. The other `put` functions append.
+ * A builder writes a segment (one part of the table, with a common header) from its first octet to
+ * its last. It keeps offsets, never pointers, so the memory may move while it grows. One writer may
+ * contain several segments, one behind the other; the offsets stored in each are then relative to
+ * its start. `put8`, `put16` and `put32` fill room that was skipped before, in little-endian order.
+ * The other `put` functions append.
  *
  * Invariants
  *   W1  Skipped octets are zero: padding is the same on every machine, so digests are equal.
@@ -104,7 +105,10 @@ export function putText(w: Writer, text: string): number {
   return offset;
 }
 
-/** Begins a segment of `kind` whose own struct has `size` octets; gives the segment's offset. */
+/**
+ * Begins a segment of `kind`, and reserves the common header and `size` octets for the header of
+ * this kind. Returns the segment's offset.
+ */
 export function beginSegment(w: Writer, kind: number, size: number): number {
   const offset = skip(w, at.SEGMENT_SIZE + size);
   put32(w, offset + at.SEGMENT_KIND, kind);
@@ -137,7 +141,10 @@ export function sealLeaf(w: Writer, digest: Digest): BuiltSegment {
   return { octets, digest: value };
 }
 
-/** The smallest b with count / 2^b ≤ meanMax: how many bits of a hash choose among shards. */
+/**
+ * How many bits of a hash must choose among shards, so that `count` entries make at most `meanMax`
+ * in a shard on average. For 1000 entries and a mean of 256 it is 2.
+ */
 export function bitsFor(count: number, meanMax: number): number {
   let bits = 0;
   while (count > meanMax * 2 ** bits) bits += 1;

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sorts the nodes of a zone into ranges of consecutive shards, in two steps. `dealNodes` copies a
- * "piece" of the zone (a run of its nodes) and groups it by range, like dealing cards.
- * `gatherRange` then joins one range from all pieces and sorts it.
+ * Sorts the nodes of a zone (its names, each with its records) into ranges. A "shard" is a hash
+ * table of some of the nodes, and a "range" a run of consecutive shards. There are two steps.
+ * `dealNodes` copies a "piece" of the zone (a run of its nodes) and groups it by range, like
+ * dealing cards. `gatherRange` then joins one range from all pieces and sorts it.
  *
  * Shards are chosen by hash, so the nodes of one shard are scattered over a large zone. Writing a
  * shard directly from there would take several reads of main memory per node, which is more than
@@ -12,7 +13,7 @@
  * in any order.
  *
  * Invariants
- *   D1  A range is a zone value of its own, so all code that reads zones can read it.
+ *   D1  A range is a ZoneValue of its own, so all code that reads zones can read it.
  *   D2  The content of a range does not depend on how the zone was divided into pieces: its nodes
  *       are sorted, and the records of a node keep their order.
  */
@@ -49,9 +50,9 @@ export interface ZoneDraft {
 }
 
 /**
- * The words of a node that `dealNodes` has copied: the hash of its name; the offset of its name;
- * the size of its name (low octet) with its flags above; its number of records; its index into
- * `steeredKinds`.
+ * The 32-bit words of a node that `dealNodes` has copied, in this order: the hash of its name; the
+ * offset of its name; the size of its name (low octet) with its flags above; its number of records;
+ * its index into `steeredKinds`, the lists of types that policies answer for (0 for none).
  */
 const DEALT_WORDS = 5;
 const DEALT_HASH = 0;
@@ -60,7 +61,10 @@ const DEALT_SIZE_FLAGS = 2;
 const DEALT_RECORDS = 3;
 const DEALT_STEERED = 4;
 
-/** One piece of a zone, grouped by range. Range i has [starts[i], starts[i + 1]) of each array. */
+/**
+ * One piece of a zone, grouped by range. Each array has its own list of starts: range i has the
+ * nodes [nodeStarts[i], nodeStarts[i + 1]), and likewise for octets and records.
+ */
 export interface DealtNodes {
   /** DEALT_WORDS per node. */
   readonly words: Uint32Array;
@@ -106,30 +110,33 @@ export function dealNodes(
   makeWords: MakeWords = ownWords,
 ): DealtNodes {
   const { nodes, rangeBits } = draft;
+  // The records of node n are `order[start[n], start[n + 1])`.
   const { start, order } = index;
-  const { owners } = nodes;
-  const ranges = 2 ** rangeBits;
-  const nodeStarts = new Uint32Array(ranges + 1);
-  const octetStarts = new Uint32Array(ranges + 1);
-  const recordStarts = new Uint32Array(ranges + 1);
+  const { owners: ownerCount } = nodes;
+  const rangeCount = 2 ** rangeBits;
+  const nodeStarts = new Uint32Array(rangeCount + 1);
+  const octetStarts = new Uint32Array(rangeCount + 1);
+  const recordStarts = new Uint32Array(rangeCount + 1);
 
   // Count the nodes, octets and records of each range.
   for (let node = from; node < to; node += 1) {
+    // The top `rangeBits` bits of the mixed hash (the name's hash after `mixHash`) are the range.
     // Range `i` is counted at index `i + 1`, so that the running sums below become its start.
-    const next = shardOf(nodes.mixed[node]!, rangeBits) + 1;
-    nodeStarts[next]! += 1;
-    octetStarts[next]! += nodes.size[node]!;
-    // The nodes from `owners` on have no records: they are empty non-terminals, or only steered.
-    if (node >= owners) continue;
+    const counter = shardOf(nodes.mixed[node]!, rangeBits) + 1;
+    nodeStarts[counter]! += 1;
+    octetStarts[counter]! += nodes.size[node]!;
+    // The nodes from `ownerCount` on have no records: they are empty non-terminals, or have only
+    // steered types.
+    if (node >= ownerCount) continue;
     const end = start[node + 1]!;
-    recordStarts[next]! += end - start[node]!;
+    recordStarts[counter]! += end - start[node]!;
     for (let k = start[node]!; k < end; k += 1) {
-      octetStarts[next]! += rdataSizeOf(zone.records, order[k]!);
+      octetStarts[counter]! += rdataSizeOf(zone.records, order[k]!);
     }
   }
 
   // Turn the counts into start offsets.
-  for (let i = 0; i < ranges; i += 1) {
+  for (let i = 0; i < rangeCount; i += 1) {
     nodeStarts[i + 1]! += nodeStarts[i]!;
     // Each range begins at a multiple of 8. The engine copies shared memory octet by octet unless
     // both sides are aligned alike.
@@ -137,11 +144,11 @@ export function dealNodes(
     recordStarts[i + 1]! += recordStarts[i]!;
   }
 
-  const size = octetStarts[ranges]!;
+  const size = octetStarts[rangeCount]!;
   const out: DealtNodes = {
-    words: makeWords(nodeStarts[ranges]! * DEALT_WORDS),
+    words: makeWords(nodeStarts[rangeCount]! * DEALT_WORDS),
     octets: octetsIn(makeWords(Math.ceil(size / 4)), size),
-    records: makeWords(recordStarts[ranges]! * RECORD_WORDS),
+    records: makeWords(recordStarts[rangeCount]! * RECORD_WORDS),
     nodeStarts,
     octetStarts,
     recordStarts,
@@ -169,7 +176,7 @@ function copyNodes(
   to: number,
   out: DealtNodes,
 ): void {
-  const { owners } = nodes;
+  const { owners: ownerCount } = nodes;
   const ranges = out.nodeStarts.length - 1;
   const rangeBits = Math.log2(ranges);
   // The next free position of each range in the three arrays.
@@ -180,40 +187,40 @@ function copyNodes(
 
   for (let node = from; node < to; node += 1) {
     const range = shardOf(nodes.mixed[node]!, rangeBits);
-    const base = out.octetStarts[range]!;
+    const rangeAt = out.octetStarts[range]!;
     const nameAt = octetNext[range]!;
     const size = nodes.size[node]!;
-    const pool = node < owners ? zone.octets : namePoolOf(nodes, node);
-    copyOctets(octets, nameAt, pool, nodes.at[node]!, size);
+    const nameBuffer = node < ownerCount ? zone.octets : namePoolOf(nodes, node);
+    copyOctets(octets, nameAt, nameBuffer, nodes.at[node]!, size);
 
     // The RDATA follow the name. Each record is copied, and its offsets are made relative to the
     // range.
     let writeAt = nameAt + size;
-    let count = 0;
-    if (node < owners) {
+    let recordCount = 0;
+    if (node < ownerCount) {
       let word = recordNext[range]! * RECORD_WORDS;
       const end = start[node + 1]!;
       for (let k = start[node]!; k < end; k += 1, word += RECORD_WORDS) {
-        const old = order[k]! * RECORD_WORDS;
-        for (let w = 0; w < RECORD_WORDS; w += 1) records[word + w] = zone.records[old + w]!;
+        const sourceWord = order[k]! * RECORD_WORDS;
+        for (let w = 0; w < RECORD_WORDS; w += 1) records[word + w] = zone.records[sourceWord + w]!;
         const rdata = records[word + RECORD_RDATA]!;
         const rdataSize = records[word + RECORD_FILE_RDATA_SIZE]! & 0xffff;
         copyOctets(octets, writeAt, zone.octets, rdata, rdataSize);
-        records[word + RECORD_OWNER] = nameAt - base;
-        records[word + RECORD_RDATA] = writeAt - base;
+        records[word + RECORD_OWNER] = nameAt - rangeAt;
+        records[word + RECORD_RDATA] = writeAt - rangeAt;
         writeAt += rdataSize;
       }
-      count = end - start[node]!;
-      recordNext[range] = recordNext[range]! + count;
+      recordCount = end - start[node]!;
+      recordNext[range] = recordNext[range]! + recordCount;
     }
 
     octetNext[range] = writeAt;
     const word = nodeNext[range]! * DEALT_WORDS;
     nodeNext[range] = nodeNext[range]! + 1;
     words[word + DEALT_HASH] = nodes.hash[node]!;
-    words[word + DEALT_AT] = nameAt - base;
+    words[word + DEALT_AT] = nameAt - rangeAt;
     words[word + DEALT_SIZE_FLAGS] = (nodes.flags[node]! << 8) | size;
-    words[word + DEALT_RECORDS] = count;
+    words[word + DEALT_RECORDS] = recordCount;
     words[word + DEALT_STEERED] = node < nodes.steered.length ? nodes.steered[node]! : 0;
   }
 }
@@ -228,7 +235,10 @@ export interface RangeNodes {
   readonly zone: ZoneValue;
   /** 0, 1, 2 …: the records are in order already. */
   readonly recordOrder: Uint32Array;
-  /** Per node: mixed hash, ascending; hash; name in `zone.octets`, with its size; flags. */
+  /**
+   * For each node: its mixed hash, which ascends; its hash; the offset of its name in
+   * `zone.octets`; the size of that name; its NODE_FLAG_ bits.
+   */
   readonly mixed: Uint32Array;
   readonly hash: Int32Array;
   readonly at: Uint32Array;
@@ -244,6 +254,7 @@ export interface RangeNodes {
 /** Nodes of a range before they are sorted. */
 interface UnsortedNodes {
   readonly zone: ZoneValue;
+  /** DEALT_WORDS per node. */
   readonly words: Uint32Array;
   /** Where the records of each node begin, and the last ends. */
   readonly first: Uint32Array;
@@ -259,13 +270,15 @@ export function gatherRange(
   const unsorted = joinPieces(zone, pieces, range);
   const { words, first } = unsorted;
   const count = first.length - 1;
-  const keys = new Uint32Array(count);
-  for (let i = 0; i < count; i += 1) keys[i] = mixHash(words[i * DEALT_WORDS + DEALT_HASH]!);
-  const { order, mixed } = sortByHash(keys, count);
+  const unsortedHashes = new Uint32Array(count);
+  for (let i = 0; i < count; i += 1)
+    unsortedHashes[i] = mixHash(words[i * DEALT_WORDS + DEALT_HASH]!);
+  // Position `i` of the result gets the unsorted node `order[i]`.
+  const { order, mixed } = sortByHash(unsortedHashes, count);
   orderCollisions(unsorted, order, mixed);
 
   const { steered, steeredKinds } = draft.nodes;
-  const recordOrder = scratchWords(3, unsorted.zone.recordCount);
+  const recordOrder = scratchWords(SCRATCH_ORDER, unsorted.zone.recordCount);
   for (let i = 0; i < recordOrder.length; i += 1) recordOrder[i] = i;
   const out = {
     count,
@@ -287,7 +300,7 @@ export function gatherRange(
     const sizeFlags = words[word + DEALT_SIZE_FLAGS]!;
     out.hash[i] = words[word + DEALT_HASH]!;
     out.at[i] = words[word + DEALT_AT]!;
-    // The array has octets, so it keeps only the size.
+    // `size` is a Uint8Array, so the store drops the flags.
     out.size[i] = sizeFlags;
     out.flags[i] = sizeFlags >>> 8;
     out.first[i] = first[node]!;
@@ -299,11 +312,16 @@ export function gatherRange(
 
 /**
  * Buffers that are reused for each range, because allocating fresh memory costs as much as the work
- * on it. They are not zeroed. Number 0 holds the words of the nodes, 1 the records, 2 each node's
- * first record, and 3 `recordOrder`.
+ * on it. They are not zeroed.
  */
 const scratch = [new Uint32Array(0), new Uint32Array(0), new Uint32Array(0), new Uint32Array(0)];
 let octetScratch = new Uint8Array(0);
+
+/** Indices into `scratch`. */
+const SCRATCH_NODES = 0;
+const SCRATCH_RECORDS = 1;
+const SCRATCH_FIRST_RECORDS = 2;
+const SCRATCH_ORDER = 3;
 
 function scratchWords(which: number, length: number): Uint32Array {
   if (scratch[which]!.length < length) scratch[which] = new Uint32Array(Math.ceil(length * 1.1));
@@ -317,13 +335,14 @@ function scratchOctets(length: number): Uint8Array {
 
 /** Concatenates one range of all pieces, and adjusts the offsets in it. */
 function joinPieces(zone: ZoneValue, pieces: readonly DealtNodes[], range: number): UnsortedNodes {
+  // The total of this range over all pieces, by one of their three lists of starts.
   const sum = (starts: (piece: DealtNodes) => Uint32Array): number =>
     pieces.reduce((total, piece) => total + starts(piece)[range + 1]! - starts(piece)[range]!, 0);
   const count = sum((piece) => piece.nodeStarts);
   const recordCount = sum((piece) => piece.recordStarts);
-  const words = scratchWords(0, count * DEALT_WORDS);
-  const records = scratchWords(1, recordCount * RECORD_WORDS);
-  const first = scratchWords(2, count + 1);
+  const words = scratchWords(SCRATCH_NODES, count * DEALT_WORDS);
+  const records = scratchWords(SCRATCH_RECORDS, recordCount * RECORD_WORDS);
+  const first = scratchWords(SCRATCH_FIRST_RECORDS, count + 1);
   first[0] = 0;
   const octets = scratchOctets(sum((piece) => piece.octetStarts));
 
@@ -333,15 +352,16 @@ function joinPieces(zone: ZoneValue, pieces: readonly DealtNodes[], range: numbe
   let record = 0;
   for (const piece of pieces) {
     const { nodeStarts, octetStarts, recordStarts } = piece;
-    const part = (starts: Uint32Array, width: number): [number, number] => [
+    // The bounds of this range in an array of the piece that has `width` elements for each item.
+    const boundsOf = (starts: Uint32Array, width: number): [number, number] => [
       starts[range]! * width,
       starts[range + 1]! * width,
     ];
-    const [wordsFrom, wordsTo] = part(nodeStarts, DEALT_WORDS);
+    const [wordsFrom, wordsTo] = boundsOf(nodeStarts, DEALT_WORDS);
     for (let from = wordsFrom, to = node * DEALT_WORDS; from < wordsTo; )
       words[to++] = piece.words[from++]!;
-    octets.set(piece.octets.subarray(...part(octetStarts, 1)), octetBase);
-    const recordWords = piece.records.subarray(...part(recordStarts, RECORD_WORDS));
+    octets.set(piece.octets.subarray(...boundsOf(octetStarts, 1)), octetBase);
+    const recordWords = piece.records.subarray(...boundsOf(recordStarts, RECORD_WORDS));
     records.set(recordWords, record * RECORD_WORDS);
 
     // The piece's offsets counted from its own part of the range, which now begins at `octetBase`.
@@ -373,7 +393,7 @@ function copyOctets(
   else for (let i = 0; i < size; i += 1) to[toAt + i] = from[fromAt + i]!;
 }
 
-/** Sorts nodes of equal hash by their names (B1 of build-zone.ts). */
+/** Sorts nodes of equal hash by their names, so that equal zones give equal octets. */
 function orderCollisions(unsorted: UnsortedNodes, order: Uint32Array, mixed: Uint32Array): void {
   for (let i = 0; i < order.length; ) {
     let end = i + 1;

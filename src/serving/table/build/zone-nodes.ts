@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Lists the nodes of a zone for the table builder: every owner, every empty non-terminal above one,
- * and every steered owner, with the flags that a lookup needs on its way down.
+ * and every steered owner, with the flags that a lookup needs on its way down. An owner is
+ * "steered" if a policy answers for some of its types. It need not have records.
  *
  * Nodes are numbers and not objects: a node is an index into flat arrays, since making a million
- * objects would take longer than building the whole table. Owners keep the numbers of the
- * ZoneIndex. Nodes without records follow, with names that point into the octets of a name below
- * them.
+ * objects would take longer than building the whole table. Owners of records keep the numbers of
+ * the ZoneIndex, and the nodes without records follow. No name is copied: that of an empty
+ * non-terminal is a suffix of a name below it.
  *
  * Invariants
  *   N1  The parent of every node but the apex is a node (layout/table.ts T3, RFC 8020).
@@ -37,22 +38,30 @@ import {
 } from "../../../dns/zone/steered.ts";
 import type { ZoneValue } from "../../../dns/zone/value.ts";
 
-/** A type of an owner that takes its answer from a policy: index into ZoneNodes.policies. */
+/** A type of an owner that takes its answer from a policy. */
 export interface SteeredType {
   readonly type: number;
+  /** An index into `ZoneNodes.policies`, or NO_POLICY. */
   readonly policy: number;
-  /** In a zone that Azimuth has signed: its block of variants (variants.ts). */
+  /**
+   * In a zone that Azimuth has signed: the signatures of all "variants", the RRsets that this type
+   * can give (variants.ts).
+   */
   readonly signed?: Uint8Array;
 }
 
-/** `SteeredType.policy` of an entry that only carries the variants of a static RRset with hints. */
+/**
+ * The `policy` of an entry that is not steered. It only carries the signed variants of a static
+ * SVCB or HTTPS RRset whose address hints are filled in for each answer.
+ */
 export const NO_POLICY = -1;
 
 /** All nodes of one zone; arrays are longer than `count`. */
 export interface ZoneNodes {
   count: number;
-  /** Nodes below this number are the owners of the ZoneIndex. */
+  /** The number of owners of records. They are the first nodes. */
   readonly owners: number;
+  /** The number of the apex's node. */
   readonly apex: number;
   /** Offset and size of a node's name in namePoolOf(node). */
   at: Uint32Array;
@@ -62,10 +71,11 @@ export interface ZoneNodes {
   mixed: Uint32Array;
   /** Number of the parent; −1 for the apex. */
   parent: Int32Array;
+  /** NODE_FLAG_ bits. */
   flags: Uint8Array;
   /**
-   * The buffers that hold the names. The first is that of the zone, and has the names of the
-   * owners.
+   * The buffers that hold the names. Pool 0 is that of the zone, with the names of the owners of
+   * records. Pool 1, if there is one, has the names of the steered owners.
    */
   readonly pools: Uint8Array[];
   /** The index in `pools` of the name of node `owners + i`. */
@@ -93,12 +103,12 @@ export function namePoolOf(
 export function gatherNodes(
   zone: ZoneValue,
   index: ZoneIndex,
-  owners: Steered,
+  steeredOwners: Steered,
   makeWords: (length: number) => Uint32Array = scratchWords,
 ): ZoneNodes {
   const apex = index.find(zone.apex, 0, zone.apex.length);
   assert(apex >= 0, "the apex of a checked zone owns records");
-  const steered = indexSteered(owners);
+  const steered = indexSteered(steeredOwners);
   const nodes = createNodes(zone, index, apex, steered, makeWords);
   const extras = createExtras(steered.count);
 
@@ -106,7 +116,7 @@ export function gatherNodes(
   // First the steered owners get their nodes. A "kind" is a list of steered types that owners
   // share.
   for (let owner = 0; owner < steered.count; owner += 1) {
-    // Index 0 of `steeredKinds` means "not steered".
+    // `steeredKinds` has an empty list in front, for "not steered", so its indices are one higher.
     const kind = kindOf[owner]! + 1;
     if (nodes.steeredKinds[kind]!.length === 0) continue;
     const nameAt = starts[owner]!;
@@ -212,6 +222,7 @@ function ensureNode(
 
   const mask = extras.slots.length - 1;
   let slot = mixHash(hash) & mask;
+  // Search the extra nodes. If the name is not among them, `slot` ends at the free slot for it.
   for (; extras.slots[slot]! >= 0; slot = (slot + 1) & mask) {
     const node = extras.slots[slot]!;
     if (nodes.hash[node] === hash && hasName(nodes, node, octets, at, size)) return node;
@@ -296,7 +307,8 @@ function linkParents(nodes: ZoneNodes, index: ZoneIndex, extras: Extras, apexSiz
       lastParent = ensureNode(nodes, index, extras, poolIndex, at + labelSize + 1, parentSize);
     }
     nodes.parent[node] = lastParent;
-    // A lone `*` as the leftmost label makes the parent a source of synthesis (RFC 4592 §2.1.1).
+    // A lone `*` (0x2a) as the leftmost label is a wildcard (RFC 4592 §2.1.1). Its parent is
+    // flagged, so that a lookup knows when to try it.
     if (labelSize === 1 && pool[at + 1] === 0x2a)
       nodes.flags[lastParent]! |= NODE_FLAG_WILDCARD_CHILD;
   }
@@ -319,9 +331,11 @@ function markTypes(nodes: ZoneNodes, zone: ZoneValue, index: ZoneIndex): void {
     nodes.flags[owner]! |= flags;
   }
 
-  const isAlias = nodes.steeredKinds.map((types) => types.some(({ type }) => type === Type.CNAME));
+  const kindHasCname = nodes.steeredKinds.map((types) =>
+    types.some(({ type }) => type === Type.CNAME),
+  );
   for (let node = 0; node < nodes.steered.length; node += 1) {
-    if (isAlias[nodes.steered[node]!]) nodes.flags[node]! |= NODE_FLAG_ALIAS;
+    if (kindHasCname[nodes.steered[node]!]) nodes.flags[node]! |= NODE_FLAG_ALIAS;
   }
 }
 
