@@ -4,9 +4,10 @@
  * The result equals what build-denial.ts would build, but only the segments that contain a changed
  * link are written.
  *
- * The changed links are built as a small chain of their own. Its entries are spliced between runs
- * of the published entries, and the result is split at the same keys as a whole chain (DN1 of
- * build-denial.ts).
+ * A denial segment has a part of the zone's chain, sorted by "key": the hash for NSEC3, the encoded
+ * owner for NSEC. The changed links are built as a small chain of their own. Its entries are
+ * spliced between runs of the published entries. The result is split at the same keys as a whole
+ * chain, since the hash of a key alone decides whether it begins a segment.
  */
 import { SEGMENT_KIND_DENIAL, ZONE_FLAG_NSEC } from "../../../base/layout/gen/enums.ts";
 import * as layout from "../../../base/layout/gen/table.ts";
@@ -39,13 +40,19 @@ export interface DenialEditInput {
   readonly views: TableViews;
   /** The header of a zone that has a chain. */
   readonly header: ZoneHeader;
-  /** The NSEC or NSEC3 of each changed link as it is, and as it is to be, with its signatures. */
+  /**
+   * The NSEC or NSEC3 of each changed link, with its signatures. `before` is removed from the
+   * chain, and `after` is inserted.
+   */
   readonly before: readonly RRset[];
   readonly after: readonly RRset[];
   readonly digest: Digest;
 }
 
-/** The entries [from, to) of a segment. */
+/**
+ * The entries [from, to) of the segment at offset `ref` in `views`. That is a published segment, or
+ * one of the small chain.
+ */
 interface Run {
   readonly views: TableViews;
   readonly ref: number;
@@ -59,6 +66,7 @@ interface Change {
   readonly link: Run | null;
 }
 
+/** The octets of a segment that stays in the table as it is. */
 const UNCHANGED = new Uint8Array(0);
 
 export function denialFormOf({ denialFlag, nsec3 }: ZoneHeader): DenialForm {
@@ -66,8 +74,8 @@ export function denialFormOf({ denialFlag, nsec3 }: ZoneHeader): DenialForm {
 }
 
 /**
- * Unchanged segments have their digest and no octets. Returns null if the zone must be built as a
- * whole.
+ * Returns the chain after the edit. Unchanged segments have their digest and no octets. Returns
+ * null if the zone must be built as a whole: the changes do not apply, or no link is left.
  */
 export function editDenial(input: DenialEditInput): BuiltDenial | null {
   const { views, header, digest } = input;
@@ -164,8 +172,8 @@ function applyChanges(views: TableViews, ref: number, changes: readonly Change[]
 }
 
 /**
- * Groups the runs into segments. Only the first key of a run can begin one: any other would have
- * done so before.
+ * Groups the runs into segments. Only the first key of a run can begin one: a later key of the run
+ * was inside a segment before, so its hash does not.
  */
 function splitIntoSegments(runs: readonly Run[]): Run[][] {
   const segments: Run[][] = [];
@@ -184,6 +192,7 @@ function splitIntoSegments(runs: readonly Run[]): Run[][] {
  */
 function writeSegment(runs: readonly Run[], digest: Digest): BuiltSegment {
   const count = runs.reduce((sum, { from, to }) => sum + to - from, 0);
+  // 256 octets for each entry is only an estimate: the writer grows.
   const w = createWriter(count * 256);
   beginSegment(w, SEGMENT_KIND_DENIAL, layout.DENIAL_SIZE);
   put32(w, layout.SEGMENT_SIZE + layout.DENIAL_ENTRY_COUNT, count);
@@ -207,6 +216,7 @@ function writeSegment(runs: readonly Run[], digest: Digest): BuiltSegment {
       writeAt += layout.DENIAL_ENTRY_SIZE;
     }
   }
+  // The segment begins at offset 0 of the writer.
   endSegment(w, 0);
   return sealLeaf(w, digest);
 }

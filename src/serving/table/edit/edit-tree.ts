@@ -3,10 +3,11 @@
  * Edits any owner of a zone in the table: adds and removes nodes, and the empty non-terminals above
  * them.
  *
- * A shard has its own owners, but not the names below them. The number of a node's children decides
- * whether the node may be removed, or may become a cut or a DNAME. Children are counted once per
- * zone, from names alone, and the counts are updated with each edit. So the work of an edit does
- * not grow with the zone.
+ * A node is a name of the zone, stored in the shard that its hash chooses. So a shard does not show
+ * which names are below its nodes. But the number of a node's children decides whether the node may
+ * be removed, or may become a zone cut or a DNAME. Children are counted once per zone, from names
+ * alone, and the counts are updated with each edit. So the work of an edit does not grow with the
+ * zone.
  *
  * Invariants
  *   W1  A node exists only if it owns something or has children, and always then (layout/table.ts
@@ -52,8 +53,12 @@ export interface NodeTree {
   children(owner: Uint8Array): number;
 }
 
+/** A zone cut or a DNAME hides the names below it. Those have NODE_FLAG_OCCLUDED. */
 const OCCLUDING_FLAGS = NODE_FLAG_CUT | NODE_FLAG_DNAME;
-/** NODE_FLAG_ALIAS means a CNAME, not an ALIAS record. */
+/**
+ * The flags that follow from a node's own types. NODE_FLAG_ALIAS means a CNAME, not an ALIAS
+ * record.
+ */
 const FLAGS_FROM_TYPES = OCCLUDING_FLAGS | NODE_FLAG_ALIAS;
 
 /** Counts the children of all nodes of a zone. */
@@ -82,7 +87,11 @@ export type OwnerRecords = Pick<ShardNode, "rrsets" | "signatures">;
 
 const NO_RECORDS: OwnerRecords = { rrsets: new Map(), signatures: [] };
 
-/** Replaces the records of an owner. Returns false if the whole zone must be rebuilt instead. */
+/**
+ * Replaces the records of an owner. Returns false if the whole zone must be rebuilt instead: for
+ * `auto` hints, for a changed cut or DNAME above other nodes, and for an owner with a steered
+ * CNAME.
+ */
 export function putOwner(tree: NodeTree, owner: Uint8Array, records: OwnerRecords): boolean {
   const { rrsets } = records;
   for (const rrset of rrsets.values()) if (hasHints(rrset)) return false;
@@ -105,8 +114,8 @@ export function putOwner(tree: NodeTree, owner: Uint8Array, records: OwnerRecord
 }
 
 /**
- * Replaces the steered types of an owner. Returns false if they may conflict with the zone's other
- * data.
+ * Replaces the steered types of an owner: those that a policy answers for. Returns false if they
+ * may conflict with the zone's other data.
  */
 export function steerOwner(
   tree: NodeTree,
@@ -119,11 +128,13 @@ export function steerOwner(
   while (tree.get(nearest) === undefined) nearest = nearest.subarray(1 + nearest[0]!);
   if ((tree.get(nearest)!.flags & (OCCLUDING_FLAGS | NODE_FLAG_OCCLUDED)) !== 0) return false;
 
+  // The owner has no node yet. It gets one without flags.
   if (nearest !== owner) addNode(tree, owner, 0, NO_RECORDS);
   const node = tree.get(owner)!;
   const types = [...node.rrsets.keys(), ...steered.map(({ type }) => type)];
   const hasCname = types.includes(Type.CNAME);
-  // A type must not be both static and steered, and a CNAME must be alone.
+  // A type must not be both static and steered. A CNAME must be alone, and any other node has at
+  // most NODE_TYPES_MAX types.
   if (new Set(types).size < types.length || types.length > (hasCname ? 1 : NODE_TYPES_MAX)) {
     return false;
   }

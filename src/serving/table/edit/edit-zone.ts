@@ -3,23 +3,25 @@
  * Applies an edit (removed and added records) to a zone in the table. The result equals what
  * `buildZone` would build, but only the affected shards are rebuilt.
  *
- * The edit is applied to the table itself. A shard contains all records of its owners, so a
- * compiler needs no copy of a million records to change one of them. An affected owner is read back
- * into records, changed, and written by the same code as before. The other owners of its shard are
- * copied (splice-shard.ts).
+ * The edit is applied to the table itself. A shard is a hash table of some of the zone's "nodes",
+ * its names with all their records. So a compiler needs no copy of a million records to change one
+ * of them. An affected owner is read back into records, changed, and written by the same code as
+ * before. The other owners of its shard are copied (splice-shard.ts).
  *
- * Null is not an error. It means that the whole zone has to be built. There are two kinds of edit.
- * One without `children` has not been checked against the rest of the zone, so it gives null if it
- * creates or removes an empty non-terminal, or affects cuts, CNAMEs or the records of steered
- * owners. A "checked" edit, one with `children`, may do more (X3). Both give null if the number of
- * shards changes.
+ * A result of null is not an error. It means that the whole zone has to be built. There are two
+ * kinds of edit, and the input `children` tells them apart. An "unchecked" edit lacks it, and has
+ * not been compared with the rest of the zone. It gives null if it creates or removes an empty
+ * non-terminal, or affects cuts, CNAMEs or the records of steered owners (those that a policy
+ * answers for). A "checked" edit has `children`, and may do more (X3). Both give null if the number
+ * of shards changes.
  *
  * Invariants
  *   X1  If the result is not null, its digests are those of buildZone of the edited zone.
- *   X2  If the zone passed its checks without a finding, so does the edited zone. Only the warning
- *       about a steered target that was removed waits for the next whole build.
- *   X3  With `children`, any owner and type may change (edit-tree.ts), and the caller must ensure
- *       X2. A signed zone may change too, as long as it stays signed and keeps its form of denial.
+ *   X2  If the zone passed its checks without a fault or warning, so does the edited zone. Only the
+ *       warning about a steered target that was removed waits for the next whole build.
+ *   X3  A checked edit may change any owner and type (edit-tree.ts), and its caller must ensure X2.
+ *       It may also change a signed zone, as long as that stays signed and keeps its form of denial
+ *       (NSEC or NSEC3).
  */
 import { mixHash, nameHash } from "../../../base/common/hash.ts";
 import {
@@ -66,7 +68,10 @@ export interface ZoneEditInput {
   readonly header: ZoneHeader;
   /** Ids of the zone's policies, in its own order. */
   readonly policies: readonly string[];
-  /** Records of plain types (zone/edit.ts), by owner and type. */
+  /**
+   * The records to remove and to add, by owner and type. An unchecked edit has only the PLAIN_TYPES
+   * of zone/edit.ts.
+   */
   readonly removed: readonly RRset[];
   readonly added: readonly RRset[];
   /**
@@ -79,25 +84,32 @@ export interface ZoneEditInput {
    * which may then change anything (X3). It is updated if the edit succeeds.
    */
   readonly children?: Children;
-  /** Changes of steered types, which are applied after those of the records. */
+  /**
+   * Changes of steered types, which are applied after those of the records. They need the numbers
+   * of children too, but these `children` do not make the edit a checked one.
+   */
   readonly steering?: { readonly edits: readonly SteeringEdit[]; readonly children: Children };
   readonly digest: Digest;
 }
 
 export interface SteeringEdit {
   readonly owner: Uint8Array;
-  /** They do not conflict with each other. Empty if the owner is no longer steered. */
+  /**
+   * All steered types that the owner has from now on. They do not conflict with each other. Empty
+   * if it is no longer steered.
+   */
   readonly types: readonly SteeredType[];
 }
 
 /**
- * True for NSEC3 records and their RRSIGs. They are stored in the denial segments, not at nodes.
+ * True for NSEC3 records and their RRSIGs, which are stored in the denial segments and not at
+ * nodes. `coveredBy` gives the covered type for RRSIGs, and for other RRsets their own type.
  */
 const isOfNsec3 = (rrset: RRset): boolean => coveredBy(rrset) === Type.NSEC3;
 
 /** A zone while it is edited. */
 interface Draft extends ZoneEditInput {
-  /** By shard and apexKey. */
+  /** The new or removed nodes, by the number of their shard and then by `apexKey` of their name. */
   readonly edits: Map<number, Map<string, NodeEdit>>;
   /** The change in the number of each node's children, by apexKey. */
   readonly moved: Map<string, number>;
@@ -121,15 +133,17 @@ const SIGNING_TYPES: ReadonlySet<number> = new Set([
   Type.NSEC3PARAM,
 ]);
 
+/** The flags of a zone cut, of a DNAME, and of a node below one of them. */
 const OCCLUSION_FLAGS = NODE_FLAG_CUT | NODE_FLAG_DNAME | NODE_FLAG_OCCLUDED;
 
 /** The edited zone, with the octets of the touched shards; null if it must be built as a whole. */
 export function editZone(input: ZoneEditInput): BuiltZone | null {
   const { header } = input;
-  // A placeholder has no records to edit.
+  // A zone without a SOA is only a placeholder, and has no records to edit.
   if (header.negativeSoa.length === 0) return null;
   if (!keepsSigning(input)) return null;
-  // Hints make one owner depend on another, which only the check of the whole zone sees.
+  // The `auto` address hints of SVCB and HTTPS make one owner depend on another, which only the
+  // check of the whole zone sees.
   if (header.hinted) return null;
 
   const draft: Draft = {
@@ -146,6 +160,7 @@ export function editZone(input: ZoneEditInput): BuiltZone | null {
     if (input.fixed.has(apexKey(owner)) || !steerOwner(createNodeTree(draft), owner, types))
       return null;
   }
+  // The new number of nodes must still give the same number of shards.
   if (bitsFor(draft.ownerCount, SHARD_OWNERS_MAX) !== header.shardBits) return null;
 
   const written = new Map<number, BuiltSegment>();
@@ -181,19 +196,22 @@ export function editZone(input: ZoneEditInput): BuiltZone | null {
 /** Verifies the shards of an edited zone, so that the thread that publishes it need not. */
 export function verifyEditedShards(built: BuiltZone): BuiltZone {
   const { shards } = built;
-  const isSound = (end: number, shard: number): boolean => {
+  const isShardValid = (end: number, shard: number): boolean => {
     // A shard without octets is unchanged.
     if (end === shards.at[shard]) return true;
+    // With null for its zone, `checkShard` verifies only what the shard alone shows.
     const octets = shardOctets(shards, shard);
     return checkShard({ views: viewsOf(octets), ref: 0, length: octets.length }, null) === null;
   };
-  return { ...built, shards: { ...shards, verified: shards.at.subarray(1).every(isSound) } };
+  return { ...built, shards: { ...shards, verified: shards.at.subarray(1).every(isShardValid) } };
 }
 
 /** Whether the edit keeps the zone signed or unsigned, and keeps its form of denial (X3). */
 function keepsSigning({ header, removed, added, children }: ZoneEditInput): boolean {
   const changed = [...removed, ...added];
   if (!header.signed) {
+    // An unsigned zone must have no NSEC or NSEC3 chain (`denialFlag` 0), and get no DNSSEC
+    // records.
     return header.denialFlag === 0 && !changed.some(({ type }) => SIGNING_TYPES.has(type));
   }
 
@@ -214,6 +232,7 @@ function editChain(draft: Draft): BuiltDenial | null {
   const before: RRset[] = [];
   const after: RRset[] = [];
   const isNsec = header.denialFlag === ZONE_FLAG_NSEC;
+  // For each owner whose NSEC or NSEC3 is edited, collect that RRset as it is and as it will be.
   for (const edit of groupByOwner(draft, isNsec ? ({ type }) => type === Type.NSEC : isOfNsec3)) {
     const old = isNsec
       ? ownerRRsets(views, header, edit.owner).filter(({ type }) => type === Type.NSEC)
@@ -221,7 +240,7 @@ function editChain(draft: Draft): BuiltDenial | null {
     const edited = editRecords(old, edit);
     if (edited === null) return null;
     // The segments of NSEC have only the owners. So they change only if an owner gains or loses its
-    // NSEC.
+    // NSEC. Both counts here are 0 or 1.
     if (isNsec && old.length === edited.rrsets.size) continue;
     before.push(...old);
     after.push(...edited.rrsets.values(), ...edited.signatures);
@@ -282,8 +301,8 @@ function editOwner(draft: Draft, edit: OwnerEdit): boolean {
   if (draft.fixed.has(apexKey(owner))) return false;
 
   const isChecked = draft.children !== undefined;
-  // In a checked edit, `putOwner` creates a missing node. Otherwise only a plain leaf can be
-  // created, and only a plain node changed.
+  // A checked edit may find no node: `putOwner` creates it below. An unchecked edit can only create
+  // a leaf (`createLeafNode`), and only change a node that passes `isPlainNode`.
   const node = findDraftNode(draft, owner) ?? (isChecked ? null : createLeafNode(draft, owner));
   if (!isChecked && (node === null || !isPlainNode(node))) return false;
 
@@ -300,8 +319,8 @@ function editOwner(draft: Draft, edit: OwnerEdit): boolean {
   if (isApex) draft.soa = [soa!, ...signatures.filter((rrsigs) => coveredBy(rrsigs) === Type.SOA)];
 
   if (isChecked) return putOwner(createNodeTree(draft), owner, records);
-  // Without records the node is removed or becomes an empty non-terminal. That depends on its
-  // children, which are not known here.
+  // An unchecked edit must leave some records. Without them the node is removed or becomes an empty
+  // non-terminal. That depends on its children, which are not known here.
   if (rrsets.size === 0) return false;
   setNode(draft, owner, { ...node!, rrsets });
   return true;
@@ -348,16 +367,17 @@ function editRecords(before: readonly RRset[], edit: OwnerEdit): OwnerRecords | 
 
 /** A view of the draft as a tree of nodes, across all shards. */
 function createNodeTree(draft: Draft): NodeTree {
-  const countOf = (key: string): number => {
+  const countChildrenOf = (key: string): number => {
     const { views, header } = draft;
     const children = draft.children ?? draft.steering!.children;
     children.counts ??= countChildren(views, header);
+    // The published count, plus the change that this edit has made so far.
     return (children.counts.get(key) ?? 0) + (draft.moved.get(key) ?? 0);
   };
   return {
     apex: draft.header.apex,
     get: (owner) => findDraftNode(draft, owner),
-    children: (owner) => countOf(apexKey(owner)),
+    children: (owner) => countChildrenOf(apexKey(owner)),
     set(owner, node) {
       // 1 if the node is new, −1 if it is removed, and 0 if it is replaced.
       const delta = (node === null ? 0 : 1) - (findDraftNode(draft, owner) === undefined ? 0 : 1);
@@ -375,10 +395,11 @@ function countNode(draft: Draft, owner: Uint8Array, delta: number): void {
 }
 
 /**
- * Creates the node of a new owner. Null unless it is a plain leaf directly below an existing node.
+ * Creates the node of a new owner, and counts it. Null if the owner is a wildcard, or if its parent
+ * is missing, is a cut or a DNAME, or is below one.
  */
 function createLeafNode(draft: Draft, owner: Uint8Array): ShardNode | null {
-  // A wildcard would change the flags of its parent.
+  // A wildcard (the label `*`, 0x2a) would change the flags of its parent.
   if (owner[0] === 1 && owner[1] === 0x2a) return null;
   const parent = owner.subarray(1 + owner[0]!);
   const parentNode = findDraftNode(draft, parent);
@@ -421,7 +442,10 @@ function sumRecordSizes({ rdatas }: RRset): number {
   return rdatas.reduce((sum, rdata) => sum + RR_FIXED_SIZE + rdata.length, 0);
 }
 
-/** Lists all shards. Only those that changed have octets. */
+/**
+ * Lists all shards in one buffer. Shard i is [at[i], at[i + 1]) of it, which is empty if the shard
+ * is unchanged.
+ */
 function joinShards(
   header: ZoneHeader,
   written: ReadonlyMap<number, BuiltSegment>,

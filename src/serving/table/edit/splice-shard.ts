@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Replaces some nodes of a zone shard, and copies the others as they are.
+ * Replaces some nodes of a zone shard, and copies the others as they are. A shard is a hash table:
+ * slots, and behind them the nodes, each of which is one name of the zone.
  *
- * A node is followed by its RRsets and variants, and only its own refs point to them. So it can move
- * as one piece, which is many times quicker than reading its records and writing them again.
+ * A node has an entry for each type, and is followed by its RRsets and signatures. Only its own
+ * entries point to them. So it can move as one "piece", which is many times quicker than reading
+ * its records and writing them again.
  *
  * Invariant
  *   P1  The result has the octets that build-shard.ts writes for the same nodes.
@@ -34,7 +36,7 @@ export interface SpliceInput {
   readonly apex: Uint8Array;
   /** The names whose nodes are removed, if the shard has them. */
   readonly dropped: readonly Uint8Array[];
-  /** A shard with the new nodes. Each of their names is also in `dropped`. */
+  /** A small shard that has only the new nodes. Each of their names is also in `dropped`. */
   readonly added: Uint8Array;
   readonly digest: Digest;
 }
@@ -52,7 +54,11 @@ interface Piece {
   readonly mixed: number;
 }
 
-/** Null if the shard has to be built from its records: it has an overflow, or names with equal hashes. */
+/**
+ * Returns the new shard, or null if it has to be built from its records. That is so if either shard
+ * has an "overflow" (records that do not fit into a message, and are stored apart from their node),
+ * or if hashes collide.
+ */
 export function spliceShard(input: SpliceInput): BuiltSegment | null {
   const { views, ref, apex } = input;
   const added = viewsOf(input.added);
@@ -67,8 +73,8 @@ export function spliceShard(input: SpliceInput): BuiltSegment | null {
   const pieces = [...kept, ...listPieces(added, 0)].sort((a, b) => a.mixed - b.mixed);
   const mixed = new Uint32Array(pieces.length);
   for (const [i, piece] of pieces.entries()) {
-    // An old and a new node with the same hash would have to be ordered by their names, which
-    // pieces do not have.
+    // Two nodes with the same hash are ordered by their names, which pieces do not have. Two from
+    // one shard are in order already, but an old and a new one are not.
     if (i > 0 && mixed[i - 1] === piece.mixed && pieces[i - 1]!.views !== piece.views) return null;
     mixed[i] = piece.mixed;
   }
@@ -84,14 +90,14 @@ export function spliceShard(input: SpliceInput): BuiltSegment | null {
   put32(w, head + layout.ZONE_SHARD_PROBE_MAX, probeMax);
   put32(w, head + layout.ZONE_SHARD_NODE_COUNT, pieces.length);
   const slots = skip(w, slotCount * layout.SLOT_SIZE);
-  const targets = pieces.map((piece) => putPiece(w, piece));
+  const nodeOffsets = pieces.map((piece) => putPiece(w, piece));
 
   for (let slot = 0; slot < slotCount; slot += 1) {
     // The index of the slot's piece; negative for a free slot.
     const i = entries[slot]!;
     if (i < 0) continue;
     put32(w, slots + slot * layout.SLOT_SIZE + layout.SLOT_HASH, pieces[i]!.hash);
-    put32(w, slots + slot * layout.SLOT_SIZE + layout.SLOT_TARGET, targets[i]!);
+    put32(w, slots + slot * layout.SLOT_SIZE + layout.SLOT_TARGET, nodeOffsets[i]!);
   }
   endSegment(w, 0);
   return sealLeaf(w, input.digest);
@@ -104,29 +110,33 @@ export function spliceShard(input: SpliceInput): BuiltSegment | null {
 export function listNodesNotIn(views: TableViews, ref: number, other: number): number[] {
   const [bounds, otherBounds] = [listNodeBounds(views, ref), listNodeBounds(views, other)];
   const differing: number[] = [];
-  // Both shards have their nodes in the same order, so the match is usually the next candidate.
-  for (let i = 0, next = 0; i + 1 < bounds.length; i += 1) {
+  // Both shards have their nodes in the same order. So each search of `other` begins at
+  // `searchFrom`, behind the last match, and usually succeeds at once.
+  for (let i = 0, searchFrom = 0; i + 1 < bounds.length; i += 1) {
     const size = bounds[i + 1]! - bounds[i]!;
-    let k = next;
+    let k = searchFrom;
     for (; k + 1 < otherBounds.length; k += 1) {
       if (otherBounds[k + 1]! - otherBounds[k]! !== size) continue;
       if (isSameNode(views, ref + bounds[i]!, other + otherBounds[k]!, size)) break;
     }
     // If the search has not run to the end, node `k` is the match.
-    if (k + 1 < otherBounds.length) next = k + 1;
+    if (k + 1 < otherBounds.length) searchFrom = k + 1;
     else differing.push(ref + bounds[i]!);
   }
   return differing;
 }
 
-/** Equal, but for the offsets of their RRsets in their shards. */
+/**
+ * Whether the nodes at `a` and `b`, both of `size` octets, are equal but for the offsets of their
+ * RRsets in their shards.
+ */
 function isSameNode({ u8, u16, u32 }: TableViews, a: number, b: number, size: number): boolean {
-  const refsEnd = layout.NODE_SIZE + u8[a + layout.NODE_RRSET_COUNT]! * layout.RRSET_REF_SIZE;
+  const entriesEnd = layout.NODE_SIZE + u8[a + layout.NODE_RRSET_COUNT]! * layout.RRSET_REF_SIZE;
   for (let offset = 0; offset < size; offset += 4) {
     if (u32[(a + offset) >> 2] === u32[(b + offset) >> 2]) continue;
     // A word may differ only if it is the data field of one of the node's RRset entries.
     const field = (offset - layout.NODE_SIZE) % layout.RRSET_REF_SIZE;
-    if (offset >= refsEnd || field !== layout.RRSET_REF_DATA) return false;
+    if (offset >= entriesEnd || field !== layout.RRSET_REF_DATA) return false;
     // For a steered type this word is no offset but the number of a policy, and must be equal.
     const flags = u16[(a + offset - field + layout.RRSET_REF_FLAGS) >> 1]!;
     if ((flags & RRSET_FLAG_STEERED) !== 0) return false;
@@ -155,8 +165,8 @@ function listPieces(views: TableViews, ref: number): Piece[] {
   const slotCount = u32[(head + layout.ZONE_SHARD_SLOT_COUNT) >> 2]!;
   const wordOf = (slot: number, field: number): number =>
     u32[(head + layout.ZONE_SHARD_SIZE + slot * layout.SLOT_SIZE + field) >> 2]!;
-  // Target and slot are packed into one number, because a typed array sorts without a call for each
-  // comparison.
+  // The nodes must be sorted by their offset, the slot's `target`. Target and slot are packed into
+  // one number, because a typed array sorts without a call for each comparison.
   const keys = new Float64Array(u32[(head + layout.ZONE_SHARD_NODE_COUNT) >> 2]!);
   for (let slot = 0, count = 0; slot < slotCount; slot += 1) {
     const target = wordOf(slot, layout.SLOT_TARGET);
@@ -179,17 +189,17 @@ function listPieces(views: TableViews, ref: number): Piece[] {
 function putPiece(w: Writer, { views: { u8, u16, u32 }, ref, from, size }: Piece): number {
   const node = ref + from;
   const newOffset = skip(w, size);
-  // Unsigned nodes are so short that a call of `set` would cost more.
+  // A short node, as most unsigned ones are, is copied by a loop: a call of `set` would cost more.
   if (size > 128) w.octets.set(u8.subarray(node, node + size), newOffset);
   else for (let i = 0; i < size; i += 4) put32(w, newOffset + i, u32[(node + i) >> 2]!);
 
   for (let i = 0; i < u8[node + layout.NODE_RRSET_COUNT]!; i += 1) {
-    const rrsetRef = layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
+    const entryOffset = layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
     // The data of a steered type is the number of a policy, not an offset.
-    if ((u16[(node + rrsetRef + layout.RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_STEERED) !== 0)
+    if ((u16[(node + entryOffset + layout.RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_STEERED) !== 0)
       continue;
-    const data = rrsetRef + layout.RRSET_REF_DATA;
-    put32(w, newOffset + data, u32[(node + data) >> 2]! - from + newOffset);
+    const dataOffset = entryOffset + layout.RRSET_REF_DATA;
+    put32(w, newOffset + dataOffset, u32[(node + dataOffset) >> 2]! - from + newOffset);
   }
   return newOffset;
 }
