@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Verifies the relations between the nodes of a zone: every node's parent exists, up to the apex,
- * and flags that describe other nodes are correct.
+ * Verifies the relations between the nodes (names) of a zone: every node's parent exists, up to the
+ * apex, and flags that describe other nodes are correct. A `Part` is one segment, here a shard of
+ * the zone. `octet`, `half` and `word` read 8, 16 and 32 bits of it, and `field` a word of its
+ * header.
  *
  * A lookup relies on both: it ends at the first missing label (RFC 8020), recognises referrals by
  * the nodes on its way, and looks for `*` only where a flag is set. A node without its parent would
@@ -20,6 +22,7 @@ const OCCLUSION_FLAGS = enums.NODE_FLAG_CUT | enums.NODE_FLAG_DNAME | enums.NODE
 /** Shards that checkShard has passed, and the zone they belong to. */
 interface Zone {
   readonly shards: readonly Part[];
+  /** There are 2^bits shards. */
   readonly bits: number;
   readonly apexHash: number;
 }
@@ -39,6 +42,7 @@ export function checkNodeParents(
   bits: number,
 ): Fault | null {
   const zone = { shards, bits, apexHash };
+  // A name without labels in front of the apex is the apex itself.
   if (findFlags(zone, { part: header, at: 0, size: 0 }) < 0) {
     return makeSegmentFault("TABLE_ZONE", header, 0, "the apex is not among the nodes");
   }
@@ -64,6 +68,7 @@ export function checkNodeParents(
       });
       if (parentFlags < 0)
         return makeSegmentFault("TABLE_NODE", part, node, "the parent is missing");
+      // A node is flagged as occluded exactly if its parent is a cut, a DNAME, or occluded itself.
       if (((parentFlags & OCCLUSION_FLAGS) !== 0) !== ((flags & enums.NODE_FLAG_OCCLUDED) !== 0)) {
         return makeSegmentFault(
           "TABLE_NODE",
@@ -73,6 +78,7 @@ export function checkNodeParents(
         );
       }
 
+      // The rest concerns only wildcards, whose first label is `*` (0x2a).
       if (firstLabelSize !== 1 || octet(part, labels.at + 1) !== 0x2a) continue;
       wildcards += 1;
       if ((parentFlags & enums.NODE_FLAG_WILDCARD_CHILD) === 0) {
@@ -80,12 +86,14 @@ export function checkNodeParents(
       }
     }
   }
-  // Each wildcard has its own parent, so equal counts leave no parent without one.
+  // Each wildcard has a flagged parent of its own. So if the counts are equal, no node has the flag
+  // without a wildcard.
   return wildcards === wildcardParents
     ? null
     : makeSegmentFault("TABLE_ZONE", header, 0, "a node knows of a wildcard that is not there");
 }
 
+/** The labels of a node in front of the apex. They follow its entries, one for each type. */
 function labelsOf(part: Part, node: number): Labels {
   const count = octet(part, node + layout.NODE_RRSET_COUNT);
   const at = node + layout.NODE_SIZE + count * layout.RRSET_REF_SIZE;

@@ -1,10 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Verifies a Map, which gives the region of each client address: aligned networks cover both
- * address spaces without gap or overlap, the buckets lead to them, and every leaf names a region. A
- * "bucket" has the networks with the same top 16 bits; its word is the index of the first. A "leaf"
- * is the word of one network: region | prefix length << 16 | layer << 24. The layer says what kind
- * of data has placed it.
+ * Verifies a Map, which gives the region of each client address. It has a sorted list of networks
+ * for each address family. They must be aligned and cover the address space without gap or overlap.
+ *
+ * Words of this file:
+ *   leaf    The word of one network: region | prefix length << 16 | layer << 24. The layer is the
+ *           kind of data that has placed it, such as a country or an ASN.
+ *   bucket  The networks whose first addresses have the same top 16 bits. Its word is the index of
+ *           its first network.
+ *   slice   An equal part of the addresses of an IPv6 bucket, for a second index (map-slices.ts).
+ *   part    The segment. `half` and `word` read 16 and 32 bits of it, and `field` a word of its
+ *           header. `holds(part, at, count, width)` is true if that list lies inside it.
  *
  * One pass over the networks is enough: each must begin where the previous one ended. So every
  * address has exactly one leaf, and a search cannot miss.
@@ -42,7 +48,10 @@ export function isDegrees(value: number, limit: number): boolean {
   return value === DEGREES_UNKNOWN || Math.abs(value | 0) <= limit * 1e6;
 }
 
-/** Buckets begin at 0, do not fall, and end at `count` (build-map.ts M1). */
+/**
+ * Whether the words of the buckets at `at` begin with 0, never fall, and end with `count`, the
+ * number of networks.
+ */
 function checkBuckets(part: Part, at: number, count: number): boolean {
   if (!holds(part, at, MAP_BUCKETS + 1, 4) || word(part, at) !== 0) return false;
   let previous = 0;
@@ -54,6 +63,10 @@ function checkBuckets(part: Part, at: number, count: number): boolean {
   return previous === count;
 }
 
+/**
+ * Whether a leaf's region exists, its prefix length is at most `lengthMax`, and its layer is known.
+ * LEAF_LAYER_RESOLVERS is the highest layer.
+ */
 function isLeaf(leaf: number, regionCount: number, lengthMax: number): boolean {
   return (
     (leaf & 0xffff) < regionCount &&
@@ -71,6 +84,7 @@ function checkV4(part: Part, regionCount: number): Fault | null {
   if (!holds(part, keys, count, 2) || !holds(part, leaves, count, 4)) return bad("cut off");
   if (!checkBuckets(part, buckets, count)) return bad("the buckets do not count the networks");
 
+  // The address behind the previous network, at which the next one must begin.
   let end = 0;
   for (let bucket = 0; bucket < MAP_BUCKETS; bucket += 1) {
     const to = word(part, buckets + bucket * 4 + 4);
@@ -79,17 +93,17 @@ function checkV4(part: Part, regionCount: number): Fault | null {
       // The key has the low 16 bits of the network's first address.
       const start = bucket * 0x10000 + half(part, keys + i * 2);
       if (!isLeaf(leaf, regionCount, 32)) return bad(`network ${i} has no leaf`);
-      const size = 2 ** (32 - ((leaf >>> 16) & 0xff));
-      if (start !== end || start % size !== 0) return bad(`network ${i} leaves a gap`);
-      end = start + size;
+      const addressCount = 2 ** (32 - ((leaf >>> 16) & 0xff));
+      if (start !== end || start % addressCount !== 0) return bad(`network ${i} leaves a gap`);
+      end = start + addressCount;
     }
   }
   return end === 2 ** 32 ? null : bad("the space is not covered");
 }
 
 /**
- * Like `checkV4`, for the upper 64 bits. The end of a network is kept in two words, since a number
- * cannot hold 64 bits.
+ * Like `checkV4`, for the upper 64 bits of IPv6 addresses. A number cannot hold 64 bits, so each
+ * address is two words, `high` and `low`.
  */
 function checkV6(part: Part, regionCount: number): Fault | null {
   const bad = (detail: string): Fault => makeSegmentFault("TABLE_MAP", part, 0, `IPv6: ${detail}`);
@@ -110,6 +124,7 @@ function checkV6(part: Part, regionCount: number): Fault | null {
     const high = word(part, highs + i * 4);
     const low = word(part, lows + i * 4);
     const bucket = buckets + (high >>> 16) * 4;
+    // The network must be among those of the bucket that its address selects.
     if (i < word(part, bucket) || i >= word(part, bucket + 4)) return bad(`network ${i}: bucket`);
     if (!isLeaf(leaf, regionCount, 64)) return bad(`network ${i} has no leaf`);
     if (high !== endHigh || low !== endLow) return bad(`network ${i} leaves a gap`);
@@ -137,12 +152,17 @@ function checkV6(part: Part, regionCount: number): Fault | null {
 }
 
 /**
- * A map has either no index of slices or a complete one (map-slices.ts). Its buckets must be
- * verified first.
+ * Whether the map has either no index of slices or a complete one. The buckets must be verified
+ * first.
  */
 function checkSliceIndex(part: Part): boolean {
-  // The index lies in front of the IPv4 buckets. If they leave no room for it, there is none.
+  // No field points to this index. It begins at the fixed offset SLICE_INDEX_AT, and the next thing
+  // in the segment is the list of IPv4 buckets. If that list begins there itself, the map has no
+  // index.
   if (field(part, layout.MAP_V4_BUCKETS) <= SLICE_INDEX_AT) return true;
+  // The index has one word for every four networks. So `countSliceWords(n)` is the size of the
+  // index for n networks, and also the position of the words of a bucket whose first network is
+  // number n.
   const words = countSliceWords(field(part, layout.MAP_V6_COUNT));
   if (!holds(part, SLICE_INDEX_AT, words, 4)) return false;
 
@@ -152,10 +172,11 @@ function checkSliceIndex(part: Part): boolean {
     const first = word(part, buckets + bucket * 4);
     const end = word(part, buckets + bucket * 4 + 4);
     const slices = countSlices(end - first);
+    // A bucket with few networks is not divided.
     if (slices < 1) continue;
 
-    // A slice is an equal part of a bucket's addresses. Its word must be the index of the first
-    // network that does not start before it.
+    // The word of a slice must be the index of the first network that does not start before the
+    // slice. One more word follows the last slice, and marks the end of the bucket.
     let i = first;
     for (let slice = 0; slice <= slices; slice += 1) {
       while (i < end && findSlice(word(part, highs + i * 4), slices) < slice) i += 1;

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Verifies the plan rows that a directory refers to, and the groups of endpoints that these rows
- * refer to. A kernel uses their numbers without a check.
+ * Verifies plan memory: the plan rows that a table refers to, and the groups of endpoints that
+ * these rows refer to. A plan row is the steering decision of one policy for one region. Its
+ * entries name groups, which are stored in rows of the same memory. The kernel, which answers
+ * queries, uses all these numbers without a check.
  *
  * This is for plan memory that was loaded from a file. Rows written by plans.ts and groups.ts need
  * no second check, since both assert the same of their arguments.
@@ -28,12 +30,13 @@ import { findRow } from "../shared-rows.ts";
 
 /** The data that rows and groups are checked against. */
 interface PlanContext {
+  /** Plan memory. */
   readonly words: Int32Array;
-  /** By endpoint index, the families that it has (`endpointFlags`). */
+  /** By endpoint index, the families that it has: one bit each for IPv4, IPv6 and other types. */
   readonly endpoints: readonly number[];
   /** The first rows of the groups that have passed, so that each is checked only once. */
   readonly groups: Set<number>;
-  /** By policy: the number of its rows. */
+  /** By policy: the number of its regions, and so of its rows. */
   readonly regions: readonly number[];
 }
 
@@ -49,10 +52,10 @@ export function verifyPlanRows(views: TableViews, root: number, words: Int32Arra
   if (steering === 0) return null;
 
   const policies = steering + word(steering + layout.SEGMENT_SIZE + layout.STEERING_POLICIES);
-  const first = steering + word(steering + layout.SEGMENT_SIZE + layout.STEERING_ENDPOINTS);
-  const count = word(steering + layout.SEGMENT_SIZE + layout.STEERING_ENDPOINT_COUNT);
-  const endpoints = Array.from({ length: count }, (_, i) => {
-    return views.u16[(first + i * layout.ENDPOINT_SIZE + layout.ENDPOINT_FLAGS) >> 1]!;
+  const endpointList = steering + word(steering + layout.SEGMENT_SIZE + layout.STEERING_ENDPOINTS);
+  const endpointCount = word(steering + layout.SEGMENT_SIZE + layout.STEERING_ENDPOINT_COUNT);
+  const endpoints = Array.from({ length: endpointCount }, (_, i) => {
+    return views.u16[(endpointList + i * layout.ENDPOINT_SIZE + layout.ENDPOINT_FLAGS) >> 1]!;
   });
   const regions = Array.from({ length: policyCount }, (_, policy) =>
     word(policies + policy * layout.POLICY_SIZE + layout.POLICY_REGION_COUNT),
@@ -66,14 +69,14 @@ export function verifyPlanRows(views: TableViews, root: number, words: Int32Arra
   const checked = new Uint32Array(Math.floor(words.length / PLAN_ROW_WORDS));
   for (let policy = 0; policy < policyCount; policy += 1) {
     const start = word(root + word(head + layout.DIRECTORY_PLAN_ROWS) + policy * 4);
-    const rows = regions[policy]!;
-    for (let region = 0; region < rows; region += 1) {
+    const regionCount = regions[policy]!;
+    for (let region = 0; region < regionCount; region += 1) {
       // `start` is the policy's first row, or the place of its index of shared rows.
       const row = findRow(words, start, region) >>> 0;
-      if (checked[row] === rows) continue;
-      checked[row] = rows;
+      if (checked[row] === regionCount) continue;
+      checked[row] = regionCount;
 
-      const problem = findRowError(context, row * PLAN_ROW_WORDS, rows);
+      const problem = findRowError(context, row * PLAN_ROW_WORDS, regionCount);
       if (problem !== null) {
         const detail = `plan row ${row} of policy ${policy}: ${problem}`;
         return fault("TABLE_STEERING", { file: "", line: 0, column: 0 }, detail);
@@ -84,15 +87,16 @@ export function verifyPlanRows(views: TableViews, root: number, words: Int32Arra
 }
 
 /**
- * Checks the row that begins at word `base`, for a policy with `rows` regions. Returns the error,
- * or null.
+ * Checks the row that begins at word `base`, for a policy with `regionCount` regions. Returns the
+ * error, or null.
  */
-function findRowError(context: PlanContext, base: number, rows: number): string | null {
+function findRowError(context: PlanContext, base: number, regionCount: number): string | null {
   const { words, regions } = context;
   if (base + PLAN_ROW_WORDS > words.length) return "it lies outside of plan memory";
 
-  // The settings are picker | answers << 8 | allDown << 16 | entries << 24. Each constant below is
-  // the highest valid value.
+  // The settings are four octets, from the lowest: the picker (how endpoints are chosen), the
+  // number of answers, the rule for when all are down (its low 4 bits), and the number of entries.
+  // Each constant below is the highest valid value.
   const settings = words[base + (plan.PLAN_SETTINGS >> 2)]!;
   if ((settings & 0xff) > PICKER_SHARES_RANDOM) return "unknown picker";
   if (((settings >>> 16) & 0xf) > ALL_DOWN_SERVFAIL) return "unknown all-down rule";
@@ -106,10 +110,11 @@ function findRowError(context: PlanContext, base: number, rows: number): string 
   for (let i = 0; i < PLAN_ENTRIES_MAX; i += 1) {
     const entry = words[base + (plan.PLAN_SIZE >> 2) + i]!;
     if (entry === 0) continue;
-    // In a row with shares, an entry names a "branch": another policy, whose row for the same
-    // region is followed. Otherwise its low bits are the first row of a group.
+    // A policy with shares splits its clients among other policies, its "branches". In its rows, an
+    // entry names a branch, whose row for the same region is followed. In other rows, the low bits
+    // of an entry are the first row of a group.
     if (hasBranches(words, base)) {
-      if (regions[entry >>> BRANCH_POLICY_SHIFT] === rows) continue;
+      if (regions[entry >>> BRANCH_POLICY_SHIFT] === regionCount) continue;
       return "a branch is no policy with the same regions";
     }
 
@@ -122,21 +127,25 @@ function findRowError(context: PlanContext, base: number, rows: number): string 
   return null;
 }
 
+/**
+ * Checks the group that begins at word `base`: a head, its members, and for a large group a hash
+ * table of slots. Returns the error, or null.
+ */
 function findGroupError({ words, endpoints }: PlanContext, base: number): string | null {
   if (base >= words.length) return "it lies outside of plan memory";
   // The first word is members | slot bits << 16.
-  const size = words[base]!;
-  const members = size & 0xffff;
-  const slotBits = size >>> 16;
+  const firstWord = words[base]!;
+  const members = firstWord & 0xffff;
+  const slotBits = firstWord >>> 16;
   if (members === 0) return "it has no members";
   if (slotBits > GROUP_SLOT_BITS_MAX) return `${slotBits} bits of slots`;
-  if (base + groupSize(size) > words.length) return "it is cut off";
+  if (base + groupSize(firstWord) > words.length) return "it is cut off";
   // A group without slots is scanned, and so must be small. One with slots has at least four.
   if (slotBits === 0 ? members > GROUP_SCAN_MAX : slotBits < 2) return `${slotBits} bits of slots`;
 
-  const first = base + (plan.GROUP_SIZE >> 2);
+  const firstMember = base + (plan.GROUP_SIZE >> 2);
   for (let i = 0; i < members; i += 1) {
-    const member = first + i * (plan.GROUP_MEMBER_SIZE >> 2);
+    const member = firstMember + i * (plan.GROUP_MEMBER_SIZE >> 2);
     const endpoint = words[member + (plan.GROUP_MEMBER_ENDPOINT >> 2)]! >>> 0;
     const flags = endpoints[endpoint];
     if (flags === undefined) return `member ${i} is no endpoint`;
@@ -148,7 +157,7 @@ function findGroupError({ words, endpoints }: PlanContext, base: number): string
   }
 
   // Each word has two slots. A slot is the number of a member, from 1, or 0.
-  const slots = first + members * (plan.GROUP_MEMBER_SIZE >> 2);
+  const slots = firstMember + members * (plan.GROUP_MEMBER_SIZE >> 2);
   for (let i = 0; slotBits !== 0 && i < 2 ** slotBits / 2; i += 1) {
     const pair = words[slots + i]!;
     if ((pair & 0xffff) > members || pair >>> 16 > members) return "a slot refers to no member";

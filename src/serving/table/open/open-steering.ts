@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Verifies a Steering segment: every row is complete, every number is within its list, every name
- * is valid.
+ * Verifies a Steering segment, which lists the policies, endpoints and POPs: every entry is
+ * complete, every number is within its list, every name is valid. A `Part` is the segment. `octet`,
+ * `half` and `word` read 8, 16 and 32 bits of it, and `field` a word of its header. The `holds`
+ * functions check that something lies inside it.
  */
 import type { Fault } from "../../../base/common/faults.ts";
 import * as enums from "../../../base/layout/gen/enums.ts";
@@ -43,7 +45,10 @@ const ENDPOINT_FLAGS_ALL =
   enums.ENDPOINT_FLAG_OTHER |
   enums.ENDPOINT_FLAG_RECORDS;
 
-/** `regionCounts` are those of the directory's maps, in order; null if they are not known. */
+/**
+ * Returns the first fault, or null. `regionCounts` has the number of regions of each map of the
+ * table, in order; null if they are not known.
+ */
 export function checkSteering(part: Part, regionCounts: readonly number[] | null): Fault | null {
   const bad = (detail: string): Fault => makeSegmentFault("TABLE_STEERING", part, 0, detail);
   const policyCount = field(part, layout.STEERING_POLICY_COUNT);
@@ -95,9 +100,9 @@ function isPolicy(part: Part, at: number, regionCounts: readonly number[] | null
   // With POLICY_FLAG_TARGET_HASH a kernel reads the word before the name, which must be in the
   // segment.
   if (word(part, at + layout.POLICY_NAME) < layout.SEGMENT_SIZE) return false;
-  const flags = half(part, at + layout.POLICY_FLAGS) & ~POLICY_FLAGS_FREE;
+  const clientFlags = half(part, at + layout.POLICY_FLAGS) & ~POLICY_FLAGS_FREE;
   // What remains must be 0, IGNORE_ECS (1) or SITE (2).
-  if (flags > enums.POLICY_FLAG_SITE) return false;
+  if (clientFlags > enums.POLICY_FLAG_SITE) return false;
   if (octet(part, at + layout.POLICY_STICKY_V4_BITS) > ECS_V4_BITS_MAX) return false;
   if (octet(part, at + layout.POLICY_STICKY_V6_BITS) > ECS_V6_BITS_MAX) return false;
 
@@ -105,7 +110,7 @@ function isPolicy(part: Part, at: number, regionCounts: readonly number[] | null
   const regions = regionCounts[half(part, at + layout.POLICY_MAP)];
   if (regions === undefined) return false;
   // With `client: site`, a policy has one more row, for the site of the server.
-  const rows = flags === enums.POLICY_FLAG_SITE ? regions + 1 : regions;
+  const rows = clientFlags === enums.POLICY_FLAG_SITE ? regions + 1 : regions;
   return rows === word(part, at + layout.POLICY_REGION_COUNT);
 }
 
@@ -116,31 +121,36 @@ function isEndpoint(part: Part, at: number, popCount: number): boolean {
   if (half(part, at + layout.ENDPOINT_POP) >= popCount) return false;
 
   const target = word(part, at + layout.ENDPOINT_TARGET);
-  const size = half(part, at + layout.ENDPOINT_TARGET_SIZE);
+  const targetSize = half(part, at + layout.ENDPOINT_TARGET_SIZE);
   const hasRecords = (flags & enums.ENDPOINT_FLAG_RECORDS) !== 0;
   // ENDPOINT_FLAG_OTHER means that the endpoint has a CNAME target, other records, or both.
-  if ((flags & enums.ENDPOINT_FLAG_OTHER) === 0) return target === 0 && size === 0 && !hasRecords;
-  // An endpoint with records needs no target.
-  if ((size !== 0 || !hasRecords) && !holdsName(part, target, size)) return false;
+  if ((flags & enums.ENDPOINT_FLAG_OTHER) === 0)
+    return target === 0 && targetSize === 0 && !hasRecords;
+  // The target must be a valid name. Only an endpoint with records may have none.
+  if ((targetSize !== 0 || !hasRecords) && !holdsName(part, target, targetSize)) return false;
   // The node of the records is at the next multiple of 4 behind the target.
-  return !hasRecords || holdsRecords(part, target + Math.ceil(size / 4) * 4);
+  return !hasRecords || holdsRecords(part, target + Math.ceil(targetSize / 4) * 4);
 }
 
 /**
- * Whether `node` is a valid Node whose RRsets a kernel can write for any owner (layout/table.ts
- * T8).
+ * Whether an endpoint's records of other types are valid. They are stored at `node` like a zone's
+ * node without an owner: an entry for each type in ascending order, each pointing to its RRset.
  */
 function holdsRecords(part: Part, node: number): boolean {
   if (!holds(part, node, 1, layout.NODE_SIZE)) return false;
   const count = octet(part, node + layout.NODE_RRSET_COUNT);
-  const refs = node + layout.NODE_SIZE;
-  if (!holds(part, refs, count, layout.RRSET_REF_SIZE)) return false;
+  const entries = node + layout.NODE_SIZE;
+  if (!holds(part, entries, count, layout.RRSET_REF_SIZE)) return false;
 
   let lastType = 0;
-  for (let ref = refs; ref < refs + count * layout.RRSET_REF_SIZE; ref += layout.RRSET_REF_SIZE) {
-    const type = half(part, ref + layout.RRSET_REF_TYPE);
-    const flags = half(part, ref + layout.RRSET_REF_FLAGS);
-    const data = word(part, ref + layout.RRSET_REF_DATA);
+  for (
+    let entry = entries;
+    entry < entries + count * layout.RRSET_REF_SIZE;
+    entry += layout.RRSET_REF_SIZE
+  ) {
+    const type = half(part, entry + layout.RRSET_REF_TYPE);
+    const flags = half(part, entry + layout.RRSET_REF_FLAGS);
+    const data = word(part, entry + layout.RRSET_REF_DATA);
     if (type <= lastType || (flags & ~enums.RRSET_FLAG_ADDITIONAL) !== 0) return false;
     // The only allowed flag says that the RDATA has a target name. The last argument is the size of
     // the apex: the root, since these records belong to no zone.

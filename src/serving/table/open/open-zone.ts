@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Verifies the parts of a zone: shards, nodes, RRset templates, the header.
+ * Verifies the parts of a zone: its header, its shards (hash tables of its names), their nodes (one
+ * name each), and the RRsets. An RRset is stored as a "template": its RRs in wire form, ready to be
+ * copied into an answer.
  *
- * Everything that a kernel uses without a check is verified here: every ref leads to a complete
- * object, every search ends within probeMax, every name ends, every pointer that will be patched is
- * inside its RRset. The data is not trusted even though our own builder wrote it, because the saved
- * table comes from a disk. A `Part` is one segment. `octet`, `half` and `word` read 8, 16 and 32
- * bits of it, `field` reads a word of its own struct, and `holds(part, at, count, width)` checks
- * that a list lies inside it.
+ * Everything that the kernel, which answers queries, uses without a check is verified here: every
+ * offset leads to a complete object, every search ends within `probeMax` slots, every name ends,
+ * every pointer that will be patched is inside its RRset. The data is not trusted even though our
+ * own builder wrote it, because the saved table comes from a disk. A `Part` is one segment.
+ * `octet`, `half` and `word` read 8, 16 and 32 bits of it, `field` reads a word of its own struct,
+ * and `holds(part, at, count, width)` checks that a list lies inside it.
  */
 import type { Fault } from "../../../base/common/faults.ts";
 import { hashLabel, mixHash, nameHash } from "../../../base/common/hash.ts";
@@ -89,8 +91,8 @@ export function checkSlots(
     if (distance < 0 && word(part, slots + slot * layout.SLOT_SIZE) !== 0) {
       return bad(`the empty slot ${slot} has a hash`);
     }
-    // An entry can be at most one step further from its home than the entry before it. Otherwise a
-    // search would stop too early.
+    // An entry's "home" is the slot that its hash selects. It can be at most one step further from
+    // its home than the entry before it. Otherwise a search would stop too early.
     if (distance > previousDistance + 1) return bad(`the entry in slot ${slot} is not found`);
     longest = Math.max(longest, distance + 1);
     previousDistance = distance;
@@ -126,6 +128,10 @@ export function checkShard(part: Part, zone: ZoneContext | null): Fault | null {
   return makeSegmentFault("TABLE_SLOTS", part, slots, `${nodeCount} nodes stand in the slots`);
 }
 
+/**
+ * Verifies the node at `at`, whose slot has `hash`. A node is a header, an entry (RRsetRef) for
+ * each type, and its labels in front of the apex.
+ */
 function checkNode(part: Part, at: number, hash: number, zone: ZoneContext | null): Fault | null {
   const bad = (detail: string): Fault => makeSegmentFault("TABLE_NODE", part, at, detail);
   if (!holds(part, at, 1, layout.NODE_SIZE)) return bad("the node is cut off");
@@ -133,9 +139,9 @@ function checkNode(part: Part, at: number, hash: number, zone: ZoneContext | nul
   const flags = half(part, at + layout.NODE_FLAGS);
   const count = octet(part, at + layout.NODE_RRSET_COUNT);
   const ownerSize = octet(part, at + layout.NODE_OWNER_SIZE);
-  const refs = at + layout.NODE_SIZE;
-  const owner = refs + count * layout.RRSET_REF_SIZE;
-  if (!holds(part, refs, owner + ownerSize - refs, 1)) return bad("the node is cut off");
+  const entries = at + layout.NODE_SIZE;
+  const owner = entries + count * layout.RRSET_REF_SIZE;
+  if (!holds(part, entries, owner + ownerSize - entries, 1)) return bad("the node is cut off");
 
   if ((flags & ~NODE_FLAGS_ALL) !== 0) return bad(`unknown flags ${flags}`);
   if (((flags & enums.NODE_FLAG_APEX) !== 0) !== (ownerSize === 0)) {
@@ -155,8 +161,8 @@ function checkNode(part: Part, at: number, hash: number, zone: ZoneContext | nul
   // The flags that the types imply, to be compared with the stored ones.
   let typeFlags = 0;
   for (let i = 0, lastType = 0; i < count; i += 1) {
-    const ref = refs + i * layout.RRSET_REF_SIZE;
-    const type = half(part, ref + layout.RRSET_REF_TYPE);
+    const entry = entries + i * layout.RRSET_REF_SIZE;
+    const type = half(part, entry + layout.RRSET_REF_TYPE);
     if (type <= lastType) return bad("the types of a node ascend");
     if (type === Type.RRSIG) return bad("signatures stand behind what they cover");
     lastType = type;
@@ -164,10 +170,18 @@ function checkNode(part: Part, at: number, hash: number, zone: ZoneContext | nul
     if (type === Type.DNAME) typeFlags |= enums.NODE_FLAG_DNAME;
     if (type === Type.NS && ownerSize > 0) typeFlags |= enums.NODE_FLAG_CUT;
 
-    const refFault = checkRef(part, ref, type, zone, isWildcard ? NAME_SIZE_MAX : ownerSize);
-    if (refFault !== null) return refFault;
-    if ((half(part, ref + layout.RRSET_REF_FLAGS) & enums.RRSET_FLAG_VARIANTS) === 0) continue;
-    const blockFault = checkVariants(part, at, ref) ?? checkNodata(part, at, ref);
+    const entryFault = checkTypeEntry(
+      part,
+      entry,
+      type,
+      zone,
+      isWildcard ? NAME_SIZE_MAX : ownerSize,
+    );
+    if (entryFault !== null) return entryFault;
+    // A type whose answer depends on the client may have a "block of variants": the signatures of
+    // all its possible answers.
+    if ((half(part, entry + layout.RRSET_REF_FLAGS) & enums.RRSET_FLAG_VARIANTS) === 0) continue;
+    const blockFault = checkVariants(part, at, entry) ?? checkNodata(part, at, entry);
     if (blockFault !== null) return blockFault;
   }
 
@@ -205,20 +219,21 @@ const RRSET_FLAGS_ALL =
   enums.RRSET_FLAG_HINTS;
 
 /**
- * Verifies a node's entry for one type: a static RRset with its hints or signatures, or the policy
- * of a steered type. `labelsSize`: octets of the owner in front of the apex.
+ * Verifies a node's entry for one type. The entry either points to a static RRset, which may have
+ * signatures or SVCB address hints, or it is "steered", and has the number of the policy that
+ * answers. `labelsSize`: octets of the owner in front of the apex.
  */
-function checkRef(
+function checkTypeEntry(
   part: Part,
-  ref: number,
+  entry: number,
   type: number,
   zone: ZoneContext | null,
   labelsSize: number,
 ): Fault | null {
-  const flags = half(part, ref + layout.RRSET_REF_FLAGS) & ~enums.RRSET_FLAG_VARIANTS;
-  const data = word(part, ref + layout.RRSET_REF_DATA);
+  const flags = half(part, entry + layout.RRSET_REF_FLAGS) & ~enums.RRSET_FLAG_VARIANTS;
+  const data = word(part, entry + layout.RRSET_REF_DATA);
   if ((flags & ~RRSET_FLAGS_ALL) !== 0)
-    return makeSegmentFault("TABLE_NODE", part, ref, `unknown RRset flags ${flags}`);
+    return makeSegmentFault("TABLE_NODE", part, entry, `unknown RRset flags ${flags}`);
 
   if ((flags & enums.RRSET_FLAG_STEERED) === 0) {
     const hasTarget = (flags & enums.RRSET_FLAG_ADDITIONAL) !== 0;
@@ -229,17 +244,18 @@ function checkRef(
     if ((flags & enums.RRSET_FLAG_HINTS) !== 0) {
       const hasOnlyHintFlags = flags === (enums.RRSET_FLAG_HINTS | enums.RRSET_FLAG_ADDITIONAL);
       if (!hasOnlyHintFlags)
-        return makeSegmentFault("TABLE_NODE", part, ref, "hints have a target and no signatures");
+        return makeSegmentFault("TABLE_NODE", part, entry, "hints have a target and no signatures");
       return checkHints(part, data, type);
     }
     return (flags & enums.RRSET_FLAG_SIGNED) === 0 ? null : checkSignatures(part, data, apexSize);
   }
 
+  // The type is steered. It has no other flag, and `data` is an index into the zone's policies.
   if (flags !== enums.RRSET_FLAG_STEERED || (zone !== null && data >= zone.policyCount)) {
     return makeSegmentFault(
       "TABLE_REF",
       part,
-      ref,
+      entry,
       `a steered RRset names the policy ${data} of its zone`,
     );
   }
@@ -247,7 +263,7 @@ function checkRef(
   const isStructure =
     type === Type.NS || type === Type.DS || type === Type.DNAME || type === Type.NSEC;
   return isStructure
-    ? makeSegmentFault("TABLE_NODE", part, ref, "this type cannot be steered")
+    ? makeSegmentFault("TABLE_NODE", part, entry, "this type cannot be steered")
     : null;
 }
 
@@ -266,14 +282,16 @@ function checkNodata(part: Part, node: number, ref: number): Fault | null {
   if (!holds(blockPart, at, 1, layout.RRSET_SIZE + RR_FIXED_SIZE))
     return bad("the RRset is cut off");
 
+  // The type of the first RR follows its owner pointer of 2 octets. If it is neither of the two,
+  // `checkRRset` refuses it.
   const type = readWire16(part, at + layout.RRSET_SIZE + 2) === Type.NSEC ? Type.NSEC : Type.NSEC3;
   // The record has no target name, and is checked with the root (size 1) as its apex.
   const fault = checkRRset(blockPart, at, type, false, 1) ?? checkSignatures(blockPart, at, 1);
   if (fault !== null) return fault;
 
   const signatures = signaturesAt(part.views, part.ref + at) - part.ref;
-  const fixups = (rrset: number): number => half(part, rrset + layout.RRSET_FIXUP_COUNT);
-  return fixups(at) + fixups(signatures) === 0 ? null : bad("a name is compressed");
+  const countFixups = (rrset: number): number => half(part, rrset + layout.RRSET_FIXUP_COUNT);
+  return countFixups(at) + countFixups(signatures) === 0 ? null : bad("a name is compressed");
 }
 
 /**
@@ -302,32 +320,34 @@ export function checkRRset(
   const count = half(part, at + layout.RRSET_COUNT);
   const length = half(part, at + layout.RRSET_LENGTH);
   const fixupCount = half(part, at + layout.RRSET_FIXUP_COUNT);
-  const first = at + layout.RRSET_SIZE;
+  const firstRr = at + layout.RRSET_SIZE;
   // The list of fix-ups follows the records, at an even offset.
-  const fixupList = first + length + (length & 1);
+  const fixupList = firstRr + length + (length & 1);
   if (length > RRSET_SIZE_MAX || count === 0) return bad("no RRs, or too many octets of them");
-  if (!holds(part, first, fixupList - first + fixupCount * 2, 1))
+  if (!holds(part, firstRr, fixupList - firstRr + fixupCount * 2, 1))
     return bad("the RRset is cut off");
 
   const isAlias = type === Type.CNAME || type === Type.DNAME;
   if (isAlias && count !== 1) return bad("an alias has one target");
+  // The offset of the target name in each RDATA.
   const targetAt = half(part, at + layout.RRSET_TARGET_AT);
   // Kernels read the names of these types at the start of the RDATA, regardless of the flags.
   const startsWithName = isAlias || type === Type.NS;
   if (startsWithName && targetAt !== 0) return bad("the name of an alias or NS stands first");
 
-  const end = first + length;
-  const names = { first, apexSize, ownerSize };
+  const end = firstRr + length;
+  const names = { first: firstRr, apexSize, ownerSize };
   // An RR is an owner pointer (0xc00c), the type at offset 2, the class at 4, the TTL at 6,
   // RDLENGTH at 10, and the RDATA.
-  const ttl = ttlAt(part, first + 6);
-  let rr = first;
+  const ttl = ttlAt(part, firstRr + 6);
+  let rr = firstRr;
   let fixup = 0;
   for (let i = 0; i < count; i += 1) {
     const rdata = rr + RR_FIXED_SIZE;
     if (rdata > end) return bad("an RR is cut off");
     if (readWire16(part, rr) !== 0xc00c || readWire16(part, rr + 2) !== type)
       return bad("another RR");
+    // The class must be IN (1), and all RRs have one TTL.
     if (readWire16(part, rr + 4) !== 1 || ttlAt(part, rr + 6) !== ttl) return bad("class or TTL");
     rr = rdata + readWire16(part, rr + 10);
     if (rr > end) return bad("an RDATA is cut off");
@@ -337,11 +357,13 @@ export function checkRRset(
     // The fix-ups that lie in this RR. The list ascends, so the first one beyond it belongs to a
     // later RR.
     for (; fixup < fixupCount; fixup += 1) {
-      const pointer = first + half(part, fixupList + fixup * 2);
+      const pointer = firstRr + half(part, fixupList + fixup * 2);
       if (pointer + 2 > rr) break;
+      // A fix-up must point into the RDATA, at a compression pointer (first octet at least 0xc0).
       if (pointer < rdata || octet(part, pointer) < 0xc0) return bad("a stray fix-up");
       if (sizeBehindPointer(part, pointer, names) < 0) return bad("a pointer leads nowhere");
-      if (fixup > 0 && pointer - first < half(part, fixupList + fixup * 2 - 2) + 2) {
+      // Each begins at least 2 octets, the size of a pointer, behind the previous one.
+      if (fixup > 0 && pointer - firstRr < half(part, fixupList + fixup * 2 - 2) + 2) {
         return bad("the fix-ups ascend");
       }
     }
@@ -350,6 +372,8 @@ export function checkRRset(
     }
   }
 
+  // The RRs must fill their length, all fix-ups must be used, and the TTL has 31 bits (RFC 2181
+  // §8).
   if (rr !== end || fixup !== fixupCount || ttl > 0x7fffffff) return bad("the RRset does not end");
   return null;
 }
@@ -367,13 +391,16 @@ interface Names {
  */
 function holdsTargetName(part: Part, at: number, end: number, names: Names): boolean {
   if (at >= end) return false;
+  // `true` allows upper case. The result is where the labels stop: at the root label, at a pointer,
+  // or −1.
   const stop = walkLabels(part, at, end, true);
   if (stop < 0 || stop >= end) return false;
   if (octet(part, stop) === 0) return true;
   // The labels stop at a pointer. It must be complete, lead to a valid end, and be listed as a
   // fix-up.
-  const rest = stop > names.first && stop + 2 <= end ? sizeBehindPointer(part, stop, names) : -1;
-  return rest >= 0 && stop - at + rest <= NAME_SIZE_MAX && isFixup(part, names.first, stop);
+  const restSize =
+    stop > names.first && stop + 2 <= end ? sizeBehindPointer(part, stop, names) : -1;
+  return restSize >= 0 && stop - at + restSize <= NAME_SIZE_MAX && isFixup(part, names.first, stop);
 }
 
 /** The size of the rest of a name, behind a pointer; −1 if it does not end, or points forward. */
@@ -383,14 +410,15 @@ function sizeBehindPointer(
   { first, apexSize, ownerSize }: Names,
 ): number {
   let size = 0;
-  // Follows the pointers. The low 14 bits of each name the apex, the owner, or an offset from the
-  // first RR, where more labels follow.
+  // Each round follows one pointer. Its low 14 bits are a "place": PLACE_APEX, PLACE_OWNER, or an
+  // offset from the first RR, where more labels follow.
   for (let at = pointer; size < NAME_SIZE_MAX; ) {
     const place = readWire16(part, at) & 0x3fff;
     if (place === PLACE_APEX) return size + apexSize;
     if (place === PLACE_OWNER) return size + ownerSize;
     const next = first + place;
-    // The target begins with a label and ends before the pointer, so this loop ends.
+    // Those labels must lie behind the fixed fields of the first RR, and end before the pointer. So
+    // each round moves backwards, and the loop ends.
     if (place < RR_FIXED_SIZE || next >= at || octet(part, next) >= 0xc0) return -1;
     const stop = walkLabels(part, next, at, true);
     if (stop < 0 || stop >= at) return -1;
@@ -410,6 +438,7 @@ function isFixup(part: Part, first: number, stop: number): boolean {
   const at = first - layout.RRSET_SIZE;
   const length = half(part, at + layout.RRSET_LENGTH);
   const list = first + length + (length & 1);
+  // A binary search: the list ascends.
   let low = 0;
   let high = half(part, at + layout.RRSET_FIXUP_COUNT);
   while (low < high) {
@@ -443,6 +472,7 @@ export function checkZone(part: Part): Fault | null {
   if (!holds(part, field(part, layout.ZONE_SHARDS), 2 ** bits, 4)) {
     return bad("the list of shards is cut off");
   }
+  // The "tally" is the number of the zone's statistics counter.
   if (half(part, head + layout.ZONE_TALLY) >= ZONE_TALLIES_MAX) return bad("no such counter");
 
   const policyCount = field(part, layout.ZONE_POLICY_COUNT);
@@ -469,6 +499,8 @@ export function checkZone(part: Part): Fault | null {
   if ((flags & enums.ZONE_FLAG_PRIVATE) !== 0 && !isAccessListComplete(part, apex + apexSize))
     return bad("the list of clients is cut off");
 
+  // A zone without data is only a placeholder. It has no SOA, names or policies, and can only be
+  // private.
   if (isExpired(part)) {
     const isEmpty = soa === 0 && field(part, layout.ZONE_OWNER_COUNT) === 0 && policyCount === 0;
     const hasNoOtherFlags = (flags & ~enums.ZONE_FLAG_PRIVATE) === enums.ZONE_FLAG_EXPIRED;
@@ -514,7 +546,10 @@ function areFactsComplete(part: Part): boolean {
   return size <= part.length - SIGNING_AT - layout.SIGNING_SIZE;
 }
 
-/** A form of denial has segments; NSEC3 has parameters within their bounds, others have none. */
+/**
+ * Whether the header's fields fit its form of denial. With neither NSEC nor NSEC3, all are 0. Both
+ * need at least one denial segment. Only NSEC3 has iterations and a salt, within their bounds.
+ */
 function areDenialFieldsValid(part: Part, flags: number): boolean {
   const count = field(part, layout.ZONE_DENIAL_COUNT);
   const list = field(part, layout.ZONE_DENIALS);

@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Verifies ("opens") the structure of table segments once, so that the kernels can read them
- * without checks afterwards. The other files of this folder verify one kind of segment each.
+ * Verifies ("opens") the structure of table segments once, so that the kernels, which answer
+ * queries, can read them without checks afterwards. The segments form a tree. Its root, the
+ * directory, refers to the maps, the steering segment and the index shards. Those refer to the zone
+ * headers, and a header to its zone's shards and denial segments. A "ref" is the offset of a
+ * segment. The other files of this folder verify one kind of segment each.
  *
  *   verifySegment   one segment by itself: for every segment that is placed
  *   verifyTable     the whole tree from the root: for a table that was loaded from a disk
  *
- * Verification happens before use and not in the hot path: checks on every access would cost each
- * query as much as one complete verification costs once. A `Part` is one segment whose bounds are
- * known. `octet`, `half` and `word` read 8, 16 and 32 bits of it, and `field` a word of its own
- * struct (part.ts).
+ * Verification happens before use and not in the hot path, where every query would pay for it
+ * again. A `Part` is one segment whose bounds are known. `octet`, `half` and `word` read 8, 16 and
+ * 32 bits of it, and `field` a word of its own struct (part.ts).
  *
  * Invariants
  *   O1  No input makes it throw, loop or read outside of the memory; the result is a fault.
@@ -91,6 +93,7 @@ export function verifySegment(views: TableViews, ref: number): Fault | null {
   const part = readSegmentHead(views, ref, 0);
   // Only a fault has a `key`.
   if ("key" in part) return part;
+  // Null stands for what the parent would supply, such as the apex of a shard's zone.
   switch (word(part, layout.SEGMENT_KIND)) {
     case enums.SEGMENT_KIND_ZONE_SHARD:
       return checkShard(part, null);
@@ -262,12 +265,14 @@ function recordDirectoryFault(walk: Walk, directory: Part, detail: string): void
 }
 
 /** Whether the plan rows of all policies are inside plan memory. True if its size was not given. */
-function rowsFit(walk: Walk, part: Part, steering: Part): boolean {
+function rowsFit(walk: Walk, directory: Part, steering: Part): boolean {
   const { planRowCount } = walk.options;
   if (planRowCount === undefined) return true;
   const policies = field(steering, layout.STEERING_POLICIES);
   for (let i = 0; i < walk.policyCount; i += 1) {
-    const row = word(part, field(part, layout.DIRECTORY_PLAN_ROWS) + i * 4);
+    // `row` is the policy's first row, or the place of its index of shared rows. `findEnd` gives
+    // the row behind either.
+    const row = word(directory, field(directory, layout.DIRECTORY_PLAN_ROWS) + i * 4);
     const at = policies + i * layout.POLICY_SIZE + layout.POLICY_REGION_COUNT;
     if (findEnd({ row, count: word(steering, at) }) > planRowCount) return false;
   }
@@ -330,10 +335,15 @@ function walkSource(walk: Walk, zone: Part, apexHash: number): void {
   if (source === null || recordFault(walk, checkZone(source))) return;
 
   const isSame = (offset: number): boolean => field(source, offset) === field(zone, offset);
-  const fits = isSame(layout.ZONE_OWNER_COUNT) && isSame(layout.ZONE_POLICY_COUNT);
+  const hasSameCounts = isSame(layout.ZONE_OWNER_COUNT) && isSame(layout.ZONE_POLICY_COUNT);
   // The source must have the same apex and the same numbers of names and policies. It must have
   // data, and no source of its own.
-  if (fits && !hasSource(source) && !isExpired(source) && apexHashOf(source) === apexHash) {
+  if (
+    hasSameCounts &&
+    !hasSource(source) &&
+    !isExpired(source) &&
+    apexHashOf(source) === apexHash
+  ) {
     walkZone(walk, source, apexHash);
   } else
     recordFault(
@@ -382,6 +392,9 @@ function walkZone(walk: Walk, zone: Part, apexHash: number): void {
   walkDenials(walk, zone);
 }
 
+/**
+ * Walks the segments of a zone's NSEC or NSEC3 chain. Their keys must ascend from one to the next.
+ */
 function walkDenials(walk: Walk, zone: Part): void {
   const count = field(zone, layout.ZONE_DENIAL_COUNT);
   const list = field(zone, layout.ZONE_DENIALS);
@@ -426,8 +439,8 @@ function checkDirectory(part: Part): Fault | null {
     [layout.DIRECTORY_MAPS, field(part, layout.DIRECTORY_MAP_COUNT)],
     [layout.DIRECTORY_PLAN_ROWS, field(part, layout.DIRECTORY_POLICY_COUNT)],
   ] as const;
-  for (const [refs, count] of lists) {
-    const at = field(part, refs);
+  for (const [listField, count] of lists) {
+    const at = field(part, listField);
     // An empty list must have the offset 0.
     if (count === 0 ? at !== 0 : !holds(part, at, count, 4)) return bad("a list is cut off");
   }
@@ -476,8 +489,8 @@ function isInner(part: Part): boolean {
 }
 
 /**
- * The positions of the absolute refs in an inner segment, in the order of its children. A run is
- * `count` words, the first at `at`, `step` octets apart.
+ * The positions of the words that refer to the children of an inner segment, in the order of the
+ * children. A run is `count` words, the first at `at`, `step` octets apart.
  */
 function listRefRuns(part: Part): WordRun[] {
   const kind = word(part, layout.SEGMENT_KIND);
@@ -494,6 +507,7 @@ function listRefRuns(part: Part): WordRun[] {
     const at = layout.SEGMENT_SIZE + layout.INDEX_SHARD_SIZE + layout.SLOT_TARGET;
     return [{ at, count: field(part, layout.INDEX_SHARD_SLOT_COUNT), step: layout.SLOT_SIZE }];
   }
+  // The directory.
   const shards = 2 ** field(part, layout.DIRECTORY_INDEX_BITS);
   return [
     { at: field(part, layout.DIRECTORY_INDEX_SHARDS), count: shards, step: 4 },
@@ -506,18 +520,26 @@ function listRefRuns(part: Part): WordRun[] {
   ];
 }
 
-/** The words that the digest of an inner segment takes as zeros (digest.ts). */
+/**
+ * The words that the digest of an inner segment takes as zeros, because they differ between
+ * servers: the refs, a zone's statistics counter (its "tally"), and the directory's plan rows and
+ * revision.
+ */
 function listMaskedRuns(part: Part): WordRun[] {
-  const refs = listRefRuns(part);
-  if (word(part, layout.SEGMENT_KIND) === enums.SEGMENT_KIND_ZONE) refs.push(ZONE_TALLY_RUN);
+  const runs = listRefRuns(part);
+  if (word(part, layout.SEGMENT_KIND) === enums.SEGMENT_KIND_ZONE) runs.push(ZONE_TALLY_RUN);
   if (word(part, layout.SEGMENT_KIND) === enums.SEGMENT_KIND_DIRECTORY) {
     const count = field(part, layout.DIRECTORY_POLICY_COUNT);
-    refs.push({ at: field(part, layout.DIRECTORY_PLAN_ROWS), count, step: 4 });
-    refs.push({ at: layout.SEGMENT_SIZE + layout.DIRECTORY_REVISION_LOW, count: 2, step: 4 });
+    runs.push({ at: field(part, layout.DIRECTORY_PLAN_ROWS), count, step: 4 });
+    runs.push({ at: layout.SEGMENT_SIZE + layout.DIRECTORY_REVISION_LOW, count: 2, step: 4 });
   }
-  return refs;
+  return runs;
 }
 
+/**
+ * The digests of the children, concatenated. A ref of 0 is an empty slot or a missing steering
+ * segment.
+ */
 function joinChildDigests(part: Part): Uint8Array {
   const refs = listRefRuns(part)
     .flatMap((run) =>

@@ -7,7 +7,8 @@
  * to be within the memory. The size of a list is checked before the list is walked.
  *
  * Invariants
- *   E1  [ref, ref + length) is within the memory, ref is a multiple of SEGMENT_ALIGN, length of 4.
+ *   E1  [ref, ref + length) is within the memory. `ref` is a multiple of SEGMENT_ALIGN, and
+ *       `length` a multiple of 4.
  *   E2  A list is walked only after `holds` returned true.
  */
 import { type Fault, type FaultKey, fault } from "../../../base/common/faults.ts";
@@ -51,7 +52,7 @@ export function field(part: Part, offset: number): number {
   return word(part, layout.SEGMENT_SIZE + offset);
 }
 
-/** Whether a complete Text is at `at`. */
+/** Whether a complete Text is at `at`: a length, and that many octets. */
 export function holdsText(part: Part, at: number): boolean {
   return (
     holds(part, at, 1, layout.TEXT_SIZE) &&
@@ -68,6 +69,7 @@ export function walkLabels(part: Part, at: number, end: number, anyCase = false)
   let label = at;
   while (label < end) {
     const size = octet(part, label);
+    // A first octet of 0xc0 or more begins a compression pointer.
     if (size === 0 || size >= 0xc0) return label;
     if (size > LABEL_SIZE_MAX || label + 1 + size > end) return -1;
     if (label + 1 + size - at >= NAME_SIZE_MAX) return -1;
@@ -80,6 +82,7 @@ export function walkLabels(part: Part, at: number, end: number, anyCase = false)
 function hasUpperCase(part: Part, at: number, size: number): boolean {
   for (let i = 0; i < size; i += 1) {
     const code = octet(part, at + i);
+    // The letters A to Z.
     if (code >= 0x41 && code <= 0x5a) return true;
   }
   return false;
