@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The allocator of table memory. It allocates space for segments, and retires the space of replaced
- * ones with the epoch (the number of the publication) that replaced them. That space is reused once
- * all readers have passed the epoch.
+ * The allocator of table memory. It allocates space for segments, the parts of a table that are
+ * written once and replaced as a whole. The space of a replaced segment is "retired": it is marked
+ * with the epoch (the number of the publication) that replaced it, and is reused once all readers
+ * have passed that epoch.
  *
  * The memory has a fixed size and one address for the life of the process. The operating system
  * commits pages when they are first written, and views of a growable buffer are some 30 times
@@ -27,7 +28,9 @@ export const POISON = 0xdb;
 
 export interface Arena {
   readonly memory: Uint8Array;
+  /** The free and the retired runs, counted in units of SEGMENT_ALIGN octets. */
   readonly space: Space;
+  /** Whether freed space is filled with POISON. */
   readonly poison: boolean;
 }
 
@@ -47,8 +50,8 @@ export interface ArenaUse {
 /**
  * Creates an arena over `memory`. `live` lists the segments that are already there, in ascending
  * order, as after loading the saved table. open.ts has verified that they are aligned and do not
- * overlap, so the contrary is a Breach. `poison` overwrites reclaimed space, so that a late reader
- * is noticed.
+ * overlap, so a violation fails an assertion. `poison` overwrites reclaimed space, so that a late
+ * reader is noticed.
  */
 export function createArena(
   memory: Uint8Array,
@@ -60,6 +63,7 @@ export function createArena(
     return { at: ref / SEGMENT_ALIGN, units: sizeToUnits(size) };
   });
   const units = Math.floor(memory.length / SEGMENT_ALIGN);
+  // The space begins at unit 1, so offset 0 is never allocated (R1).
   return { memory, space: createSpace(1, units, runs), poison: options.poison ?? false };
 }
 
@@ -81,8 +85,8 @@ export function retireExtent(arena: Arena, ref: Ref, size: number, epoch: Epoch)
 }
 
 /**
- * Frees the space that was retired at or before `observed` (`minObserved` of publish.ts). Returns
- * the number of octets freed.
+ * Frees the space that was retired at or before `observed`, the epoch that the slowest reader has
+ * reached (`minObserved` of publish.ts). Returns the number of octets freed.
  */
 export function reclaimExtents(arena: Arena, observed: Epoch): number {
   const onFree = arena.poison

@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds entries in the cache of forwarded zones, for the kernel and for the writer
- * (src/serving/forward/ring.ts). The entries are in a ring buffer, behind a set-associative index:
- * a hash selects a set of slots ("ways"). Each way holds a "place", the position of its entry in
- * the ring plus 1, or 0 if it is free.
+ * Finds entries in the cache of forwarded zones, for the kernel, which answers queries, and for the
+ * cache's only writer (src/serving/forward/ring.ts). The entries are in a ring buffer, behind a
+ * set-associative index: a hash selects a set of slots ("ways"). A "position" counts the octets
+ * written to the ring so far, and wraps at 32 bits. Each way holds a "place": the position of its
+ * entry plus 1, or 0 if the way is free.
  *
  * Readers take no lock and never make the writer wait. They copy what they need, and then check
  * that the entry was not overwritten meanwhile.
  *
  * Invariants
  *   C1  A way refers only to a completely written entry, and an entry does not change.
- *   C2  `oldest` passes an entry before any of its octets is overwritten.
+ *   C2  The ring's header has `oldest`, the position of the oldest valid entry. It is moved past an
+ *       entry before any octet of that entry is overwritten.
  *   C3  Even if garbage is read as the head of an entry, its name and data are inside the memory.
  *
  * Twin: part of native/src/kernel/cached.cc.
@@ -48,7 +50,8 @@ export const WAYS_AT = FORWARD_RING_SIZE;
 export const ENTRIES_AT = WAYS_AT + FORWARD_SETS * SET_SIZE;
 export const DATA_SIZE_MAX = 0xffff;
 /**
- * An entry that begins near the end of the ring continues behind it, so each is contiguous (C3).
+ * An entry that begins near the end of the ring does not wrap. It continues in spare room for one
+ * entry of the largest size (C3).
  */
 export const FORWARD_MEMORY_SIZE =
   ENTRIES_AT + FORWARD_OCTETS + entrySize(NAME_SIZE_MAX, DATA_SIZE_MAX);
@@ -76,6 +79,7 @@ export function entryAt(place: number): number {
   return ENTRIES_AT + (place & (FORWARD_OCTETS - 4));
 }
 
+/** The offset of the data of the entry at offset `entry`. The data follow its head and its name. */
 export function dataAt({ u8 }: TableViews, entry: number): number {
   return entry + FORWARD_ENTRY_SIZE + u8[entry + FORWARD_ENTRY_NAME_SIZE]!;
 }
@@ -84,7 +88,7 @@ export function dataSizeOf({ u16 }: TableViews, entry: number): number {
   return u16[(entry + FORWARD_ENTRY_DATA_SIZE) >> 1]!;
 }
 
-/** The seed keeps clients from choosing names that evict a certain entry. */
+/** Hashes a key. The ring's seed keeps clients from choosing names that evict a certain entry. */
 export function hashEntryKey({ i32 }: TableViews, key: EntryKey): number {
   const seed = i32[FORWARD_RING_SEED >> 2]!;
   const nameHash = hashLabel(seed, key.name, key.from, key.to - key.from);
@@ -106,7 +110,8 @@ export function findEntry(memory: TableViews, key: EntryKey): number {
     if (u16[(way + FORWARD_WAY_TAG) >> 1] !== hash >>> 16) continue;
     const place = Atomics.load(i32, (way + FORWARD_WAY_PLACE) >> 2);
     if (place === 0 || !hasKey(memory, entryAt(place), key)) continue;
-    // A store for each query would move the cache line between processors.
+    // The flag is stored only if it changes: a store for each query would move the cache line
+    // between processors.
     if (u8[way + FORWARD_WAY_USED] === 0) u8[way + FORWARD_WAY_USED] = 1;
     return place;
   }
@@ -124,11 +129,13 @@ function hasKey({ u8, i32 }: TableViews, entry: number, key: EntryKey): boolean 
   return true;
 }
 
+/** A word that exists only for the atomic store in `isIntact`. */
 const fence = new Int32Array(new SharedArrayBuffer(4));
 
 /** Whether all that was read of an entry since findEntry is valid (C2). */
 export function isIntact({ i32 }: TableViews, place: number): boolean {
-  // JavaScript has no fence. On arm64 earlier reads may pass an atomic load, but not this pair.
+  // JavaScript has no memory fence. On arm64, earlier reads may be delayed past an atomic load, but
+  // not past an atomic store followed by an atomic load.
   Atomics.store(fence, 0, 0);
   // The entry is intact while the position of the oldest entry has not passed it. `| 0` keeps the
   // difference right when positions wrap at 32 bits.
@@ -149,6 +156,7 @@ export function clearEntries({ i32 }: TableViews): void {
 /** Announces that all entries before `position` may now be overwritten (C2). */
 export function setOldest(i32: Int32Array, position: number): void {
   Atomics.store(i32, FORWARD_RING_OLDEST >> 2, position);
-  // As in isIntact: later writes cannot pass the pair.
+  // As in `isIntact`, the store and this load together are a fence: no later write can overtake
+  // them.
   Atomics.load(i32, FORWARD_RING_OLDEST >> 2);
 }

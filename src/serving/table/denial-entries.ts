@@ -29,8 +29,9 @@ export function denialEntryKey({ u8, u16, u32 }: TableViews, ref: number, i: num
 }
 
 /**
- * The offset in its segment of the body of entry `i`: its key and data, which have no refs and so
- * can be copied anywhere. A body ends where the next begins; `i` may be one past the last entry.
+ * A segment has a list of fixed-size entries, and behind it their "bodies": key and data. This
+ * returns the offset in the segment of the body of entry `i`. A body holds no offsets, so it can be
+ * copied anywhere. It ends where the next begins; `i` may be one past the last entry.
  */
 export function bodyAt(views: TableViews, ref: number, i: number): number {
   if (i === denialEntryCount(views, ref)) return segmentLength(views, ref);
@@ -99,8 +100,8 @@ function countBelow(count: number, compare: (i: number) => number): number {
 }
 
 /**
- * Where a key is in a chain, or where it would be inserted. Then `entry` may be one past the last
- * of its segment.
+ * Where a key is in a chain, or where it would be inserted. In the second case `isThere` is false,
+ * and `entry` may be one past the last of its segment.
  */
 export interface KeyPlace {
   /** An index into the list of segments. */
@@ -159,18 +160,19 @@ export function* listNsec3NotIn(
     for (let i = 0; i < denialEntryCount(views, ref); ) {
       const place =
         others.length === 0 ? null : locateDenialKey(views, others, denialEntryKey(views, ref, i));
-      const same = place?.isThere
+      const equalCount = place?.isThere
         ? countEqualEntries(views, ref, i, others[place.segment]!, place.entry)
         : 0;
-      if (same === 0) yield* readDenialEntryRRsets(views, ref, i, apex);
-      i += Math.max(1, same);
+      // The entry is missing from `others`, or has other content there.
+      if (equalCount === 0) yield* readDenialEntryRRsets(views, ref, i, apex);
+      i += Math.max(1, equalCount);
     }
   }
 }
 
 /**
- * Counts the consecutive entries that are equal in segment `a` from `i` on and in segment `b` from
- * `k` on.
+ * Counts the consecutive entries that are equal in two segments: in the one at offset `a` from
+ * entry `i` on, and in the one at offset `b` from entry `k` on.
  */
 function countEqualEntries(views: TableViews, a: number, i: number, b: number, k: number): number {
   const { u32 } = views;
@@ -187,10 +189,10 @@ function countEqualEntries(views: TableViews, a: number, i: number, b: number, k
     equalOctets += 4;
 
   // An entry is equal if its body ends within the equal octets, and at the same place in both.
-  let same = 0;
-  for (; same < count; same += 1) {
-    const end = bodyAt(views, a, i + same + 1) - aFrom;
-    if (end > equalOctets || end !== bodyAt(views, b, k + same + 1) - bFrom) break;
+  let equalCount = 0;
+  for (; equalCount < count; equalCount += 1) {
+    const end = bodyAt(views, a, i + equalCount + 1) - aFrom;
+    if (end > equalOctets || end !== bodyAt(views, b, k + equalCount + 1) - bFrom) break;
   }
-  return same;
+  return equalCount;
 }

@@ -2,16 +2,17 @@
 /**
  * Digests of table segments. Two servers whose roots have equal digests hold equal tables.
  *
- * A leaf (ZoneShard, Map, Steering) has no absolute ref, so its digest is taken over its octets. A
- * Directory, IndexShard or Zone refers to other segments by their position, which differs between
- * processes. So its digest is taken with these refs zeroed and the children's digests appended. The
- * digest of the root is therefore a Merkle tree over everything (layout/table.ts T1).
+ * A leaf (ZoneShard, Denial, Map, Steering) refers to no other segment, so its digest is taken over
+ * its octets. An inner segment (Directory, IndexShard, Zone) refers to other segments by their
+ * position, which differs between processes. So its digest is taken with these refs zeroed and the
+ * children's digests appended. The digest of the root is therefore a Merkle tree over everything.
  *
  * Invariants
  *   D1  The digest depends on the state alone: not on positions, not on the order of changes.
- *   D2  Three fields count as zeros. `Directory.planRows` and `Zone.tally` are local to the
- *       process, and plans are soft state. `Directory.revision` depends on the history of a server,
- *       and two servers with the same data may have different histories.
+ *   D2  Three fields count as zeros. `Directory.planRows` (where the plans of each policy are) and
+ *       `Zone.tally` (the number of its statistics counter) are local to the process.
+ *       `Directory.revision` depends on the history of a server, and two servers with the same data
+ *       may have different histories.
  *
  * SHA-256 is an argument, because pure code imports no Node module. Callers pass the native
  * implementation.

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Looks up zones in the table's index (a sharded hash table of apexes), and reads fields of their
- * headers in place. `root` selects the version of the table, and `zone` is the ref of a zone
- * header. No thread keeps a copy of the index.
+ * headers in place. A "ref" is an offset in table memory. `root` is the ref of the directory, which
+ * selects the version of the table, or 0 before the first. `zone` is the ref of a zone header. No
+ * thread keeps a copy of the index.
  *
- * The kernel has a search of its own, for names in packets.
+ * The kernel, which answers queries, has a search of its own for names in packets.
  */
 import { mixHash, nameHash } from "../../base/common/hash.ts";
 import { ZONE_FLAG_SIGNED, ZONE_FLAG_SOURCE } from "../../base/layout/gen/enums.ts";
@@ -23,14 +24,15 @@ export function findZoneHeader(views: TableViews, root: number, apex: Uint8Array
   const directory = root + layout.SEGMENT_SIZE;
   const hash = nameHash(apex, 0, apex.length);
   // The top bits of the mixed hash choose the index shard, and its low bits the first slot to try.
-  const list = (root + u32[(directory + layout.DIRECTORY_INDEX_SHARDS) >> 2]!) >> 2;
+  const shardListWord = (root + u32[(directory + layout.DIRECTORY_INDEX_SHARDS) >> 2]!) >> 2;
   const shard = shardOf(mixHash(hash), u32[(directory + layout.DIRECTORY_INDEX_BITS) >> 2]!);
 
-  const head = u32[list + shard]! + layout.SEGMENT_SIZE;
+  const head = u32[shardListWord + shard]! + layout.SEGMENT_SIZE;
   const slotCount = u32[(head + layout.INDEX_SHARD_SLOT_COUNT) >> 2]!;
   const probeMax = u32[(head + layout.INDEX_SHARD_PROBE_MAX) >> 2]!;
   const slots = head + layout.INDEX_SHARD_SIZE;
 
+  // No zone is more than `probeMax` slots from its first one. An empty slot ends the search.
   for (let i = 0; i < probeMax; i += 1) {
     const slot = slots + ((mixHash(hash) + i) & (slotCount - 1)) * layout.SLOT_SIZE;
     const zone = u32[(slot + layout.SLOT_TARGET) >> 2]!;
@@ -49,18 +51,18 @@ export function listChangedZones(views: TableViews, before: number, now: number)
   const [old, present] = [indexShards(views, before), indexShards(views, now)];
   // A changed header has a new ref, and so has its index shard. So only shards whose refs differ
   // are read.
-  const headersOnlyIn = (shards: Uint32Array, otherShards: Uint32Array): number[] =>
+  const headersOfDifferingShards = (shards: Uint32Array, otherShards: Uint32Array): number[] =>
     [...shards].flatMap((shard, i) =>
       shard === otherShards[i] ? [] : listHeadersInShard(views, shard),
     );
-  const oldHeaders = new Set(headersOnlyIn(old, present));
-  const fresh = headersOnlyIn(present, old).filter((zone) => !oldHeaders.has(zone));
+  const oldHeaders = new Set(headersOfDifferingShards(old, present));
+  const fresh = headersOfDifferingShards(present, old).filter((zone) => !oldHeaders.has(zone));
   return fresh.map((zone) => apexAt(views, zone));
 }
 
 /**
  * The apexes of the zones that Azimuth has signed, as views of the table. After `dnssec: off` a
- * zone still has a source but no signatures, and is not listed.
+ * zone still has its unsigned source (`sourceAt`) but no signatures, and is not listed.
  */
 export function listZonesSignedHere(views: TableViews, root: number): Uint8Array[] {
   const isSigned = (zone: number): boolean =>
@@ -141,7 +143,10 @@ export function hasApex(views: TableViews, zone: number, apex: Uint8Array): bool
   return true;
 }
 
-/** The offset of the Signing struct in a zone header. */
+/**
+ * The offset in a zone header of the Signing struct, which refers to the unsigned source. Only a
+ * header with ZONE_FLAG_SOURCE has one.
+ */
 export const SIGNING_AT = layout.SEGMENT_SIZE + layout.ZONE_SIZE;
 
 /**
@@ -164,7 +169,11 @@ export function forEachPolicy(
   for (let i = 0; i < count; i += 1) visit(first + i);
 }
 
-/** Calls `visit` with the index in `u32` of each absolute ref in the header at `zone`, and in its source. */
+/**
+ * Calls `visit` with the index in `u32` of each word of the header at `zone` that refers to another
+ * segment: its shards, its denial segments and its source. Then it does the same for the source's
+ * header.
+ */
 export function forEachChild(views: TableViews, zone: number, visit: (word: number) => void): void {
   const shards = (zone + headerWord(views, zone, layout.ZONE_SHARDS)) >> 2;
   const count = 1 << views.u16[(zone + layout.SEGMENT_SIZE + layout.ZONE_SHARD_BITS) >> 1]!;

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Stores and reads "flattened" RRsets: the static RRset, with its signatures, that a transfer sends
- * in the place of a steered or hinted one in a zone that Azimuth signs. A hinted RRset is an SVCB
- * or HTTPS whose address hints follow steering. The flattened RRset is appended to the type's
- * "block of variants", which has the signatures of all its possible answers. No kernel reads it
- * there. The file also finds the nodes of a shard by flag or type.
+ * in the place of a steered or hinted one in a zone that Azimuth signs. A steered RRset is chosen
+ * by a policy for each query. A hinted RRset is an SVCB or HTTPS whose address hints follow
+ * steering. The flattened RRset is appended to the type's "block of variants", which has the
+ * signatures of all its possible answers. It is never read to answer a query. The file also finds
+ * the nodes (names) of a zone shard by flag or type.
  *
  *   u32 TTL │ for each record: u16 type, u16 size, RDATA │ zeros up to a multiple of 4
  *
@@ -43,6 +44,7 @@ export function appendFlattened(block: Uint8Array, type: number, flat: Flattened
   const octets = new Uint8Array((block.length + size + 3) & ~3);
   const view = viewOf(octets);
   octets.set(block);
+  // The header of the block gets the new length, and the offset of the flattened RRset.
   view.setUint32(layout.VARIANTS_LENGTH, octets.length, true);
   view.setUint32(layout.VARIANTS_FLATTENED, block.length, true);
   view.setUint32(block.length, flat.ttl, true);
@@ -65,6 +67,7 @@ export function readFlattened(block: Uint8Array): FlattenedRRset | null {
 
   const rdatas: Uint8Array[] = [];
   const signatures: Uint8Array[] = [];
+  // The padding at the end is shorter than HEAD_SIZE, so it is not taken for a record.
   for (let offset = start + TTL_SIZE; offset + HEAD_SIZE <= block.length; ) {
     const end = offset + HEAD_SIZE + view.getUint16(offset + 2, true);
     const list = view.getUint16(offset, true) === Type.RRSIG ? signatures : rdatas;
@@ -88,8 +91,9 @@ export function hasOwnSignatures({ signing }: Header): boolean {
  */
 export function isWholeInTable(header: Header): boolean {
   const isSteered = header.policies.length > 0;
-  // Without our signatures, no flattened RRsets are stored. With them, hinted RRsets always have
-  // one, and steered ones only if the zone was signed for transfers.
+  // Unless Azimuth has signed the zone, no flattened RRsets are stored. If it has, hinted RRsets
+  // always have one, and steered ones only if the zone was signed for transfers
+  // (`facts.flattened`).
   if (!hasOwnSignatures(header)) return !isSteered && !header.hinted;
   return !isSteered || header.signing!.facts.flattened !== undefined;
 }
@@ -106,6 +110,7 @@ export function listTransferredRRsets(node: ShardNode): RRset[] {
 /** The flattened RRsets of a node, each followed by its signatures. */
 export function listFlattenedRRsets({ name: owner, steered, hinted = [] }: ShardNode): RRset[] {
   return [...steered, ...hinted].flatMap(({ type, signed }) => {
+    // `signed` is the type's block of variants.
     const flat = signed === undefined ? null : readFlattened(signed);
     if (flat === null) return [];
     const { ttl, rdatas, signatures } = flat;
@@ -152,7 +157,10 @@ export function nodesWithType(
   );
 }
 
-/** `isWanted` gets the offset of each reference to an RRset. */
+/**
+ * Decodes the nodes of the shard at `ref` that have a wanted type. `isWanted` gets the offset of a
+ * node's entry (RRsetRef) for each of its types.
+ */
 function* findNodes(
   views: TableViews,
   ref: number,

@@ -1,19 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes and reads groups in plan memory. A group lists the endpoints of one pool at one POP, with the
- * current share of each. With `order: weight`, it lists the endpoints of the whole pool.
+ * Writes and reads groups in plan memory, the shared memory of steering decisions. A group lists
+ * the endpoints of one pool at one POP, its "members", with the current weight of each. With
+ * `order: weight`, it lists the endpoints of the whole pool.
  *
- * The list of endpoints is written once, before a plan names the group. Their shares change word by
- * word (plans.ts O1). When a machine fails, only its own words and the sums before them change,
- * however many regions and policies it serves.
+ * The list of members is written once, before a plan names the group. Their weights then change
+ * word by word, and readers may see a mix of old and new words. When a machine fails, only its own
+ * words and the sums in the group's head change, however many regions and policies it serves.
  *
  * To pick an endpoint, a reader scans a small group. A group of more than GROUP_SCAN_MAX members has a
  * hash table of slots instead (src/serving/answer/draw.ts): the reader draws a slot, and draws again if the
  * slot is empty or its member rejects the draw.
  *
- * For example, with a unit of 64, a member of weight 100 gets two slots. They stand for a weight of 128,
- * so the member accepts 100/128 of its draws. At half its weight during slow start it accepts 50/128,
- * and no slot moves.
+ * Each slot stands for a "unit" of weight. With a unit of 64, a member of weight 100 gets two
+ * slots. They stand for a weight of 128, so the member accepts 100/128 of its draws: that is its
+ * `accept`. At half its weight during slow start it accepts 50/128, and no slot moves.
  *
  * Invariants
  *   L1  A member's slots are at the positions given by the hash of its id, or after them if those are
@@ -21,8 +22,9 @@
  *       its size. The unit of weight is a power of two near the mean, and the size follows from it,
  *       so both change only when a group doubles.
  *   L2  At most three quarters of the slots are taken, and at least three eighths. So with equal
- *       weights at least a quarter of the draws succeeds. A group whose members come and go has three
- *       times as many slots, at the cost of more draws, because each collision moves a member's clients.
+ *       weights at least a quarter of the draws succeeds. A group whose members come and go has
+ *       three times as many slots, at the cost of more draws. That makes collisions rare, each of
+ *       which moves a member's clients.
  *   L3  slots × unit × accept is the weight: `accept` corrects the rounding up.
  */
 
@@ -43,7 +45,8 @@ const MEMBER_WORDS = at.GROUP_MEMBER_SIZE >> 2;
 /**
  * Two of a member's words. SHARE is weight | answers << 21 | own << 24, where `own` has a bit for
  * each family (IPv4, IPv6, other types) that the endpoint has, and `answers` for each that it
- * answers with now. ACCEPT is accept | next << 16, where `next` is the next member of its bundle.
+ * answers with now. ACCEPT is accept | next << 16. `next` is the index of the next member of its
+ * bundle, a small ring of members that may appear in one signed answer.
  */
 const SHARE = at.GROUP_MEMBER_SHARE >> 2;
 const ACCEPT = at.GROUP_MEMBER_ACCEPT >> 2;
@@ -80,6 +83,7 @@ export function formGroup(members: readonly GroupMember[], seed?: number): Group
   for (let unit = 2 ** Math.round(Math.log2(mean)); ; unit *= 2) {
     const slots = members.reduce((sum, member) => sum + countSlots(member, unit), 0);
     const bitsFor = (takenMax: number): number => Math.ceil(Math.log2(slots / takenMax));
+    // Too many slots: try a larger unit. The loop ends, since at last each member has one slot.
     if (bitsFor(SLOTS_TAKEN_MAX) > GROUP_SLOT_BITS_MAX) continue;
 
     const wantedBits = bitsFor(seed === undefined ? SLOTS_TAKEN_MAX : CHANGING_SLOTS_TAKEN_MAX);
@@ -95,6 +99,7 @@ export function groupWords({ members, slotBits }: GroupForm): number {
 /** Words that a group takes, computed from its first word: member count | slot bits << 16. */
 export function groupSize(word: number): number {
   const slotBits = word >>> 16;
+  // The head, the members, and the slots, of which two fit into a word.
   return HEAD_WORDS + (word & 0xffff) * MEMBER_WORDS + (slotBits === 0 ? 0 : 2 ** slotBits / 2);
 }
 
@@ -160,33 +165,36 @@ export function setGroup(
   const sums = [0, 0, 0];
   let changed = 0;
   members.forEach((member, i) => {
-    // `ramp` is the progress of slow start, of RAMP_STEPS. `part` is set for an address of a host
-    // endpoint, and replaces weight × ramp.
+    // `ramp` is the progress of slow start, from 1 to RAMP_STEPS. So stored weights are up to
+    // RAMP_STEPS times the configured ones. An endpoint with a host name has a member for each
+    // address. For those, `part` is the member's part of the weight, and replaces weight × ramp.
     const { ramp, answers, part } = shares[i]!;
     assert(ramp >= 1 && ramp <= RAMP_STEPS && (answers & ~member.own) === 0, "share of a member");
 
     const weight = answers === 0 ? 0 : (part ?? member.weight * ramp);
-    for (const [kind, sum] of sums.entries()) {
-      if (((answers >> kind) & 1) !== 0) sums[kind] = sum + weight;
+    for (const [family, sum] of sums.entries()) {
+      if (((answers >> family) & 1) !== 0) sums[family] = sum + weight;
     }
 
     const memberAt = group + HEAD_WORDS + i * MEMBER_WORDS;
     const share = weight | (answers << ANSWERS_SHIFT) | (member.own << OWN_SHIFT);
 
-    // A member that is down keeps its `accept` (L3), so that the picker `name` still finds it in its slots.
-    const slots = (answers === 0 ? member.weight * ramp : weight) / RAMP_STEPS / unit;
-    // `slots` is the number of slots that the current weight would fill. `drawn` is its ratio to
-    // the slots that the member has, scaled to ACCEPT_ALL.
-    const drawn = slotBits === 0 ? 0 : (slots / countSlots(member, unit)) * 0x8000;
-    const accept = Math.min(ACCEPT_ALL, Math.ceil(drawn));
+    // The slots that the current weight would fill. A member that is down counts as if it were up,
+    // so that the picker `name` still finds it in its slots.
+    const filledSlots = (answers === 0 ? member.weight * ramp : weight) / RAMP_STEPS / unit;
+    // Their ratio to the slots that the member has, scaled to ACCEPT_ALL (0x8000). A scanned group
+    // needs none.
+    const acceptedPart = slotBits === 0 ? 0 : (filledSlots / countSlots(member, unit)) * 0x8000;
+    const accept = Math.min(ACCEPT_ALL, Math.ceil(acceptedPart));
     changed += storeWord(words, memberAt + ACCEPT, accept | ((member.next ?? i) << NEXT_SHIFT));
     changed += storeWord(words, memberAt + SHARE, share);
   });
 
-  // The top byte of each of the three sums carries one byte of the group's seed.
-  sums.forEach((sum, kind) => {
-    const octet = ((form.seed ?? 0) >>> (8 * kind)) & 0xff;
-    changed += storeWord(words, group + 1 + kind, Math.ceil(sum / SUM_UNIT) | (octet << 24));
+  // The three sums are words 1 to 3 of the group. The top byte of each carries one byte of the
+  // group's seed.
+  sums.forEach((sum, family) => {
+    const octet = ((form.seed ?? 0) >>> (8 * family)) & 0xff;
+    changed += storeWord(words, group + 1 + family, Math.ceil(sum / SUM_UNIT) | (octet << 24));
   });
   return changed;
 }
@@ -196,7 +204,7 @@ export interface GroupRow {
   readonly slotBits: number;
   readonly members: readonly {
     readonly endpoint: number;
-    /** In 16ths of the configured weight. */
+    /** The configured weight times the progress of slow start, so 16 times it at full strength. */
     readonly weight: number;
     /** The families that it answers with now, one bit each. */
     readonly answers: number;
@@ -205,9 +213,13 @@ export interface GroupRow {
   }[];
 }
 
+/**
+ * Decodes the group at word `group`. The masks take the 21 bits of the weight and the 3 bits of
+ * each set of families.
+ */
 export function readGroup(words: Int32Array, group: number): GroupRow {
-  const size = Atomics.load(words, group);
-  const members = Array.from({ length: size & 0xffff }, (_, i) => {
+  const firstWord = Atomics.load(words, group);
+  const members = Array.from({ length: firstWord & 0xffff }, (_, i) => {
     const member = group + HEAD_WORDS + i * MEMBER_WORDS;
     const share = Atomics.load(words, member + SHARE);
     return {
@@ -217,10 +229,13 @@ export function readGroup(words: Int32Array, group: number): GroupRow {
       own: (share >>> OWN_SHIFT) & 7,
     };
   });
-  return { slotBits: size >>> 16, members };
+  return { slotBits: firstWord >>> 16, members };
 }
 
-/** Stores a word only if it changes: a needless store would evict the readers' cache line (plans.ts O3). */
+/**
+ * Stores a word only if it changes: a needless store would evict the readers' cache line. Returns 1
+ * if it has changed.
+ */
 export function storeWord(words: Int32Array, word: number, value: number): 0 | 1 {
   const next = value | 0;
   if (words[word] === next) return 0;

@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The saved table: the contents of table and plan memory in one file, for a start in milliseconds.
+ * The saved table, or "image": the contents of table memory (zones, maps and policies) and of plan
+ * memory (the steering decisions) in one file, for a start in milliseconds.
  *
  *   ImageHeader │ table memory [0, used) │ plan memory [0, planRows) │ increments (increment.ts)
  *
- * The octets are loaded to the same offsets, so absolute refs stay valid and nothing is parsed. The
- * file is a cache and not an archive: a program with another layout refuses it and builds the table
- * anew. This module has the format only; the caller does the I/O. It copies the parts listed by
- * outlineImage piece by piece and writes the header last, and it reads the octets directly into the
- * memories. The digests of the two memories are arguments here, so that the caller can compute them
- * during the copy.
+ * The octets are loaded to the same offsets, so the offsets stored in them stay valid and nothing
+ * is parsed. The file is a cache and not an archive: a program that does not know its layout
+ * refuses it and builds the table anew. This module has the format only; the caller does the I/O.
+ * To save, the caller copies the parts listed by `outlineImage` piece by piece and writes the
+ * header last. To load, it reads the octets directly into the memories. The digests of the two
+ * memories are arguments here, so that the caller can compute them during the copy.
  *
  * There are two checks, because the second one takes longer than reading the file
  * (docs/internals/decisions/0008-served-on-its-digest.md):
@@ -21,8 +22,9 @@
  *   F1  checkImage refuses an image that was truncated or damaged anywhere: the header's digest
  *       covers the header itself and the digests of both memories.
  *   F2  A file with a correct digest is still verified like any table: a digest detects damage, but
- *       not a faulty writer. Only after verifyImage is the control side's index built from it
- *       (restoreImage).
+ *       not a faulty writer. Only after verifyImage does the control thread build its own record of
+ *       the table from it (restoreImage). That record is the type `TableImage`, which is not the
+ *       file.
  */
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { bad, good, type Result } from "../../base/common/result.ts";
@@ -38,7 +40,8 @@ import { liveEnd, type TableImage } from "./table-image.ts";
 /** Octets of the header: ten words, and the digest. */
 export const IMAGE_HEADER_SIZE = 56;
 /**
- * Changes with the format of the header. The layout of the rest is identified by its fingerprint.
+ * Changes with the format of the header. The layout of the rest is identified by its "fingerprint",
+ * a hash of the table's schema.
  */
 const IMAGE_VERSION = 1;
 /**
@@ -98,9 +101,9 @@ export interface ImageOutline {
 }
 
 /**
- * Which parts of the memories belong in the file; null before the first publication. `runs` must
- * have all rows of plan memory that plans may use while the file is written, not only those in use
- * now.
+ * Which parts of the memories belong in the file; null before the first publication. `runs` are
+ * ranges of rows in plan memory. They must cover all rows that plans may use while the file is
+ * written, not only those in use now.
  */
 export function outlineImage(image: TableImage, runs: readonly RowRun[]): ImageOutline | null {
   if (image.directory === null) return null;

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * An increment of the saved table: the parts of both memories that were written since the last save.
- * Increments follow the image in its file (image.ts), so an edit does not save the other zones again.
+ * An increment of the saved table: the parts of table memory and plan memory that were written
+ * since the last save. Increments follow the "image", the whole table as it was first saved, in its
+ * file (image.ts). So an edit does not save the other zones again. `root` is the offset of the
+ * table's directory, `used` the octets of table memory in use, and `planRows` the rows of plan
+ * memory.
  *
  *   size, ~size, root, used, planRows, time (2 words) │ previous digest │ ranges │ digest
  *   range: memory (0 table, 1 plans), offset, size │ its octets
@@ -20,13 +23,18 @@ import { type ImageHeader, type ImageOutline, planOctets } from "./image.ts";
 
 /** The number of leading octets that `readIncrementSize` needs. */
 export const INCREMENT_HEAD_SIZE = 8;
-/** A larger change saves the whole table. An increment is copied and hashed at once, in some milliseconds. */
+/**
+ * A larger change saves the whole table. An increment is copied and hashed without a pause, which
+ * at this size takes some milliseconds.
+ */
 export const INCREMENT_SIZE_MAX = 4 * 1024 * 1024;
 
 /** The offsets of the previous digest, which follows seven words, and of the first range. */
 const PREVIOUS = 28;
 const RANGES = PREVIOUS + DIGEST_SIZE;
+/** Three words: memory, offset and size. */
 const RANGE_HEAD_SIZE = 12;
+/** The size of an increment without ranges. */
 const SIZE_MIN = RANGES + DIGEST_SIZE;
 
 /** Table memory and plan memory. */
@@ -49,7 +57,10 @@ export function sizeOfIncrement(ranges: readonly Range[]): number {
   return ranges.reduce((sum, { size }) => sum + RANGE_HEAD_SIZE + size, SIZE_MIN);
 }
 
-/** Copies the ranges out of `memories`. The last DIGEST_SIZE octets are the `previous` of the next one. */
+/**
+ * Encodes an increment, and copies its ranges out of `memories`. `previous` is the digest of the
+ * increment or image before it. Its own digest is its last DIGEST_SIZE octets.
+ */
 export function buildIncrement(
   { root, used, planRows, savedAtSecs, ranges }: Increment,
   memories: Memories,
@@ -104,37 +115,38 @@ export function readHeaderAfterIncrement(
   digest: Digest,
 ): ImageHeader | null {
   const end = octets.length - DIGEST_SIZE;
-  const isSound =
+  const followsAndIsIntact =
     equalDigests(octets, PREVIOUS, before.digest, 0) &&
     equalDigests(octets, end, digest(octets.subarray(0, end)), 0);
 
   // The five words behind the size and its inverse.
-  const [root = 0, used = 0, planRows = 0, low = 0, high = 0] = readWords(octets, 8, 5);
-  if (!isSound || used % 4 !== 0 || root % SEGMENT_ALIGN !== 0) return null;
+  const [root = 0, used = 0, planRows = 0, timeLow = 0, timeHigh = 0] = readWords(octets, 8, 5);
+  if (!followsAndIsIntact || used % 4 !== 0 || root % SEGMENT_ALIGN !== 0) return null;
   if (used < before.used || planRows < before.planRows) return null;
 
-  const savedAtSecs = low + high * 2 ** 32;
+  const savedAtSecs = timeLow + timeHigh * 2 ** 32;
   return { ...before, root: root as Ref, used, planRows, savedAtSecs, digest: octets.slice(end) };
 }
 
 /**
- * Writes the ranges into memories that `after` fits into (checkImageFits). False if a range is outside of the
- * table; some may have been written then.
+ * Writes the ranges of an increment into the memories. `after` is the header after this increment,
+ * and must fit into them (`checkImageFits`). Returns false if a range is outside of the table; some
+ * may have been written then.
  */
 export function applyIncrement(
   octets: Uint8Array,
   after: ImageHeader,
   memories: Memories,
 ): boolean {
-  const ends = [after.used, planOctets(after)];
-  const last = octets.length - DIGEST_SIZE;
-  for (let from = RANGES; from < last; ) {
+  const memoryEnds = [after.used, planOctets(after)];
+  const digestAt = octets.length - DIGEST_SIZE;
+  for (let from = RANGES; from < digestAt; ) {
     const [memory = 0, at = 0, size = 0] = readWords(octets, from, 3);
     // From here on, `from` is the end of this range's octets.
     from += RANGE_HEAD_SIZE + size;
     // The range must end within the increment and within its memory. An unknown memory has no end,
     // and always fails.
-    if (from > last || at + size > (ends[memory] ?? -1)) return false;
+    if (from > digestAt || at + size > (memoryEnds[memory] ?? -1)) return false;
     memories[memory]!.set(octets.subarray(from - size, from), at);
   }
   return true;

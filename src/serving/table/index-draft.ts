@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tracks the changes to the index of zones while the next table is built (patch.ts): the published
- * index, plus the zone headers that were added or dropped. From them it derives the index shards
- * that must be rebuilt.
+ * index, plus the zone headers that were added or dropped. The index is a hash table of apexes,
+ * split into "index shards", and this file finds those that must be rebuilt. A header is given by
+ * its offset in table memory, often called `zone`.
  */
 import { mixHash } from "../../base/common/hash.ts";
 import { SEGMENT_SIZE, ZONE_APEX_LABELS } from "../../base/layout/gen/table.ts";
@@ -14,10 +15,11 @@ import { shardOf } from "./slots.ts";
 import { findHeaderRef, nameHashOf, type TableImage } from "./table-image.ts";
 
 export interface IndexDraft {
+  /** The control thread's record of the published table. */
   readonly image: TableImage;
   /** The added headers, and the hashes of their apexes. */
   readonly added: IndexZones;
-  /** By hash: the headers of `added`. */
+  /** The headers of `added`, by the hash of their apex. A list only if several have that hash. */
   readonly byHash: Map<number, number | number[]>;
   /**
    * The headers, published or added, that were replaced or removed, each with the hash of its apex.
@@ -64,6 +66,9 @@ export function dropHeader(draft: IndexDraft, zone: number, hash: number): void 
   countZone(draft, zone, -1);
 }
 
+/**
+ * Counts a zone that was added (+1) or dropped (−1), also under the number of labels of its apex.
+ */
 function countZone(draft: IndexDraft, zone: number, delta: number): void {
   draft.depths[draft.image.views.u8[zone + SEGMENT_SIZE + ZONE_APEX_LABELS]!]! += delta;
   draft.zoneCount += delta;
@@ -85,16 +90,19 @@ export function listChangedIndexShards(draft: IndexDraft): readonly (IndexZones 
     headers.push(zone);
   };
 
+  // If the number of shards changes, all are rebuilt. Otherwise only those are that lose or gain a
+  // header.
   if (isResized) for (const shard of shards.keys()) markChanged(shard);
   for (const hash of dropped.values()) markChanged(shardOf(mixHash(hash), bits));
   for (let i = 0; i < added.headers.length; i += 1) addZone(added.headers[i]!, added.hashes[i]!);
+  // A changed shard also needs the published zones that stay in it. `addZone` skips dropped ones.
   for (const [i, { ref }] of image.index.entries()) {
     if (isResized || shards[i] !== undefined) forEachSlot(image.views, ref, addZone);
   }
   return shards;
 }
 
-/** Bit n: some apex has n labels. */
+/** A set of 128 bits, in which bit n is set if some apex has n labels. */
 export function depthBits({ depths }: IndexDraft): Uint32Array {
   const bits = new Uint32Array(4);
   depths.forEach((zones, depth) => {

@@ -13,9 +13,11 @@
  * | 0xbc037558 | after 0.2.0 | no zone is signed by Azimuth |
  * | 0x1190e833 | after 0.2.0 | no row has shares or the picker `name`, and no group a seed of its own |
  *
- * Everything else in the segments is unchanged. A row of the first layout is converted to the
- * result that its kernel would have computed: the endpoints of the best rank that have weight, for
- * each address family. Their groups are written behind the rows.
+ * Everything else in the segments is unchanged, so only the first layout needs real work. A "row"
+ * of plan memory is the decision of one policy for one region. In the first layout it lists
+ * endpoints. Today it refers to "groups" of endpoints (groups.ts). An old row is converted to the
+ * result that its release would have answered: for each address family, the endpoints of the best
+ * rank that have weight. Their groups are written behind the rows.
  *
  * Invariants
  *   H1  No input makes it throw or loop. Inconsistent data gives null, and the table is refused
@@ -57,13 +59,16 @@ interface Migration {
    * hash seed.
    */
   readonly endpoints: readonly { readonly own: number; readonly seed: number }[];
-  /** First row of each group, by its members. */
+  /** The row of plan memory at which each new group begins, by the JSON of its members. */
   readonly groups: Map<string, number>;
-  /** The row behind the last group. */
+  /** The first free row, behind the last group. */
   end: number;
 }
 
-/** Converts the table and returns its new header; null if it cannot be converted. */
+/**
+ * Converts the table in `views` and the plan memory in `words`. Returns the new header; null if
+ * they cannot be converted.
+ */
 export function migrateTable(
   header: ImageHeader,
   views: TableViews,
@@ -87,13 +92,13 @@ export function migrateTable(
   };
 
   const policies = steering + word(steering + layout.SEGMENT_SIZE + layout.STEERING_POLICIES);
-  const list = header.root + word(head + layout.DIRECTORY_PLAN_ROWS);
+  const firstRowList = header.root + word(head + layout.DIRECTORY_PLAN_ROWS);
   const policyCount = steering === 0 ? 0 : word(head + layout.DIRECTORY_POLICY_COUNT);
   // The policies together cannot have more rows than were saved. This bounds the work on a damaged
   // file (H1).
   let rowsLeft = header.planRows;
   for (let policy = 0; policy < policyCount; policy += 1) {
-    const first = word(list + policy * 4);
+    const first = word(firstRowList + policy * 4);
     const count = word(policies + policy * layout.POLICY_SIZE + layout.POLICY_REGION_COUNT);
     if (first + count > header.planRows || count > rowsLeft) return null;
     rowsLeft -= count;
@@ -128,19 +133,25 @@ interface Candidate extends GroupMember {
 function migrateRow(migration: Migration, row: number): boolean {
   const { words } = migration.plans;
   const base = row * PLAN_ROW_WORDS;
-  // An old row begins with the TTL, the settings (picker | answers << 8 | allDown << 16 |
-  // candidates << 24) and the state. Each candidate has two words: its endpoint, and weight | rank
-  // << 16.
+  // An old row begins with the TTL, the settings and the state. The settings are four octets, from
+  // the lowest: the picker (how endpoints are chosen), the number of answers, the rule for when all
+  // are down, and the number of candidates. Each candidate has two words: its endpoint, and its
+  // weight with its rank in the upper half.
   const [ttl = 0, settings = 0, state = 0] = words.subarray(base, base + FIRST_CANDIDATE);
   const count = settings >>> 24;
   if (count > CANDIDATES_MAX) return false;
 
   const candidates: Candidate[] = [];
   for (let i = 0; i < count; i += 1) {
-    const [endpoint = 0, share = 0] = words.subarray(base + FIRST_CANDIDATE + i * 2);
+    const [endpoint = 0, weightAndRank = 0] = words.subarray(base + FIRST_CANDIDATE + i * 2);
     const stored = migration.endpoints[endpoint];
     if (stored === undefined) return false;
-    candidates.push({ endpoint, ...stored, weight: share & WEIGHT_MAX, rank: share >>> 16 });
+    candidates.push({
+      endpoint,
+      ...stored,
+      weight: weightAndRank & WEIGHT_MAX,
+      rank: weightAndRank >>> 16,
+    });
   }
 
   // If no candidate has weight, all count as equal.
@@ -156,9 +167,11 @@ function migrateRow(migration: Migration, row: number): boolean {
     if (serving.length === 0) continue;
     const group = ensureGroup(migration, serving);
     if (group === null) return false;
+    // The group serves this one family, with all of its weight.
     entries.push({ group, families: 1 << family, part: PLAN_PART_ALL });
   }
 
+  // The same three octets of the settings. With `tally` 0, the answers are not counted.
   const rule = {
     picker: settings & 0xff,
     answers: (settings >>> 8) & 0xff,
@@ -193,6 +206,7 @@ function ensureGroup(migration: Migration, members: readonly GroupMember[]): num
   if (end * PLAN_ROW_WORDS > words.length) return null;
 
   shapeGroup(words, row * PLAN_ROW_WORDS, form);
+  // Each member is at full strength, and answers with all families that it has.
   const shares = members.map(({ own }) => ({ ramp: RAMP_STEPS, answers: own }));
   setGroup(words, row * PLAN_ROW_WORDS, form, shares);
   migration.groups.set(key, row);

@@ -9,14 +9,20 @@
  *   4 index shards          that hold a changed header; all if their number changes
  *   5 directory             always, unless nothing changed at all: then the revision stays, too
  *
- * It copies paths and does not patch in place: readers of the old root see the old table unchanged
- * until they report that they have left it. To "place" a segment is to copy it into the arena, the
- * allocator of table memory. A replaced segment is "retired", and freed once all readers have left
- * it. The `image` is the control thread's record of the published table. A "packed" zone is a small
- * one that is ready to be copied as a whole, and a "pack" is the buffer that has several.
+ * A changed segment is written anew, and so is each segment above it, up to the directory (the
+ * root). So readers of the old root see the old table unchanged until they report that they have
+ * left it.
+ *
+ * Words of this file:
+ *   place   To copy a segment into the arena, the allocator of table memory. Its offset is its "ref".
+ *   retire  To mark a replaced segment, which is freed once all readers have left it.
+ *   image   The control thread's record of the published table.
+ *   pack    A buffer with several small "packed" zones, each ready to be copied as a whole.
+ *   source  The unsigned form of a zone that Azimuth signs. It has a header and shards of its own.
+ *   tally   The number of a zone's statistics counter; 0 for none.
  *
  * Invariants
- *   C1  All or nothing: after a fault, the arena and the control side's index are as before.
+ *   C1  All or nothing: after a fault, the arena and `image` are as before.
  *   C2  The new root's digest is a function of the state alone: the same as if the table
  *       had been built from nothing.
  *   C3  `retired` lists the segments that the old root reaches and the new one does not.
@@ -98,13 +104,13 @@ export interface TableChange {
    * without an entry is public. Other zones with an entry keep their records, and get that list.
    */
   readonly access?: ReadonlyMap<string, { readonly apex: Uint8Array; readonly list: Uint8Array }>;
-  /** All maps. One that the table has needs no octets. */
+  /** All maps. One that is already in the table may come without octets. */
   readonly maps?: readonly BuiltMap[];
   /** All steering; null for none. */
   readonly steering?: BuiltSteering | null;
   /** First plan row of each policy, in the order of their numbers. */
   readonly planRows?: readonly number[];
-  /** Gives zones counters of their own; without it new ones have none. */
+  /** Gives zones counters of their own. Without it, new zones get none. */
   readonly tallies?: TallySource;
   readonly digest: Digest;
 }
@@ -116,7 +122,7 @@ export interface TablePatch {
   readonly digest: Uint8Array;
   /** What was placed; empty if nothing changed. */
   readonly placed: readonly Extent[];
-  /** What to give to retireAll after publishRoot. */
+  /** The replaced segments. The caller passes them to `retireAll` after `publishRoot`. */
   readonly retired: readonly Extent[];
 }
 
@@ -134,7 +140,7 @@ interface Draft {
   readonly zones: IndexDraft;
   /** Published headers that the change has put again, unchanged. */
   readonly confirmed: Set<number>;
-  /** Space that was allocated for packed zones and is not used yet. */
+  /** Spare space for the following packed zones: allocated by `takeRoom`, and not used yet. */
   readonly room: { ref: number; size: number };
 }
 
@@ -187,6 +193,7 @@ function buildPatch(draft: Draft): TablePatch {
   placeMaps(draft);
   placeSteering(draft);
   const planRows = change.planRows ?? image.planRows;
+  // Each policy needs its first plan row.
   if (planRows.length !== (draft.steering?.policyRows.length ?? 0)) {
     throw new Refused("TABLE_REFERENCE", `${planRows.length} runs of plan rows`);
   }
@@ -287,8 +294,9 @@ function allocateOrRefuse({ image }: Draft, size: number): Ref {
 }
 
 /**
- * Allocates `size` octets for a packed zone. If there is room, one allocation of `packSize` octets
- * serves the rest of its pack.
+ * Returns the offset of `size` octets for a packed zone. They come from `draft.room`. If that is
+ * too small, it is replaced by `packSize` octets, enough for the rest of the pack. If the arena has
+ * no such gap, this zone gets an allocation of its own.
  */
 function takeRoom(draft: Draft, size: number, packSize: number): number {
   const { room } = draft;
@@ -322,19 +330,20 @@ function placeMaps(draft: Draft): void {
   const { image, change } = draft;
   if (change.maps === undefined) return;
 
-  const present = new Map(image.maps.map((map) => [map.id, map]));
+  // The published maps. Those that stay are deleted from here, and the rest is retired.
+  const unmatched = new Map(image.maps.map((map) => [map.id, map]));
   const sorted = [...change.maps].sort((a, b) => (a.id < b.id ? -1 : a.id > b.id ? 1 : 0));
   draft.maps = sorted.map((built) => {
-    const old = present.get(built.id) ?? null;
+    const old = unmatched.get(built.id) ?? null;
     if (old !== null && sameDigest(old, built)) {
-      present.delete(built.id);
+      unmatched.delete(built.id);
       return old;
     }
     if (built.octets.length === 0)
       throw new Refused("TABLE_REFERENCE", `the map ${built.id} is not in the table`);
     return { ...placeSegment(draft, built), id: built.id, regionCount: built.regionCount };
   });
-  draft.retired.push(...present.values());
+  draft.retired.push(...unmatched.values());
 }
 
 function placeSteering(draft: Draft): void {
@@ -382,7 +391,10 @@ function dropZone(draft: Draft, zone: number, hash: number): void {
   dropHeader(draft.zones, zone, hash);
 }
 
-/** Copies a packed zone into the arena. It is small, so it is replaced as a whole. */
+/**
+ * Copies a packed zone into the arena. It is [at, end) of its pack, and begins with its header. It
+ * is small, so it is replaced as a whole.
+ */
 function putPacked(draft: Draft, { pack, at, end }: PackedZone): void {
   const { views } = draft.image;
   const apex = apexAt(pack, at);
@@ -392,8 +404,8 @@ function putPacked(draft: Draft, { pack, at, end }: PackedZone): void {
   const tally = (old && views.u16[tallyAt(old)]) || (draft.change.tallies?.take(apex) ?? 0);
 
   if (old !== 0) {
-    const digest = layout.SEGMENT_DIGEST;
-    const isSame = equalDigests(views.u8, old + digest, pack.u8, at + digest);
+    const digestOffset = layout.SEGMENT_DIGEST;
+    const isSame = equalDigests(views.u8, old + digestOffset, pack.u8, at + digestOffset);
     if (isSame && views.u16[tallyAt(old)] === tally) return;
     dropZone(draft, old, hash);
   }
@@ -411,22 +423,26 @@ function putPacked(draft: Draft, { pack, at, end }: PackedZone): void {
   addHeader(draft.zones, zone, hash);
 }
 
+/**
+ * Places a zone, new or instead of the published one, and keeps the segments that are unchanged.
+ * The published and the new zone may each be signed by Azimuth, and then have two sets of segments.
+ */
 function putZone(draft: Draft, zone: BuiltZone): void {
   const { views } = draft.image;
   const hash = nameHashOf(zone.apex);
   const oldRef = findDraftHeader(draft.zones, zone.apex, hash);
   const old = oldRef === 0 ? null : readZoneHeader(views, oldRef);
   const tally = old?.tally || (draft.change.tallies?.take(zone.apex) ?? 0);
-  // A zone that Azimuth signs has two headers: the signed one in the index, and that of its
-  // unsigned "source". `oldSource` is 0 if the published zone has only one.
+  // `oldSource` is the header of the published zone's source, or 0 if it has none.
   const oldSource = old === null ? 0 : sourceAt(views, oldRef);
 
-  // The new unsigned segments replace the old unsigned ones, also when signing begins or ends.
+  // The unsigned set comes first. It is the source of a signed zone, and otherwise the zone itself.
+  // That holds for the old zone too, so equal shards stay when signing begins or ends.
   const unsigned = placeParts(draft, zone.signing?.source ?? zone, old && sourceOf(old));
   const oldSigned = oldSource === 0 ? null : old;
   let input: ZoneHeaderInput = { ...unsigned, tally };
-  // A signed zone places its second set of segments. If signing has ended, that set and the
-  // source's header are retired.
+  // Then the signed set. If signing has ended, the old signed set and the source's header are
+  // retired.
   if (zone.signing !== undefined) {
     const source = placeSource(draft, unsigned, oldSource);
     const signedFrom = { source, facts: zone.signing.facts };
@@ -447,6 +463,7 @@ function putZone(draft: Draft, zone: BuiltZone): void {
   else replaceHeader(draft, oldRef, built, hash);
 }
 
+/** The list of clients that may query the zone after the change; empty for a public zone. */
 function wantedAccess({ change: { access } }: Draft, apex: Uint8Array): Uint8Array {
   return (access?.size && access.get(apexKey(apex))?.list) || PUBLIC_ACCESS;
 }
@@ -469,12 +486,16 @@ function changeAccess(draft: Draft, apex: Uint8Array, list: Uint8Array): void {
       policies: policiesAt(image, headerRef),
     });
   };
+  // What the zone was signed with, if Azimuth has signed it.
   const facts = factsAt(image.views, zone);
   const signing = facts && { source: readBuiltZone(sourceAt(image.views, zone)), facts };
   putZone(draft, { ...readBuiltZone(zone), ...(signing && { signing }) });
 }
 
-/** Places the segments that `old` does not have, and retires those that only it has. */
+/**
+ * Places the shards and denial segments that `old` does not have, and retires those that only it
+ * has. Returns the fields for the zone's header.
+ */
 function placeParts(draft: Draft, zone: BuiltZone, old: ZoneHeader | null): ZoneHeaderInput {
   return {
     ...zone,
@@ -505,6 +526,8 @@ function placeShards(draft: Draft, zone: BuiltZone, old: ZoneHeader | null): Uin
     }
 
     const octets = shardOctets(shards, i);
+    // The builder has left the shard out, since it equalled the published one. That has changed
+    // since.
     if (octets.length === 0) {
       const name = nameToText(zone.apex);
       throw new Refused("TABLE_REFERENCE", `shard ${i} of ${name} was built upon another table`);
@@ -562,6 +585,8 @@ function placeDenials(draft: Draft, zone: BuiltZone, old: ZoneHeader | null): Ui
   }
 
   const refs = segments.map((segment, i) => {
+    // A segment of the equal start or end keeps its place. Any other is looked up by its digest, or
+    // placed.
     if (i < from || i >= to) return oldRefs[i < from ? i : i + shift]!;
     const key = digestKey(segment.digest, 0);
     const ref = unmatched.get(key);
@@ -606,29 +631,31 @@ function renumberPolicies(draft: Draft): void {
   const { image, steering } = draft;
   const { views } = image;
   // The new number of each policy, by its old number; −1 if it is gone.
-  const numbers = image.steering?.policyIds.map((id) => steering?.policyIndex.get(id) ?? -1) ?? [];
-  if (numbers.every((number, i) => number === i)) return;
+  const newNumbers =
+    image.steering?.policyIds.map((id) => steering?.policyIndex.get(id) ?? -1) ?? [];
+  if (newNumbers.every((number, i) => number === i)) return;
 
   const visit = (zone: number, hash: number): void => {
     if (draft.zones.dropped.has(zone) || draft.confirmed.has(zone)) return;
-    let isMoved = false;
+    let isRenumbered = false;
     forEachPolicy(views, zone, (word) => {
-      const number = numbers[views.u32[word]!]!;
+      const number = newNumbers[views.u32[word]!]!;
       // The policy is gone. This call throws a refusal that names it.
       if (number < 0) lookUpPolicyNumbers(draft, apexAt(views, zone), policiesAt(image, zone));
-      isMoved ||= number !== views.u32[word];
+      isRenumbered ||= number !== views.u32[word];
     });
 
-    if (!isMoved) return;
+    if (!isRenumbered) return;
     dropHeader(draft.zones, zone, hash);
-    addHeader(draft.zones, placeRenumbered(draft, zone, numbers), hash);
+    addHeader(draft.zones, placeRenumbered(draft, zone, newNumbers), hash);
   };
   for (const { ref } of image.index) forEachSlot(views, ref, visit);
 }
 
 /**
- * Copies a header within the arena, which is fast: one new policy may renumber those of all zones.
- * `numbers` maps old numbers to new ones.
+ * Copies the header at `old` within the arena, and gives the copy the new policy numbers. Its
+ * source is treated alike. This is faster than building headers, which matters since one new policy
+ * may renumber those of all zones. `numbers` maps old numbers to new ones.
  */
 function placeRenumbered(draft: Draft, old: number, numbers: readonly number[]): number {
   const { views } = draft.image;

@@ -4,9 +4,9 @@
  * TTL, and the groups of endpoints (groups.ts) that serve the region. Plans are updated in place while
  * the answering threads read them.
  *
- * A policy owns a run of rows, one per region of its map, or shares rows with other policies
- * (shared-rows.ts). The groups of one configuration are in a run of their own. There is no sequence
- * lock: it would make readers retry, and O1 makes it unnecessary.
+ * Each plan is one "row" of plan memory. A policy owns a run of rows, one per region of its map, or
+ * shares rows with other policies (shared-rows.ts). The groups of one configuration are in a run of
+ * their own. There is no sequence lock: it would make readers retry, and O1 makes it unnecessary.
  *
  * For example, a region gets IPv4 and IPv6 from the group at fra, and IPv6 fails over to ams. That
  * replaces the IPv6 entry in one store, so a reader sees either fra or ams, and never no group.
@@ -17,8 +17,9 @@
  *   O2  A row is reused only after every reader has left the directory that referred to it.
  *   O3  A word is stored only if it changes, so a tick without changes dirties no cache line.
  *
- * The memory is an Int32Array of PLAN_ROW_WORDS words per row. An entry of 0 means "no group". A group
- * may still be at row 0, because the `part` in its entry is never 0.
+ * The memory is an Int32Array of PLAN_ROW_WORDS words per row: TTL, settings, state, tally (a
+ * statistics counter), and then the "entries", each of which names a group. An entry of 0 means "no
+ * group". A group may still be at row 0, because the `part` in its entry is never 0.
  */
 
 import { assert } from "../../base/common/assert.ts";
@@ -53,10 +54,10 @@ const STATE = at.PLAN_STATE >> 2;
 const TALLY = at.PLAN_TALLY >> 2;
 const ENTRIES = at.PLAN_SIZE >> 2;
 /**
- * The first word after the fixed entries of the families. Further groups, which share a family's
- * clients with its first group, are listed from here. It has nothing to do with shared rows.
+ * The first word after the fixed entries of the families. Further groups, which serve a family
+ * together with its first group, are listed from here.
  */
-const SHARED = ENTRIES + PLAN_FAMILIES;
+const FURTHER_ENTRIES = ENTRIES + PLAN_FAMILIES;
 /** An entry is group | families << PLAN_ROW_BITS | part << 25. */
 const PART_SHIFT = 25;
 /**
@@ -89,7 +90,9 @@ export interface PlanEntry {
   readonly part: number;
 }
 
-/** A policy that answers a share of the clients. */
+/**
+ * A policy with shares splits its clients among other policies. This is one of those, a "branch".
+ */
 export interface PlanBranch {
   /** Its number in the table. */
   readonly policy: number;
@@ -106,7 +109,10 @@ export interface PlanContent {
   readonly state: number;
   /** In order of preference. */
   readonly entries: readonly PlanEntry[];
-  /** Groups that a few clients get so that their latency can be measured. `part` is the bucket of those clients. */
+  /**
+   * Groups that a few clients get so that their latency can be measured. Here `part` is no weight,
+   * but the number of the hash bucket of those clients.
+   */
   readonly trials?: readonly PlanEntry[];
   /** The families (endpointFlags) that this region may be denied while other regions get them. */
   readonly withheld?: number;
@@ -147,7 +153,10 @@ export function retireRows(plans: Plans, row: number, count: number, epoch: Epoc
   retireRun(plans.space, row, count, epoch);
 }
 
-/** Frees the rows that were retired at `observed` (minObserved of publish.ts) or before. */
+/**
+ * Frees the rows that were retired at or before `observed`, the epoch that the slowest reader has
+ * reached (`minObserved` of publish.ts).
+ */
 export function reclaimRows(plans: Plans, observed: Epoch): number {
   return reclaimRuns(plans.space, observed);
 }
@@ -168,6 +177,9 @@ export function setPlan(
  */
 export type EncodedPlan = readonly number[];
 
+/**
+ * Encodes a row. `rule` has what the policy configures, and `content` what the planner has decided.
+ */
 export function encodePlan(rule: Omit<PlanRule, "tally">, content: PlanContent): EncodedPlan {
   const { branches } = content;
   const { own, shared } =
@@ -176,7 +188,8 @@ export function encodePlan(rule: Omit<PlanRule, "tally">, content: PlanContent):
   // always read.
   const count = branches?.length ?? (shared.length === 0 ? 0 : PLAN_FAMILIES + shared.length);
 
-  // Endpoints that are still being looked up are unknown. Resolvers would cache an empty answer too long.
+  // With `isPending`, the policy's endpoints are still being looked up. If it has none yet, the
+  // answer is SERVFAIL, since resolvers would cache an empty answer too long.
   const isUnknown = rule.isPending && content.entries.length === 0;
   const allDown = isUnknown ? ALL_DOWN_SERVFAIL : rule.allDown;
 
@@ -191,6 +204,8 @@ export function encodePlan(rule: Omit<PlanRule, "tally">, content: PlanContent):
   const trials = (content.trials ?? []).map(
     ({ group, families, part }) => group | (families << PLAN_ROW_BITS) | (part << PART_SHIFT),
   );
+  // Trials follow the entries in use, and `count` leaves them out. Those that do not fit into the
+  // row are dropped.
   return words.concat(own, shared, trials).slice(0, PLAN_ROW_WORDS);
 }
 
@@ -206,16 +221,20 @@ export function storePlan(
 ): number {
   const base = row * PLAN_ROW_WORDS;
   // A new row is already empty. Skipping its unused words matters when there are a million rows.
-  const oldEnd = words[base + SETTINGS] === 0 ? 0 : PLAN_ROW_WORDS;
+  const clearEnd = words[base + SETTINGS] === 0 ? 0 : PLAN_ROW_WORDS;
 
   let changed = storeWord(words, base + TTL, plan[TTL]!);
   changed += storeWord(words, base + STATE, plan[STATE]!);
   changed += storeWord(words, base + TALLY, tally);
 
-  for (let i = SHARED; i < plan.length; i += 1) changed += storeWord(words, base + i, plan[i]!);
+  // In this order: the further entries, the settings with their count, the fixed entries, and zeros
+  // for the rest.
+  for (let i = FURTHER_ENTRIES; i < plan.length; i += 1)
+    changed += storeWord(words, base + i, plan[i]!);
   changed += storeWord(words, base + SETTINGS, plan[SETTINGS]!);
-  for (let i = ENTRIES; i < SHARED; i += 1) changed += storeWord(words, base + i, plan[i]!);
-  for (let i = plan.length; i < oldEnd; i += 1) changed += storeWord(words, base + i, 0);
+  for (let i = ENTRIES; i < FURTHER_ENTRIES; i += 1)
+    changed += storeWord(words, base + i, plan[i]!);
+  for (let i = plan.length; i < clearEnd; i += 1) changed += storeWord(words, base + i, 0);
   return changed;
 }
 
@@ -241,10 +260,10 @@ function encodeEntries(entries: readonly PlanEntry[]): { own: number[]; shared: 
 
     const word = group | (part << PART_SHIFT);
     let unplaced = families;
-    for (let kind = 0; kind < PLAN_FAMILIES; kind += 1) {
-      if (((families >> kind) & 1) === 0 || own[kind] !== 0) continue;
-      own[kind] = word | (1 << (PLAN_ROW_BITS + kind));
-      unplaced &= ~(1 << kind);
+    for (let family = 0; family < PLAN_FAMILIES; family += 1) {
+      if (((families >> family) & 1) === 0 || own[family] !== 0) continue;
+      own[family] = word | (1 << (PLAN_ROW_BITS + family));
+      unplaced &= ~(1 << family);
     }
     if (unplaced !== 0) shared.push(word | (unplaced << PLAN_ROW_BITS));
   }
@@ -279,12 +298,14 @@ export function readPlanTtl(words: Int32Array, row: number): number {
   return wireWord(Atomics.load(words, row * PLAN_ROW_WORDS + TTL)) >>> 0;
 }
 
+/** Decodes a row, without its trials and branches. The bit fields are those of `encodePlan`. */
 export function readPlan(words: Int32Array, row: number): PlanRow {
   const base = row * PLAN_ROW_WORDS;
   const load = (word: number): number => Atomics.load(words, base + word);
   const settings = load(SETTINGS);
 
-  // A group that serves several families is stored in several entries. Join them again.
+  // A group that serves several families is stored in several entries. Join them again. The fixed
+  // entries are always read, and further ones up to the count in the top octet of the settings.
   const merged = new Map<number, PlanEntry>();
   for (
     let i = 0;

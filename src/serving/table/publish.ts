@@ -36,8 +36,8 @@ import { EPOCH_MAX, WORKERS_MAX } from "../../base/layout/limits.ts";
 export const CONTROL_MEMORY_SIZE = at.CONTROL_BLOCK_SIZE + WORKERS_MAX * at.READER_SIZE;
 
 /**
- * Indices into the block, in words. READER is the size of one reader's part, and OBSERVED the word
- * in which reader 0 reports.
+ * Indices into the block, in words. The readers' parts begin at READERS, and READER is the size of
+ * one. OBSERVED is the word in which reader 0 reports.
  */
 const EPOCH = at.CONTROL_BLOCK_EPOCH >> 2;
 const ERA = at.CONTROL_BLOCK_ERA >> 2;
@@ -51,18 +51,21 @@ export const OFFLINE = Number.POSITIVE_INFINITY as Epoch;
 
 const WORD_MASK = 2 ** 30 - 1;
 /**
- * The block has only 30 bits of an epoch, and beside them its "era", epoch / 2^27. That is an
- * eighth of the word's cycle, so an era that is read a moment too early or too late still decodes
- * correctly.
+ * An epoch is stored in two parts: its "word" of 30 bits, which wraps, and the "era", epoch / 2^27,
+ * which shows how often it has wrapped. An era is an eighth of the word's cycle, so an era that is
+ * read a moment too early or too late still decodes correctly.
  */
 const ERA_EPOCHS = 2 ** 27;
-/** The word first wraps at this epoch, so that every test and drill passes a wrap. */
+/**
+ * The word first wraps at this epoch, so that the wrap is exercised by every test and not only
+ * after days.
+ */
 const FIRST_WRAP = 4;
 
 /** The 30-bit word that stands for an epoch in the block. */
 export const encodeEpoch = (epoch: number): number => (epoch - FIRST_WRAP) & WORD_MASK;
 
-/** The epoch with this word that is nearest to the start of the era. */
+/** Of all epochs that have this word, returns the one nearest to the start of the block's era. */
 function decodeEpoch(block: Int32Array, word: number): Epoch {
   const start = block[ERA]! * ERA_EPOCHS;
   // The two shifts read the 30-bit difference as a signed number.
@@ -91,8 +94,8 @@ export function publishRoot(block: Int32Array, root: Ref): Epoch {
   const epoch = currentEpoch(block) + 1;
   Atomics.store(block, ROOT, root);
   storeEpoch(block, epoch);
-  // Ordinary readers poll. Only the one that acts on behalf of others waits
-  // (src/runtime/dataplane/xdp/reader.ts).
+  // Ordinary readers poll. Only the reader that acts for the XDP program waits for this
+  // notification (src/runtime/dataplane/xdp/reader.ts).
   Atomics.notify(block, EPOCH);
   return epoch as Epoch;
 }

@@ -23,7 +23,7 @@ export interface TableViews {
   readonly i32: Int32Array;
 }
 
-/** Views of a whole buffer. Throws a Breach if its size is no multiple of 4. */
+/** Views of a whole buffer, whose size must be a multiple of 4. */
 export function tableViews(buffer: ArrayBufferLike): TableViews {
   assert(buffer.byteLength % 4 === 0, "the size of table memory is a multiple of 4");
   return {
@@ -63,7 +63,10 @@ export function segmentDigestAt(views: TableViews, ref: number): Uint8Array {
   return views.u8.slice(from, from + DIGEST_SIZE);
 }
 
-/** The Text at the absolute offset `ref`, as a string. Not for the hot path. */
+/**
+ * The Text (a word with the length, then UTF-8) at the absolute offset `ref`, as a string. Not for
+ * the hot path.
+ */
 export function readText(views: TableViews, ref: number): string {
   const from = ref + at.TEXT_SIZE;
   return new TextDecoder().decode(views.u8.slice(from, from + views.u32[ref >> 2]!));
@@ -80,21 +83,30 @@ export function textBefore(views: TableViews, a: number, b: number): boolean {
   return sizeA < sizeB;
 }
 
-/** Where the RRset of signatures begins that follows the one at `rrset` (layout/table.ts T5). */
+/** The offset of the signatures of the RRset at `rrset`, which are stored right behind it. */
 export function signaturesAt(views: TableViews, rrset: number): number {
   const length = views.u16[(rrset + at.RRSET_LENGTH) >> 1]!;
   const fixups = views.u16[(rrset + at.RRSET_FIXUP_COUNT) >> 1]!;
+  // Skips the header, the RRs padded to an even size, and 2 octets for each "fix-up" (the position
+  // of a compression pointer). Then it rounds up to a multiple of 4.
   return (rrset + at.RRSET_SIZE + length + (length & 1) + fixups * 2 + 3) & ~3;
 }
 
-/** Where a node lists the offsets of its blocks of variants (layout/table.ts T10). */
+/**
+ * Where a node lists the offsets of its "blocks of variants", each of which has the signatures of
+ * all possible answers for one type. The list follows the node's entries and its owner, at a
+ * multiple of 4.
+ */
 export function variantListAt({ u8 }: TableViews, node: number): number {
-  const refs = u8[node + at.NODE_RRSET_COUNT]! * at.RRSET_REF_SIZE;
-  return (node + at.NODE_SIZE + refs + u8[node + at.NODE_OWNER_SIZE]! + 3) & ~3;
+  const entriesSize = u8[node + at.NODE_RRSET_COUNT]! * at.RRSET_REF_SIZE;
+  return (node + at.NODE_SIZE + entriesSize + u8[node + at.NODE_OWNER_SIZE]! + 3) & ~3;
 }
 
-/** The block of variants for the node's RRsetRef at `ref`, which must have the flag VARIANTS. */
+/**
+ * The block of variants of one type. `ref` is the node's entry for that type, which must have
+ * RRSET_FLAG_VARIANTS.
+ */
 export function variantsAt(views: TableViews, node: number, ref: number): number {
-  const number = ((ref - node - at.NODE_SIZE) / at.RRSET_REF_SIZE) | 0;
-  return node + views.u32[(variantListAt(views, node) >> 2) + number]!;
+  const entryIndex = ((ref - node - at.NODE_SIZE) / at.RRSET_REF_SIZE) | 0;
+  return node + views.u32[(variantListAt(views, node) >> 2) + entryIndex]!;
 }

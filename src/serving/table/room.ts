@@ -2,9 +2,10 @@
 /**
  * Estimates whether a change fits into the table, so that it can be refused before it is stored.
  *
- * A publication writes new segments beside those that they replace. So a change needs room briefly
- * for its copies, and permanently for its growth. Growth may not use the reserve: in a table
- * without any room, no zone could change a record or an endpoint any more.
+ * The table is made of "segments", such as the shards (hash tables) of a zone. A publication writes
+ * new segments beside those that they replace. So a change needs room briefly for its copies, and
+ * permanently for its growth. Growth may not use the "reserve", a fixed share of the table: without
+ * any room, no zone could change a record or an endpoint any more.
  */
 
 import { ZONE_OWNER_COUNT } from "../../base/layout/gen/table.ts";
@@ -44,7 +45,10 @@ export interface Need {
  */
 const RESERVE_RATIO = 1 / 32;
 
-/** A map without a database: the index of both families, and a little for its networks. */
+/**
+ * The size of a "bare" map, one without a database: a word for each bucket of both address
+ * families, and a little for its networks.
+ */
 export const BARE_MAP_SIZE = 2 * 4 * MAP_BUCKETS + 16_384;
 
 export function measureRoom({ arena }: Pick<TableImage, "arena">): Room {
@@ -70,8 +74,8 @@ function sizeText(octets: number): string {
 }
 
 /**
- * Measured octets that the table needs beside the name or the data. An owner takes less while its
- * shard has few free slots.
+ * Measured octets that the table needs for each owner, RRset and record, beside the name or the
+ * data. An owner takes less while its shard has few free slots.
  */
 const OVERHEAD = { owner: 28, rrset: 16, record: 12 };
 /** An RRSIG with ECDSA, without the name of the signer: 18 octets of fields and 64 of signature. */
@@ -117,8 +121,9 @@ export function estimateSigning(views: TableViews, zone: number, apex: Uint8Arra
 
 /**
  * Returns a function that checks the diffs of one transaction, each against the room that the
- * earlier ones have left. It returns why a diff does not fit, or null. Only a diff with `isKept`
- * uses up room.
+ * earlier ones have left. It returns why a diff does not fit, or null. `isKept` means that the
+ * caller will apply the diff if it fits; only then does it use up room. Without `room`, everything
+ * fits.
  */
 export function createRoomTaker(
   views: TableViews,
@@ -143,6 +148,7 @@ function estimateEdit(
   apex: Uint8Array,
   { added, removed }: ZoneDiff,
 ): Need {
+  // Only a zone that Azimuth signs has an unsigned source.
   const isSigned = sourceAt(views, zone) !== 0;
   const growth = estimateRecords(added, apex, isSigned) - estimateRecords(removed, apex, isSigned);
   // A change that adds nothing always passes, since it may be what makes room.
@@ -151,9 +157,9 @@ function estimateEdit(
   // Each changed owner has its shard written again. When the number of shards doubles, all of them are.
   const owners = headerWord(views, zone, ZONE_OWNER_COUNT);
   const shards = countShards(owners);
-  const isSplit = countShards(owners + added.length) > shards;
-  const share = isSplit ? 1 : Math.min(1, added.length / shards);
-  return { growth, copies: share * measureZone(views, zone) };
+  const doShardsDouble = countShards(owners + added.length) > shards;
+  const rewrittenShare = doShardsDouble ? 1 : Math.min(1, added.length / shards);
+  return { growth, copies: rewrittenShare * measureZone(views, zone) };
 }
 
 const countShards = (owners: number): number =>
@@ -178,20 +184,20 @@ export interface UnfitMap {
 
 /**
  * The new or changed maps that do not fit. The smallest get the room first, and enough is left to
- * serve the others without their databases.
+ * serve the others as bare maps.
  */
 export function listUnfitMaps(image: TableImage, maps: readonly BuiltMap[]): UnfitMap[] {
   const placed = new Map(image.maps.map((map) => [map.id, map]));
-  const lacking = maps.filter(({ id, digest }) => {
+  const newOrChanged = maps.filter(({ id, digest }) => {
     const present = placed.get(id);
     return present === undefined || !equalDigests(present.digest, 0, digest, 0);
   });
 
   const { total, free } = measureRoom(image);
   // Every map first gets the room of a bare one. What it needs beyond that is its growth.
-  let remaining = free - lacking.length * BARE_MAP_SIZE;
+  let remaining = free - newOrChanged.length * BARE_MAP_SIZE;
   const unfit: UnfitMap[] = [];
-  for (const { id, octets } of lacking.toSorted((a, b) => a.octets.length - b.octets.length)) {
+  for (const { id, octets } of newOrChanged.toSorted((a, b) => a.octets.length - b.octets.length)) {
     const growth = Math.max(0, octets.length - BARE_MAP_SIZE);
     const reason = describeShortage({ total, free: remaining }, { growth, copies: 0 });
     if (reason === null) remaining -= growth;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes RRsets into the table as "templates": wire form that a kernel copies into an answer. Only
- * some compression pointers, the "fix-ups", have to be patched there.
+ * Writes RRsets into the table as "templates": wire form that the kernel, which answers queries,
+ * copies into an answer. Only some compression pointers, the "fix-ups", have to be patched there.
  *
  *   RRset │ RR RR … │ pad 2 │ fix-ups: u16 offsets, counted from the first RR │ pad 4
  *   RR = C0 0C │ type │ class IN │ TTL │ RDLENGTH │ RDATA
@@ -13,10 +13,10 @@
  * Invariants
  *   T4a  Only names that may be compressed are shortened (RFC 3597 §4).
  *   T4b The TTL is the lowest of the RRset; one above 2^31 − 1 counts as 0 (RFC 2181 §5.2, §8).
- *   T4c  A fix-up is the position of two octets, the last two of a shortened name: C0 00 for the
- *        apex, C0 01 for the owner, else C000 plus the distance from the first RR to the rest of
- *        the name. The owner of a wildcard is never used, because the answer has another name
- *        there.
+ *   T4c  A fix-up is the position of two octets, the last two of a shortened name. They hold a
+ *        "place": C0 00 for the apex, C0 01 for the owner, else C000 plus the distance from the
+ *        first RR to the rest of the name. The owner of a wildcard is never used, because the
+ *        answer has another name there.
  */
 
 import { RRSET_FLAG_ADDITIONAL, RRSET_FLAG_HINTS } from "../../base/layout/gen/enums.ts";
@@ -54,9 +54,9 @@ interface TypeTraits {
    * The offset in every RDATA of the target name for the additional section; 0 if there is none.
    */
   readonly targetAt: number;
-  /** rrsetFlags of a static RRset. */
+  /** RRSET_FLAG_ADDITIONAL if the type has such a target name; else 0. */
   readonly flags: number;
-  /** Some names may be compressed (T4a). */
+  /** The RDATA has names that may be compressed (T4a). */
   readonly cuts: boolean;
   /** If every RDATA ends in its only name, the offset of that name; else −1. */
   readonly lastNameAt: number;
@@ -75,12 +75,15 @@ export function createRRsetSource(zone: ZoneValue): RRsetSource {
   return { zone, traits: new Map(), lastType: -1, last: null };
 }
 
-/** The rrsetFlags of the static RRset whose first record is `record`. */
+/** The RRSET_FLAG_ bits that follow from the type of `record`. */
 export function rrsetFlagsOf(source: RRsetSource, record: number): number {
   return getTypeTraits(source, record).flags;
 }
 
-/** RRSET_FLAG_HINTS if one of the records [from, to), all of one RRset, has a hint to fill in; else 0. */
+/**
+ * RRSET_FLAG_HINTS if one of the records [from, to), all of one RRset, has an `auto` address hint,
+ * which is filled in for each answer; else 0.
+ */
 export function hintsFlagOf({ zone }: RRsetSource, from: number, to: number): number {
   const type = recordType(zone, from);
   if (type !== Type.SVCB && type !== Type.HTTPS) return 0;
@@ -91,9 +94,9 @@ export function hintsFlagOf({ zone }: RRsetSource, from: number, to: number): nu
 }
 
 /**
- * Looks up the traits once per type and not once per record. Those of the first RDATA hold for all:
- * in front of a target name, and of the last name in the types of RFC 1035, there are only numbers
- * of fixed size.
+ * Looks up the traits once per type and not once per record. The offsets found in the first RDATA
+ * hold for all: only fields of fixed size precede a target name, or the only name of a type of RFC
+ * 1035.
  */
 function getTypeTraits(source: RRsetSource, record: number): TypeTraits {
   const { zone, traits } = source;
@@ -126,7 +129,7 @@ function getTypeTraits(source: RRsetSource, record: number): TypeTraits {
  * names can point to.
  */
 const fixups = new Uint16Array(RRSET_SIZE_MAX);
-const ends = createNameEnds();
+const nameSuffixes = createNameEnds();
 
 /**
  * Appends the RRset of records `order[from, to)`, which are of one type and sorted. `ttlCap` lowers
@@ -147,22 +150,22 @@ export function putRRset(
 }
 
 /**
- * Like `putRRset`, followed by the RRSIGs `order[signed, signedTo)` that cover the RRset
- * (layout/table.ts T5). They get its TTL, whatever the zone file has (RFC 4034 §3).
+ * Like `putRRset`, followed by the RRSIGs `order[rrsigFrom, rrsigTo)` that cover the RRset. They
+ * get its TTL, whatever the zone file has (RFC 4034 §3).
  */
 export function putSigned(
   w: Writer,
   source: RRsetSource,
   order: Uint32Array,
   [from, to]: readonly [number, number],
-  [signed, signedTo]: readonly [number, number],
+  [rrsigFrom, rrsigTo]: readonly [number, number],
   ttlCap = 0x7fffffff,
 ): number {
   const rrset = putRRset(w, source, order, from, to, ttlCap);
-  if (rrset < 0 || signed === signedTo) return rrset;
+  if (rrset < 0 || rrsigFrom === rrsigTo) return rrset;
   // The TTL of the first RR, which follows the owner pointer, the type and the class.
   const ttl = w.view.getUint32(rrset + layout.RRSET_SIZE + 6);
-  return putTemplate(w, source, order, signed, signedTo, ttl) < 0 ? -1 : rrset;
+  return putTemplate(w, source, order, rrsigFrom, rrsigTo, ttl) < 0 ? -1 : rrset;
 }
 
 /** Appends an RRset whose names are not shortened, so that it suits any owner. Returns its offset. */
@@ -176,6 +179,7 @@ export function putWholeRRset(
   for (const rdata of rdatas) {
     const rr = skip(w, RR_FIXED_SIZE);
     putFixed(w, rr, type, ttl);
+    // RDLENGTH, in network order.
     w.view.setUint16(rr + RR_FIXED_SIZE - 2, rdata.length);
     putOctets(w, rdata);
   }
@@ -203,7 +207,7 @@ function putTemplate(
   const type = recordType(zone, order[from]!);
   const traits = getTypeTraits(source, order[from]!);
   let fixupCount = 0;
-  ends.count = 0;
+  nameSuffixes.count = 0;
 
   for (let i = from; i < to; i += 1) {
     const record = order[i]!;
@@ -216,6 +220,7 @@ function putTemplate(
     if (traits.cuts) fixupCount = putCompressedRdata(w, zone, traits, record, first, fixupCount);
     else copyOctets(w, zone.octets, recordRdataAt(zone, record), size);
     const rdlength = w.at - rr - RR_FIXED_SIZE;
+    // RDLENGTH is at offset 10 of the RR.
     w.octets[rr + 10] = rdlength >> 8;
     w.octets[rr + 11] = rdlength & 0xff;
   }
@@ -240,7 +245,10 @@ function sizeMaxOf(zone: ZoneValue, record: number): number {
   return rrsetSizeMax(nameSize(zone.octets, recordOwnerAt(zone, record), zone.octets.length));
 }
 
-/** Writes the front of an RR, as the head of this file shows it. RDLENGTH is filled in later. */
+/**
+ * Writes the front of an RR: a pointer to the question's name (C0 0C), the type, the class IN and
+ * the TTL. RDLENGTH is filled in later.
+ */
 function putFixed(w: Writer, rr: number, type: number, ttl: number): void {
   const { octets } = w;
   octets[rr] = 0xc0;
@@ -302,22 +310,35 @@ function putCompressedRdata(
     }
 
     // The size of that suffix, or 0. Without one, `tailAt` is at the root label.
-    const tail = place < 0 ? 0 : nameEnd - tailAt;
+    const tailSize = place < 0 ? 0 : nameEnd - tailAt;
     // Prefer a longer suffix that an earlier name of the RRset has. Suffixes that are new are
-    // remembered, with the offset that they will have. `cut` ends where the pointer goes.
-    let cut = nameAt;
-    while (cut < tailAt) {
-      const earlierPlace = findNameEnd(ends, octets, cut, nameEnd - cut, tail);
+    // remembered, with the offset that they will have. After the loop, `suffixAt` is the suffix
+    // that the pointer replaces.
+    let suffixAt = nameAt;
+    while (suffixAt < tailAt) {
+      const earlierPlace = findNameEnd(
+        nameSuffixes,
+        octets,
+        suffixAt,
+        nameEnd - suffixAt,
+        tailSize,
+      );
       if (earlierPlace >= 0) {
         place = earlierPlace;
         break;
       }
-      rememberNameEnd(ends, cut, nameEnd - cut, tail, w.at - first + cut - from);
-      cut += 1 + octets[cut]!;
+      rememberNameEnd(
+        nameSuffixes,
+        suffixAt,
+        nameEnd - suffixAt,
+        tailSize,
+        w.at - first + suffixAt - from,
+      );
+      suffixAt += 1 + octets[suffixAt]!;
     }
 
     if (place < 0) return;
-    copyOctets(w, octets, from, cut - from);
+    copyOctets(w, octets, from, suffixAt - from);
     fixups[count] = w.at - first;
     count += 1;
     w.octets[w.at] = 0xc0 | (place >> 8);
@@ -326,7 +347,8 @@ function putCompressedRdata(
     from = nameEnd;
   };
 
-  // NS, CNAME, PTR and MX end in their only name: no list of names for the millions of them.
+  // NS, CNAME, PTR and MX end in their only name. A zone may have millions of them, so no list of
+  // names is made for these.
   if (traits.lastNameAt >= 0) compressName(at + traits.lastNameAt, end);
   else {
     for (const name of rdataNames(recordType(zone, record), octets.subarray(at, end))) {
@@ -337,7 +359,10 @@ function putCompressedRdata(
   return count;
 }
 
-/** PLACE_APEX or PLACE_OWNER if octets[at, end) is that name, else −1. */
+/**
+ * PLACE_APEX or PLACE_OWNER if octets[at, end) is that name, else −1. An owner that begins with the
+ * label `*` (0x2a) does not count (T4c).
+ */
 function findApexOrOwnerPlace(zone: ZoneValue, record: number, at: number, end: number): number {
   const { octets, apex } = zone;
   const size = end - at;

@@ -4,8 +4,10 @@
  *
  * This is the inverse of build-zone.ts, for edits of a part of a shard. It trusts the segment,
  * which was verified before it was published (open-zone.ts). A shard is a hash table whose slots
- * lead to nodes. An RRset is stored as a "template", in wire form with compressed names (rrset.ts).
- * A "block of variants" has the signatures of all answers that steering can give for one type.
+ * lead to nodes. A node is one name: a header, an entry for each type, and its labels in front of
+ * the apex. An RRset is stored as a "template", in wire form with compressed names (rrset.ts). A
+ * type is "steered" if a policy chooses its answer. A "block of variants" has the signatures of all
+ * answers that steering can give for one type.
  *
  * Invariants
  *   Y1  Names are complete: the suffixes that a template compresses are restored, apex and owner in
@@ -46,7 +48,10 @@ export interface ShardNode {
   readonly hinted?: readonly SteeredType[];
 }
 
-/** The nodes of the ZoneShard at `ref`, by apexKey of their names. The octets are copies. */
+/**
+ * The nodes of the ZoneShard at `ref`, by their names as strings (`apexKey`). The records are
+ * copies.
+ */
 export function readShard(
   views: TableViews,
   ref: number,
@@ -91,8 +96,8 @@ export function* readNames(views: TableViews, ref: number): Generator<Uint8Array
 }
 
 /**
- * One node of the ZoneShard at `ref` by its name in lower case; null if it is not there. Overflow
- * records are not included (layout/table.ts T9).
+ * One node of the ZoneShard at `ref` by its name in lower case; null if it is not there. The
+ * "overflow" is not included: the records of an RRset that do not fit into an answer.
  */
 export function readShardNode(
   views: TableViews,
@@ -117,6 +122,7 @@ export function findNode(
   const probeMax = u32[(head + layout.ZONE_SHARD_PROBE_MAX) >> 2]!;
   const hash = nameHash(owner, 0, owner.length);
 
+  // No node is more than `probeMax` slots from its first one. An empty slot ends the search.
   for (let i = 0; i < probeMax; i += 1) {
     const slot = head + layout.ZONE_SHARD_SIZE + ((mixHash(hash) + i) & mask) * layout.SLOT_SIZE;
     const target = u32[(slot + layout.SLOT_TARGET) >> 2]!;
@@ -146,7 +152,7 @@ export function readNode(
   apex: Uint8Array,
 ): ShardNode {
   const count = views.u8[at + layout.NODE_RRSET_COUNT]!;
-  const refs = at + layout.NODE_SIZE;
+  const entries = at + layout.NODE_SIZE;
   const name = readOwnerName(views, at, apex);
 
   const rrsets = new Map<number, RRset>();
@@ -154,15 +160,16 @@ export function readNode(
   const steered: SteeredType[] = [];
   const hinted: SteeredType[] = [];
   for (let i = 0; i < count; i += 1) {
-    const ref = refs + i * layout.RRSET_REF_SIZE;
-    const type = views.u16[(ref + layout.RRSET_REF_TYPE) >> 1]!;
-    const flags = views.u16[(ref + layout.RRSET_REF_FLAGS) >> 1]!;
+    const entry = entries + i * layout.RRSET_REF_SIZE;
+    const type = views.u16[(entry + layout.RRSET_REF_TYPE) >> 1]!;
+    const flags = views.u16[(entry + layout.RRSET_REF_FLAGS) >> 1]!;
     // The number of a policy for a steered type, and otherwise the offset of the template in the
     // shard.
-    const data = views.u32[(ref + layout.RRSET_REF_DATA) >> 2]!;
+    const data = views.u32[(entry + layout.RRSET_REF_DATA) >> 2]!;
 
+    // The type's block of variants, if it has one.
     const signed =
-      (flags & enums.RRSET_FLAG_VARIANTS) === 0 ? null : viewVariantBlock(views, at, ref);
+      (flags & enums.RRSET_FLAG_VARIANTS) === 0 ? null : viewVariantBlock(views, at, entry);
     if ((flags & enums.RRSET_FLAG_STEERED) !== 0) {
       steered.push(signed === null ? { type, policy: data } : { type, policy: data, signed });
       continue;
@@ -188,8 +195,8 @@ function readOwnerName(views: TableViews, node: number, apex: Uint8Array): Uint8
   return name;
 }
 
-function viewVariantBlock(views: TableViews, node: number, ref: number): Uint8Array {
-  const block = variantsAt(views, node, ref);
+function viewVariantBlock(views: TableViews, node: number, entry: number): Uint8Array {
+  const block = variantsAt(views, node, entry);
   return views.u8.subarray(block, block + views.u32[(block + layout.VARIANTS_LENGTH) >> 2]!);
 }
 
@@ -216,6 +223,8 @@ export function readRRset(
     const rdata = rr + RR_FIXED_SIZE;
     // An RR has its type at offset 2, its TTL at 6, and RDLENGTH at 10.
     const end = rdata + ((u8[rr + 10]! << 8) | u8[rr + 11]!);
+    // The compression pointers in this RDATA. The fix-ups ascend, so `fixup` goes on from the
+    // previous RR.
     const pointers: number[] = [];
     for (; fixup < fixupCount && first + u16[list + fixup]! < end; fixup += 1) {
       pointers.push(first + u16[list + fixup]!);
@@ -228,7 +237,8 @@ export function readRRset(
   const ttl =
     ((u8[first + 6]! << 24) | (u8[first + 7]! << 16) | (u8[first + 8]! << 8) | u8[first + 9]!) >>>
     0;
-  // A real ALIAS is stored as a steered type. A static RRset of this type number is plain data.
+  // A real ALIAS is stored as a steered type. A static RRset of this type number is plain data,
+  // which `isOpaque` marks.
   return { owner, type, ttl, rdatas, ...(type === Type.ALIAS && { isOpaque: true }) };
 }
 

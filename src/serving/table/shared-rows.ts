@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Plan rows that the policies of a large configuration share. A plan is the steering decision of
- * one policy for one region (plans.ts). A million policies × regions have only some thousand
- * different plans. So each policy gets an index instead of its own rows, with the number of a
- * shared row for each region.
+ * one policy for one region, and takes one row of plan memory (plans.ts). A million policies ×
+ * regions have only some thousand different plans. So each policy gets an "index" instead of its
+ * own rows: one word for each region, with the number of a shared row. All of this is in one "run"
+ * of consecutive rows:
  *
  *   indices of all policies │ header row │ rows in use │ spare rows
  *
@@ -22,7 +23,10 @@ export interface SharedRows extends RowRun {
   readonly header: number;
 }
 
-/** Words of the header. Each holds the number of a row. */
+/**
+ * Words of the header row. NEXT is the first spare row, and END the row behind the run. When NEXT
+ * reaches RENEW_AT, the run should be replaced.
+ */
 const NEXT = 0;
 const RENEW_AT = 1;
 const END = 2;
@@ -34,7 +38,7 @@ const SPARE_MAX = 262_144;
 
 /**
  * Allocates a run for `cells` (policies × regions) that have `plans` different plans; null without
- * room.
+ * room. `takeRows` allocates `count` rows, and clears all but the first `filled`.
  */
 export function createSharedRows(
   words: Int32Array,
@@ -57,11 +61,15 @@ export function createSharedRows(
   // Every index first points to a SERVFAIL row, so it is valid even if its plan later gets no row.
   const rule = { picker: 0, answers: 1, allDown: ALL_DOWN_SERVFAIL };
   const failure = encodePlan(rule, { ttlSecs: 0, state: PLAN_STATE_ALL_DOWN, entries: [] });
+  // The 0 is the row's tally: its answers are not counted.
   words.fill(appendRow(words, run, failure, 0)!, row * PLAN_ROW_WORDS, base);
   return run;
 }
 
-/** The number of a new row with this plan; null if no spare one is left. */
+/**
+ * The number of a new row with this plan; null if no spare one is left. `tally` is the row's
+ * statistics counter.
+ */
 export function appendRow(
   words: Int32Array,
   { header }: SharedRows,
@@ -76,7 +84,8 @@ export function appendRow(
   words.fill(0, row * PLAN_ROW_WORDS, (row + 1) * PLAN_ROW_WORDS);
   storePlan(words, row, plan, tally);
   Atomics.store(words, base + NEXT, row + 1);
-  // The load keeps the caller's plain stores to indices behind the stores above.
+  // This returns `row`. But the atomic load is a fence: the caller's plain stores to indices cannot
+  // overtake the stores above.
   return Atomics.load(words, base + NEXT) - 1;
 }
 
@@ -90,18 +99,23 @@ export function findRowsInUse(words: Int32Array, { header }: SharedRows): RowRun
 }
 
 /**
- * Whether `first`, the directory's entry for a policy, refers to an index instead of rows of its
- * own.
+ * Whether a policy has an index instead of rows of its own. `first` is the policy's entry in the
+ * table's directory: either its first row, or PLAN_INDEX_BASE plus the word at which its index
+ * begins.
  */
 export function isRowIndex(first: number): boolean {
   return first >= PLAN_INDEX_BASE;
 }
 
+/** The row of a policy's plan for a region. `first` is as in `isRowIndex`. */
 export function findRow(words: Int32Array, first: number, region: number): number {
   return first < PLAN_INDEX_BASE ? first + region : words[first - PLAN_INDEX_BASE + region]!;
 }
 
-/** The row behind the rows or the index of a policy. */
+/**
+ * The row behind the rows or the index of a policy. `row` is like `first` of `isRowIndex`, and
+ * `count` is the number of regions.
+ */
 export function findEnd({ row, count }: RowRun): number {
   return isRowIndex(row)
     ? Math.ceil((row - PLAN_INDEX_BASE + count) / PLAN_ROW_WORDS)
@@ -113,6 +127,7 @@ export function findSharedRows(words: Int32Array, policies: readonly RowRun[]): 
   const indices = policies.filter(({ row }) => isRowIndex(row)).sort((a, b) => a.row - b.row);
   if (indices.length === 0) return null;
 
+  // The run begins with the first index, and its header follows the last.
   const row = Math.floor((indices[0]!.row - PLAN_INDEX_BASE) / PLAN_ROW_WORDS);
   const header = findEnd(indices.at(-1)!);
   return { row, count: words[header * PLAN_ROW_WORDS + END]! - row, header };

@@ -11,8 +11,8 @@
  *
  * Invariants
  *   K1  Entries come in canonical order (mixed hash, hash, octets), so equal sets give equal slots.
- *   K2  Say that an entry is d slots behind its home. Then for each k below d, the slot k behind
- *       that home is taken by an entry that is at least k slots from its own home.
+ *   K2  If an entry is d slots behind its home, each of the d slots before it is taken. The entry k
+ *       slots behind that home is at least k slots from its own.
  */
 import { PROBE_MAX } from "../../base/layout/limits.ts";
 
@@ -25,17 +25,18 @@ export interface Placement {
   readonly entries: Int32Array;
 }
 
+/** The memory of `Placement.entries`. */
 let scratch = new Int32Array(1024);
 
 /**
- * How often the slots may be doubled beyond the load of 0.8 before the names count as an attack.
+ * How often the slots may be doubled to shorten the searches, before the names count as an attack.
  */
 const DOUBLINGS_MAX = 6;
 
 /**
- * Places entries [from, to), whose mixed hashes (src/base/common/hash.ts) are in `mixed`. Returns
- * null if PROBE_MAX cannot be kept. FNV is not secret, so the author of a zone can choose names
- * that collide. Such a zone is refused, so that memory does not fill with empty slots.
+ * Places entries [from, to), whose mixed hashes are in `mixed`. Returns null if some search would
+ * read more than PROBE_MAX slots. The hash function is not secret, so the author of a zone can
+ * choose names that collide. Such a zone is refused, so that memory does not fill with empty slots.
  */
 export function placeEntries(mixed: Uint32Array, from: number, to: number): Placement | null {
   const count = to - from;

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A free-list allocator with deferred freeing. It hands out "runs" of consecutive units, and keeps
- * a retired run until all readers have left it. Table memory (units of SEGMENT_ALIGN octets) and
- * plan memory (units of one row) need the same bookkeeping, so it is here once, independent of the
- * memory's content.
+ * A free-list allocator with deferred freeing. It hands out "runs" of consecutive units. A run that
+ * readers may still see is "retired" with an epoch, the number of the publication that replaced it,
+ * and is kept until all readers have passed that epoch. Table memory (units of SEGMENT_ALIGN
+ * octets) and plan memory (units of one row) need the same bookkeeping, so it is here once,
+ * independent of the memory's content.
  *
  * Free runs are kept in classes of similar size, 8 per power of two. A request examines some runs
  * of its own class for the best fit, then takes one from the next class that has any. Every run
@@ -13,8 +14,8 @@
  * Invariants
  *   A1  Free runs are maximal: no two of them touch. `starts` and `ends` hold the same runs.
  *   A2  A run is either free, allocated or retired, never two of these.
- *   A3  A run retired at epoch e becomes free when reclaim(observed ≥ e) is called, not before
- *       (publish.ts P3).
+ *   A3  A run retired at epoch e becomes free when `reclaimRuns` is called with `observed` ≥ e, not
+ *       before.
  */
 import { assert } from "../../base/common/assert.ts";
 
@@ -50,8 +51,7 @@ const FIT_TRIES_MAX = 16;
 
 /**
  * Creates the space of the units [first, end). All of it is free except the runs in `live`, as
- * after loading a saved memory. Throws a Breach unless those ascend, without overlap, within the
- * space.
+ * after loading a saved memory. Those must ascend, without overlap, within the space.
  */
 export function createSpace(
   first: number,
@@ -69,13 +69,13 @@ export function createSpace(
     retiredUnits: 0,
   };
 
-  let free = first;
+  let gapStart = first;
   for (const { at, units } of live) {
-    assert(at >= free && at + units <= end, "runs lie in their space and do not overlap");
-    if (at > free) insertRun(space, free, at - free);
-    free = at + units;
+    assert(at >= gapStart && at + units <= end, "runs lie in their space and do not overlap");
+    if (at > gapStart) insertRun(space, gapStart, at - gapStart);
+    gapStart = at + units;
   }
-  if (end > free) insertRun(space, free, end - free);
+  if (end > gapStart) insertRun(space, gapStart, end - gapStart);
   return space;
 }
 
@@ -99,17 +99,17 @@ export function freeRun(space: Space, at: number, units: number): void {
   let from = at;
   let size = units;
 
-  const before = space.ends.get(from);
-  if (before !== undefined) {
-    from -= before;
-    size += before;
-    removeRun(space, from, before);
+  const unitsBefore = space.ends.get(from);
+  if (unitsBefore !== undefined) {
+    from -= unitsBefore;
+    size += unitsBefore;
+    removeRun(space, from, unitsBefore);
   }
 
-  const after = space.starts.get(at + units);
-  if (after !== undefined) {
-    removeRun(space, at + units, after);
-    size += after;
+  const unitsAfter = space.starts.get(at + units);
+  if (unitsAfter !== undefined) {
+    removeRun(space, at + units, unitsAfter);
+    size += unitsAfter;
   }
   insertRun(space, from, size);
 }
@@ -128,8 +128,8 @@ export function retireRun(space: Space, at: number, units: number, epoch: number
 }
 
 /**
- * Frees what was retired at `observed` or before; `onFree` sees each run before it can be reused.
- * Returns the number of units.
+ * Frees what was retired at or before `observed`, the epoch that the slowest reader has reached.
+ * `onFree` sees each run before it can be reused. Returns the number of units.
  */
 export function reclaimRuns(
   space: Space,
@@ -183,7 +183,8 @@ function findRun(space: Space, units: number): number {
     for (const at of space.classes[c]!) return at;
   }
 
-  // Search all of the own class: a slow search is better than a refused publication.
+  // Only the first FIT_TRIES_MAX runs of the request's own class were examined. Now search all of
+  // them: a slow search is better than a refused publication.
   for (const at of space.classes[sizeClass]!) if (space.starts.get(at)! >= units) return at;
   return -1;
 }

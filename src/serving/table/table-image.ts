@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The control thread's record of the published table, a `TableImage`: its top-level segments, their
- * positions and their digests. It is not the saved file, which is in image.ts. This file also reads
- * zone headers, and lists the memory that a table occupies.
+ * positions ("refs") and their digests. The top-level segments are the directory, which is the
+ * root, the maps, the steering segment, and the shards of the index of zones. The record is not the
+ * saved file, which is in image.ts. This file also reads zone headers, and lists the memory that a
+ * table occupies.
  *
  * It keeps nothing for a single zone: that is read from the table when it is needed. With a million
  * zones, an object for each would be larger than the table, and could differ from it.
@@ -56,7 +58,7 @@ export interface SteeringEntry extends PlacedSegment {
   /** Policy id → index into Steering.policies. */
   readonly policyIndex: ReadonlyMap<string, number>;
   readonly policyIds: readonly string[];
-  /** Plan rows of each policy, by index. */
+  /** The number of plan rows of each policy, by index. */
   readonly policyRows: readonly number[];
 }
 
@@ -72,7 +74,9 @@ export interface TableImage {
   depths: Uint32Array;
   maps: readonly MapEntry[];
   steering: SteeringEntry | null;
-  /** First plan row of each policy. */
+  /**
+   * Where the plans of each policy are in plan memory: its first row, or its index of shared rows.
+   */
   planRows: readonly number[];
   /** The revision of the configuration that the table was built from. */
   revision: number;
@@ -191,7 +195,9 @@ export interface ZoneHeader {
  */
 export const sourceOf = (header: ZoneHeader): ZoneHeader => header.signing?.source ?? header;
 
-/** Null unless Azimuth has signed the zone whose header is at `zone`. */
+/**
+ * What Azimuth has signed the zone with, whose header is at `zone`. Null if it has not signed it.
+ */
 export function factsAt(views: TableViews, zone: number): SignedFacts | null {
   if (sourceAt(views, zone) === 0) return null;
   const at = zone + SIGNING_AT + layout.SIGNING_SIZE;
@@ -199,9 +205,11 @@ export function factsAt(views: TableViews, zone: number): SignedFacts | null {
   return decodeFacts(views.u8.subarray(at, at + size));
 }
 
+/** Reads the header at `ref`. The result has only copies, so it outlives the segment. */
 export function readZoneHeader(views: TableViews, ref: number): ZoneHeader {
   const head = ref + layout.SEGMENT_SIZE;
   const word = (field: number): number => views.u32[(head + field) >> 2]!;
+  // A list of words at the offset `at` of the header; an offset of 0 means none.
   const list = (at: number, count: number): Uint32Array =>
     at === 0 ? new Uint32Array(0) : views.u32.slice((ref + at) >> 2, ((ref + at) >> 2) + count);
   const shardBits = views.u16[(head + layout.ZONE_SHARD_BITS) >> 1]!;
@@ -250,11 +258,13 @@ export function segmentRefs(header: Pick<ZoneHeader, "shardRefs" | "denialRefs">
  */
 const recentDigests = new Map<string, Uint8Array>();
 const RECENT_LISTS_MAX = 8;
+/** A zone with fewer segments is not cached. */
 const RECENT_REFS_MIN = 512;
 
 /**
- * The digests of the segments `refs`. Each costs a read of main memory, a large zone has thousands,
- * and an edit needs them several times; so they are cached.
+ * The digests of the segments `refs` of the zone whose header is at `zone`. Each costs a read of
+ * main memory, a large zone has thousands, and an edit needs them several times; so they are
+ * cached. `list` names which of the zone's lists this is, for the key of the cache.
  */
 function readChildDigests(
   views: TableViews,
@@ -347,7 +357,10 @@ export function* liveExtents(image: TableImage): Generator<Extent> {
  */
 const shardEnds = new WeakMap<PlacedSegment, number>();
 
-/** Where the last of `liveExtents` ends. Only zones of shards that are new since the last call are read. */
+/**
+ * The offset at which the last of `liveExtents` ends. Only the zones of index shards that are new
+ * since the last call are read.
+ */
 export function liveEnd(image: TableImage): number {
   const { views } = image;
   const computeEnd = (shard: PlacedSegment): number => {
@@ -383,7 +396,8 @@ function forEachSegment(views: TableViews, shard: number, visit: (ref: number) =
 }
 
 /**
- * The rows of plan memory that are in use: those that the directory refers to, and their groups.
+ * The rows of plan memory that are in use: the plans that the directory refers to, and the groups
+ * of endpoints that these plans name.
  */
 export function liveRows(image: TableImage, plans: Int32Array): RowRun[] {
   const counts = image.steering?.policyRows ?? [];

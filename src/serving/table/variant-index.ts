@@ -46,6 +46,8 @@ const PILOTS_MAX = 2 ** 28;
 const SEEDS_MAX = 8;
 
 export function indexVariants(sets: VariantSets): VariantIndex {
+  // Tries one seed after another. If all fail, two variants must be equal, which the caller has to
+  // prevent.
   for (let attempt = 1; ; attempt += 1) {
     assert(attempt <= SEEDS_MAX, "no two variants are equal");
     const seed = mixHash(attempt) | 0;
@@ -55,7 +57,9 @@ export function indexVariants(sets: VariantSets): VariantIndex {
   }
 }
 
-/** Two words for each variant. */
+/**
+ * Two words for each variant: the sum of the hashes of its records, so their order does not matter.
+ */
 export function hashVariants({ rdatas, members, ends }: VariantSets, seed: number): Int32Array {
   const records = new Int32Array(rdatas.length * 2);
   for (const [i, rdata] of rdatas.entries()) {
@@ -81,6 +85,8 @@ function findPilots(hashes: Int32Array): Pick<VariantIndex, "pilots" | "places">
 
   const places = new Uint32Array(count);
   const taken = new Uint8Array(count);
+  // Takes an entry for each variant of a bucket. If one is taken already, it frees the others
+  // again.
   const tryPilot = (variants: readonly number[], pilot: number): boolean => {
     for (let i = 0; i < variants.length; i += 1) {
       const entry = variantEntryIndex(hashes[variants[i]! * 2 + 1]!, pilot, count);
@@ -98,6 +104,7 @@ function findPilots(hashes: Int32Array): Pick<VariantIndex, "pilots" | "places">
   const order = [...buckets.keys()].sort((a, b) => buckets[b]!.length - buckets[a]!.length);
   for (const bucket of order) {
     const variants = buckets[bucket]!;
+    // Two variants with the same low word land on one entry with any pilot.
     if (new Set(variants.map((i) => hashes[i * 2 + 1])).size < variants.length) return null;
     let pilot = 0;
     while (!tryPilot(variants, pilot)) {

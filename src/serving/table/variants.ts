@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes and reads a block of variants: the signatures of all RRsets that one steered name can give
- * for one type (layout/table.ts T10).
+ * Writes and reads a block of variants: the signatures of all RRsets that one name can give for one
+ * type, if a policy chooses the answer ("steered"). A block has these parts, named as in
+ * layout/table.ts: a header, the RRSIG fields of each signing key, and the hash table.
  *
  *   Variants │ VariantKeys │ pilots │ VariantEntries, each with its signatures │ NODATA record
  *
- * A "variant" is one of these RRsets. Its records are not in the block: a kernel has just written
- * them, and a signer knows them. Its entry is found by a 64-bit hash of the records, in a perfect
+ * A "variant" is one of these RRsets. Its records are not in the block: whoever looks for their
+ * signatures has them already. Its entry is found by a 64-bit hash of the records, in a perfect
  * hash table. The hash selects a bucket, and that bucket's "pilot" is a number that sends each of
  * its variants to an entry of its own (variant-index.ts). Reading assumes a valid block, which is
  * verified with its shard (open-variants.ts).
@@ -32,7 +33,10 @@ export interface KeySignatures {
   readonly signatures: Uint8Array;
 }
 
-/** The NSEC or NSEC3 of the name without the steered type. */
+/**
+ * The NSEC or NSEC3 of the name without the steered type. It proves NODATA when the policy has no
+ * answer.
+ */
 export interface NodataRecord {
   /** The hash in the owner of an NSEC3; null for an NSEC. */
   readonly hash: Uint8Array | null;
@@ -42,7 +46,10 @@ export interface NodataRecord {
   readonly signatures: readonly Uint8Array[];
 }
 
-/** `nodata` is null for an RRset with hints, which is never absent. */
+/**
+ * Builds a block. `nodata` is null for a static SVCB or HTTPS RRset whose variants differ only in
+ * their address hints: it is never absent.
+ */
 export function buildVariants(
   index: VariantIndex,
   keys: readonly KeySignatures[],
@@ -51,10 +58,13 @@ export function buildVariants(
   // Each variant has two words in `hashes`, and the number of its entry in `places`.
   const { hashes, places, pilots } = index;
   const count = places.length;
-  const sizes = keys.map(({ signatures }) => (count === 0 ? 0 : signatures.length / count));
-  assert(sizes.every(Number.isInteger), "each variant has a signature of each key");
+  const signatureSizes = keys.map(({ signatures }) =>
+    count === 0 ? 0 : signatures.length / count,
+  );
+  assert(signatureSizes.every(Number.isInteger), "each variant has a signature of each key");
   // An entry has the hash and one signature of each key, and is padded to a multiple of 4.
-  const entrySize = (sizes.reduce((sum, size) => sum + size, layout.VARIANT_ENTRY_SIZE) + 3) & ~3;
+  const entrySize =
+    (signatureSizes.reduce((sum, size) => sum + size, layout.VARIANT_ENTRY_SIZE) + 3) & ~3;
 
   const w = createWriter(pilots.byteLength + count * entrySize + 512 * keys.length);
   skip(w, layout.VARIANTS_SIZE);
@@ -68,7 +78,7 @@ export function buildVariants(
     assert(fields.length === RRSIG_FIELDS_SIZE, "the fields of an RRSIG end before its signer");
     const key = skip(w, layout.VARIANT_KEY_SIZE);
     w.octets.set(fields, key + layout.VARIANT_KEY_FIELDS);
-    put16(w, key + layout.VARIANT_KEY_SIGNATURE_SIZE, sizes[i]!);
+    put16(w, key + layout.VARIANT_KEY_SIGNATURE_SIZE, signatureSizes[i]!);
   }
 
   putWords(w, pilots);
@@ -78,7 +88,7 @@ export function buildVariants(
     put32(w, entry + layout.VARIANT_ENTRY_HIGH, hashes[variant * 2]!);
     put32(w, entry + layout.VARIANT_ENTRY_LOW, hashes[variant * 2 + 1]!);
     for (let i = 0, at = entry + layout.VARIANT_ENTRY_SIZE; i < keys.length; i += 1) {
-      const size = sizes[i]!;
+      const size = signatureSizes[i]!;
       w.octets.set(keys[i]!.signatures.subarray(variant * size, (variant + 1) * size), at);
       at += size;
     }
@@ -104,7 +114,10 @@ export interface ReadVariants {
   /** `KeySignatures.fields` of each key. */
   readonly fields: readonly Uint8Array[];
   readonly nodata: NodataRecord | null;
-  /** The bare signature of each key for distinct records in canonical form; null if there is none. */
+  /**
+   * The bare signature of each key for the variant with these records, which must be distinct and
+   * in canonical form. Null if the block has no such variant.
+   */
   signaturesOf(rdatas: readonly Uint8Array[]): Uint8Array[] | null;
   /** Like `signaturesOf`, as complete RDATA of RRSIGs. */
   rrsigsOf(rdatas: readonly Uint8Array[], apex: Uint8Array): Uint8Array[] | null;
@@ -131,10 +144,10 @@ export function readVariants(block: Uint8Array): ReadVariants {
   });
 
   const signaturesOf = (rdatas: readonly Uint8Array[]): Uint8Array[] | null => {
-    const sum = new Int32Array(2);
-    for (const rdata of rdatas) addRecordToHash(sum, seed, rdata, 0, rdata.length);
+    const hash = new Int32Array(2);
+    for (const rdata of rdatas) addRecordToHash(hash, seed, rdata, 0, rdata.length);
     // The block is at offset 0 of `views`. The result is 0 if no variant has this hash.
-    const entry = findVariantEntry(views, 0, sum);
+    const entry = findVariantEntry(views, 0, hash);
     return entry === 0 ? null : keys.map(({ from, to }) => u8.subarray(entry + from, entry + to));
   };
 

@@ -16,8 +16,9 @@ import { decodeFacts, encodeFacts } from "./signed-facts.ts";
 import { segmentRefs, sourceOf, type ZoneHeader } from "./table-image.ts";
 
 /**
- * Unlike the fingerprint of the table, it changes only if an earlier version would misread a piece. Later
- * versions must go on reading all earlier formats (docs/internals/decisions/0034-zones-without-keys.md).
+ * The version of the format of pieces. It changes only if an earlier release would misread a piece,
+ * and not with every change of the table's layout. Later releases must go on reading all earlier
+ * formats (docs/internals/decisions/0034-zones-without-keys.md).
  */
 export const PIECES_FORMAT = 1;
 
@@ -25,11 +26,12 @@ export const PIECES_FORMAT = 1;
 type HeaderFields = Omit<ZoneHeader, "tally" | "shardRefs" | "denialRefs" | "policies" | "signing">;
 
 export interface Outline {
+  /** The header of the signed zone, and that of the unsigned one. */
   readonly zone: HeaderFields;
   readonly source: HeaderFields;
   /** Ids of its policies, in its own order. */
   readonly policies: readonly string[];
-  /** The encoded `SignedFacts`, as in the header. */
+  /** What the zone was signed with: the encoded `SignedFacts`, as in the header. */
   readonly facts: Uint8Array;
 }
 
@@ -39,7 +41,7 @@ export interface Piece {
   readonly shard: number;
 }
 
-/** By `pieceKey`. */
+/** The octets of received pieces, by `pieceKey`. */
 export type Pieces = ReadonlyMap<string, Uint8Array>;
 
 const NO_OCTETS = new Uint8Array(0);
@@ -72,8 +74,9 @@ export function pieceRefs(header: ZoneHeader): number[] {
 }
 
 /**
- * The pieces that are not in the published zone, where a publication would look for them
- * (patch.ts). By `pieceKey`.
+ * The pieces of `outline` that the receiver must fetch, by `pieceKey`. `published` is the zone in
+ * its own table, if it has one. A piece counts as present only where a publication would reuse it
+ * (patch.ts).
  */
 export function listLackingPieces(
   outline: Outline,
@@ -98,6 +101,8 @@ export function listLackingPieces(
       add(denialDigests, at, -1);
   };
 
+  // The signed segments are compared with the published signed ones, if there are any. The unsigned
+  // ones are compared with the published source, or with the zone itself if that is not signed.
   compare(outline.zone, published?.signing ? published : null);
   compare(outline.source, published && sourceOf(published));
   return lacking;
@@ -131,7 +136,7 @@ export function isPiece({ digest: wanted }: Piece, octets: Uint8Array, digest: D
   return equalDigests(leafDigest(octets, digest), 0, wanted, 0);
 }
 
-/** Why a kernel must not read the piece; "" if it may. */
+/** Why the piece is not safe to answer from; "" if it is. */
 export function findPieceProblem(outline: Outline, { shard }: Piece, octets: Uint8Array): string {
   const views = viewsOf(octets);
   const kind = shard < 0 ? SEGMENT_KIND_DENIAL : SEGMENT_KIND_ZONE_SHARD;
@@ -152,13 +157,16 @@ export function findPieceProblem(outline: Outline, { shard }: Piece, octets: Uin
  * be in the table.
  */
 export function joinPieces(outline: Outline, pieces: Pieces): BuiltZone {
-  // A filter on the first two octets. An edit has few pieces, and a key for each digest of a large
-  // zone would take milliseconds.
-  const starts = new Set(pieces.keys().map((key) => key.charCodeAt(0) | (key.charCodeAt(1) << 8)));
+  // The first two octets of each received digest. They filter out most others quickly: an edit has
+  // few pieces, and a key for each digest of a large zone would take milliseconds.
+  const receivedPrefixes = new Set(
+    pieces.keys().map((key) => key.charCodeAt(0) | (key.charCodeAt(1) << 8)),
+  );
   // The octets of a received piece. Empty for any other, which tells the publication to keep the
   // segment that it has.
   const octetsOf = (digest: Uint8Array): Uint8Array =>
-    (starts.has(digest[0]! | (digest[1]! << 8)) && pieces.get(pieceKey(digest))) || NO_OCTETS;
+    (receivedPrefixes.has(digest[0]! | (digest[1]! << 8)) && pieces.get(pieceKey(digest))) ||
+    NO_OCTETS;
 
   const join = (fields: HeaderFields): BuiltZone => {
     const { shardDigests: digests, denialDigests, denialFlag: flag, nsec3, ...rest } = fields;
@@ -168,6 +176,7 @@ export function joinPieces(outline: Outline, pieces: Pieces): BuiltZone {
         return { digest, octets: octetsOf(digest) };
       });
     const parts = toSegments(digests).map(({ octets }) => octets);
+    // Each shard is a part of its own. Shard i is [at[i], at[i + 1]) of all parts together.
     const at = new Uint32Array(parts.length + 1);
     for (const [i, part] of parts.entries()) at[i + 1] = at[i]! + part.length;
     const shards = { parts, at, digests, verified: true };

@@ -3,8 +3,9 @@
  * Reads all records of a zone from the table: for transfers, dumps and differences.
  *
  * The table always has the data that is served, whatever its source, so no second copy is kept for
- * these purposes. One shard at a time is unpacked: a zone of a million records needs a few hundred
- * kilobytes.
+ * these purposes. A zone is stored in "shards", hash tables of its names ("nodes"), and its NSEC3
+ * records in "denial segments". One shard at a time is unpacked: a zone of a million records needs
+ * a few hundred kilobytes. "Steered" types, which a policy answers for, have no records there.
  */
 
 import { mixHash, nameHash } from "../../base/common/hash.ts";
@@ -40,8 +41,9 @@ export function* readZoneRRsets(views: TableViews, zone: ZonePlace): Generator<R
 }
 
 /**
- * Like `readZoneRRsets`, for a slow reader. The segments are copied at once, which is far quicker than
- * decoding them, so the table may change meanwhile.
+ * Like `readZoneRRsets`, for a slow reader. The segments are copied right away, which is far
+ * quicker than decoding them. The RRsets are then decoded from the copies, so the table may change
+ * meanwhile.
  */
 export function copiedRRsets(views: TableViews, zone: ZonePlace): Iterable<RRset> {
   const copyOf = (ref: number): TableViews =>
@@ -72,7 +74,10 @@ export function zoneNode(views: TableViews, zone: ZonePlace, owner: Uint8Array):
   return node && restoreAliasNode(node, zone.aliases);
 }
 
-/** Like `zoneNode`, including the overflow records, which no answer has room for. */
+/**
+ * Like `zoneNode`, including the "overflow": the records of an RRset that no answer has room for,
+ * and that are stored apart.
+ */
 export function wholeNode(views: TableViews, zone: ZonePlace, owner: Uint8Array): ShardNode | null {
   const ref = zone.shardRefs[ownerShard(zone, owner)]!;
   const node = readShardNode(views, ref, zone.apex, owner);
@@ -81,11 +86,11 @@ export function wholeNode(views: TableViews, zone: ZonePlace, owner: Uint8Array)
   const rrsets = new Map(node.rrsets);
   for (const overflow of readOverflow(views, ref, zone.apex)) {
     // The part of the same RRset that fits into an answer, and is stored at the node.
-    const inTemplate = equalName(overflow.owner, owner) ? rrsets.get(overflow.type) : undefined;
-    if (inTemplate)
+    const atNode = equalName(overflow.owner, owner) ? rrsets.get(overflow.type) : undefined;
+    if (atNode)
       rrsets.set(overflow.type, {
-        ...inTemplate,
-        rdatas: [...inTemplate.rdatas, ...overflow.rdatas],
+        ...atNode,
+        rdatas: [...atNode.rdatas, ...overflow.rdatas],
       });
   }
   return restoreAliasNode({ ...node, rrsets }, zone.aliases);
