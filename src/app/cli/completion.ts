@@ -106,7 +106,7 @@ function bashScript(table: Table): string {
 _azimuth() {
   local current="\${COMP_WORDS[COMP_CWORD]}" after="" words="" options=""
   [ "$COMP_CWORD" -gt 1 ] && after="\${COMP_WORDS[1]}"
-  [ "$COMP_CWORD" -gt 2 ] && case "$after" in ${listGroupWords(table).join("|")}) after="$after \${COMP_WORDS[2]}" ;; esac
+  [ "$COMP_CWORD" -gt 2 ] && [[ "\${COMP_WORDS[2]}" != -* ]] && case "$after" in ${listGroupWords(table).join("|")}) after="$after \${COMP_WORDS[2]}" ;; esac
   case "$after" in
 ${cases.join("\n")}
   esac
@@ -132,7 +132,7 @@ _azimuth() {
   local after=""
   local -a words_ options_
   (( CURRENT > 2 )) && after="$words[2]"
-  (( CURRENT > 3 )) && case "$after" in ${listGroupWords(table).join("|")}) after="$after $words[3]" ;; esac
+  (( CURRENT > 3 )) && [[ "$words[3]" != -* ]] && case "$after" in ${listGroupWords(table).join("|")}) after="$after $words[3]" ;; esac
   case "$after" in
 ${cases.join("\n")}
   esac
@@ -164,7 +164,7 @@ function __azimuth_after
     set -l said (commandline -opc)
     set -e said[1]
     set -l after "$said[1]"
-    if test (count $said) -gt 1; and contains -- "$after" ${listGroupWords(table).join(" ")}
+    if test (count $said) -gt 1; and not string match -q -- '-*' $said[2]; and contains -- "$after" ${listGroupWords(table).join(" ")}
         set after "$said[1] $said[2]"
     end
     test "$after" = "$argv"

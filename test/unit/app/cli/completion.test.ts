@@ -32,6 +32,7 @@ const cases: readonly (readonly [string, readonly string[]])[] = [
   ["zone ch", ["check", "!diff"]],
   ["zone check --s", ["--strict", "!--socket"]],
   ["check --", ["--config", "--json", "!--strict"]],
+  ["fleet --json --", ["--config"]],
   ["import ", ["bind", "knot", "nsd"]],
   ["completion f", ["fish", "!bash"]],
 ];
