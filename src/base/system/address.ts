@@ -4,7 +4,7 @@
  * read. It also has the types of bound and listening addresses.
  *
  * The strict parser of src/steering/geo/prefix.ts is not used, because this runs for every packet
- * and must not allocate. It trusts its input, which comes from the runtime and never from an
+ * and should allocate little. It trusts its input, which comes from the runtime and never from an
  * operator.
  */
 

@@ -7,7 +7,7 @@
  *
  * An idle thread never collects garbage, and the engine does not count the shared memory that its
  * handles keep alive. After a zone of a million records, an idle thread would keep 100 MiB. A
- * collection takes some milliseconds, in threads that serve no clients.
+ * collection takes some milliseconds, so a thread that serves clients waits for a pause.
  */
 
 import { availableParallelism, cpus, loadavg } from "node:os";
