@@ -87,11 +87,13 @@ export function createSubmitter(
     // Once a proposal may have reached a leader, a failure no longer proves that nothing has
     // changed.
     let isSent = false;
+    const awaitOutcome = () => new Promise<Outcome>((resolve) => waiting.set(request, resolve));
+    // It outlasts a round, because a change may be applied although the leader's reply is lost.
+    let outcome = awaitOutcome();
     try {
       // Each round proposes all commands again. Another follows if the leader refuses them, if no
       // outcome comes in RESEND_MS, or if file data was lost on the way ("incomplete").
       while (performance.now() < deadline) {
-        const outcome = new Promise<Outcome>((resolve) => waiting.set(request, resolve));
         const leader = await confirmed();
         const state = leadership.state();
         if (base !== undefined && base !== state.index) {
@@ -107,7 +109,9 @@ export function createSubmitter(
         isSent = true;
         if (!(await proposeCommands(leadership, leader, commands, base))) continue;
         const result = await Promise.race([outcome, pause(RESEND_MS, null)]);
-        if (result !== null && result.kind !== "incomplete") return result;
+        if (result === null) continue;
+        if (result.kind !== "incomplete") return result;
+        outcome = awaitOutcome();
       }
     } catch (error) {
       if (!isSent) throw error;

@@ -19,3 +19,21 @@ test("an unconfirmed change reports the full disk as its cause", async () => {
     /may still be made.*because no space is left/,
   );
 });
+
+test("a change is reported as made if it is applied while the leader's reply is lost", async () => {
+  const outcome = { kind: "forced", request: "request" };
+  const state = { index: 0, revisions: [] };
+  const leadership = {
+    leader: () => "one",
+    catchUp: async () => true,
+    state: () => state,
+    async propose() {
+      state.index += 1;
+      settle(outcome);
+      throw new Error("the connection was reset");
+    },
+    trouble: () => "",
+  };
+  const { submit, settle } = createSubmitter(leadership, { trouble: () => "" });
+  assert.equal(await submit([{ kind: "forced" }], "request", 0), outcome);
+});
