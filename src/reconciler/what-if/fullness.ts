@@ -5,6 +5,7 @@
  */
 
 import type { SteeredName } from "../../steering/resource/types.ts";
+import { writtenId } from "../../steering/rules/endpoints.ts";
 import { findConfiguredCapacity } from "../../steering/rules/sites.ts";
 import type { SampleClient } from "./samples.ts";
 import { createSampleAsker } from "./shared-samples.ts";
@@ -62,14 +63,17 @@ export function computePopFullness(
   const fullnessByPop = new Map<string, number>();
   for (const pop of pops) {
     const popEndpoints = endpoints.filter((entry) => entry.pop.id === pop.id);
-    // The addresses of a host name count for their host endpoint, which has the capacity.
     const sumLoads = (list: typeof popEndpoints): number =>
       list.reduce((total, { id }) => total + (loads.get(id) ?? 0), 0);
     const ratios = [[null, 1] as const, ...Object.entries(mix)].flatMap(([resource, perUnit]) => {
-      const limited = popEndpoints.filter(
-        ({ endpoint }) => findConfiguredCapacity(endpoint, resource) > 0,
+      // The addresses of a host name get the load, and their host endpoint has the capacity.
+      const withCapacity = popEndpoints.filter(
+        (entry) =>
+          writtenId(entry) === entry.id && findConfiguredCapacity(entry.endpoint, resource) > 0,
       );
-      const capacity = limited.reduce(
+      const ids = new Set(withCapacity.map(({ id }) => id));
+      const limited = popEndpoints.filter((entry) => ids.has(writtenId(entry)));
+      const capacity = withCapacity.reduce(
         (total, entry) => total + findConfiguredCapacity(entry.endpoint, resource),
         0,
       );

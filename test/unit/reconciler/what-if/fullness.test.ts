@@ -32,3 +32,23 @@ test("names share the load, and a POP is as full as its limited endpoints, or as
     ],
   );
 });
+
+test("the addresses of a host name fill the capacity of its endpoint, which counts once", () => {
+  const pop = { id: "fra", capacity: 0 };
+  const capacities = { bandwidth: 1000 };
+  const createEntry = (id, endpoint) => ({ id: `web/${id}`, pool: "web", pop, endpoint });
+  const member = { capacity: 0, capacities, from: { endpoint: "cdn" } };
+  const endpoints = [
+    createEntry("cdn", { capacity: 100, capacities }),
+    createEntry("cdn@192.0.2.1", member),
+    createEntry("cdn@192.0.2.2", member),
+  ];
+  const trial = { compiled: { core: { endpoints: { pops: [pop], endpoints } } } };
+  const loads = new Map([
+    ["web/cdn@192.0.2.1", 20],
+    ["web/cdn@192.0.2.2", 30],
+  ]);
+
+  assert.equal(computePopFullness(trial, loads).get("fra"), 0.5);
+  assert.equal(computePopFullness(trial, loads, { bandwidth: 15 }).get("fra"), 0.75);
+});
