@@ -141,9 +141,12 @@ function writeSystemdFile({ path, text, mode }: SystemdFile): string[] {
 
 /**
  * Installs a drop-in, which takes effect at the next start of the service. Returns false if the
- * service has it already.
+ * service has it already, or if the operator has put a link in its place.
  */
 export function addDropIn(dropIn: SystemdFile): boolean {
+  const existing = lstatSync(join(SYSTEMD_FOLDER, dropIn.path), { throwIfNoEntry: false });
+  if (existing?.isSymbolicLink()) return false;
+
   const isNew = writeSystemdFile(dropIn).length > 0;
   if (isNew) run("systemctl", "daemon-reload");
   return isNew;

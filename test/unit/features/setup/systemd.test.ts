@@ -2,10 +2,10 @@
 /** The units that `azimuth init` writes where no package has brought them. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { basename, join, relative } from "node:path";
 import { test } from "node:test";
-import { planUnits } from "../../../../src/features/setup/systemd.ts";
+import { addDropIn, planUnits } from "../../../../src/features/setup/systemd.ts";
 
 const ROOT = join(import.meta.dirname, "../../../..");
 const skip = spawnSync("systemd-analyze", ["--version"]).status !== 0 && "needs systemd-analyze";
@@ -31,4 +31,13 @@ test("systemd accepts the units, also for a path with a space", { skip }, (t) =>
   });
   assert.deepEqual([status, String(stderr)], [0, ""]);
   assert.throws(() => planUnits({ node: "/home/ann/node", script }), /cannot read \/home\/ann/);
+});
+
+test("a drop-in that the operator has linked is not new, so a failed start leaves it", (t) => {
+  const folder = mkdtempSync("/var/tmp/azimuth-");
+  t.after(() => rmSync(folder, { recursive: true }));
+  const link = join(folder, "xdp.conf");
+  symlinkSync("/dev/null", link);
+
+  assert.equal(addDropIn({ path: relative("/etc/systemd", link), text: "", mode: 0o644 }), false);
 });
