@@ -4,6 +4,7 @@
  * checkout.
  */
 import {
+  chmodSync,
   chownSync,
   existsSync,
   lstatSync,
@@ -88,8 +89,11 @@ export function writeCheckout(
 
 /** The state folder of a configuration; null if there is no such file, or it has no section `node`. */
 export function findNamedState(config: string): string | null {
-  const hasNode = existsSync(config) && readWrittenNode(config, readFileSync(config)).isWhole;
-  return hasNode ? readStateFolder(config) : null;
+  if (!existsSync(config)) return null;
+
+  // A section with a syntax error is not whole, but may still name the folder.
+  const { isWhole, options } = readWrittenNode(config, readFileSync(config));
+  return isWhole || "state" in options ? readStateFolder(config) : null;
 }
 
 /**
@@ -177,6 +181,8 @@ function writeIfChanged(path: string, octets: Uint8Array, mode: number): void {
     mode: oldStats === null ? mode : oldStats.mode & 0o777,
     flag: "wx",
   });
+  // The umask has applied to the mode above.
+  if (oldStats !== null) chmodSync(temporary, oldStats.mode & 0o777);
   if (oldStats !== null && process.geteuid?.() === 0)
     chownSync(temporary, oldStats.uid, oldStats.gid);
   renameSync(temporary, target);

@@ -1,6 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync, symlinkSync, unlinkSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  unlinkSync,
+} from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { collectSharedFiles } from "../../../../src/cluster/client.ts";
@@ -154,6 +162,29 @@ test("an export keeps the node section of a file that names the server's state f
     /a server on this machine/,
   );
   assert.equal(readFileSync(live, "utf8"), text);
+});
+
+test("a checkout does not replace a server's file whose section node has a syntax error", (t) => {
+  const { folder, write } = createFolder(t);
+  const text = `node:\n  state: ${join(folder, "state")}\n  listen: ["*:53"\nzones: {}\n`;
+  const live = write("live/azimuth.yaml", text);
+  write("state/azimuth.log", "");
+
+  const other = write("other/azimuth.yaml", `${NODE}zones: {}\n`);
+  const { error } = exportFiles(other, join(folder, "live"), true, CHECKOUT);
+  assert.match(error, /a server on this machine/);
+  assert.equal(readFileSync(live, "utf8"), text);
+});
+
+test("a replaced file keeps its mode, whatever the umask", (t) => {
+  const { folder, write } = createFolder(t);
+  const replaced = write("out/azimuth.yaml", "# Old.\nzones: {}\n");
+  chmodSync(replaced, 0o666);
+
+  const config = write("azimuth.yaml", `${NODE}zones: {}\n`);
+  assert.ok("config" in exportFiles(config, join(folder, "out"), true, CHECKOUT));
+  assert.doesNotMatch(readFileSync(replaced, "utf8"), /Old/);
+  assert.equal(statSync(replaced).mode & 0o777, 0o666);
 });
 
 test("secrets stay out of a checkout, also in comments, and a whole export warns of them", (t) => {
