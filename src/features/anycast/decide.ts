@@ -36,7 +36,8 @@ export interface Rules {
   /** How long an unhealthy server must pass all tests to turn healthy. */
   readonly upMs: number;
   /**
-   * How many other sites must be announced before this one withdraws a server that still answers.
+   * How many other sites must be announced before this one withdraws a server that answers at all
+   * its addresses, and is not forced down.
    */
   readonly keepAnnounced: number;
 }

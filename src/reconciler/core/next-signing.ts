@@ -37,7 +37,7 @@ import type { ZoneWork } from "./zone-work.ts";
 export type SigningOrder =
   /** The zone is not signed, and never was. */
   | { readonly kind: "plain" }
-  /** The zone's first keys are being generated, and its draft is held back. */
+  /** The zone has no version yet, or its draft is held back until its first keys exist. */
   | { readonly kind: "wait" }
   /** The zone cannot be signed. Its last good version stays in service. */
   | { readonly kind: "blocked"; readonly fault: Fault }

@@ -4,7 +4,7 @@
  * requests.
  *
  * They are in this folder, below both, because the server writes them and the command line reads
- * them in another process, and neither may import the other. They are plain data of strings,
+ * them in another process, and neither may import the other. The documents consist of strings,
  * numbers, booleans, null, lists and records, so that JSON carries them unchanged.
  *
  * The types of documents are derived from schemas.ts, which is imported as types only.

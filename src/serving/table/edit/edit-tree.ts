@@ -34,7 +34,7 @@ import { apexKey, type ZoneHeader } from "../table-image.ts";
 
 /**
  * The number of nodes directly below each node, by `apexKey`, which turns any name into a string.
- * Nodes without children are left out.
+ * Nodes without children are left out, except the apex.
  */
 export type ChildCounts = Map<string, number>;
 
