@@ -43,7 +43,15 @@ function folderFor(t: TestContext): string {
 /** A copy of what builds the addon, with its own empty build folder. */
 function checkout(t: TestContext): string {
   const folder = folderFor(t);
-  const parts = ["package.json", "CMakeLists.txt", "scripts", "src", "native/src", "native/gen"];
+  const parts = [
+    "package.json",
+    "tsconfig.json",
+    "CMakeLists.txt",
+    "scripts",
+    "src",
+    "native/src",
+    "native/gen",
+  ];
   for (const path of parts) cpSync(join(ROOT, path), join(folder, path), { recursive: true });
   return folder;
 }
