@@ -54,8 +54,13 @@ async function createWorld(t: TestContext) {
     runOn,
     /** The others reach it only at `address` from now on. */
     translate(name: string, address: string): void {
-      runOn("hub", `nft 'flush chain nat in; add rule nat in ip daddr ${star.host(name)} drop'`);
-      runOn("hub", `nft add rule nat in ip daddr ${address} dnat to ${star.host(name)}`);
+      const commands = [
+        "flush chain nat in",
+        `add rule nat in ip daddr ${star.host(name)} drop`,
+        `add rule nat in ip daddr ${address} dnat to ${star.host(name)}`,
+      ];
+      // One transaction: while no rule translates, Linux tracks no connections, and open ones are reset.
+      runOn("hub", `nft '${commands.join("; ")}'`);
     },
     renumber(name: string): string {
       const network = star.host(name).replace(/\.2$/, "");
