@@ -106,7 +106,7 @@ function installFiles(files: readonly SystemdFile[]): string[] {
     chownSync(SYSTEM_STATE, uid, gid);
   }
 
-  const lines = files.flatMap(writeSystemdFile);
+  const lines = files.flatMap((file) => writeSystemdFile(file).lines);
   run("systemctl", "daemon-reload");
   return lines;
 }
@@ -124,19 +124,25 @@ function makeConfigFolder(): void {
   if (uid === 0 && gid === 0) chmodSync(folder, mode | 0o055);
 }
 
-/** Returns a line for the operator, or none if the file has this text already. */
-function writeSystemdFile({ path, text, mode }: SystemdFile): string[] {
+/** Returns whether it has written the file, and the lines for the operator. */
+function writeSystemdFile({ path, text, mode }: SystemdFile): {
+  readonly isWritten: boolean;
+  readonly lines: string[];
+} {
   const file = join(SYSTEMD_FOLDER, path);
   const existing = lstatSync(file, { throwIfNoEntry: false });
-  if (existing?.isSymbolicLink()) return [`Left ${file} as it is: it is masked, or a link.`];
-  if (existing && readFileSync(file, "utf8") === text) return [];
+  if (existing?.isSymbolicLink())
+    return { isWritten: false, lines: [`Left ${file} as it is: it is masked, or a link.`] };
+  if (existing && readFileSync(file, "utf8") === text) return { isWritten: false, lines: [] };
 
   // It may have the operator's edits. systemd ignores names that end in a tilde.
   if (existing) renameSync(file, `${file}~`);
   makeFolder(dirname(file), 0o755);
   writeFileSync(file, text);
   chmodSync(file, mode);
-  return [existing ? `Replaced ${file}; the old one is ${file}~.` : `Wrote ${file}.`];
+
+  const line = existing ? `Replaced ${file}; the old one is ${file}~.` : `Wrote ${file}.`;
+  return { isWritten: true, lines: [line] };
 }
 
 /**
@@ -144,12 +150,9 @@ function writeSystemdFile({ path, text, mode }: SystemdFile): string[] {
  * service has it already, or if the operator has put a link in its place.
  */
 export function addDropIn(dropIn: SystemdFile): boolean {
-  const existing = lstatSync(join(SYSTEMD_FOLDER, dropIn.path), { throwIfNoEntry: false });
-  if (existing?.isSymbolicLink()) return false;
-
-  const isNew = writeSystemdFile(dropIn).length > 0;
-  if (isNew) run("systemctl", "daemon-reload");
-  return isNew;
+  const { isWritten } = writeSystemdFile(dropIn);
+  if (isWritten) run("systemctl", "daemon-reload");
+  return isWritten;
 }
 
 export function removeDropIn({ path }: SystemdFile): void {
