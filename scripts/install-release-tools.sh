@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Installs what only `npm run release` needs: compilers for x64 and arm64 that link with the oldest
-# supported C library, and emulators for test/long/kernels.test.ts and the arm64 package.
+# supported C library, emulators for test/long/kernels.test.ts and the arm64 package, and the nodes of
+# test/long/kubernetes.test.ts.
 # Needs root on Debian for x64, and micromamba.
 set -euo pipefail
 
@@ -12,3 +13,5 @@ apt-get -o DPkg::Lock::Timeout=600 install -y -qq --no-install-recommends binuti
 
 micromamba create -q -y -p "${AZIMUTH_RELEASE_TOOLS:-/opt/azimuth-release}" -c conda-forge \
   gxx_impl_linux-{64,aarch64}=14.3 sysroot_linux-{64,aarch64}=2.28
+
+"$(dirname "$0")/install-peers.sh" --kubernetes
