@@ -89,9 +89,8 @@ export function chooseNextJob(core: ControlCore, work: ZoneWork, facts: ZoneFact
  */
 export function requestDueRetries(work: ZoneWork, now: number): boolean {
   const { signing, blocked } = work;
-  // If a failed signing is due again, it is retried. Otherwise a busy zone needs no retry.
-  // Otherwise a review of the signatures that was put off until this tick is requested now.
-  if (signing !== null && signing.retryAt <= now) retrySigning(work);
+  const isSigningRetryDue = signing !== null && signing.retryAt <= now;
+  if (isSigningRetryDue) retrySigning(work);
   else if (isWorking(work)) return false;
   else if (work.deferredTo === "tick") work.needsReview = true;
 

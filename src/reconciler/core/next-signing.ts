@@ -69,10 +69,7 @@ export interface Sign extends SignOrder {
   /** Transfers send the steered names as plain records, which need signatures too. */
   readonly isFlattened: boolean;
   readonly wantsZonemd: boolean;
-  /**
-   * The forced states of endpoints, pools and POPs that zone transfers follow. They are unrelated
-   * to `SigningOrder`.
-   */
+  /** The forced states of endpoints, pools and POPs that zone transfers follow. */
   readonly orders: Orders;
 }
 
@@ -126,25 +123,18 @@ export function chooseNextSigningStep(
 ): SigningJob {
   const signingOrder =
     requestedOrder.kind === "plain" && generatesZonemd(record.zone) ? DIGEST_ONLY : requestedOrder;
-  // "wait", "blocked" and "receive" are steps as they are.
-  if (signingOrder.kind !== "sign")
-    return signingOrder.kind === "plain" ? { kind: "pass" } : signingOrder;
+  if (signingOrder.kind === "plain") return { kind: "pass" };
+  if (signingOrder.kind !== "sign") return signingOrder;
 
-  const inForce = facts.zoneOf(work.apex);
+  const served = facts.zoneOf(work.apex);
   const waiting = record.waiting && unpackZone(record.waiting);
   const isPaused = facts.now() < (work.signing?.notBefore ?? 0);
   const forcedStates = listOrders(core.desired.pops, facts.followedStates?.());
-  const step = reviewSignatures(core, work, {
-    record,
-    order: signingOrder,
-    orders: forcedStates,
-    inForce,
-    waiting,
-    isPaused,
-  });
+  const situation = { record, signingOrder, forcedStates, served, waiting, isPaused };
+  const step = reviewSignatures(core, work, situation);
 
   // A zone that has neither a waiting nor a served version has nothing to renew.
-  const latest = waiting ?? inForce?.header;
+  const latest = waiting ?? served?.header;
   if (latest === undefined) return step;
 
   const { spec, nowSecs } = signingOrder;
@@ -162,13 +152,9 @@ export function chooseNextSigningStep(
 
 interface SigningSituation {
   readonly record: ZoneRecord;
-  /**
-   * The order for DNSSEC. `orders` below is something else: the forced states that transfers
-   * follow.
-   */
-  readonly order: SignOrder;
-  readonly orders: Orders;
-  readonly inForce: ZoneInTable | null;
+  readonly signingOrder: SignOrder;
+  readonly forcedStates: Orders;
+  readonly served: ZoneInTable | null;
   readonly waiting: BuiltZone | null;
   /** After a failure or a refusal, signing pauses until `notBefore`. */
   readonly isPaused: boolean;
@@ -185,28 +171,34 @@ const DEFER_TO_TICK: Step = { kind: "defer", to: "tick" };
  * table again.
  */
 function reviewSignatures(core: ControlCore, work: ZoneWork, situation: SigningSituation): Step {
-  const { record, order, orders, inForce, waiting, isPaused } = situation;
+  const { record, signingOrder, forcedStates, served, waiting, isPaused } = situation;
   const createSignJob = (of: Sign["of"], source: BuiltZone | null): Sign => {
-    const { policies } = source ?? inForce!;
+    const { policies } = source ?? served!;
     const isFlattened = sendsFlattened(record.zone, policies);
     const states = listStatesToSignFor(core, work, policies);
     const wantsZonemd = generatesZonemd(record.zone);
-    return { ...order, of, inForce, source, states, isFlattened, wantsZonemd, orders };
+    return {
+      ...signingOrder,
+      of,
+      inForce: served,
+      source,
+      states,
+      isFlattened,
+      wantsZonemd,
+      orders: forcedStates,
+    };
   };
   const needsRenewal = ({ signing, apex, ownerCount }: BuiltZone | ZoneInTable["header"]) =>
     signing !== undefined &&
-    isSigningDue(signing.facts, order.spec, apex, ownerCount, order.nowSecs);
+    isSigningDue(signing.facts, signingOrder.spec, apex, ownerCount, signingOrder.nowSecs);
 
-  // A placeholder has no SOA, and nothing to sign.
-  const servedHeader =
-    inForce !== null && inForce.header.negativeSoa.length > 0 ? inForce.header : null;
+  const servedHeader = served === null || isPlaceholder(served) ? null : served.header;
   const isServedDue = servedHeader !== null && needsRenewal(servedHeader);
-  // The unsigned form of the waiting version, or null if none waits.
   const waitingSource = waiting && (waiting.signing?.source ?? waiting);
 
   // The served version is renewed first, because the waiting one may wait for a long time
   // (always-renewed).
-  if (waitingSource !== null && isServedDue && !isPaused && !isSourceOf(inForce!, waitingSource))
+  if (waitingSource !== null && isServedDue && !isPaused && !isSourceOf(served!, waitingSource))
     return createSignJob("served", null);
   if (work.draft !== null) return createSignJob("draft", unpackZone(work.draft.built));
 
@@ -215,7 +207,7 @@ function reviewSignatures(core: ControlCore, work: ZoneWork, situation: SigningS
 
   const resignJob = createSignJob(waiting === null ? "served" : "waiting", waitingSource);
   const isLatestDue = needsRenewal(latest);
-  const { policies } = waiting ?? inForce!;
+  const { policies } = waiting ?? served!;
   const needsSigning =
     isLatestDue ||
     !latest.signing ||
@@ -230,6 +222,11 @@ function reviewSignatures(core: ControlCore, work: ZoneWork, situation: SigningS
   return isPaused ? DEFER_TO_TICK : { kind: "offer" };
 }
 
+/** A zone in the table without a SOA is a placeholder, and has no data. */
+export function isPlaceholder({ header }: ZoneInTable): boolean {
+  return header.negativeSoa.length === 0;
+}
+
 /** Whether the zone in the table was signed from this unsigned version. */
 export function isSourceOf({ header, policies }: ZoneInTable, source: BuiltZone): boolean {
   const isSame = sameOctets(sourceOf(header).shardDigests, source.shards.digests);
@@ -238,24 +235,33 @@ export function isSourceOf({ header, policies }: ZoneInTable, source: BuiltZone)
 }
 
 /**
- * The states to sign for: the served one and the wanted ones (both-steerings). A wanted state whose
- * signing was refused is cut off, with the one after it. States that lack a policy of the zone are
- * left out. If none remains, the desired state is used.
+ * The states to sign for: the served one and the wanted ones (both-steerings). States that lack a
+ * policy of the zone are left out. If none remains, the desired state is used.
  */
 function listStatesToSignFor(
   core: ControlCore,
   work: ZoneWork,
   policies: readonly string[],
 ): DesiredState[] {
-  // `heldBack` has states that become the desired one once all zones are signed for them. The first
-  // is the latest.
-  const wanted = [core.desired, ...core.heldBack.slice(0, 1)];
-  const refused = work.signing?.refused;
-  if (refused && wanted.includes(refused)) wanted.length = wanted.indexOf(refused);
-
+  const wanted = listWantedStates(core, work.signing?.refused);
   const states = [...new Set([servingConfiguration(core).desired, ...wanted])];
   const fitting = states.filter((state) => policies.every((id) => hasPolicy(state, id)));
   return fitting.length > 0 ? fitting : [core.desired];
+}
+
+/**
+ * The desired state, and the one that will replace it once all zones are signed for it. The list
+ * ends before `refused`, a state that this zone could not be signed for.
+ */
+function listWantedStates(
+  { desired, heldBack }: ControlCore,
+  refused: DesiredState | null | undefined,
+): DesiredState[] {
+  if (desired === refused) return [];
+
+  const [upcoming] = heldBack;
+  if (upcoming === undefined || upcoming === refused) return [desired];
+  return [desired, upcoming];
 }
 
 /** The parts of the job's states that the signer needs. */
@@ -274,7 +280,7 @@ function isSignedForVersions(
 
   const { states, isFlattened } = job;
   const wantedFlat = isFlattened
-    ? listFlattenedVersions(true, listSteerings(job), policies)
+    ? listFlattenedVersions(isFlattened, listSteerings(job), policies)
     : undefined;
   // `flattened` has the policy versions behind the plain records that transfers send for steered
   // names. Both lists are compared as text.

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides whether a zone or the steering is served, pending or failed, and whether the server is
- * ready. Replies, exit codes, readiness and the reports to a cluster are made from these answers.
- * `core.refusal` has the faults with which the table refused the last publication. A "signer" is a
- * server that has the keys of a zone; the others "receive" the signed zone from it. A "revision" is
- * a configuration that the cluster distributes.
+ * Decides whether a zone or the steering is served, pending or failed. Replies, exit codes and the
+ * reports to a cluster are made from these answers. `core.refusal` has the faults with which the
+ * table refused the last publication. A "signer" is a server that has the keys of a zone; the
+ * others "receive" the signed zone from it.
  *
  * Invariants
  *   served-is-true    `served` means that the table has what is wanted at this moment.
@@ -16,33 +15,20 @@
  * the steering are pending, and all other zones are served. If the table then has no room, both have failed with
  * TABLE_FULL, and their previous versions stay in service.
  */
-import { errorsOf, type Fault, type FaultKey, hasError } from "../../base/common/faults.ts";
+import { errorsOf, type Fault, hasError } from "../../base/common/faults.ts";
 import { findLeftOut } from "../../dns/zone/left-out.ts";
-import { servingConfiguration } from "../../steering/planning/state.ts";
-import { isPrimary, isSecondary } from "../../steering/resource/roles.ts";
-import {
-  areMapsComplete,
-  isAnyMapCompiling,
-  isBusy,
-  isSteeringHeldBack,
-  isUnknownPool,
-} from "./publication.ts";
+import { isSecondary } from "../../steering/resource/roles.ts";
+import { isBusy } from "./publication.ts";
+import { judgeReadiness, type Readiness, type ReadinessFacts } from "./readiness.ts";
 import { findSigningObstacle, listUncoveredZones } from "./signed-zones.ts";
-import {
-  type ControlCore,
-  type CoreView,
-  isAwaitingFirstTransfer as lacksOnlyTransfer,
-  type ZoneRecord,
-} from "./state.ts";
+import { type ControlCore, type CoreView, type ZoneRecord } from "./state.ts";
+import { areMapsComplete, isAnyMapCompiling, isSteeringHeldBack } from "./steering-waits.ts";
 
 export type Serving =
   | { readonly kind: "served" }
   | { readonly kind: "pending"; readonly awaits: "job" | "keys" | "publication" }
   /** An earlier version or a placeholder is served. `faults` has only the causes, and may be empty. */
   | { readonly kind: "failed"; readonly faults: readonly Fault[] };
-
-/** Something that a zone needs from another server. The zone is tried again when it has arrived. */
-type Lack = "revision" | "store" | "keys" | "signatures";
 
 /**
  * The work that runs outside the core. Without an apex, a method tells whether it holds for at
@@ -86,78 +72,10 @@ export interface ServingView extends Jobs {
   judgeReadiness(facts: ReadinessFacts): Readiness;
 }
 
-/** The facts from outside the core that readiness depends on. */
-interface ReadinessFacts {
-  /** The server has served no zone yet. A zone that is added later must not take its address out of service. */
-  readonly isStarting: boolean;
-  /** The server has started without a saved table. */
-  readonly isFirstTable: boolean;
-  /**
-   * The saved table while it serves alone; null once there is a configuration. Its count includes
-   * placeholders.
-   */
-  readonly savedTable: { readonly zoneCount: number; readonly hasZoneWithData: boolean } | null;
-  /**
-   * The state of the store. `kept`: it was not lost. `away`: it is lost, and the cluster will send
-   * it. `back`: the cluster has sent it since the start.
-   */
-  readonly store: "kept" | "away" | "back";
-  /** The zones that another server signs. */
-  readonly received:
-    | {
-        /** `any` tells whether there is such a zone, and `has` whether this is one. */
-        any(): boolean;
-        has(apex: string): boolean;
-        /** A signed version has arrived. */
-        isSigned(apex: string): boolean;
-        /** The signer has no keys for the zone, so it is served unsigned. */
-        isUnsigned(apex: string): boolean;
-      }
-    | undefined;
-  /** The server waits for its first revision, the configuration that its cluster distributes. */
-  readonly awaitsRevision: boolean;
-  /** Readiness may still wait for the first lookups of pools that have no address yet. */
-  readonly mayAwaitLookups: boolean;
-  /** Null if the server may not wait for the first transfers of secondary zones, or no longer. */
-  readonly transfers: FirstTransfers | null;
-  /** The server has a revision, but the zones and records of the API are still on their way. */
-  awaitsFirstRows(): boolean;
-  /** The signatures of the zone have expired. */
-  hasExpired(apex: string): boolean;
-}
-
-export interface FirstTransfers {
-  /** Every source of the zone has been tried in vain. */
-  hasFailed(apex: string): boolean;
-  /** Catalogs whose members are not known yet. */
-  listUnreadCatalogs(): readonly string[];
-}
-
-export interface Readiness {
-  /** A server is ready with `serving` and with `no-zones`. */
-  readonly kind:
-    | "serving"
-    | "no-zones"
-    | "no-revision"
-    | "none-loaded"
-    | "all-expired"
-    | `awaits-${"store" | "signatures" | "keys" | "publication" | "rows" | "lookups" | "transfers"}`;
-  /** The zones or pools concerned. */
-  readonly count?: number;
-}
-
 const SERVED: Serving = { kind: "served" };
 const AWAITS_JOB: Serving = { kind: "pending", awaits: "job" };
 const AWAITS_KEYS: Serving = { kind: "pending", awaits: "keys" };
 const AWAITS_PUBLICATION: Serving = { kind: "pending", awaits: "publication" };
-
-/** The faults that mean only that something has not arrived yet. */
-const LACKS: Partial<Record<FaultKey, Lack>> = {
-  ZONE_AWAITS_REVISION: "revision",
-  ZONE_STORE_UNREADABLE: "store",
-  DNSSEC_KEY_AWAITED: "keys",
-  DNSSEC_NOT_RECEIVED: "signatures",
-};
 
 export function createServingView(core: ControlCore, jobs: Jobs): ServingView {
   return {
@@ -205,11 +123,6 @@ export function getShownPhase(
   return inForce ? "stale" : "failed";
 }
 
-/** The thing that the zone still needs from other servers, according to its faults. */
-export function findZoneLack({ faults }: Pick<ZoneRecord, "faults">): Lack | undefined {
-  return faults.map(({ key }) => LACKS[key]).find((lack) => lack !== undefined);
-}
-
 function failWith(faults: readonly Fault[]): Serving {
   return { kind: "failed", faults: errorsOf(faults) };
 }
@@ -221,20 +134,22 @@ function listMapFaults({ maps }: CoreView): Fault[] {
 function judgeZone(core: ControlCore, jobs: Jobs, apex: string): Serving {
   const record = core.zones.get(apex);
   if (record === undefined)
-    // A zone that is not configured counts as served once it has left the table. The `false` is
-    // `isSteered`.
-    return core.removed.has(apex) ? judgeUnpublished(core, jobs, false) : SERVED;
+    return core.removed.has(apex) ? judgeUnpublished(core, jobs, { isSteered: false }) : SERVED;
 
   if (record.compiling || jobs.isRunning(apex)) return AWAITS_JOB;
   if (record.waiting !== null)
-    return judgeUnpublished(core, jobs, record.waiting.policies.length > 0);
+    return judgeUnpublished(core, jobs, { isSteered: record.waiting.policies.length > 0 });
   if (jobs.awaitsKeys(apex)) return AWAITS_KEYS;
 
   return record.phase === "loaded" ? SERVED : failWith(record.faults);
 }
 
 /** Judges a version or a removal that is ready, but not in the table yet. */
-function judgeUnpublished(core: ControlCore, jobs: Jobs, isSteered: boolean): Serving {
+function judgeUnpublished(
+  core: ControlCore,
+  jobs: Jobs,
+  { isSteered }: { isSteered: boolean },
+): Serving {
   if (core.isPublishScheduled) return AWAITS_PUBLICATION;
 
   // If new steering is wanted, the zone is published together with it.
@@ -326,133 +241,4 @@ export function isConfigurationInForce(
 ): boolean {
   const isUnpublished = view.hasNewSteering() || view.leaving.size > 0;
   return core.refusal.length === 0 || !isUnpublished;
-}
-
-/**
- * Reports the first reason why the server is not ready, in this order: no revision, a wait of the
- * start (`START_WAITS`), no zone with data, only expired signatures, first lookups, first
- * transfers.
- */
-function judgeReadiness(core: ControlCore, facts: ReadinessFacts): Readiness {
-  const { savedTable, isStarting } = facts;
-  const isServing = savedTable?.hasZoneWithData ?? core.zones.values().some((zone) => zone.inForce);
-  if (!isServing && facts.awaitsRevision) return { kind: "no-revision" };
-
-  const wait = isStarting ? findStartWait(core, facts) : null;
-  if (wait !== null) return wait;
-
-  if (!isServing) {
-    const count = savedTable?.zoneCount ?? core.zones.size;
-    return { kind: count > 0 ? "none-loaded" : "no-zones", count };
-  }
-  if (hasOnlyExpired(core, facts)) return { kind: "all-expired" };
-
-  const mayAwaitPools = isStarting && facts.mayAwaitLookups;
-  const unknownPoolCount = mayAwaitPools
-    ? servingConfiguration(core).desired.pools.filter(isUnknownPool).length
-    : 0;
-  if (unknownPoolCount > 0) return { kind: "awaits-lookups", count: unknownPoolCount };
-
-  const transferCount =
-    isStarting && facts.transfers ? countAwaitedTransfers(core, facts.transfers) : 0;
-  return transferCount > 0
-    ? { kind: "awaits-transfers", count: transferCount }
-    : { kind: "serving" };
-}
-
-/**
- * Counts the secondary zones whose first version is on its way, and the served catalogs whose
- * members are not known yet. Zones that have failed or expired do not count.
- */
-function countAwaitedTransfers(core: CoreView, transfers: FirstTransfers): number {
-  const { zones } = core;
-  const isComing = ({ zone: { apex }, inForce, expired, faults }: ZoneRecord): boolean =>
-    !inForce && !expired && lacksOnlyTransfer(core, { apex, faults }) && !transfers.hasFailed(apex);
-  const records = new Set([...zones.unsettled.values(), ...zones.waiting.values()]);
-
-  // The members of a catalog are added a moment after it is published.
-  const catalogs = transfers.listUnreadCatalogs().filter((apex) => zones.get(apex)?.inForce);
-  return [...records].filter(isComing).length + catalogs.length;
-}
-
-/**
- * Whether every served zone comes from a signer and has expired signatures. The server is then cut
- * off from its signers: resolvers reject all its answers, while other servers may be healthy.
- */
-function hasOnlyExpired({ zones }: CoreView, { received, hasExpired }: ReadinessFacts): boolean {
-  if (!received?.any()) return false;
-  return zones
-    .values()
-    .every(({ zone: { apex }, inForce }) => !inForce || (received.has(apex) && hasExpired(apex)));
-}
-
-/**
- * The things that a starting server waits for, in the order of reporting. Each function counts the
- * zones that wait.
- */
-const START_WAITS = [
-  ["awaits-store", countWithoutStore],
-  ["awaits-signatures", countWithoutSignatures],
-  ["awaits-keys", countWithoutKeys],
-  ["awaits-publication", countUnpublished],
-] as const;
-
-function findStartWait(core: ControlCore, facts: ReadinessFacts): Readiness | null {
-  for (const [kind, countZones] of START_WAITS) {
-    const count = countZones(core, facts);
-    if (count > 0) return { kind, count };
-  }
-  return facts.isFirstTable && facts.awaitsFirstRows() ? { kind: "awaits-rows" } : null;
-}
-
-/**
- * Counts the primary zones that are not served because the store was lost. While it is away all
- * unserved ones count, and after its return only those that are about to be served.
- */
-function countWithoutStore({ zones }: CoreView, { store }: ReadinessFacts): number {
-  if (store === "kept") return 0;
-
-  // A job that began before the store was back fails later, and is repeated with the next tick.
-  const isComing = (record: ZoneRecord): boolean =>
-    record.compiling || record.waiting !== null || findZoneLack(record) === "store";
-  return [...zones.unsettled.values()].filter(
-    (record) => isPrimary(record.zone) && !record.inForce && (store === "away" || isComing(record)),
-  ).length;
-}
-
-/** Zones whose signer has sent no signed version yet. A zone with an error of its own does not count. */
-function countWithoutSignatures({ zones }: CoreView, { received }: ReadinessFacts): number {
-  if (!received?.any()) return 0;
-
-  const isAwaited = (record: ZoneRecord): boolean =>
-    (record.compiling || findZoneLack(record) === "signatures") &&
-    received.has(record.zone.apex) &&
-    !received.isSigned(record.zone.apex);
-  const records = new Set([...zones.compiling.values(), ...zones.unsettled.values()]);
-  return [...records].filter(isAwaited).length;
-}
-
-/** Zones that a signer cannot serve until it has fetched their keys from the cluster. */
-function countWithoutKeys({ zones }: CoreView): number {
-  const isAwaited = (record: ZoneRecord): boolean =>
-    !record.inForce && findZoneLack(record) === "keys";
-  return [...zones.faulty.values()].filter(isAwaited).length;
-}
-
-/**
- * Counts the zones that are about to be served for the first time. A server is not ready just
- * because other zones were published ahead of them.
- */
-function countUnpublished(core: ControlCore, { isFirstTable, received }: ReadinessFacts): number {
-  // If the core is idle, a compiled zone was refused, and may wait for ever.
-  const compiled = isBusy(core)
-    ? [...core.zones.waiting.values()].filter(({ inForce }) => !inForce)
-    : [];
-
-  // A zone that is being compiled for the first time counts in two cases. Without a saved table,
-  // every primary counts. With one, only a zone whose signer has no keys for it counts, since
-  // this server then serves it unsigned.
-  const isAwaited = ({ zone, inForce, waiting }: ZoneRecord): boolean =>
-    !inForce && !waiting && (isFirstTable ? isPrimary(zone) : !!received?.isUnsigned(zone.apex));
-  return compiled.length + [...core.zones.compiling.values().filter(isAwaited)].length;
 }

@@ -8,7 +8,7 @@
  */
 import { fault } from "../../base/common/faults.ts";
 import type { UnfitMap } from "../../serving/table/room.ts";
-import { servingConfiguration as readServed } from "../../steering/planning/state.ts";
+import { servingConfiguration } from "../../steering/planning/state.ts";
 import { findResource } from "../../steering/resource/changes.ts";
 import type { ControlEffect, Steer } from "./effect.ts";
 import type { PublicationDone } from "./event.ts";
@@ -68,7 +68,7 @@ function setMapAside(core: ControlCore, { id, reason, served }: UnfitMap): Contr
  * database, all its clients would get the default rule.
  */
 function wouldLoseLocations(core: ControlCore, mapId: string): boolean {
-  const { policies, maps } = readServed(core).desired;
+  const { policies, maps } = servingConfiguration(core).desired;
   return core.desired.policies.some(({ id, map }) => {
     if (map !== mapId || !core.policiesInForce.has(id)) return false;
 

@@ -34,7 +34,7 @@ export interface ZoneRecord {
   readonly waiting: ReadyZone | null;
   /** A compilation was requested, and its result has not arrived. */
   readonly compiling: boolean;
-  /** The next version must be published together with new steering (whole-changes). */
+  /** The zone is tied: its next version must be published together with new steering (whole-changes). */
   readonly isWithSteering: boolean;
   /** The table has a version of the zone, from this run or from an earlier one. */
   readonly inForce: boolean;
@@ -137,9 +137,9 @@ export interface ControlCore extends SteeringCore {
   hasStarted: boolean;
 
   /** Since the last publication a zone has lost its data, or was added without any. It needs a placeholder. */
-  zonesDirty: boolean;
+  needsPlaceholders: boolean;
   /** The table may have data that is not wanted: of a former run, or of a zone that has expired. */
-  mayHaveUnwanted: boolean;
+  mayHaveUnwantedData: boolean;
   /** Apexes that have left the configuration since the last publication. */
   readonly removed: Set<string>;
   /** Apexes whose `allowQuery` has changed since the last publication. */

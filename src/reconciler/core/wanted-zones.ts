@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Decides which of the configured zones must be compiled, and applies results and expiry to their
- * records in the core. In a record, `waiting` is a compiled version that is not published yet,
- * `inForce` means that the table has data of the zone, and `held` that it has a placeholder. Labels
- * such as whole-changes refer to the invariants of core.ts.
+ * records in the core (`ZoneRecord` of state.ts). Labels such as whole-changes refer to the
+ * invariants of core.ts.
+ *
+ * A zone is "tied" to new steering if both must be published together (whole-changes). Example: a
+ * reload steers www.example.org with a new policy, and removes the old one. The new zone cannot be
+ * served without the new policy, nor the old zone without the old one.
  */
 
-import { mainFault } from "../../base/common/faults.ts";
+import { type Fault, mainFault } from "../../base/common/faults.ts";
 import type { ListChanges } from "../../base/common/sorted-list.ts";
 import type { TransitionNote } from "../../steering/planning/effect.ts";
 import { noteEffect } from "../../steering/planning/effect.ts";
@@ -18,16 +21,18 @@ import { schedulePublication } from "./publication.ts";
 import type { ControlCore, ZoneRecord } from "./state.ts";
 import { dropZone, isSameZone, putForwarded, putZone } from "./zone-table.ts";
 
+/** By apex: the serials in a table that already serves at a start. */
+type SavedSerials = Configured["zonesInForce"];
+
 /**
  * Drops removed zones, and requests the compilation of those in `put` that are new or have other
- * settings. The caller watches their files. `inForce` has the serials of a table that already
- * serves at a start. `hasOtherSteering` is true if the same change has brought new steering.
+ * settings. The caller watches their files.
  */
 export function applyZoneListChanges(
   core: ControlCore,
   { removed, put }: ListChanges<Zone>,
-  inForce: Configured["zonesInForce"],
-  hasOtherSteering = false,
+  savedSerials: SavedSerials,
+  bringsNewSteering = false,
 ): ControlEffect[] {
   for (const apex of removed) {
     dropZone(core.zones, apex);
@@ -45,54 +50,56 @@ export function applyZoneListChanges(
     return false;
   });
 
-  // `putForwarded` records a forwarded zone and returns true for it. Such a zone has nothing to
-  // compile.
-  const toCompile = changed.filter((zone) => !putForwarded(core, zone));
-  // A zone goes with new steering if this change brings some, or if it had steered names: the
-  // version in force may name a policy that a later change removes (whole-changes).
-  const isWithSteering = (old?: ZoneRecord): boolean =>
-    hasOtherSteering || (old !== undefined && old.zone.steered.length > 0);
-  return compileZones(core, toCompile, inForce, isWithSteering);
+  const toCompile = changed.filter((zone) => {
+    const isForwarded = putForwarded(core, zone);
+    return !isForwarded;
+  });
+  const mustTie = (old?: ZoneRecord): boolean => bringsNewSteering || hadSteeredNames(old);
+  return compileZones(core, toCompile, savedSerials, mustTie);
 }
 
 /**
- * Ties all zones that are being compiled to the new steering (whole-changes). A zone that turns out
- * to be unchanged is released again.
+ * Such a zone is tied even if its change brings no steering. Until it is replaced, its served
+ * version names its old policies, so the next change must not remove them before that.
+ */
+function hadSteeredNames(old: ZoneRecord | undefined): boolean {
+  return old !== undefined && old.zone.steered.length > 0;
+}
+
+/**
+ * At a start with other steering, it is not known yet which zones have changed with it. So all are
+ * tied, and each is released if it turns out to equal its version in the saved table.
  */
 export function tieCompilingZonesToSteering({ zones }: ControlCore): void {
   for (const record of zones.compiling.values())
     putZone(zones, record.zone.apex, { ...record, isWithSteering: true });
 }
 
-/**
- * Marks the zones as compiling, and returns the effect for them. `inForce` has the serials of a
- * table that already serves at a start. `isWithSteering` tells, from the zone's previous record,
- * whether the result must be published together with new steering.
- */
+/** Marks the zones as compiling, and returns the effect for them. */
 export function compileZones(
   core: ControlCore,
   zones: readonly Zone[],
-  inForce?: Configured["zonesInForce"],
-  isWithSteering: (old?: ZoneRecord) => boolean = () => false,
+  savedSerials?: SavedSerials,
+  mustTie: (old?: ZoneRecord) => boolean = () => false,
 ): ControlEffect[] {
   if (zones.length === 0) return [];
 
   for (const zone of zones) {
     const old = core.zones.get(zone.apex);
-    const servedSerial = old === undefined ? inForce?.get(zone.apex) : undefined;
+    const savedSerial = old === undefined ? savedSerials?.get(zone.apex) : undefined;
     // An expired secondary stays expired when it is compiled again (expired-has-no-data).
     const expired = old?.expired === true && isSecondary(zone);
+    const startsAfresh = old === undefined || old.expired !== expired;
     putZone(core.zones, zone.apex, {
       zone,
-      /** A new zone is "loading", and so is one that was expired or forwarded and no longer is. */
-      phase: old === undefined || old.expired !== expired ? "loading" : old.phase,
-      serial: old?.serial ?? servedSerial ?? 0,
+      phase: startsAfresh ? "loading" : old.phase,
+      serial: old?.serial ?? savedSerial ?? 0,
       owners: old?.owners ?? 0,
       faults: old?.faults ?? [],
       waiting: old?.waiting ?? null,
       compiling: true,
-      isWithSteering: old?.isWithSteering === true || isWithSteering(old),
-      inForce: old?.inForce ?? servedSerial !== undefined,
+      isWithSteering: old?.isWithSteering === true || mustTie(old),
+      inForce: old?.inForce ?? savedSerial !== undefined,
       held: old?.held ?? false,
       expired,
       loadedAt: old?.loadedAt ?? null,
@@ -105,42 +112,43 @@ export function onZoneCompiled(core: ControlCore, event: ZoneCompiled): readonly
   const old = core.zones.get(event.apex);
   if (old === undefined || old.zone.forward !== undefined) return [];
 
-  // `updated`: the version is the served one plus record updates. The file was not read, so its
-  // faults stay.
-  const { built, now, updated = false } = event;
-  const faults = updated ? old.faults : event.faults;
+  // A record update does not read the file, so the faults of the file stay.
+  const faults = event.updated ? old.faults : event.faults;
   // The result for an expired zone is not published (expired-has-no-data).
   if (old.expired) {
     putZone(core.zones, event.apex, { ...old, faults, compiling: false });
     return schedulePublication(core);
   }
 
-  // The zone still counts as compiling if this result is not the requested one: it is only a record
-  // update, or was made with settings that have changed since.
-  const compiling = old.compiling && (updated || event.isSuperseded === true);
-  // Without a result the zone is "stale" or "failed". With one it is "loaded", except that a record
-  // update does not repair a stale file. The tie to new steering ends if the final result equals
-  // the zone in the saved table (`isAsSaved`).
-  const next: ZoneRecord =
-    built === null
-      ? { ...old, phase: hasOlderVersion(old) ? "stale" : "failed", faults, compiling }
-      : {
-          ...old,
-          phase: updated && old.phase === "stale" ? "stale" : "loaded",
-          faults,
-          waiting: built,
-          compiling,
-          isWithSteering: old.isWithSteering && (compiling || event.isAsSaved !== true),
-          loadedAt: now,
-        };
+  const next = applyResult(old, event, faults);
   putZone(core.zones, event.apex, next);
 
-  // A failed zone that has no placeholder yet needs one. `zonesDirty` makes the next publication
-  // add it.
-  if (next.phase === "failed" && !next.held) core.zonesDirty = true;
+  const hasPlaceholder = next.held;
+  if (next.phase === "failed" && !hasPlaceholder) core.needsPlaceholders = true;
 
   const notes = describeZoneTransition(old, next, event);
   return [...noteEffect(notes), ...schedulePublication(core)];
+}
+
+/** Returns the record of the zone after a compilation or a record update. */
+function applyResult(old: ZoneRecord, event: ZoneCompiled, faults: readonly Fault[]): ZoneRecord {
+  const { built, now, updated: isRecordUpdate = false } = event;
+  const isRequestedResult = !isRecordUpdate && event.isSuperseded !== true;
+  const compiling = old.compiling && !isRequestedResult;
+  if (built === null)
+    return { ...old, phase: hasOlderVersion(old) ? "stale" : "failed", faults, compiling };
+
+  const isFileStillBroken = isRecordUpdate && old.phase === "stale";
+  const isUnchangedSinceRestart = !compiling && event.isAsSaved === true;
+  return {
+    ...old,
+    phase: isFileStillBroken ? "stale" : "loaded",
+    faults,
+    waiting: built,
+    compiling,
+    isWithSteering: old.isWithSteering && !isUnchangedSinceRestart,
+    loadedAt: now,
+  };
 }
 
 /** Returns a note for the log if the phase or the serial of the zone has changed. */
@@ -221,9 +229,8 @@ export function onZoneExpired(core: ControlCore, event: ZoneExpired): readonly C
     return [...noteEffect([note]), ...compileZones(core, [old.zone])];
   }
 
-  // The next publication removes the zone's data, and puts a placeholder in its place.
   putZone(core.zones, apex, { ...old, expired, phase, waiting: null, inForce: false, held: false });
-  core.zonesDirty = true;
-  core.mayHaveUnwanted = true;
+  core.needsPlaceholders = true;
+  core.mayHaveUnwantedData = true;
   return [...noteEffect([note]), ...schedulePublication(core)];
 }

@@ -37,7 +37,7 @@ const HAS_FAULTS = 512;
 const LIST_COUNT = 10;
 /** The remaining bits hold fields of `ZoneRecord`, and have no list. */
 const IN_FORCE = 1024;
-const HELD = 2048;
+const HAS_PLACEHOLDER = 2048;
 const EXPIRED = 4096;
 const WITH_STEERING = 8192;
 /** The bits from this one up hold the index of the phase in PHASES. */
@@ -168,7 +168,7 @@ function recordAt({ blocks, faults }: Columns, row: number): ZoneRecord {
     compiling: (bits & COMPILING) !== 0,
     isWithSteering: (bits & WITH_STEERING) !== 0,
     inForce: (bits & IN_FORCE) !== 0,
-    held: (bits & HELD) !== 0,
+    held: (bits & HAS_PLACEHOLDER) !== 0,
     expired: (bits & EXPIRED) !== 0,
     loadedAt: Number.isNaN(loadedAt) ? null : loadedAt,
   };
@@ -218,10 +218,10 @@ export function putZone(table: ZoneTable, apex: string, record: ZoneRecord): voi
 /**
  * Computes the flags of a record, and so its lists. AWAITED zones are still being compiled for new
  * steering. INDEPENDENT ones have a waiting version that is not tied to new steering. ABSENT ones
- * have neither data nor a placeholder (`held`) in the served table. Every write sets TOUCHED.
+ * have neither data nor a placeholder in the served table. Every write sets TOUCHED.
  */
 function encodeFlags(record: ZoneRecord): number {
-  const { phase, compiling, waiting, inForce, held, expired, faults } = record;
+  const { phase, compiling, waiting, inForce, held: hasPlaceholder, expired, faults } = record;
   // The tie to new steering ends when the version is published, or has failed.
   const isWithSteering = record.isWithSteering && (compiling || waiting !== null);
   const isSettled = phase === "loaded" && inForce && waiting === null;
@@ -234,10 +234,10 @@ function encodeFlags(record: ZoneRecord): number {
     (isWithSteering && compiling ? AWAITED : 0) |
     (isWithSteering || waiting === null ? 0 : INDEPENDENT) |
     (waiting?.signing ? SIGNED : 0) |
-    (inForce || held ? 0 : ABSENT) |
+    (inForce || hasPlaceholder ? 0 : ABSENT) |
     (isSettled ? 0 : UNSETTLED) |
     (inForce ? IN_FORCE : 0) |
-    (held ? HELD : 0) |
+    (hasPlaceholder ? HAS_PLACEHOLDER : 0) |
     (expired ? EXPIRED : 0) |
     (faults.length > 0 ? HAS_FAULTS : 0) |
     (PHASES.indexOf(phase) << PHASE_SHIFT)
@@ -310,7 +310,7 @@ export function dropZone(table: ZoneTable, apex: string): void {
  * placeholder in the table sends its queries to the transfer thread.
  */
 export function putForwarded(
-  core: Pick<ControlCore, "zones" | "zonesDirty" | "mayHaveUnwanted">,
+  core: Pick<ControlCore, "zones" | "needsPlaceholders" | "mayHaveUnwantedData">,
   zone: Zone,
 ): boolean {
   const { zones } = core;
@@ -324,8 +324,8 @@ export function putForwarded(
   // `expired` makes the core keep a placeholder for the zone, as for an expired secondary.
   const state = { phase: "loaded", compiling: false, inForce: false, expired: true } as const;
   putZone(zones, zone.apex, { zone, ...noData, ...state, held: false, isWithSteering: false });
-  core.zonesDirty = true;
-  core.mayHaveUnwanted = true;
+  core.needsPlaceholders = true;
+  core.mayHaveUnwantedData = true;
   return true;
 }
 

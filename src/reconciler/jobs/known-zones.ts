@@ -42,7 +42,8 @@ import { type FileStamp, sizeOfStamp } from "../compile/zone.ts";
 import { SOURCE_SIZE_MIN, steeringKey } from "../compile/zone-source.ts";
 import type { ZoneRecord } from "../core/state.ts";
 import { takeTouched } from "../core/zone-table.ts";
-import type { Loop, UnchangedZone, UnchangedZones } from "./loop.ts";
+import type { Loop } from "./loop.ts";
+import type { UnchangedZone, UnchangedZones } from "./loop-state.ts";
 
 export interface KnownZones extends UnchangedZones {
   /**
@@ -71,8 +72,7 @@ export function createKnownZones(
 ): KnownZones {
   let wasTakeCalled = false;
   let isSearching = false;
-  // The count of publications at the last save.
-  let savedAtPublication = 0;
+  let publicationsAtLastSave = 0;
   /** How many more rows may be appended to the file. If negative, the next save rewrites it. */
   let appendableRows = -1;
   let programId: string | null = null;
@@ -113,10 +113,13 @@ export function createKnownZones(
       const { core, last } = loop;
       // The file would lose the rows that are not read yet.
       if (isSearching) return;
-      if (last.publications === savedAtPublication || !isWorthwhile(core.desired.zones, image()))
+      if (
+        last.publications === publicationsAtLastSave ||
+        !isWorthwhile(core.desired.zones, image())
+      )
         return;
 
-      savedAtPublication = last.publications;
+      publicationsAtLastSave = last.publications;
       const listRows = (records: Iterable<ZoneRecord>) =>
         listKnownZoneRows(records, loop, image, stateFolder);
       // Only the zones whose record has changed (`touched`) are appended. If they are too many, or
@@ -181,8 +184,8 @@ function findUnchanged(search: Search, rows: readonly KnownZone[]): readonly Unc
   try {
     const candidates = store.consistently(() => {
       const { version, resets } = store.head();
-      // Version 0 is an empty store, which has nothing to read.
-      const scopes = version === 0 ? [] : rows.map(({ apex }) => zoneScope(apex));
+      const isStoreEmpty = version === 0;
+      const scopes = isStoreEmpty ? [] : rows.map(({ apex }) => zoneScope(apex));
       const heads = readZoneHeads(store, scopes);
       return rows.flatMap((row, i) => matchRow(row, resets, heads[i]));
     });

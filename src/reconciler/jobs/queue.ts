@@ -2,7 +2,7 @@
 /**
  * The queue of zones. It holds the outstanding work of each zone
  * (src/reconciler/core/zone-work.ts), and decides which zone gets its next step. The `Runner` of
- * loop.ts carries out the step. Zones wait in four lines, called "lanes" (see `State`). A "turn"
+ * runner.ts carries out the step. Zones wait in four lines, called "lanes" (see `State`). A "turn"
  * serves each lane for a limited time, and then leaves the thread to other work.
  *
  * Example: a reload changes 100,000 zones, which go into the backlog and are built pack by pack. A record that the API
@@ -181,7 +181,6 @@ export function createQueue(): Queue {
       // Of very many zones, those without work only go into the backlog (bounded-backlog).
       if (isMany) for (const apex of apexes) if (!works.has(apex)) state.backlog.add(apex);
       state.hasGarbage ||= apexes.length >= COLLECT_ZONES_MIN;
-      // The others are marked as outdated in their `Work`.
       addWork(state, isMany ? withWork(apexes) : apexes, (work) => void (work.isOutdated = true));
     },
     wake: (apexes) => addWork(state, withWork(apexes), () => {}),

@@ -11,7 +11,7 @@ import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import { builtZoneFromTable } from "../../serving/table/kept-zone.ts";
 import type { Lag } from "../../state/store/progress.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import { isAwaitingFirstTransfer as isFirstTransfer } from "../core/state.ts";
+import { isAwaitingFirstTransfer } from "../core/state.ts";
 import { logFaults } from "./log-faults.ts";
 import type { LoopParts } from "./parts.ts";
 
@@ -201,7 +201,8 @@ function settleCompilation(context: LoopParts, apex: string, faults: readonly Fa
   if (built === null && !hasFailed) return false;
 
   const isNew = !sameValue(faults, core.zones.get(apex)?.faults);
-  if (isNew && !isFirstTransfer(core, { apex, faults })) logFaults(log, `zone ${apex}`, faults);
+  if (isNew && !isAwaitingFirstTransfer(core, { apex, faults }))
+    logFaults(log, `zone ${apex}`, faults);
   last.compilations += 1;
   feed({ kind: "zone-compiled", now: now(), apex, built, faults });
   return true;

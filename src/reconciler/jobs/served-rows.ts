@@ -268,12 +268,11 @@ function completeBasis(
       ? "the zone's journal from an earlier Azimuth release is still being imported: try again later"
       : null;
 
-  // `trouble` is the reason why later rows are not served.
-  const trouble =
+  const whyRowsLag =
     work?.rows && (isReceived ? describeLag(parts, work).reason : findFailure(parts, work));
   // `resets` counts how often the store was replaced by a copy. A basis received from a signer has
   // infinity there, and gets the count of this server's store.
   const { resets } = Number.isFinite(served.resets) ? served : parts.store.head();
   const room = measureRoom(parts.publisher.image);
-  return { ...served, resets, revision, isStale: !isGood, trouble: trouble ?? undefined, room };
+  return { ...served, resets, revision, isStale: !isGood, trouble: whyRowsLag ?? undefined, room };
 }

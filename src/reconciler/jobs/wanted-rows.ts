@@ -8,7 +8,6 @@
  * replaces the whole store by a copy.
  */
 
-import { serialNewer } from "../../dns/zone/serial.ts";
 import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
 import type { Row } from "../../state/store/transaction.ts";
 import {
@@ -28,7 +27,7 @@ import type { SettledBasis } from "../compile/steering-edit.ts";
 import { readFileStamp, type ZoneJob } from "../compile/zone.ts";
 import type { RowFacts } from "../core/next-job.ts";
 import type { ControlStore, StoreChanges } from "../desired/store.ts";
-import { type LoopParts, sourceInForce } from "./parts.ts";
+import { type LoopParts } from "./parts.ts";
 import type { ChangedRows, Work } from "./queue.ts";
 import type { ReceivedZones } from "./received-zones.ts";
 
@@ -47,9 +46,14 @@ export interface RowParts extends LoopParts {
 /** At a start, so many of the latest rows may belong to requests that still wait. */
 const LATEST_ROWS = 1000;
 
+/** The first version of the store. As a wanted or missed version, it stands for any rows. */
+const ANY_ROWS = 1;
+const NONE_MISSED = 0;
+const NOT_ATTEMPTED = -1;
+
 /** Queues the zones whose rows have changed. With null, any row may have changed. */
 export function queueStoreChanges(parts: RowParts, changes: StoreChanges): void {
-  if (changes === null) queueOutdatedZones(parts);
+  if (changes === null) queueZonesBehindStore(parts);
   else queueChangedRows(parts, changes);
 }
 
@@ -65,9 +69,8 @@ export function queueRowsOfNewZones(
   if (!isFirst) {
     const added = zones.filter(({ apex, isFromStore }) => isFromStore && !isTracked(parts, apex));
     const apexes = added.map(({ apex }) => apex);
-    // Both 1s are versions, and stand for any rows. They count as missed, so only a full build can
-    // include them.
-    return void parts.queue.want(apexes, (work) => markRowsWanted(work, 1, 1));
+    // The rows count as missed, so only a full build can include them.
+    return void parts.queue.want(apexes, (work) => markRowsWanted(work, ANY_ROWS, ANY_ROWS));
   }
 
   try {
@@ -82,9 +85,7 @@ export function queueRowsOfNewZones(
  * held in memory.
  */
 function markRowsWanted(work: Work, version: number, missed: number): ChangedRows {
-  // `attempted` is -1 while no build has been tried for these rows. `isExhausted` would mean that
-  // no job is left to serve them.
-  const initial = { version, missed, attempted: -1, isExhausted: false, failure: null };
+  const initial = { version, missed, attempted: NOT_ATTEMPTED, isExhausted: false, failure: null };
   const rows = (work.rows ??= { ...initial, changed: new Map() });
   rows.version = Math.max(rows.version, version);
   rows.missed = Math.max(rows.missed, missed);
@@ -96,7 +97,10 @@ function markRowsWanted(work: Work, version: number, missed: number): ChangedRow
  * Adds the rows to the work of their zones. A row that comes without its value counts as missed, so
  * its zone needs a full build.
  */
-function queueChangedRows(parts: RowParts, rows: readonly (Row | Omit<Row, "value">)[]): void {
+export function queueChangedRows(
+  parts: RowParts,
+  rows: readonly (Row | Omit<Row, "value">)[],
+): void {
   const byZone = Map.groupBy(rows, apexOfRow);
   const apexes = [...byZone.keys()].filter((apex) => apex !== null);
   parts.queue.want(apexes, (work) => {
@@ -104,8 +108,7 @@ function queueChangedRows(parts: RowParts, rows: readonly (Row | Omit<Row, "valu
       // The rows of a zone that another server signs are applied on that server, so they are not
       // kept here.
       const isKept = "value" in row && !parts.received.has(work.apex);
-      // A `missed` of 0 means that no row is missed.
-      const { changed } = markRowsWanted(work, row.version, isKept ? 0 : row.version);
+      const { changed } = markRowsWanted(work, row.version, isKept ? NONE_MISSED : row.version);
       if (isKept) changed.set(row.key, row);
     }
   });
@@ -115,7 +118,7 @@ function queueChangedRows(parts: RowParts, rows: readonly (Row | Omit<Row, "valu
  * Compares all zones with the store, because any row may have changed, and queues those that are
  * behind.
  */
-function queueOutdatedZones(parts: RowParts): void {
+function queueZonesBehindStore(parts: RowParts): void {
   // The rows held in memory are dropped, and a zone that was blocked by an unreadable store is
   // retried now.
   parts.queue.want([...parts.queue.works.keys()], (work) => {
@@ -135,7 +138,7 @@ function queueOutdatedZones(parts: RowParts): void {
   parts.queue.want(behind, (work) => {
     const version = versions.get(work.apex)!;
     // All its rows count as missed, so the zone gets a full build.
-    markRowsWanted(work, version, Math.max(1, version));
+    markRowsWanted(work, version, Math.max(ANY_ROWS, version));
   });
 }
 
@@ -176,7 +179,7 @@ const isTracked = ({ bases, queue, questions }: RowParts, apex: string): boolean
   Boolean(queue.works.get(apex)?.rows ?? bases.waiting(apex));
 
 /** A store that cannot be read has -1 resets, and so does not count as empty. */
-function isStoreEmpty({ store }: RowParts): boolean {
+export function isStoreEmpty({ store }: RowParts): boolean {
   const { version, resets } = store.head();
   return version === 0 && resets === 0;
 }
@@ -229,14 +232,10 @@ export function classifyFileOfRows(parts: RowParts, apex: string): "own" | "late
   if (revision === undefined || served === undefined || served.file === null) return "own";
 
   const fileOfRows = tryReadZoneHead(parts, apex)?.file;
-  // There is no conflict if the rows name no revision or the served file, or if the file has
-  // changed and is yet to be read.
-  if (
-    fileOfRows?.revision === undefined ||
-    fileOfRows.digest === served.file ||
-    !areFilesUnchanged(parts, apex)
-  )
-    return "own";
+  if (fileOfRows?.revision === undefined || fileOfRows.digest === served.file) return "own";
+  const hasUnreadEdit = !areFilesUnchanged(parts, apex);
+  if (hasUnreadEdit) return "own";
+
   // Another file of the same revision is a conflict, unless this server is about to move the rows
   // to its own file (`rebase`).
   if (fileOfRows.revision === revision && served.rebase === undefined) return "other";
@@ -310,58 +309,3 @@ export const settledBasis =
       return null;
     }
   };
-
-/**
- * Finds a basis for a zone that is served from the saved table, because its file has errors at the
- * start. A serial identifies one content, so there are three cases. If the saved zone has the
- * store's serial, it is up to date. If its serial is older, as after a crash, all rows are applied
- * to it again, which is safe because each is a whole RRset. Otherwise it gets no basis.
- */
-export function adoptSavedBasis(parts: RowParts, apex: string): void {
-  const record = parts.core.zones.get(apex);
-  if (
-    parts.bases.served.has(apex) ||
-    !record?.inForce ||
-    !isPrimary(record.zone) ||
-    isStoreEmpty(parts)
-  )
-    return;
-
-  const [head, serial] = [tryReadZoneHead(parts, apex), sourceInForce(parts, apex)?.header.serial];
-  if (!head?.file || serial === undefined) return;
-  const basis = {
-    file: head.file.digest,
-    resets: parts.store.head().resets,
-    counter: serial,
-    serial,
-  };
-  if (serial === head.serial)
-    return void parts.bases.serve(apex, { ...basis, version: head.version });
-
-  // The saved zone must come from the file that the rows belong to, so its serial must lie between
-  // that file's and the store's. A server of a cluster may have missed whole files, so this is not
-  // tried there.
-  const isNotOlderThanFile =
-    parts.revision?.() === undefined && !serialNewer(head.file.serial, serial);
-  if (!isNotOlderThanFile || !serialNewer(head.serial, serial)) return;
-
-  const rows = readRowsOnFile(parts, apex, head);
-  if (rows.length === 0) return;
-  // Version 0 means that no row is served yet, so all are applied again.
-  parts.bases.serve(apex, { ...basis, version: 0 });
-  parts.queue.want([apex], (work) => void (work.rows = null));
-  queueChangedRows(parts, rows);
-}
-
-/**
- * Reads the zone's rows that apply on top of its file. A deleted row (null) counts only if it was
- * deleted after the store took that file. Returns none if the store cannot be read.
- */
-function readRowsOnFile({ store }: RowParts, apex: string, { fileVersion }: ZoneHead): Row[] {
-  try {
-    const rows = store.reader.range(zoneScope(apex), "");
-    return rows.filter(({ value, version }) => value !== null || version > fileVersion);
-  } catch {
-    return [];
-  }
-}

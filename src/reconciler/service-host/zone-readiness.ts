@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The part of `/readyz` that concerns zones. src/reconciler/core/serving.ts makes the decision.
+ * The part of `/readyz` that concerns zones. src/reconciler/core/readiness.ts makes the decision.
  * This file supplies the facts about the table, the cluster and the clock, remembers how the start
  * went, and words the result.
  */
@@ -9,8 +9,9 @@ import type { Memory } from "../../runtime/dataplane/memory.ts";
 import { hasData } from "../../serving/table/find-zone.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import { allHeaders, type TableImage } from "../../serving/table/table-image.ts";
-import { SOURCES_MS_MAX } from "../core/publication.ts";
-import type { FirstTransfers, Readiness, ServingView } from "../core/serving.ts";
+import type { FirstTransfers, Readiness } from "../core/readiness.ts";
+import type { ServingView } from "../core/serving.ts";
+import { SOURCES_MS_MAX } from "../core/steering-waits.ts";
 import { NO_REVISION } from "../desired/unserved-text.ts";
 import type { ReceivedZones } from "../jobs/received-zones.ts";
 import type { Signing } from "../jobs/signing.ts";

@@ -7,7 +7,7 @@
  *
  * Invariants
  *   make-before-break  A configuration that removes most of the working endpoints of a pool at a POP waits for
- *       the first verdicts on their replacements (src/reconciler/core/publication.ts).
+ *       the first verdicts on their replacements (src/reconciler/core/steering-waits.ts).
  *   leaving-hands-over  A leaving endpoint needs no new steering. It keeps its clients while nothing else is up
  *       at its POP, and a starting one there has no verdict yet.
  */

@@ -9,7 +9,7 @@ import { composeMessage } from "../../../src/dns/protocol/compose.ts";
 import { Type } from "../../../src/dns/protocol/iana.ts";
 import { nameToText } from "../../../src/dns/protocol/names.ts";
 import { compileZone } from "../../../src/reconciler/compile/zone.ts";
-import { findPlanLimitFault } from "../../../src/reconciler/core/publication.ts";
+import { findPlanLimitFault } from "../../../src/reconciler/core/plan-limits.ts";
 import type { ControlCore } from "../../../src/reconciler/core/state.ts";
 import { compileAll } from "../../../src/reconciler/offline/compiled.ts";
 import { addAliases } from "../../../src/serving/alias/policies.ts";

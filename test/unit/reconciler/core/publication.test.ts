@@ -6,9 +6,9 @@ import { compileZone } from "../../../../src/reconciler/compile/zone.ts";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import type { ControlEffect } from "../../../../src/reconciler/core/effect.ts";
 import type { ControlEvent } from "../../../../src/reconciler/core/event.ts";
-import { SOURCES_MS_MAX } from "../../../../src/reconciler/core/publication.ts";
 import { createServingView } from "../../../../src/reconciler/core/serving.ts";
 import { chooseZonesToRetry } from "../../../../src/reconciler/core/signed-zones.ts";
+import { SOURCES_MS_MAX } from "../../../../src/reconciler/core/steering-waits.ts";
 import { countZonesByState } from "../../../../src/reconciler/service-host/zone-counts.ts";
 import {
   CONFIG,

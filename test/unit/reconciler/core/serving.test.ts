@@ -5,10 +5,10 @@ import { type FaultKey, fault } from "../../../../src/base/common/faults.ts";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
 import {
   createServingView,
-  findZoneLack,
   listAllKnownErrors,
   type Serving,
 } from "../../../../src/reconciler/core/serving.ts";
+import { findZoneLack } from "../../../../src/reconciler/core/zone-lack.ts";
 import { putZone } from "../../../../src/reconciler/core/zone-table.ts";
 import { desiredState } from "../../../support/control.ts";
 import { configText } from "../../../support/dnssec/signed-loops.ts";

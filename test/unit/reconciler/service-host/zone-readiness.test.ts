@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { existsSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
-import { SOURCES_MS_MAX } from "../../../../src/reconciler/core/publication.ts";
 import { createServingView } from "../../../../src/reconciler/core/serving.ts";
+import { SOURCES_MS_MAX } from "../../../../src/reconciler/core/steering-waits.ts";
 import { putZone } from "../../../../src/reconciler/core/zone-table.ts";
 import { LAST_GOOD_NAME } from "../../../../src/reconciler/reload/last-good.ts";
 import {

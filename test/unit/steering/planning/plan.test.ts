@@ -2,10 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
-import {
-  areMapsComplete,
-  findPlanLimitFault,
-} from "../../../../src/reconciler/core/publication.ts";
+import { findPlanLimitFault } from "../../../../src/reconciler/core/plan-limits.ts";
+import { areMapsComplete } from "../../../../src/reconciler/core/steering-waits.ts";
 import {
   computePopStatus,
   judgeAll,

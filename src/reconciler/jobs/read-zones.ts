@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Carries out the effect `compile-zones`. At a start, zones that are unchanged in the saved table
+ * (known-zones.ts) are reported to the core without a job.
+ */
+
+import { apexOf } from "../../steering/resource/changes.ts";
+import type { Zone } from "../../steering/resource/types.ts";
+import type { LoopState, UnchangedZone } from "./loop-state.ts";
+import { queueRowsOfNewZones } from "./wanted-rows.ts";
+
+/**
+ * Routes each zone that is to be compiled: it is received from its signer, kept as the saved table
+ * has it, or queued.
+ */
+export function readZones(loop: LoopState, wanted: readonly Zone[]): void {
+  queueRowsOfNewZones(loop, wanted, !loop.hasReadZones);
+  const zones = loop.received.take(wanted, (zone) => loop.signing.orderOf(zone).kind === "receive");
+
+  const isFirst = !loop.hasReadZones;
+  loop.hasReadZones = true;
+  // Only the zones of the start are compared with the saved table.
+  if (!isFirst || loop.known === undefined) return void queueOutdatedZones(loop, zones);
+
+  let unchangedCount = 0;
+  // The search for unchanged zones takes several turns. A zone that was changed, removed or handed
+  // to its signer meanwhile is left to that change.
+  const isStillUnhandled = ({ apex }: Zone): boolean =>
+    loop.core.zones.compiling.has(apex) && !loop.queue.isReplaced(apex) && !loop.received.has(apex);
+  const onKnown = (unchanged: readonly UnchangedZone[]): void => {
+    unchangedCount += unchanged.length;
+    acceptUnchangedZones(
+      loop,
+      unchanged.filter(({ zone }) => isStillUnhandled(zone)),
+    );
+  };
+
+  loop.known.take(zones, onKnown, (others) => {
+    const text = "zone files are as they were when the saved table was built";
+    if (unchangedCount > 0) loop.log.info({ zones: unchangedCount }, text);
+    queueOutdatedZones(loop, others.filter(isStillUnhandled));
+  });
+}
+
+function acceptUnchangedZones(loop: LoopState, known: readonly UnchangedZone[]): void {
+  if (known.length === 0 || loop.isClosed) return;
+  const zones = known.map(({ zone: { apex }, files, basis, owners, faults }) => {
+    if (basis !== undefined) loop.bases.serve(apex, basis);
+    loop.filesRead.zones.set(apex, files);
+    loop.onFiles(files, []);
+    return { apex, owners, faults };
+  });
+
+  loop.feed({ kind: "zones-known", now: loop.now(), zones });
+  loop.queue.wake(zones.map(({ apex }) => apex));
+}
+
+function queueOutdatedZones(loop: LoopState, zones: readonly Zone[]): void {
+  const tracer = loop.tracer?.();
+  if (tracer) for (const { apex } of zones) tracer.compiling(`zone ${apex}`);
+  loop.queue.outdate(zones.map(apexOf));
+}
