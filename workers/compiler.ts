@@ -38,14 +38,14 @@ import {
 } from "../src/reconciler/compile/shared-work.ts";
 import type { SignAnswer, SignTask } from "../src/reconciler/compile/sign-pool.ts";
 import type { StagedZone, StagedZoneJob } from "../src/reconciler/compile/staged-zone.ts";
+import { readFileStamp } from "../src/reconciler/compile/stamps.ts";
 import {
   compileZone,
   estimateWrittenSize,
-  readFileStamp,
   type ZoneBatch,
-  type ZoneJob,
   type ZoneResult,
 } from "../src/reconciler/compile/zone.ts";
+import type { ZoneJob } from "../src/reconciler/compile/zone-job.ts";
 import { doZonePart } from "../src/reconciler/compile/zone-parts.ts";
 import { withSteered } from "../src/reconciler/compile/zone-source.ts";
 import { guardThread } from "../src/runtime/telemetry/guard.ts";

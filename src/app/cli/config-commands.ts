@@ -7,7 +7,7 @@
 
 import { type Fault, hasError } from "../../base/common/faults.ts";
 import { listText } from "../../base/common/list-text.ts";
-import type { CheckReport } from "../../reconciler/offline/offline.ts";
+import type { CheckReport } from "../../reconciler/offline/check-config.ts";
 import {
   type Call,
   type Commands,
@@ -31,11 +31,13 @@ import {
 
 /** Imported on first use. */
 const handlers = {
-  check: lazy(async () => (await import("../../reconciler/offline/offline.ts")).checkConfig),
+  check: lazy(async () => (await import("../../reconciler/offline/check-config.ts")).checkConfig),
   isCheckout: lazy(
     async () => (await import("../../reconciler/offline/checkout-check.ts")).isCheckout,
   ),
-  compile: lazy(async () => (await import("../../reconciler/offline/offline.ts")).compileConfig),
+  compile: lazy(
+    async () => (await import("../../reconciler/offline/compile-config.ts")).compileConfig,
+  ),
 };
 
 export type ConfigActions = typeof handlers;

@@ -36,9 +36,11 @@ import { explainText } from "./explain-text.ts";
  */
 const handlers = {
   explainOffline: lazy(
-    async () => (await import("../../reconciler/offline/offline.ts")).explainConfig,
+    async () => (await import("../../reconciler/offline/explain-config.ts")).explainConfig,
   ),
-  explainPast: lazy(async () => (await import("../../reconciler/offline/offline.ts")).explainPast),
+  explainPast: lazy(
+    async () => (await import("../../reconciler/offline/explain-config.ts")).explainPast,
+  ),
 };
 
 export type ExplainActions = typeof handlers;

@@ -14,7 +14,7 @@ import {
   type RevisionSource,
   readRevisionConfig,
 } from "../../reconciler/compile/revision-files.ts";
-import { readZone } from "../../reconciler/compile/zone.ts";
+import { readZone } from "../../reconciler/compile/unbuilt-zone.ts";
 import {
   type Answering,
   listOwnersToLookUp,

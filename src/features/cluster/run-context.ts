@@ -15,7 +15,7 @@ import { askClusterRemote } from "./remote.ts";
 
 /** The heavier modules that these commands use. Each is imported on first use. */
 export const ownActions = {
-  check: lazy(async () => (await import("../../reconciler/offline/offline.ts")).checkConfig),
+  check: lazy(async () => (await import("../../reconciler/offline/check-config.ts")).checkConfig),
   sharedFiles: lazy(async () => (await import("../../cluster/client.ts")).collectSharedFiles),
   askCluster: lazy(async () => (await import("../../cluster/client.ts")).askCluster),
   localLosses: lazy(async () => (await import("./local-losses.ts")).computeLossesLocally),

@@ -14,7 +14,7 @@ import { estimateDirectiveOutput } from "../../dns/zone/ahead.ts";
 import { generateMasterFile } from "../../dns/zone/master.ts";
 import { iterateRRsets } from "../../dns/zone/owner-index.ts";
 import type { RRset } from "../../dns/zone/records.ts";
-import { readChangedZone } from "../../reconciler/compile/zone.ts";
+import { readChangedZone } from "../../reconciler/compile/unbuilt-zone.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { type FileBounds } from "../../state/config/file-bounds.ts";
 import { expandFolders, zoneOfFile } from "../../state/config/folders.ts";

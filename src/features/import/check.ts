@@ -9,7 +9,7 @@ import { join, resolve } from "node:path";
 import { errorsOf, fault, severityOf } from "../../base/common/faults.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { createScratchFolder } from "../../base/system/scratch.ts";
-import { checkConfig } from "../../reconciler/offline/offline.ts";
+import { checkConfig } from "../../reconciler/offline/check-config.ts";
 import type { ImportReport, Progress } from "./offline.ts";
 import { generateFailoverTests } from "./steering/tests.ts";
 import { dropStrays } from "./strays.ts";

@@ -7,7 +7,7 @@
 import { existsSync } from "node:fs";
 import { Type } from "../../dns/protocol/iana.ts";
 import { serialAdd, serialNewer, soaSerial } from "../../dns/zone/serial.ts";
-import { readZone } from "../../reconciler/compile/zone.ts";
+import { readZone } from "../../reconciler/compile/unbuilt-zone.ts";
 import { createStoredZones } from "../../reconciler/desired/stored-zones.ts";
 import type { Loaded } from "../../state/config/load.ts";
 import { updatesPath } from "../../state/files/updates-file.ts";

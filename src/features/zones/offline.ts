@@ -18,7 +18,8 @@ import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts
 import { diffZones } from "../../dns/zone/diff.ts";
 import { diffLines } from "../../dns/zone/master.ts";
 import { scanZone } from "../../dns/zone/scan.ts";
-import { compileZone, readZone } from "../../reconciler/compile/zone.ts";
+import { readZone } from "../../reconciler/compile/unbuilt-zone.ts";
+import { compileZone } from "../../reconciler/compile/zone.ts";
 import { applyStoredChanges } from "../../reconciler/desired/stored-steering.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { loadConfig } from "../../state/config/load.ts";

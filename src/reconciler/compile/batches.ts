@@ -13,7 +13,8 @@ import type { ReceivedText } from "../../runtime/dataplane/transfer-link.ts";
 import type { PackedZone } from "../../serving/table/packed-zone.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { HELPER_SIZE_MIN } from "./pool.ts";
-import type { ZoneJob, ZoneResult } from "./zone.ts";
+import type { ZoneResult } from "./zone.ts";
+import type { ZoneJob } from "./zone-job.ts";
 
 /** A batch of small zones ends at this many files or octets: enough to hide the cost of a job. */
 const BATCH_FILES_MAX = 64;

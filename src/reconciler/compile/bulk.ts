@@ -4,7 +4,7 @@
  * compiles up to PACK_ZONES_MAX zones into one buffer (pack-zones.ts).
  *
  * Invariant
- *   errors-go-alone   Each zone gets a result, or is handed back to be compiled by itself. So compilers.ts
+ *   errors-go-alone   Each zone gets a result, or is handed back to be compiled by itself. So batch-runs.ts
  *                     alone deals with errors and with zones that take long.
  */
 
@@ -16,7 +16,8 @@ import type { Zone } from "../../steering/resource/types.ts";
 import type { Build } from "./batches.ts";
 import type { PackedZones, PackJob } from "./pack-zones.ts";
 import { growPool, type Pools } from "./pool.ts";
-import type { FileStamp, ZoneResult } from "./zone.ts";
+import type { FileStamp } from "./stamps.ts";
+import type { ZoneResult } from "./zone.ts";
 
 /** Packs are not worth their cost for fewer zones than this. */
 export const BULK_ZONES_MIN = 256;
@@ -85,8 +86,8 @@ function reportPackedZones(builds: readonly Build[], packed: PackedZones): reado
   return builds.filter(({ zone, done }, i) => {
     const extras = more.get(i);
     const mayBeRefused = zone.strict === true && (extras?.faults.length ?? 0) > 0;
-    // A zone is handed back if it is strict and has warnings, or if the pack has no result for it.
-    if (mayBeRefused || (at[i] === at[i + 1] && extras?.built === undefined)) return true;
+    const hasNoResult = at[i] === at[i + 1] && extras?.built === undefined;
+    if (mayBeRefused || hasNoResult) return true;
 
     const built = extras?.built ?? new PackedZone(views, at[i]!, at[i + 1]!);
     const result = {

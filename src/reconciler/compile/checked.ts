@@ -19,7 +19,8 @@ import { trimMemory } from "../../runtime/dataplane/spare-memory.ts";
 import { verifiesZonemd } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { CompiledZone } from "./batches.ts";
-import { isSameText, readFileStamp, type ZoneJob } from "./zone.ts";
+import { isSameText, readFileStamp } from "./stamps.ts";
+import type { ZoneJob } from "./zone-job.ts";
 import type { ZoneInForce } from "./zone-source.ts";
 
 /** The file is renamed as soon as the check has passed. */

@@ -18,7 +18,7 @@ import { explainShortage } from "../../base/system/budget/room.ts";
 import { readRegular, sizeOf } from "../../base/system/file.ts";
 import { type FileBounds, isOutside } from "../../state/config/file-bounds.ts";
 import { writePieces } from "../../state/files/write-file.ts";
-import { type FileStamp, readFileStamp } from "./zone.ts";
+import { type FileStamp, readFileStamp } from "./stamps.ts";
 
 /** The number of lines that could not be used, and the line number of the first. */
 interface SkippedLines {
@@ -176,14 +176,18 @@ export function findListProblem<T extends SkippedLines>(
  * was longer.
  */
 function findTruncation(text: string, savedFile: string): string | null {
-  // The saved version is read only if the text has no final line end. `readRegular` returns a
-  // string if it fails.
-  const savedOctets = savedFile === "" || /[\r\n]$/.test(text) ? "" : readRegular(savedFile);
+  if (savedFile === "" || endsLine(text)) return null;
+
+  const savedOctets = readRegular(savedFile);
   const savedText = typeof savedOctets === "string" ? "" : textOf(savedOctets);
-  const isCut = /[\r\n]$/.test(savedText) && text.length < savedText.length;
+  const isCut = endsLine(savedText) && text.length < savedText.length;
   return isCut
     ? "it seems to be truncated: it has become shorter, and its last line has no line end"
     : null;
+}
+
+function endsLine(text: string): boolean {
+  return /[\r\n]$/.test(text);
 }
 
 /** Returns a warning if any lines could not be used. */

@@ -34,8 +34,8 @@ import type { GeoMap, Pop } from "../../steering/resource/types.ts";
 import { chooseBuiltinDatabase, downloadedFile } from "./builtin-map.ts";
 import { canUsePackagedFolding, readFolded } from "./folded-file.ts";
 import { type ListKind, type MapFindings, readList, savedListFile } from "./lists.ts";
+import { type FileStamp, readFileStamp } from "./stamps.ts";
 import { createStateCodeLookup } from "./state-codes.ts";
-import { type FileStamp, readFileStamp } from "./zone.ts";
 
 export interface MapJob {
   readonly map: GeoMap;
@@ -73,28 +73,7 @@ export function compileMap(job: MapJob): MapResult {
   if (folded === null)
     return { id: map.id, built: null, regions: [], latencies: [], faults, files, networkCount: 0 };
 
-  const pops = new Set(job.pops.map(({ id }) => id));
-  const { latencyFile = "", listFolder = "" } = map;
-  // The arguments are the file, how to read and judge it (`lack` names what an unusable line
-  // lacks), and where its last good version is kept.
-  const latencies = readList(
-    latencyFile,
-    {
-      key: "MAP_LATENCY",
-      lack: "address, known POP or milliseconds",
-      sizeMax: LATENCY_SIZE_MAX,
-      read: (text) => readLatencies(text, pops, folded, map.isRouted),
-      problem: ({ rows }) =>
-        rows.length > 0
-          ? null
-          : `a POP needs at least ${SAMPLES_MIN} measurements from one region, and none has that many`,
-    },
-    {
-      file: listFolder === "" ? "" : savedListFile(listFolder, "latency", map.id),
-      writes: job.keeps === true,
-    },
-    findings,
-  );
+  const latencies = readLatencyList(job, folded, findings);
   const result: MapResult = {
     id: map.id,
     latencies: latencies?.rows ?? [],
@@ -171,6 +150,27 @@ export const GEOFEED: ListKind<Geofeed> = {
   problem: findFeedProblem,
   isForeign: true,
 };
+
+function readLatencyList(
+  { map, pops, keeps = false }: MapJob,
+  folded: FoldedMap,
+  findings: MapFindings,
+) {
+  const popIds = new Set(pops.map(({ id }) => id));
+  const { id, latencyFile = "", listFolder = "" } = map;
+  const kind: ListKind<ReturnType<typeof readLatencies>> = {
+    key: "MAP_LATENCY",
+    lack: "address, known POP or milliseconds",
+    sizeMax: LATENCY_SIZE_MAX,
+    read: (text) => readLatencies(text, popIds, folded, map.isRouted),
+    problem: ({ rows }) =>
+      rows.length > 0
+        ? null
+        : `a POP needs at least ${SAMPLES_MIN} measurements from one region, and none has that many`,
+  };
+  const savedFile = listFolder === "" ? "" : savedListFile(listFolder, "latency", id);
+  return readList(latencyFile, kind, { file: savedFile, writes: keeps }, findings);
+}
 
 function readFeeds({ map, keeps = false }: MapJob, findings: MapFindings): Geofeed[] {
   const { id, feedFiles = [], listFolder = "" } = map;

@@ -25,7 +25,8 @@ import { findChainEnd, type RecordsAt, withZone, type Zones } from "../review/po
 import { isDelegated, isPointer, type RecordHarms } from "../review/records.ts";
 import { withReplacedSteering, zonesInTable } from "../review/served-names.ts";
 import { type NameTypes, readTypesInTable, reviewVersion } from "../review/versions.ts";
-import { readChangedZone, type ZoneJob } from "./zone.ts";
+import { readChangedZone } from "./unbuilt-zone.ts";
+import type { ZoneJob } from "./zone-job.ts";
 
 export interface ServedTable {
   readonly views: TableViews;
@@ -107,14 +108,14 @@ export function addChainEnds(
 
 /**
  * Reads the next version of a zone, and compares it name by name with the served one. `owners`
- * lists the names whose types and ends the caller needs. `others` looks up all zones after the
+ * lists the names whose types and ends the caller needs. `zonesAfter` looks up all zones after the
  * change.
  */
 export function reviewNextZone(
   { views, root }: ServedTable,
   job: NextZoneJob,
   owners: readonly string[],
-  others: Zones,
+  zonesAfter: Zones,
 ): NextZoneReview {
   const { zone, faults, overridden = [] } = readChangedZone(job);
   const types = new Map<string, readonly number[]>();
@@ -131,7 +132,7 @@ export function reviewNextZone(
   const nextAt = createFileTypeLookup(zone, job);
   const nextTypesAt = (name: Uint8Array) => typesAt(zone, name);
   for (const owner of owners) types.set(owner, nextTypesAt(nameFromText(owner)!));
-  addChainEnds(ends, owners, withZone(others, value.apex, nextAt));
+  addChainEnds(ends, owners, withZone(zonesAfter, value.apex, nextAt));
 
   // A name at or below the apex of a child zone is hidden: the child answers for it. `hidden`
   // collects the new records of that kind, also for a zone that is not served yet.
@@ -139,19 +140,18 @@ export function reviewNextZone(
   const childApexes = new Set(job.children);
   const hidden = createHiddenNames(job.apex, (name) => childApexes.has(name));
   const servedAt = (owner: Uint8Array) => readTypesInTable(views, served, owner);
-  // Each name is passed with two lookups: its record types as served, and those in the next
-  // version.
-  for (const owner of childApexes.size > 0 ? listOwners(zone) : [])
-    hidden.addRecords(owner, (name) => servedAt(name).records, nextTypesAt);
+  const servedTypesAt = (name: Uint8Array) => servedAt(name).records;
+  if (childApexes.size > 0)
+    for (const owner of listOwners(zone)) hidden.addRecords(owner, servedTypesAt, nextTypesAt);
   if (served === null) return { ...result, harms: hidden.harms() };
 
   const shards = Array.from(served.shardRefs, (ref) => ({ views, ref }));
   const before = { apex: served.apex, shards, policies: served.aliases, recordsAt: servedAt };
-  // The arguments are the two versions, the names of the new one, the child zones, and the lookups
-  // of all zones before and after the change.
-  const work = reviewVersion(before, nextAt, [listOwners(zone)], servedChildren, [
-    zonesInTable(views, root),
-    others,
+  const nextOwners = listOwners(zone);
+  const zonesBefore = zonesInTable(views, root);
+  const work = reviewVersion(before, nextAt, [nextOwners], servedChildren, [
+    zonesBefore,
+    zonesAfter,
   ]);
 
   // The review is a generator that yields so that its caller can pause. No other work waits for

@@ -34,7 +34,8 @@ import { viewsOf } from "../../serving/table/reader.ts";
 import { loadNativeZones, type NativeZones } from "./native-zones.ts";
 import type { StoreJob } from "./stored-rows.ts";
 import { readStoredTexts, type StoredText } from "./stored-texts.ts";
-import { compileQuick, QUICK_SIZE_MAX, type ZoneResult } from "./zone.ts";
+import { compileQuick, type ZoneResult } from "./zone.ts";
+import { QUICK_SIZE_MAX } from "./zone-job.ts";
 
 /** Zones that are not steered, strict or updatable, and have no journal. */
 export interface PackJob {

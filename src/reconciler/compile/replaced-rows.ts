@@ -34,9 +34,10 @@ import {
 } from "../../state/store/zone-rows.ts";
 import { toPackedNames } from "../../steering/resource/steered-names.ts";
 import type { Steering, Zone } from "../../steering/resource/types.ts";
+import { applyRowsAndSerial } from "./apply-rows.ts";
 import { buildIndexOfSteeredNames } from "./steered-owners.ts";
-import { applyRowsAndSerial, getSharedStoreReader } from "./stored-rows.ts";
-import { readChangedZone } from "./zone.ts";
+import { getSharedStoreReader } from "./stored-rows.ts";
+import { readChangedZone } from "./unbuilt-zone.ts";
 
 export interface ReplacedRowsJob {
   readonly stateFolder: string;
@@ -136,9 +137,8 @@ function mergeOldRows(
     const clusterRow = reader.get({ scope, key: rowKey(oldRow) });
     const served =
       listFileRRsetsAt(present, oldRow.owner).find(({ type }) => type === oldRow.type) ?? null;
-    // A row needs no merge if the cluster has the same records, or if it equals its own base and so
-    // changes nothing.
-    if (baseOf(served) === baseOf(oldRow) || baseOf(oldRow) === oldRow.base) continue;
+    const addsNothing = baseOf(served) === baseOf(oldRow) || baseOf(oldRow) === oldRow.base;
+    if (addsNothing) continue;
 
     // A signed zone takes no rows. And with a common past, the cluster's row may be a later state
     // of this one, which must not be undone.

@@ -43,9 +43,12 @@ import {
   type ServedTable,
 } from "./next-zone.ts";
 import { fetchZone, openNextRevision } from "./revision-files.ts";
+import { type FileStamp, readFileStamp } from "./stamps.ts";
 import { buildIndexOfSteeredNames } from "./steered-owners.ts";
 import { createUnexportedTest } from "./stored-rows.ts";
-import { compileZone, type FileStamp, readFileStamp, readZone, type ZoneJob } from "./zone.ts";
+import { readZone } from "./unbuilt-zone.ts";
+import { compileZone } from "./zone.ts";
+import type { ZoneJob } from "./zone-job.ts";
 
 export interface NextZone
   extends Pick<NextZoneJob, "apex" | "steered" | "aliases" | "children" | "verifiesZonemd"> {
@@ -273,20 +276,16 @@ function openNextSource(
 }
 
 /**
- * Whether the zone is already served from a file with this digest. That is usual for the first
- * revision, and saves sending the file.
+ * Whether the zone is already served from a file with this digest, and has no includes. That is
+ * usual for the first revision, and saves sending the file.
  */
 function isServedFrom(
   { files: [mainFile, included] }: NextZone,
   digest: FileDigest | undefined,
 ): boolean {
-  // Only a zone without includes is compared, and only if its file is unchanged since it was read.
-  if (
-    mainFile === undefined ||
-    included !== undefined ||
-    readFileStamp(mainFile.file) !== mainFile.stamp
-  )
-    return false;
+  if (mainFile === undefined || included !== undefined) return false;
+  const isChangedSinceRead = readFileStamp(mainFile.file) !== mainFile.stamp;
+  if (isChangedSinceRead) return false;
 
   const octets = readRegular(mainFile.file);
   return typeof octets !== "string" && hash("sha256", octets) === digest;

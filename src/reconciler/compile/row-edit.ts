@@ -96,8 +96,9 @@ export function editRows({ inForce, basis, rows, children }: RowsJob): RowEdit |
   const sets = listChangedRRsets(basis, rows);
   const serialRowValue = rows.get(SERIAL_KEY)?.value;
   const serial = serialRowValue ? decodeCounter(serialRowValue) : basis.serial;
-  // A full compilation is also needed if the served serial is ahead of that of the rows.
-  if (sets === null || serialNewer(header.serial, serial)) return null;
+  if (sets === null) return null;
+  const isServedSerialAhead = serialNewer(header.serial, serial);
+  if (isServedSerialAhead) return null;
   if (sets.some((set) => concernsAlias(inForce, set))) return null;
 
   const soa = sets.find(({ type }) => type === Type.SOA) ?? zoneSoa(views, header);
@@ -153,11 +154,9 @@ function listChangedRRsets(
   rows: ReadonlyMap<string, Row>,
 ): RRset[] | null {
   const fileRow = rows.get(FILE_KEY);
-  // Without a new `file` row, this must be an ordinary change: it has a new serial, and no rebase
-  // is outstanding.
-  if (fileRow === undefined && (rebase !== undefined || !rows.has(SERIAL_KEY))) return null;
-  // A new `file` row must name the file that is served.
-  if (fileRow && (fileRow.value === null || decodeFile(fileRow.value).digest !== file)) return null;
+  const isOrdinaryChange = rebase === undefined && rows.has(SERIAL_KEY);
+  if (fileRow === undefined && !isOrdinaryChange) return null;
+  if (fileRow && !namesFile(fileRow, file)) return null;
 
   // If the served zone has merged rows with its file, the store may have other results: its rebase
   // may come from a server of version 0.3.0, which does not merge.
@@ -168,14 +167,20 @@ function listChangedRRsets(
   const sets: RRset[] = [];
   for (const { key, value, version } of rows.values()) {
     if (!key.startsWith(RRSET_KEYS)) continue;
-    if (value !== null) sets.push(decodeRRset({ key, value }));
-    // A deleted row means one of two things. If it was deleted after the `file` row was written,
-    // the RRset is deleted. Otherwise a rebase has dropped it, and the RRset of the file applies.
-    // That needs no edit if the served zone has dropped the row too. If it has not, the file must
-    // be read.
-    else if (version > (fileRow?.version ?? 0))
-      sets.push({ ...nameOfKey(key), ttl: 0, rdatas: [] });
-    else if (dropped?.has(key) === false) return null;
+    if (value !== null) {
+      sets.push(decodeRRset({ key, value }));
+      continue;
+    }
+
+    // A rebase deletes rows as it writes the `file` row, and the RRsets of the file then apply. If
+    // the served zone still has such a row, the file must be read.
+    const isDroppedByRebase = version <= (fileRow?.version ?? 0);
+    if (!isDroppedByRebase) sets.push({ ...nameOfKey(key), ttl: 0, rdatas: [] });
+    else if (dropped !== null && !dropped.has(key)) return null;
   }
   return sets;
+}
+
+function namesFile({ value }: Row, digest: ZoneBasis["file"]): boolean {
+  return value !== null && decodeFile(value).digest === digest;
 }

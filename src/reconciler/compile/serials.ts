@@ -10,7 +10,7 @@ import { type Fault, fault } from "../../base/common/faults.ts";
 import { serialNewer } from "../../dns/zone/serial.ts";
 import { shardDigestsOf } from "../../serving/table/packed-zone.ts";
 import type { CompiledZone } from "./batches.ts";
-import type { FileStamp } from "./zone.ts";
+import type { FileStamp } from "./stamps.ts";
 
 /** The previous version of a zone, which is in force or about to be. */
 export interface ZoneVersion {

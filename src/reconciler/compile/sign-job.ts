@@ -13,6 +13,7 @@ import { type SignedPart, type SignWork, signPart } from "../../serving/sign/par
 import type { PrivateKeys } from "../../serving/sign/types.ts";
 import { type Finish, prepareSigning, type SignInput } from "../../serving/sign/zone.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
+import { isFault } from "./job-faults.ts";
 import { type DoPart, doParts, type WorkLink } from "./shared-work.ts";
 
 /** Plain data that can be sent to any thread. The caller must hold the table until the job ends. */
@@ -22,6 +23,8 @@ export interface SignJob extends SignInput {
 
 /** Two words of shared memory: the parts that are done, and all parts. */
 export type Progress = Int32Array;
+const PARTS_DONE = 0;
+const PARTS_TOTAL = 1;
 
 /** A longer job would keep the control thread from other changes for too long. */
 const QUICK_MICROS_MAX = 10_000;
@@ -71,7 +74,7 @@ export function runSignJob(
 
   // `finish` divides the zone into parts, and calls back to have them signed.
   return finish((work) => {
-    if (progress !== null) Atomics.store(progress, 1, work.parts.length);
+    if (progress !== null) Atomics.store(progress, PARTS_TOTAL, work.parts.length);
     const shared = { work, privateKeys, progress, isLarge: work.parts.length >= LARGE_PARTS_MIN };
     return doParts(link, shared, work.parts.length, doSignPart);
   });
@@ -84,11 +87,11 @@ interface SharedWork {
   readonly isLarge: boolean;
 }
 
-/** Signs one part, in the leader or in the helper. A result with `key` is a Fault. */
+/** Signs one part, in the leader or in the helper. */
 export const doSignPart: DoPart<SharedWork, SignedPart | Fault> = (shared, part) => {
   const signed = signPart(shared.work, part, getSigningTools(shared.privateKeys));
-  if (shared.progress !== null) Atomics.add(shared.progress, 0, 1);
-  if ("key" in signed || !shared.isLarge) return signed;
+  if (shared.progress !== null) Atomics.add(shared.progress, PARTS_DONE, 1);
+  if (isFault(signed) || !shared.isLarge) return signed;
   return {
     ...signed,
     segment: { ...signed.segment, octets: copyToSharedMemory(shared, signed.segment.octets) },

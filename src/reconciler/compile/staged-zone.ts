@@ -10,7 +10,8 @@ import { sourceZone } from "../../serving/table/zone-records.ts";
 import { isSignedFile } from "../../state/merge/records/judge.ts";
 import { readTypesInTable } from "../review/versions.ts";
 import type { ServedTable } from "./next-zone.ts";
-import { readChangedZone, type ZoneJob } from "./zone.ts";
+import { readChangedZone } from "./unbuilt-zone.ts";
+import type { ZoneJob } from "./zone-job.ts";
 
 export interface StagedZoneJob
   extends Pick<ZoneJob, "apex" | "file" | "aliases" | "steered" | "strict" | "bounds"> {

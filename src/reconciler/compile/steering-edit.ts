@@ -15,8 +15,9 @@ import type { Children } from "../../serving/table/edit/edit-tree.ts";
 import { editZone } from "../../serving/table/edit/edit-zone.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { readFileStamp } from "./stamps.ts";
+import { listSteeringEdits } from "./steering-diff.ts";
 import type { ZoneResult } from "./zone.ts";
-import { listSteeringEdits, type ZoneInForce } from "./zone-source.ts";
+import type { ZoneInForce } from "./zone-source.ts";
 
 /**
  * Returns the basis of the zone in force, if that has all rows and none of them belongs to
@@ -31,14 +32,18 @@ export interface SteeringEditor {
   /** Forgets all zones that are not wanted. */
   retain(isWanted: (apex: string) => boolean): void;
   /** Null if the zone has to be compiled as a whole. */
-  edit(zone: Zone, inForce: () => ZoneInForce | null, settled: SettledBasis): ZoneResult | null;
+  edit(
+    zone: Zone,
+    inForce: () => ZoneInForce | null,
+    findSettledBasis: SettledBasis,
+  ): ZoneResult | null;
 }
 
 interface Compiled extends Pick<ZoneResult, "files" | "recordCount"> {
   readonly zone: Zone;
   /** The digests of its shards. If rows have changed them since, `children` is outdated. */
   readonly digests: Uint8Array;
-  /** The counts of the names below each name. They are null until an edit first needs them. */
+  /** The counts of the names below each name, by which an edit finds empty non-terminals. */
   readonly children: Children;
 }
 
@@ -50,7 +55,7 @@ const NO_RECORDS = { removed: [], added: [], fixed: new Set<string>() };
 export function createSteeringEditor(): SteeringEditor {
   const kept = new Map<string, Compiled>();
   /** Holds the counts of children from an edit until its result is passed to `keep`. */
-  const counted = new WeakMap<ZoneResult, Children>();
+  const childrenByResult = new WeakMap<ZoneResult, Children>();
 
   return {
     has: (apex) => kept.has(apex),
@@ -60,7 +65,7 @@ export function createSteeringEditor(): SteeringEditor {
 
       const { apex, built, basis, faults, files, recordCount } = result;
       if (!basis || !built || built.ownerCount < OWNERS_MIN || faults.length > 0) return;
-      const children = counted.get(result) ?? { counts: null };
+      const children = childrenByResult.get(result) ?? { counts: null };
       kept.set(apex, { zone, files, recordCount, children, digests: built.shards.digests.slice() });
     },
     retain(isWanted) {
@@ -73,16 +78,15 @@ export function createSteeringEditor(): SteeringEditor {
       if (last === undefined || last.zone.file !== zone.file || zone.strict) return null;
 
       const { files, recordCount } = last;
-      // This is false if a file has changed, and null if the zone is not served.
-      const inForce =
-        files.every(({ file, stamp }) => readFileStamp(file) === stamp) && inForceNow();
-      if (!inForce) return null;
+      const hasChangedFile = files.some(({ file, stamp }) => readFileStamp(file) !== stamp);
+      if (hasChangedFile) return null;
+      const inForce = inForceNow();
+      if (inForce === null) return null;
 
-      // No edits means that there are none, or that they cannot be made in place. Either way the
-      // zone is compiled.
-      const edits = listSteeringEdits(last.zone.steered, zone.steered, inForce.policies) ?? [];
+      const edits = listSteeringEdits(last.zone.steered, zone.steered, inForce.policies);
+      if (edits === null || edits.length === 0) return null;
       const owners = edits.map(({ owner }) => owner);
-      const basis = edits.length === 0 ? null : findSettledBasis(apex, owners);
+      const basis = findSettledBasis(apex, owners);
       if (basis === null) return null;
 
       const areCountsCurrent = Buffer.compare(last.digests, inForce.header.shardDigests) === 0;
@@ -96,7 +100,7 @@ export function createSteeringEditor(): SteeringEditor {
       if (built === null) return null;
 
       const result = { apex, built, faults: [], files, recordCount, source: null, basis };
-      counted.set(result, children);
+      childrenByResult.set(result, children);
       return result;
     },
   };

@@ -51,8 +51,7 @@ export interface RebaseInput {
 export type MergeWarning = readonly [key: FaultKey, detail: string];
 
 export interface Rebased extends Omit<Rebase, "fileSerial"> {
-  /** The rows that are served. */
-  readonly counted: Iterable<RRsetRow>;
+  readonly servedRows: Iterable<RRsetRow>;
   /** The RRsets that the file overrides, as "name TYPE". */
   readonly overridden: readonly string[];
   readonly warnings?: readonly MergeWarning[];
@@ -87,7 +86,7 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
   const staleWarning = staleExportText(`this export of ${nameToText(file.value.apex)}`);
   const writeSize = [...puts, ...droppedKeys].reduce((sum, text) => sum + text.length, 0);
   return {
-    counted: listCountingRows(verdicts, rows),
+    servedRows: listCountingRows(verdicts, rows),
     overridden,
     warnings: isStale ? [["ZONE_EXPORT_STALE", staleWarning]] : [],
     dropped: keptCount === 0 ? "all" : droppedKeys,

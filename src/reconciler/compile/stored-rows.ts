@@ -17,30 +17,18 @@
  */
 
 import { type Fault, fault } from "../../base/common/faults.ts";
-import { Type } from "../../dns/protocol/iana.ts";
 import { isSteeredAway } from "../../dns/zone/exclusion.ts";
-import { findRRset, indexZone, rrsetEnd } from "../../dns/zone/owner-index.ts";
-import { type RRset, recordOwner, recordType, zoneOfRRsets } from "../../dns/zone/records.ts";
-import { soaWithSerial } from "../../dns/zone/serial.ts";
+import type { RRset } from "../../dns/zone/records.ts";
 import { createSteeredTypes, type Steered } from "../../dns/zone/steered.ts";
-import {
-  RECORD_FILE_RDATA_SIZE,
-  RECORD_OWNER,
-  RECORD_RDATA,
-  RECORD_WORDS,
-  type ZoneValue,
-} from "../../dns/zone/value.ts";
 import type { Rebase, ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
 import { isChallengeName } from "../../state/merge/records/export-line.ts";
 import {
   computeServedSerial,
   isSignedFile,
   laterSerial,
-  listFileRRsetsAt,
   readFileSerial,
   type ScannedFile,
 } from "../../state/merge/records/judge.ts";
-import type { ChangedFile } from "../../state/merge/records/past.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
 import { openServedStore, type StoreReader } from "../../state/store/reader.ts";
 import { nextCount } from "../../state/store/transaction.ts";
@@ -51,6 +39,7 @@ import {
   type ZoneHead,
   zoneScope,
 } from "../../state/store/zone-rows.ts";
+import { applyRowsAndSerial, type OverlayInput } from "./apply-rows.ts";
 import { type Rebased, type RebaseInput, rebaseRows } from "./stored-rebase.ts";
 
 /** The part of a job that finds the rows of a zone. */
@@ -108,11 +97,6 @@ export function peekRows({ stateFolder }: StoreJob, apex: string): ZoneHead & { 
   });
 }
 
-export interface OverlayInput extends ScannedFile, ChangedFile {
-  readonly apex: string;
-  readonly steered: Steered;
-}
-
 /**
  * Applies the zone's rows to its file, and chooses the serial. If the file is not the one that the
  * rows belong to, they are merged with it first. Throws if the store cannot be read. `onMany` is
@@ -129,38 +113,33 @@ export function overlayRows(
     const scope = zoneScope(file.apex);
     const rows = () => readRRsetRows(reader, scope, onMany);
     const fileSerial = readFileSerial(file) ?? head.serial;
-    // `head.file` is the file that the rows belong to, or null if the zone has no rows.
-    const isChanged = head.file !== null && head.file.digest !== file.digest;
+    const isFileChanged = head.file !== null && head.file.digest !== file.digest;
 
-    const revisionFault = isChanged ? refuseEarlierFile(job, head, file.apex) : null;
+    const revisionFault = isFileChanged ? refuseEarlierFile(job, head, file.apex) : null;
     if (revisionFault !== null) return revisionFault;
 
     // Rows that belong to another file are merged with this one (rows-follow-file).
-    const rebased: Rebased = isChanged
+    const rebased: Rebased = isFileChanged
       ? mergeWithFile({ reader, scope, onMany }, head, file, rows)
-      : { counted: rows(), overridden: [], dropped: [] };
-    // `counted` has the rows to serve. `writes` is what the store needs in order to follow the
-    // file.
-    const { counted, overridden, warnings, ...writes } = rebased;
+      : { servedRows: rows(), overridden: [], dropped: [] };
+    const { servedRows, overridden, warnings, ...writes } = rebased;
 
     // A file that is signed elsewhere keeps its serial.
     const chosenSerial = isSignedFile(file)
       ? fileSerial
       : chooseSerial(head, file.digest, fileSerial, job);
-    // In a cluster, a merge that rewrites rows skips one serial (merged-serial).
-    const serial =
-      writes.isMerged && job.revision !== undefined ? nextCount(chosenSerial) : chosenSerial;
-    const { value, index } = applyRowsAndSerial(file, counted, serial);
+    // Servers of version 0.3.0 use the skipped serial for their own result (merged-serial).
+    const isInCluster = job.revision !== undefined;
+    const serial = writes.isMerged && isInCluster ? nextCount(chosenSerial) : chosenSerial;
+    const { value, index } = applyRowsAndSerial(file, servedRows, serial);
 
     const { version, resets } = head;
     // `counter` is the serial in the store, and `serial` the one to serve.
     const counter = head.file === null ? null : head.serial;
     const basis = { file: file.digest, version, resets, counter, serial };
     const rebase: Rebase = { fileSerial, ...writes };
-    // The basis carries a rebase if the store has another file or another serial, and so needs a
-    // write.
-    const isSettled = !isChanged && (counter ?? serial) === serial;
-    return { value, index, overridden, warnings, basis: isSettled ? basis : { ...basis, rebase } };
+    const needsWrite = isFileChanged || (counter ?? serial) !== serial;
+    return { value, index, overridden, warnings, basis: needsWrite ? { ...basis, rebase } : basis };
   });
 }
 
@@ -195,18 +174,6 @@ export function createUnexportedTest(steered: Steered): (row: RRset) => boolean 
   };
 }
 
-/** Returns the zone with `rows` in place of its own RRsets, and with this serial. */
-export function applyRowsAndSerial(
-  file: OverlayInput,
-  rows: Iterable<RRset>,
-  serial: number,
-): ScannedFile {
-  const value = replaceRRsets(file, rows);
-  const zone = { value, index: indexZone(value) };
-  writeSerial(zone, serial);
-  return zone;
-}
-
 /**
  * Returns the serial that follows from the file and the store. With a `floor` it is at least the
  * floor's serial if the records are the same, and at least the one after it if they differ.
@@ -220,67 +187,4 @@ function chooseSerial(head: ZoneHead, digest: string, inFile: number, { floor }:
   const hasSameRows = head.file.digest === digest || floor.counter === head.serial;
   const hasSameRecords = floor.file === digest && hasSameRows;
   return laterSerial(serial, hasSameRecords ? floor.serial : nextCount(floor.serial));
-}
-
-/** Each row replaces its RRset in the file. The other records keep their lines, so that findings still point to them. */
-function replaceRRsets({ value, index, steered }: OverlayInput, rows: Iterable<RRset>): ZoneValue {
-  const { typesOf } = createSteeredTypes(steered);
-  // One flag for each record of the file: 1 if a row replaces it.
-  const isReplaced = new Uint8Array(value.recordCount);
-
-  // The rows can be read only once, so this also marks the records that they replace.
-  function* listServedRows(): Generator<RRset> {
-    for (const row of rows) {
-      const owner = index.find(row.owner, 0, row.owner.length);
-      // The RRset takes the positions `from` to `to` in `index.order`. `from` is negative if the
-      // file lacks it.
-      const from = findRRset(value, index, owner, row.type);
-      const to = from < 0 ? from : rrsetEnd(value, index, owner, from);
-      for (let i = from; i < to; i += 1) isReplaced[index.order[i]!] = 1;
-      if (!isSteeredAway(typesOf(row.owner), row.type)) yield row;
-    }
-  }
-  const added = zoneOfRRsets(value.apex, listServedRows());
-
-  const octets = new Uint8Array(value.octets.length + added.octets.length);
-  octets.set(value.octets);
-  octets.set(added.octets, value.octets.length);
-  const records = new Uint32Array((value.recordCount + added.recordCount) * RECORD_WORDS);
-
-  // A record that is written twice is in the index only once. Its duplicates are replaced with it.
-  for (const copy of index.duplicates) {
-    const name = recordOwner(value, copy);
-    const from = findRRset(value, index, index.find(name, 0, name.length), recordType(value, copy));
-    isReplaced[copy] = isReplaced[index.order[from]!]!;
-  }
-
-  // Copies the records of the file that stay.
-  let offset = 0;
-  for (let i = 0; i < value.recordCount; i += 1) {
-    if (isReplaced[i] === 1) continue;
-    for (let k = 0; k < RECORD_WORDS; k += 1)
-      records[offset + k] = value.records[i * RECORD_WORDS + k]!;
-    offset += RECORD_WORDS;
-  }
-
-  // Each record is RECORD_WORDS numbers. Those of the added records hold offsets, which now lie
-  // behind the octets of the file. They also get the store as their file: its index in `files` goes
-  // into the upper 16 bits of a word.
-  records.set(added.records, offset);
-  const end = offset + added.records.length;
-  for (; offset < end; offset += RECORD_WORDS) {
-    records[offset + RECORD_OWNER]! += value.octets.length;
-    records[offset + RECORD_RDATA]! += value.octets.length;
-    records[offset + RECORD_FILE_RDATA_SIZE]! |= value.files.length << 16;
-  }
-
-  const files = [...value.files, STORE_FILE];
-  const recordCount = end / RECORD_WORDS;
-  return { apex: value.apex, octets, records: records.subarray(0, end), recordCount, files };
-}
-
-/** Changes the SOA in place. The checks report a zone without one. */
-function writeSerial(zone: ScannedFile, serial: number): void {
-  const soa = listFileRRsetsAt(zone, zone.value.apex).find(({ type }) => type === Type.SOA);
-  for (const rdata of soa?.rdatas ?? []) rdata.set(soaWithSerial(rdata, serial));
 }

@@ -12,7 +12,7 @@ import { Type } from "../../dns/protocol/iana.ts";
 import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
 import { decodeFile, FILE_KEY, NO_FILE, zoneScope } from "../../state/store/zone-rows.ts";
 import { getSharedStoreReader, type StoreJob } from "./stored-rows.ts";
-import { QUICK_SIZE_MAX } from "./zone.ts";
+import { QUICK_SIZE_MAX } from "./zone-job.ts";
 
 export interface StoredText {
   readonly text: string;
@@ -64,8 +64,7 @@ export function readStoredTexts(
 
 /**
  * Matches the dump of a zone's rows (src/state/store/zone-rows.ts), in the order of their keys:
- * file, RRsets, serial, history. The groups are: 1 and 2 the version and value of the `file` row, 3
- * all RRset rows, 4 and 5 the version and value of the `serial` row.
+ * file, RRsets, serial, history.
  */
 const ROWS = /^file (\d+) (\w+)\n(.*)serial (\d+) (\w{8})\n(?:(?:staged|ttl) .*)?$/s;
 /**
@@ -82,9 +81,9 @@ const SOA_NUMBERS_SIZE = 40;
  */
 function dumpToZoneText(dump: string, resets: number): StoredText | null {
   const rows = ROWS.exec(dump);
-  if (rows === null || !isWithoutFile(rows[2]!)) return null;
-  const rrsets = rows[3]!;
-  const serialDigits = rows[5]!;
+  if (rows === null) return null;
+  const [, fileVersion, fileDigits = "", rrsets = "", serialVersion, serialDigits = ""] = rows;
+  if (!isWithoutFile(fileDigits)) return null;
 
   let text = "";
   for (RRSET.lastIndex = 0; RRSET.lastIndex < rrsets.length; ) {
@@ -104,7 +103,7 @@ function dumpToZoneText(dump: string, resets: number): StoredText | null {
     }
   }
 
-  const version = Math.max(Number(rows[1]), Number(rows[4]));
+  const version = Math.max(Number(fileVersion), Number(serialVersion));
   const serial = Number.parseInt(serialDigits, 16);
   return { text, basis: { file: NO_FILE, version, resets, counter: serial, serial } };
 }

@@ -17,12 +17,12 @@ import { soaSerial } from "../../dns/zone/serial.ts";
 import { mergeJournal } from "../../state/merge/records/journal.ts";
 import { laterSerial, listFileRRsetsAt } from "../../state/merge/records/judge.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
+import { applyRowsAndSerial, type OverlayInput } from "./apply-rows.ts";
+import { isFault } from "./job-faults.ts";
 import { findUnimportedJournalChanges, type ReadJournal, readJournal } from "./journal.ts";
 import {
-  applyRowsAndSerial,
   getSharedStoreReader,
   type Overlaid,
-  type OverlayInput,
   overlayRows,
   peekRows,
   type StoreJob,
@@ -54,16 +54,16 @@ export interface Changes {
 
 /**
  * Finds out whether the zone has rows or a journal. `onSlow` is called before slow work, and may
- * throw to give up. Here and below, a result with `key` is a Fault.
+ * throw to give up.
  */
 export function findChanges(job: Job, onSlow: () => void): Changes | Fault {
   // The journal is read first, because it is moved away only after the store has its records.
   const journal = readJournalOrFault(job, onSlow);
-  if (journal !== null && "key" in journal) return journal;
+  if (journal !== null && isFault(journal)) return journal;
 
   const store = findStoreJob(job);
   const head = store && catchStoreErrors(store, onSlow, () => peekRows(store, job.apex));
-  if (head !== undefined && "key" in head) return head;
+  if (head !== undefined && isFault(head)) return head;
 
   const { version = 0, resets = 0, file = null } = head ?? {};
   const needsDigest = version > 0 || journal !== null || job.updatable === true;
@@ -116,7 +116,7 @@ function overlayJournal(store: StoreJob, read: ReadJournal, file: OverlayInput):
     const journal = findUnimportedJournalChanges(reader, read, file);
     const stored =
       head.file === null ? overlayNothing(file, head) : overlayRows(store, file, () => {});
-    if ("key" in stored) return stored;
+    if (isFault(stored)) return stored;
 
     // `rest` is the part of the journal that the store does not have yet, or null.
     const { rest } = journal;
@@ -126,9 +126,9 @@ function overlayJournal(store: StoreJob, read: ReadJournal, file: OverlayInput):
     // `rebase`, the writes that would move the rows over to a changed file.
     const { rebase: _, ...basis } = stored.basis;
     const serial = rest.file.isSigned ? basis.serial : laterSerial(rest.serial, basis.serial);
-    // The last argument lets the journal win a conflict with a row. That holds only outside a
-    // cluster, where there is no revision.
-    const merged = [...mergeJournal(reader, rest, store.revision === undefined)];
+    // Only outside a cluster does the journal win a conflict with a row.
+    const isSingleServer = store.revision === undefined;
+    const merged = [...mergeJournal(reader, rest, isSingleServer)];
     const rows = merged.flatMap((ownerRows) => ownerRows.rows);
     const zone = applyRowsAndSerial({ ...file, ...stored }, rows, serial);
     return { ...stored, ...zone, basis: { ...basis, file: null, serial, journal } };

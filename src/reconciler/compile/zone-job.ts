@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The input that all steps of compiling a zone share. Other code imports it from zone.ts. */
+/** The input that all steps of compiling a zone share. */
 
 import type { ReceivedValue } from "../../dns/zone/received.ts";
 import { type FileBounds } from "../../state/config/file-bounds.ts";
@@ -44,17 +44,6 @@ export interface ZoneJob extends AliasJob {
   readonly quickSizeMax?: number;
   /** The signatures must be valid at this UNIX time. Without it, they are not checked. */
   readonly nowSecs?: number;
-}
-
-/**
- * A file and its stamp (stamps.ts) at the time of reading. `stamp` is "" if the file could not be
- * read.
- */
-export interface FileStamp {
-  readonly file: string;
-  readonly stamp: string;
-  /** Its last octet ended a line; missing if that was not checked. */
-  readonly endsLine?: boolean | undefined;
 }
 
 /** Octets of a text that is compiled within some milliseconds. */

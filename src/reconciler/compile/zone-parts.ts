@@ -45,6 +45,7 @@ import {
   dealNodes,
   type ZoneDraft,
 } from "../../serving/table/build/zone-draft.ts";
+import { isFault } from "./job-faults.ts";
 import { type DoPart, doParts, type WorkLink } from "./shared-work.ts";
 
 interface ScanWork {
@@ -87,6 +88,9 @@ interface BuildWork {
 type Work = ScanWork | ExamineWork | DealWork | BuildWork;
 type Part = ChunkScan | null | readonly Fault[] | ZoneDraft | DealtNodes | ShardRange | Fault;
 
+/** The part of the stage "examine" that checks the zone. Part 0 makes the draft. */
+const CHECK_PART = 1;
+
 /** Does one part of any stage. */
 export const doZonePart: DoPart<Work, Part> = (work, part) => {
   switch (work.kind) {
@@ -94,8 +98,7 @@ export const doZonePart: DoPart<Work, Part> = (work, part) => {
       return scanChunk(work.text, work.options, work.chunks[part]!, work.memory);
     case "examine": {
       const { zone, steered, served } = work;
-      // Part 1 checks the zone. Part 0 makes the draft: its nodes and their order.
-      if (part > 0) return checkFittedZone(zone, openIndex(zone, work.index), steered);
+      if (part === CHECK_PART) return checkFittedZone(zone, openIndex(zone, work.index), steered);
       const index = openIndex(served.zone, served.index);
       return prepareZone({ zone: served.zone, index, steered }, allocateSharedWords);
     }
@@ -198,8 +201,7 @@ export function buildRanges(
 
   const builtRanges: ShardRange[] = [];
   for (const result of results) {
-    // A result with `key` is a Fault.
-    if ("key" in result) return result;
+    if (isFault(result)) return result;
     builtRanges.push(result);
   }
   return builtRanges;

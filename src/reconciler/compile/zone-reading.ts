@@ -19,12 +19,13 @@ import { decodeMasterFile, findZoneFileRefusal } from "../../dns/zone/encoding.t
 import { FILES_MAX, POOL_SIZE_MAX } from "../../dns/zone/state.ts";
 import { RECORD_WORDS } from "../../dns/zone/value.ts";
 import { refuseFile } from "../../state/config/file-bounds.ts";
+import { isFault } from "./job-faults.ts";
 import { HELPER_SIZE_MIN } from "./pool.ts";
 import type { WorkLink } from "./shared-work.ts";
-import { readFileStamp, stampText } from "./stamps.ts";
+import { type FileStamp, readFileStamp, stampText } from "./stamps.ts";
 import { steeredSize } from "./steered-owners.ts";
-import { type FileStamp, QUICK_SIZE_MAX, type ZoneJob } from "./zone-job.ts";
-import { readInto } from "./zone-source.ts";
+import { QUICK_SIZE_MAX, type ZoneJob } from "./zone-job.ts";
+import { LINE_FEED, readInto } from "./zone-text.ts";
 
 /** The text of a job, and what is known after reading it. */
 export interface Reading {
@@ -63,8 +64,7 @@ export function zoneSizeMax({ tableOctets }: ZoneJob): number {
 /**
  * Reads the text of a job, and adds the stamp of its file to `files`. The text is empty for a zone
  * of the store, is `job.octets` if the job brings it along, and otherwise comes from the file.
- * `link` is the channel to a helper thread, or null. Here and below, a result with `key` is a
- * Fault.
+ * `link` is the channel to a helper thread, or null.
  */
 export function openReading(
   job: ZoneJob,
@@ -137,13 +137,12 @@ export function openReading(
     });
   // A file that cannot be opened still needs a stamp, so that the watcher notices its repair.
   if (mainFile.stamp === "") mainFile.stamp = readFileStamp(path);
-  if ("key" in text) return text;
+  if (isFault(text)) return text;
 
   const directiveOutput = estimateDirectives(job, text, files);
-  if ("key" in directiveOutput) return directiveOutput;
-  // A zone counts as slow if it is large, or has any $GENERATE or $INCLUDE.
-  const isSlow =
-    text.length + namesSize > quickSizeMax || directiveOutput.records + directiveOutput.octets > 0;
+  if (isFault(directiveOutput)) return directiveOutput;
+  const hasDirectives = directiveOutput.records + directiveOutput.octets > 0;
+  const isSlow = text.length + namesSize > quickSizeMax || hasDirectives;
   return { ...opened, text, isSlow };
 }
 
@@ -153,8 +152,7 @@ const findCopy = ({ copies }: ZoneJob, file: string): string => copies?.get(reso
 /** Notes whether the file ends with a line end, so that the watcher need not open it. */
 function noteLineEnd(files: FileStamp[], file: string, octets: Uint8Array): void {
   const index = files.findLastIndex((stamp) => stamp.file === file);
-  // 0x0a is the line feed.
-  if (index >= 0) files[index] = { ...files[index]!, endsLine: octets.at(-1) === 0x0a };
+  if (index >= 0) files[index] = { ...files[index]!, endsLine: octets.at(-1) === LINE_FEED };
 }
 
 /**

@@ -20,12 +20,13 @@ import { createScanner, type IncludedFile } from "../../dns/zone/scan.ts";
 import type { ZoneValue } from "../../dns/zone/value.ts";
 import { measureScanned } from "../../dns/zone/volume.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
+import { isFault } from "./job-faults.ts";
 import type { WorkLink } from "./shared-work.ts";
 import { readFileStamp } from "./stamps.ts";
 import type { ZoneJob } from "./zone-job.ts";
 import { allocateChunkMemory, scanChunks } from "./zone-parts.ts";
 import { type Reading, zoneSizeMax } from "./zone-reading.ts";
-import { findDifferences } from "./zone-source.ts";
+import { findDifferences } from "./zone-text.ts";
 
 export interface Scanned {
   readonly zone: ZoneValue;
@@ -107,7 +108,7 @@ function scanWhole({ job, apex, text, files, read }: Reading, isShared: boolean)
     const stamp = readFileStamp(name);
     files.push({ file: name, stamp });
     const octets = read(name);
-    if (!("key" in octets)) return { name, octets };
+    if (!isFault(octets)) return { name, octets };
 
     // Other DNS servers resolve a relative path from their working folder, so the fault for a
     // missing file gets a hint.

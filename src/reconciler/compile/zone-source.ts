@@ -16,15 +16,7 @@
  *       the whole zone is compiled.
  */
 
-import { hash } from "node:crypto";
-import { closeSync, fstatSync, readSync } from "node:fs";
-import { sameValue } from "../../base/common/same-value.ts";
-import { requireRoom } from "../../base/system/budget/room.ts";
 import { sha256 } from "../../base/system/digest.ts";
-import { openRegular } from "../../base/system/file.ts";
-import { nameFromText } from "../../dns/protocol/names.ts";
-import { APPENDABLE_SIZE_MIN, DIFFERENCE_MARK } from "../../dns/zone/appended.ts";
-import { isSoundKind } from "../../dns/zone/check-steered.ts";
 import {
   type Checkpoint,
   type EqualOctets,
@@ -32,27 +24,20 @@ import {
   readEdit,
   type ZoneText,
 } from "../../dns/zone/edit.ts";
-import { decodeMasterFile, findZoneFileRefusal } from "../../dns/zone/encoding.ts";
 import type { ZoneIndex } from "../../dns/zone/owner-index.ts";
 import type { ZoneValue } from "../../dns/zone/value.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
-import { listSteeredTypes } from "../../serving/table/build/zone-nodes.ts";
 import type { Children } from "../../serving/table/edit/edit-tree.ts";
-import { editZone, type SteeringEdit } from "../../serving/table/edit/edit-zone.ts";
+import { editZone } from "../../serving/table/edit/edit-zone.ts";
 import type { ZoneInTable } from "../../serving/table/kept-zone.ts";
 import { apexKey } from "../../serving/table/table-image.ts";
-import {
-  diffSteeredNames,
-  isPacked,
-  listSteeredPolicyIds,
-} from "../../steering/resource/steered-names.ts";
 import type { SteeredNames } from "../../steering/resource/types.ts";
-import { steeredKind, steeredSize } from "./steered-owners.ts";
+import { steeredSize } from "./steered-owners.ts";
+import { listSteeringEdits } from "./steering-diff.ts";
+import { findDifferences, readInto, SOURCE_SIZE_MAX } from "./zone-text.ts";
 
 /** A zone with a shorter text is compiled as quickly as it is edited. Octets. */
 export const SOURCE_SIZE_MIN = 256 * 1024;
-/** Octets beyond which an edit would keep the control thread busy for too long. */
-export const SOURCE_SIZE_MAX = 128 * 1024 * 1024;
 
 export interface ZoneSource {
   readonly text: ZoneText;
@@ -76,13 +61,6 @@ export interface CompiledZone {
   readonly index: ZoneIndex;
   readonly steered: SteeredNames;
   readonly built: BuiltZone;
-}
-
-/** Returns a string that is equal only for equal sets of steered names. */
-export function steeringKey(steered: SteeredNames): string {
-  // A long list of names is packed into pages, and is hashed to keep the key short.
-  if (isPacked(steered)) return hash("sha256", JSON.stringify(steered));
-  return JSON.stringify(steered.map(({ owner, types, policy }) => [owner, types, policy]));
 }
 
 /**
@@ -203,10 +181,10 @@ export function editSource(
   if (findDifferences(octets) >= 0) return null;
   const { text, fixed, children } = source;
 
-  // Either result is null if its change cannot be made in place.
   const steeringEdits = listSteeringEdits(source.steered, steered, zone.policies);
-  const textEdit = steeringEdits && readEdit(text, octets, equalOctets);
-  if (steeringEdits === null || textEdit === null) return null;
+  if (steeringEdits === null) return null;
+  const textEdit = readEdit(text, octets, equalOctets);
+  if (textEdit === null) return null;
 
   const { removed, added, checkpoints } = textEdit;
   const steering = { edits: steeringEdits, children };
@@ -222,108 +200,6 @@ export function editSource(
       digests: built.shards.digests.slice(),
     },
   };
-}
-
-/**
- * More edits would keep the control thread from other changes for too long. Each name may touch
- * another shard.
- */
-const STEERING_EDITS_MAX = 256;
-
-/**
- * Lists the edits that turn one set of steered names into another. Returns null if the zone has to
- * be compiled as a whole.
- */
-export function listSteeringEdits(
-  before: SteeredNames,
-  after: SteeredNames,
-  policies: readonly string[],
-): SteeringEdit[] | null {
-  const changes = [...diffSteeredNames(before, after).take(STEERING_EDITS_MAX + 1)];
-  if (changes.length === 0) return [];
-  if (changes.length > STEERING_EDITS_MAX) return null;
-
-  // Shards refer to a policy by its index in the zone's list, so that list must stay the same.
-  if (!sameValue(listSteeredPolicyIds(after).toSorted(), policies)) return null;
-  // A change is [owner, steering before, steering after]. A "kind" lists the policies of one owner
-  // with their types. If a kind is inconsistent, the full compilation reports it.
-  const kinds = changes.map(([, , steering = []]) => steeredKind(steering));
-  if (!kinds.every(isSoundKind)) return null;
-  return changes.map(([owner], i) => ({
-    owner: nameFromText(owner)!,
-    types: listSteeredTypes(kinds[i]!, (id) => policies.indexOf(id)),
-  }));
-}
-
-/** The most octets for one read call. The system returns no more than 2 GiB at once. */
-const READ_SIZE_MAX = 64 * 1024 * 1024;
-
-/** Extra room in a new buffer, so that it can be reused when the text has grown by some lines. */
-const SLACK_SIZE = 64 * 1024;
-
-/**
- * Reads a file, into `memory` if it fits, and otherwise into a new buffer. Returns null if the file
- * cannot be read, grows meanwhile, is not plain text (zone/encoding.ts), or needs a new buffer of
- * more than SOURCE_SIZE_MAX.
- */
-export function readInto(memory: Uint8Array, file: string): Uint8Array | null {
-  let fd: number;
-  try {
-    fd = openRegular(file);
-  } catch {
-    return null;
-  }
-
-  try {
-    const { size } = fstatSync(fd);
-    // `memory` must have an octet to spare, so that a growing file is noticed.
-    if (memory.length <= size && size > SOURCE_SIZE_MAX) return null;
-    if (memory.length <= size) requireRoom(size);
-
-    const buffer = memory.length > size ? memory : new Uint8Array(size + SLACK_SIZE);
-    let offset = 0;
-    // Reads until the end of the file, where a read returns 0.
-    for (;;) {
-      const readSize = readSync(
-        fd,
-        buffer,
-        offset,
-        Math.min(buffer.length - offset, READ_SIZE_MAX),
-        null,
-      );
-      if (readSize === 0) {
-        const octets = buffer.subarray(0, offset);
-        return decodeMasterFile(octets) === octets ? octets : null;
-      }
-      // A large file that is not text is given up early. The normal reader then reports the error.
-      if (
-        readSize === READ_SIZE_MAX &&
-        findZoneFileRefusal(buffer.subarray(offset, offset + readSize), offset) !== null
-      )
-        return null;
-      offset += readSize;
-      // The file has grown during the read, so its writer has not finished.
-      if (offset === buffer.length) return null;
-    }
-  } catch {
-    return null;
-  } finally {
-    closeSync(fd);
-  }
-}
-
-/**
- * Returns the offset of the differences that a secondary has appended to its copy of a zone, or -1
- * if there are none.
- */
-export function findDifferences(text: Uint8Array): number {
-  if (text.length <= APPENDABLE_SIZE_MIN) return -1;
-  const octets = Buffer.from(text.buffer, text.byteOffset, text.length);
-  let offset = octets.indexOf(DIFFERENCE_MARK);
-  // The mark counts only at the start of a line (after 0x0a).
-  while (offset > 0 && octets[offset - 1] !== 0x0a)
-    offset = octets.indexOf(DIFFERENCE_MARK, offset + 1);
-  return offset;
 }
 
 /** Compares with `Buffer.equals`, which uses memcmp. */

@@ -24,13 +24,13 @@ import {
   verifiesZonemd,
 } from "../../steering/resource/roles.ts";
 import { type Zone } from "../../steering/resource/types.ts";
+import type { BuildOptions } from "../compile/batch-runs.ts";
 import type { CompiledZone } from "../compile/batches.ts";
 import { type Build, getZoneTextOrFile, type ZoneToCompile } from "../compile/batches.ts";
 import { createCheckedZones } from "../compile/checked.ts";
-import type { BuildOptions } from "../compile/compilers.ts";
 import { HELPER_SIZE_MIN } from "../compile/pool.ts";
 import { compileReceived, compileUnreceived } from "../compile/secondary-zone.ts";
-import { QUICK_SIZE_MAX, type ZoneJob } from "../compile/zone.ts";
+import { QUICK_SIZE_MAX, type ZoneJob } from "../compile/zone-job.ts";
 import { NEVER } from "../core/zone-work.ts";
 import { takeBuildResult } from "./build-results.ts";
 import type { Edits } from "./edits.ts";

@@ -8,7 +8,7 @@
  */
 
 import { zoneOfFile } from "../../state/config/folders.ts";
-import type { FileStamp } from "../compile/zone.ts";
+import type { FileStamp } from "../compile/stamps.ts";
 
 export interface FilesRead {
   /** Files of the last job for `id`; undefined before the first. */

@@ -11,7 +11,7 @@ import type { Tracer } from "../../runtime/telemetry/tracer.ts";
 import type { ReadyZone } from "../../serving/table/packed-zone.ts";
 import { type FileBounds } from "../../state/config/file-bounds.ts";
 import type { Compilers } from "../compile/compilers.ts";
-import type { FileStamp } from "../compile/zone.ts";
+import type { FileStamp } from "../compile/stamps.ts";
 import type { ZoneInForce } from "../compile/zone-source.ts";
 import type { ControlEvent } from "../core/event.ts";
 import type { ControlCore } from "../core/state.ts";

@@ -16,7 +16,7 @@ import { NO_FILE, zoneScope } from "../../state/store/zone-rows.ts";
 import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { hasOwnFile, isPrimary } from "../../steering/resource/roles.ts";
 import { type DesiredState, type Zone } from "../../steering/resource/types.ts";
-import { digestOfZoneFile } from "../compile/zone.ts";
+import { digestOfZoneFile } from "../compile/zone-digest.ts";
 import { listZoneRefusalFaults } from "../core/serving.ts";
 import type { ZoneRecord } from "../core/state.ts";
 import { isReplaced } from "../core/zone-work.ts";

@@ -23,8 +23,9 @@ import {
 } from "../../state/store/zone-rows.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
+import { readFileStamp } from "../compile/stamps.ts";
 import type { SettledBasis } from "../compile/steering-edit.ts";
-import { readFileStamp, type ZoneJob } from "../compile/zone.ts";
+import type { ZoneJob } from "../compile/zone-job.ts";
 import type { RowFacts } from "../core/next-job.ts";
 import type { ControlStore, StoreChanges } from "../desired/store.ts";
 import { type LoopParts } from "./parts.ts";

@@ -12,7 +12,6 @@ import { type Fault, fault } from "../../base/common/faults.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
 import { sizeOf } from "../../base/system/file.ts";
 import { createMemory, type Memory } from "../../runtime/dataplane/memory.ts";
-import { writePlans } from "../../runtime/dataplane/plan-writer.ts";
 import { createPublisher, type Publisher } from "../../runtime/dataplane/publisher.ts";
 import { checkSignatureBudget } from "../../serving/sign/budget.ts";
 import { findCheckoutBounds, findRevisionBounds } from "../../state/config/bounds.ts";
@@ -20,28 +19,22 @@ import { isCheckoutFile } from "../../state/config/checkout.ts";
 import { type FileBounds } from "../../state/config/file-bounds.ts";
 import { type Loaded, loadConfig } from "../../state/config/load.ts";
 import { signingOf } from "../../state/config/node/section.ts";
-import { createUpdatesFinder, type UpdatesFinder } from "../../state/files/updates-file.ts";
+import { createUpdatesFinder } from "../../state/files/updates-file.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
 import { withAddressFilter } from "../../steering/discovery/addresses.ts";
 import { applyPeriods, listPlannedEnds } from "../../steering/resource/periods.ts";
-import type { PlaceOf } from "../../steering/resource/place.ts";
-import { hasOwnFile, isPrimary, verifiesZonemd } from "../../steering/resource/roles.ts";
-import type { DesiredState, GeoMap } from "../../steering/resource/types.ts";
-import { downloadedFile } from "../compile/builtin-map.ts";
-import { compileMap } from "../compile/map.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
 import type { StoreJob } from "../compile/stored-rows.ts";
-import { compileZone } from "../compile/zone.ts";
 import { createCore, step } from "../core/core.ts";
-import type { ControlEffect } from "../core/effect.ts";
 import type { ControlEvent } from "../core/event.ts";
-import { type ControlCore, isAwaitingFirstTransfer } from "../core/state.ts";
+import type { ControlCore } from "../core/state.ts";
 import { addStoredLookups, createStoredLookupFinder } from "../desired/stored-lookups.ts";
 import { applyStoredChanges } from "../desired/stored-steering.ts";
 import { type Aliases, createAliases } from "../jobs/aliases.ts";
-import { freeMaps, publishEffect } from "../jobs/publish.ts";
 import { listCredentialFaults } from "../reload/certificates.ts";
 import { expiryFaults } from "../reload/expiries.ts";
 import { findPresentFileFaults, withoutAbsentFiles } from "./checkout-check.ts";
+import { runEffect } from "./run-effect.ts";
 
 export interface Compiled {
   /** The configuration that was compiled. */
@@ -128,8 +121,7 @@ export function compileAll(
   const faultsOfFiles = isCheckout
     ? findPresentFileFaults(loaded, bounds)
     : listCredentialFaults(loaded);
-  const maps = anywhere ? loaded.state.maps.map((map) => withoutAbsentFiles(map, bounds)) : null;
-  const compilable = maps === null ? loaded : { ...loaded, state: { ...loaded.state, maps } };
+  const compilable = anywhere ? withoutAbsentMapFiles(loaded, bounds) : loaded;
   const { compiled, faults } = compileLoaded(compilable, { ...options, bounds });
 
   // Loading has checked the signature budget for the files alone. The changes from the store may
@@ -250,71 +242,9 @@ function findStore(stateFolder: string): StoreJob | undefined {
   return sizeOf(join(stateFolder, STORE_FILE)) > 0 ? { stateFolder } : undefined;
 }
 
-/** The inputs of the compilers that the core's effects do not carry. See also `CompileOptions`. */
-interface Sources {
-  /** Undefined if no rows of the store are to be applied. */
-  readonly store: StoreJob | undefined;
-  /** Finds the file with the saved dynamic updates of a zone. */
-  readonly updatesOf: UpdatesFinder;
-  readonly isCheck: boolean;
-  readonly zoneText: Uint8Array | undefined;
-  readonly bounds: FileBounds | undefined;
-  /** Gives the faults of a map their place in the configuration, which the core does not know. */
-  readonly placeOf: PlaceOf;
-  readonly databases: ReadonlyMap<string, string>;
-}
-
-/**
- * Runs one effect of the core synchronously, and returns its results as events. It appends to
- * `faults`.
- */
-function runEffect(
-  core: ControlCore,
-  publisher: Publisher,
-  effect: ControlEffect,
-  { store, updatesOf, isCheck, zoneText, bounds, placeOf, databases }: Sources,
-  faults: Fault[],
-): ControlEvent[] {
-  if (effect.kind === "compile-zones") {
-    return effect.zones.map((zone) => {
-      const result = compileZone({
-        ...zone,
-        ...(zoneText && { octets: zoneText }),
-        bounds: hasOwnFile(zone) ? bounds : undefined,
-        isSecondary: !isPrimary(zone),
-        verifiesZonemd: verifiesZonemd(zone),
-        isCheck,
-        /** No earlier version of the zone is in the table, so the result must be complete. */
-        known: null,
-        store: isPrimary(zone) ? store : undefined,
-        updates: updatesOf(zone),
-        tableOctets: publisher.memory.shared.table.byteLength,
-      });
-      if (!isAwaitingFirstTransfer(core, result)) append(faults, result.faults);
-      return { kind: "zone-compiled", now: 0, ...result };
-    });
-  }
-
-  if (effect.kind === "compile-map") {
-    const place = placeOf(["maps", effect.map.id], "key");
-    const map = withDatabases(effect.map, databases);
-    const result = compileMap({ ...effect, map, place, bounds });
-    append(faults, result.faults);
-    return [{ kind: "map-compiled", now: 0, ...result }];
-  }
-
-  if (effect.kind === "write-plans") writePlans(publisher, effect.groups, effect.rows);
-  // The core has interrupted long work. A server would continue in its next turn; here it continues
-  // at once.
-  if (effect.kind === "call-again") return [{ kind: "turn-ended", now: 0 }];
-  if (effect.kind !== "publish") return [];
-
-  // A successful publication returns its epoch, and a failed one a list of faults.
-  const result = publishEffect(publisher, effect);
-  if ("epoch" in result) freeMaps(effect);
-  const publishFaults = "epoch" in result ? [] : result;
-  append(faults, publishFaults);
-  return [{ kind: "publication-done", now: 0, faults: publishFaults }];
+function withoutAbsentMapFiles(loaded: Loaded, bounds: FileBounds | undefined): Loaded {
+  const maps = loaded.state.maps.map((map) => withoutAbsentFiles(map, bounds));
+  return { ...loaded, state: { ...loaded.state, maps } };
 }
 
 function keepSteeredZones(loaded: Loaded): Loaded {
@@ -326,20 +256,4 @@ function keepSteeredZones(loaded: Loaded): Loaded {
 function withoutProbes(loaded: Loaded): Loaded {
   const pools = loaded.state.pools.map((pool) => ({ ...pool, probes: [] }));
   return { ...loaded, state: { ...loaded.state, pools } };
-}
-
-/**
- * Applies `CompileOptions.databases`. A built-in map gets a city file only if its downloaded
- * database is replaced.
- */
-function withDatabases(map: GeoMap, databases: ReadonlyMap<string, string>): GeoMap {
-  const replaceFile = (file: string): string => databases.get(file) ?? file;
-  const { cityFile, countryFile, asnFile } = map;
-  return {
-    ...map,
-    cityFile: map.isBuiltin ? (databases.get(downloadedFile(map)) ?? "") : replaceFile(cityFile),
-    countryFile: replaceFile(countryFile),
-    asnFile: replaceFile(asnFile),
-    ...(map.feedFiles && { feedFiles: map.feedFiles.map(replaceFile) }),
-  };
 }

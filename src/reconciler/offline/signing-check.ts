@@ -110,13 +110,10 @@ export function checkSigning(
     // number of signatures.
     const { shards, denial, signing } = signed.value;
     const signatures = signing!.made ?? 0;
-    // The sum begins with the size of the signed shards, which is their last offset.
-    const bytes = denial.segments.reduce(
-      (sum, segment) => sum + segment.octets.length,
-      shards.at.at(-1)!,
-    );
-    // `estimateSigningCost` gives microseconds for one signature.
-    return { signatures, bytes, seconds: (signatures * estimateSigningCost([key])) / 1e6 };
+    const shardsSize = shards.at.at(-1)!;
+    const bytes = denial.segments.reduce((sum, segment) => sum + segment.octets.length, shardsSize);
+    const microsPerSignature = estimateSigningCost([key]);
+    return { signatures, bytes, seconds: (signatures * microsPerSignature) / 1e6 };
   };
 
   const budgets = zones.map((zone): ZoneBudget => {

@@ -24,7 +24,7 @@ import { SHARED_FOLDER, SHARED_INCOMPLETE, SHARED_LOADED } from "../../state/rev
 import { diffZones } from "../../steering/resource/changes.ts";
 import { hasOwnFile, isSecondary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import { type FileStamp, hasGrown, readFileStamp } from "../compile/zone.ts";
+import { type FileStamp, hasGrown, readFileStamp } from "../compile/stamps.ts";
 import type { Loop } from "../jobs/loop.ts";
 import type { Configuration } from "./configuration.ts";
 import { reloadAfterShortage } from "./configuration.ts";

@@ -40,7 +40,7 @@
 import { closeSync, fstatSync, lstatSync, readSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { openRegular } from "../../base/system/file.ts";
-import { type FileStamp, readFileStamp } from "../compile/zone.ts";
+import { type FileStamp, readFileStamp } from "../compile/stamps.ts";
 import { createFolderEvents, type FolderEvents, type Members } from "./folder-events.ts";
 import { SLICE_FILES, sweepFileStamps } from "./sweep.ts";
 import { createWatchedPlaces, listParentFolders } from "./watched-places.ts";

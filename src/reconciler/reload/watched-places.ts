@@ -5,7 +5,7 @@
  */
 import { type FSWatcher, watch } from "node:fs";
 import { basename, dirname, sep } from "node:path";
-import type { FileStamp } from "../compile/zone.ts";
+import type { FileStamp } from "../compile/stamps.ts";
 
 interface WatchedPlaces {
   add(places: Iterable<string>): void;

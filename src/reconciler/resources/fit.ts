@@ -24,7 +24,7 @@ import { pathText, placeNowhere } from "../../steering/resource/place.ts";
 import { findSteeredRows } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, GeoMap, SteeredName } from "../../steering/resource/types.ts";
 import { compileMap } from "../compile/map.ts";
-import { readZone } from "../compile/zone.ts";
+import { readZone } from "../compile/unbuilt-zone.ts";
 import type { CoreView } from "../core/state.ts";
 
 const isError = (finding: Fault): boolean => severityOf(finding) === "error";

@@ -10,7 +10,7 @@ import { Rcode } from "../../../src/dns/protocol/iana.ts";
 import { nameFromText } from "../../../src/dns/protocol/names.ts";
 import type { TsigAlgorithm } from "../../../src/dns/protocol/tsig.ts";
 import { exportFiles } from "../../../src/features/export/export.ts";
-import { checkConfig } from "../../../src/reconciler/offline/offline.ts";
+import { checkConfig } from "../../../src/reconciler/offline/check-config.ts";
 import {
   createSite,
   type Site,

@@ -5,7 +5,7 @@ import { readdirSync, readFileSync, renameSync, rmSync, symlinkSync } from "node
 import { test } from "node:test";
 import { parse, parseAllDocuments, stringify } from "yaml";
 import { severityOf } from "../../../src/base/common/faults.ts";
-import { checkConfig } from "../../../src/reconciler/offline/offline.ts";
+import { checkConfig } from "../../../src/reconciler/offline/check-config.ts";
 import { createFolder } from "../../support/control.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";

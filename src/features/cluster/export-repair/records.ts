@@ -13,7 +13,8 @@ import { rmSync } from "node:fs";
 import type { RRset } from "../../../dns/zone/records.ts";
 import { serialNewer } from "../../../dns/zone/serial.ts";
 import { fetchZone } from "../../../reconciler/compile/revision-files.ts";
-import { digestOfZoneFile, scanZoneFile } from "../../../reconciler/compile/zone.ts";
+import { scanZoneFile } from "../../../reconciler/compile/unbuilt-zone.ts";
+import { digestOfZoneFile } from "../../../reconciler/compile/zone-digest.ts";
 import { readZoneExportLine } from "../../../state/merge/records/export-line.ts";
 import {
   listFileRRsetsAt,

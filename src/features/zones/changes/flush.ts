@@ -18,7 +18,8 @@ import {
 } from "../../../base/layout/gen/counters.ts";
 import { nameFromText } from "../../../dns/protocol/names.ts";
 import { generateMasterFile } from "../../../dns/zone/master.ts";
-import { digestOfFiles, readFileStamp } from "../../../reconciler/compile/zone.ts";
+import { readFileStamp } from "../../../reconciler/compile/stamps.ts";
+import { digestOfFiles } from "../../../reconciler/compile/zone-digest.ts";
 import type { WantedZone } from "../../../runtime/dataplane/transfer-link.ts";
 import type { TransferContext } from "../../../runtime/threads/transfer/context.ts";
 import { readZoneRRsets, sourceZone, zoneSoa } from "../../../serving/table/zone-records.ts";

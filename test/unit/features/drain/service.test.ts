@@ -8,8 +8,8 @@ import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import { listForcedStatuses } from "../../../../src/reconciler/service-host/forced-statuses.ts";
 import { createLog } from "../../../../src/runtime/telemetry/log.ts";
 import { createTransitionRing } from "../../../../src/runtime/telemetry/transitions.ts";
-import type { ForcedRequest } from "../../../../src/state/documents/documents.ts";
 import { readForced } from "../../../../src/state/files/forced-file.ts";
+import type { ForcedRequest } from "../../../../src/steering/planning/forced-order.ts";
 import { applyPeriods } from "../../../../src/steering/resource/periods.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { beginWholeZone } from "../../../../src/features/transfers/whole-zone.ts";
 import { createMemoryDraft } from "../../../../src/features/transfers/zone-draft.ts";
-import { compileZone, type ZoneJob } from "../../../../src/reconciler/compile/zone.ts";
+import { compileZone } from "../../../../src/reconciler/compile/zone.ts";
+import type { ZoneJob } from "../../../../src/reconciler/compile/zone-job.ts";
 import type { TransferContext } from "../../../../src/runtime/threads/transfer/context.ts";
 import { recordOf, soaLine } from "../../../support/zones/transfers.ts";
 

@@ -9,7 +9,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { keepMergedSerials } from "../../../../src/features/zones/rebases.ts";
 import { buildIndexOfSteeredNames } from "../../../../src/reconciler/compile/steered-owners.ts";
 import { overlayRows } from "../../../../src/reconciler/compile/stored-rows.ts";
-import { readZone } from "../../../../src/reconciler/compile/zone.ts";
+import { readZone } from "../../../../src/reconciler/compile/unbuilt-zone.ts";
 import { createLongGoneTest } from "../../../../src/state/merge/records/seen.ts";
 import { computeStorePoint } from "../../../../src/state/store/history-rows.ts";
 import {

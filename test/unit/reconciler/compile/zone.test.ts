@@ -5,11 +5,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { HELPER_SIZE_MIN } from "../../../../src/reconciler/compile/pool.ts";
 import { createWorkLinks, type WorkLink } from "../../../../src/reconciler/compile/shared-work.ts";
-import {
-  compileZone,
-  readFileStamp,
-  type ZoneJob,
-} from "../../../../src/reconciler/compile/zone.ts";
+import { readFileStamp } from "../../../../src/reconciler/compile/stamps.ts";
+import { compileZone } from "../../../../src/reconciler/compile/zone.ts";
+import type { ZoneJob } from "../../../../src/reconciler/compile/zone-job.ts";
 import { createFolder } from "../../../support/control.ts";
 import { zoneText } from "../../../support/daemon.ts";
 

@@ -2,7 +2,8 @@
 /** ALIAS records from the text of a zone to the answer, without a server. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { compileZone, readChangedZone } from "../../../../src/reconciler/compile/zone.ts";
+import { readChangedZone } from "../../../../src/reconciler/compile/unbuilt-zone.ts";
+import { compileZone } from "../../../../src/reconciler/compile/zone.ts";
 import { listAdvice } from "../../../../src/reconciler/jobs/advice.ts";
 import { compileAll } from "../../../../src/reconciler/offline/compiled.ts";
 import { createExplainer } from "../../../../src/reconciler/service-host/explainer.ts";

@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { errorsOf } from "../../../../src/base/common/faults.ts";
 import { collectSharedFiles } from "../../../../src/cluster/client.ts";
-import { checkConfig } from "../../../../src/reconciler/offline/offline.ts";
+import { checkConfig } from "../../../../src/reconciler/offline/check-config.ts";
 import { withCheckoutLine } from "../../../../src/state/config/checkout.ts";
 import { createFolder } from "../../../support/control.ts";
 import { zoneText } from "../../../support/daemon.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { chownSync, mkdirSync, statSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { compileConfig } from "../../../../src/reconciler/offline/offline.ts";
+import { compileConfig } from "../../../../src/reconciler/offline/compile-config.ts";
 import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
 import { readTable } from "../../../../src/runtime/dataplane/saved/read-table.ts";
 import { createFolder } from "../../../support/control.ts";

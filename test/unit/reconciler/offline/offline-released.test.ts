@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hasError } from "../../../../src/base/common/faults.ts";
+import { checkConfig } from "../../../../src/reconciler/offline/check-config.ts";
 import { compileAll } from "../../../../src/reconciler/offline/compiled.ts";
-import { checkConfig } from "../../../../src/reconciler/offline/offline.ts";
 import { createKeyring } from "../../../../src/reconciler/reload/keyring.ts";
 import { createFolder } from "../../../support/control.ts";
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { checkConfig, explainConfig } from "../../../../src/reconciler/offline/offline.ts";
+import { checkConfig } from "../../../../src/reconciler/offline/check-config.ts";
+import { explainConfig } from "../../../../src/reconciler/offline/explain-config.ts";
 import { createScorer } from "../../../../src/reconciler/offline/offline-strategies.ts";
 import { tryConfig } from "../../../../src/reconciler/what-if/trial.ts";
 import { whatIf } from "../../../../src/reconciler/what-if/what-if.ts";

@@ -4,12 +4,9 @@ import { existsSync, mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { createLoop } from "../../../../src/reconciler/jobs/loop.ts";
-import {
-  checkConfig,
-  compileConfig,
-  explainConfig,
-  explainPast,
-} from "../../../../src/reconciler/offline/offline.ts";
+import { checkConfig } from "../../../../src/reconciler/offline/check-config.ts";
+import { compileConfig } from "../../../../src/reconciler/offline/compile-config.ts";
+import { explainConfig, explainPast } from "../../../../src/reconciler/offline/explain-config.ts";
 import { createExplainer } from "../../../../src/reconciler/service-host/explainer.ts";
 import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
 import { createPublisher } from "../../../../src/runtime/dataplane/publisher.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { checkConfig } from "../../../../src/reconciler/offline/offline.ts";
+import { checkConfig } from "../../../../src/reconciler/offline/check-config.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const SOA = "$TTL 60\n@ SOA ns.invalid. a.invalid. 1 60 60 1209600 60\n@ NS ns.invalid.\n";

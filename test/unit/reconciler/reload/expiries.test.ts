@@ -4,7 +4,7 @@ import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { severityOf } from "../../../../src/base/common/faults.ts";
-import { checkConfig } from "../../../../src/reconciler/offline/offline.ts";
+import { checkConfig } from "../../../../src/reconciler/offline/check-config.ts";
 import { listCredentialFaults } from "../../../../src/reconciler/reload/certificates.ts";
 import { watchCertificates } from "../../../../src/reconciler/reload/expiries.ts";
 import { loadConfig } from "../../../../src/state/config/load.ts";

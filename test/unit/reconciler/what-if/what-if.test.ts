@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { explainConfig } from "../../../../src/reconciler/offline/offline.ts";
+import { explainConfig } from "../../../../src/reconciler/offline/explain-config.ts";
 import { formatWhatIfReport } from "../../../../src/reconciler/what-if/text.ts";
 import type { WhatIfRequest } from "../../../../src/reconciler/what-if/what-if.ts";
 import { whatIf } from "../../../../src/reconciler/what-if/what-if.ts";

@@ -6,11 +6,12 @@ import { createForcedService } from "../../../../../src/features/drain/service.t
 import { createCore, step } from "../../../../../src/reconciler/core/core.ts";
 import { createLog } from "../../../../../src/runtime/telemetry/log.ts";
 import { createTransitionRing } from "../../../../../src/runtime/telemetry/transitions.ts";
-import type { ForcedReply, ForcedRequest } from "../../../../../src/state/documents/documents.ts";
+import type { ForcedReply } from "../../../../../src/state/documents/documents.ts";
 import { readForced } from "../../../../../src/state/files/forced-file.ts";
 import { applyCommand, createClusterState } from "../../../../../src/state/revision/changes.ts";
 import type { ClusterQuestion, ClusterReply } from "../../../../../src/state/revision/documents.ts";
 import { listLocalForced } from "../../../../../src/steering/planning/forced.ts";
+import type { ForcedRequest } from "../../../../../src/steering/planning/forced-order.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../../support/control.ts";
 
 const wish = (action: ForcedRequest["action"], subject: string, fields = {}): ForcedRequest => ({

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkConfig } from "../../../../../src/reconciler/offline/offline.ts";
+import { checkConfig } from "../../../../../src/reconciler/offline/check-config.ts";
 import { CONFIG, createFolder, desiredState } from "../../../../support/control.ts";
 
 const withFirst = (fields: string): string => CONFIG.replace("v4: 192.0.2.1", fields);

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The two ways in which a compiler job fails: a step returns a fault in place of its result, or
+ * the job ends with an error, which is turned into a fault.
+ */
+
+import { type Fault, fault } from "../../base/common/faults.ts";
+import { findRefusal } from "../../base/system/budget/room.ts";
+
+export function isFault<T extends object>(result: T | Fault): result is Fault {
+  return "key" in result;
+}
+
+export function compilerFault(file: string, error: Error): Fault {
+  const keys = {
+    shortage: "MEMORY_SHORT",
+    busy: "MEMORY_SHORT",
+    "set-aside": "SET_ASIDE",
+  } as const;
+  const refusal = findRefusal(error);
+  const key = refusal === null ? "COMPILER_FAILED" : keys[refusal.kind];
+  return fault(key, { file, line: 0, column: 0 }, error.message);
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Runs the jobs that compile maps (map.ts), for compilers.ts. A map has one job at a time: a later
+ * one aborts it.
+ */
+
+import { hash } from "node:crypto";
+import type { Piscina } from "piscina";
+import { estimateMap } from "../../base/system/budget/estimates.ts";
+import type { RunningWork } from "../../base/system/budget/work.ts";
+import { sizeOf } from "../../base/system/file.ts";
+import { isQuickMap } from "./folded-file.ts";
+import { compilerFault } from "./job-faults.ts";
+import type { MapJob, MapResult } from "./map.ts";
+import { growPool, type Pools, type Task } from "./pool.ts";
+import { type FileStamp, readFileStamp } from "./stamps.ts";
+
+export interface MapState {
+  readonly pools: Pools;
+  readonly jobMs: number;
+  /** The running job of each map, by id. */
+  readonly maps: Map<string, AbortController>;
+}
+
+export async function runMap(
+  { pools, maps, jobMs }: MapState,
+  job: MapJob,
+): Promise<MapResult | null> {
+  const { id } = job.map;
+  maps.get(id)?.abort();
+  const abort = new AbortController();
+  maps.set(id, abort);
+
+  // The timer starts before the job does, so it includes time for the jobs that are queued before
+  // it.
+  const timer = setTimeout(() => abort.abort(), 3 * jobMs);
+  const compile = (pool: Piscina, { signal }: RunningWork): Promise<MapResult> => {
+    growPool(pool);
+    return pool.run(job, { name: "map", signal });
+  };
+
+  // A small map is compiled here (small-at-once). Any other is urgent, since all changes of
+  // steering wait for it.
+  const compiling = isQuickMap(job.map)
+    ? compileMapHere(job)
+    : pools.run({ ...describeMap(job), isUrgent: true, signal: abort.signal }, compile);
+  const result = await compiling.catch((error: Error) => {
+    const [faults, files] = [[compilerFault(id, error)], stampMapFiles(job)];
+    return { id, built: null, regions: [], latencies: [], faults, files, networkCount: 0 };
+  });
+
+  clearTimeout(timer);
+  const isStillWanted = maps.get(id) === abort;
+  if (!isStillWanted) return null;
+  maps.delete(id);
+  return result;
+}
+
+function describeMap(job: MapJob): Task {
+  const files = stampMapFiles(job);
+  const input = hash("sha1", JSON.stringify([job.map, files]));
+  const size = files.reduce((sum, { file }) => sum + sizeOf(file), 0);
+  const name = { kind: "the build of the map", subject: job.map.id, input };
+  return { name, need: estimateMap(size) };
+}
+
+function stampMapFiles({ map }: MapJob): FileStamp[] {
+  const { cityFile, countryFile, asnFile, latencyFile, resolverFile, feedFiles = [] } = map;
+  const files = [cityFile, countryFile, asnFile, latencyFile, resolverFile, ...feedFiles];
+  return files.flatMap((file) => (file ? { file, stamp: readFileStamp(file) } : []));
+}
+
+async function compileMapHere(job: MapJob): Promise<MapResult> {
+  const { compileMap } = await import("./map.ts");
+  // `keeps`: save the last good version of the map's lists, as a server does.
+  return compileMap({ ...job, keeps: true });
+}

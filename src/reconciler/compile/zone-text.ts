@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Handles the raw text of a large zone file, before it is scanned. The text is read into memory
+ * that the caller supplies, which may be reused or shared with another thread.
+ */
+
+import { closeSync, fstatSync, readSync } from "node:fs";
+import { requireRoom } from "../../base/system/budget/room.ts";
+import { openRegular } from "../../base/system/file.ts";
+import { APPENDABLE_SIZE_MIN, DIFFERENCE_MARK } from "../../dns/zone/appended.ts";
+import { decodeMasterFile, findZoneFileRefusal } from "../../dns/zone/encoding.ts";
+
+/** Octets beyond which an edit would keep the control thread busy for too long. */
+export const SOURCE_SIZE_MAX = 128 * 1024 * 1024;
+
+export const LINE_FEED = 0x0a;
+
+/** The most octets for one read call. The system returns no more than 2 GiB at once. */
+const READ_SIZE_MAX = 64 * 1024 * 1024;
+
+/** Extra room in a new buffer, so that it can be reused when the text has grown by some lines. */
+const SLACK_SIZE = 64 * 1024;
+
+/**
+ * Reads a file, into `memory` if it fits, and otherwise into a new buffer. Returns null if the file
+ * cannot be read, grows meanwhile, is not plain text (zone/encoding.ts), or needs a new buffer of
+ * more than SOURCE_SIZE_MAX.
+ */
+export function readInto(memory: Uint8Array, file: string): Uint8Array | null {
+  let fd: number;
+  try {
+    fd = openRegular(file);
+  } catch {
+    return null;
+  }
+
+  try {
+    const { size } = fstatSync(fd);
+    // `memory` must have an octet to spare, so that a growing file is noticed.
+    const fitsMemory = memory.length > size;
+    if (!fitsMemory && size > SOURCE_SIZE_MAX) return null;
+    if (!fitsMemory) requireRoom(size);
+
+    const buffer = fitsMemory ? memory : new Uint8Array(size + SLACK_SIZE);
+    let offset = 0;
+    // Reads until the end of the file, where a read returns 0.
+    for (;;) {
+      const readSize = readSync(
+        fd,
+        buffer,
+        offset,
+        Math.min(buffer.length - offset, READ_SIZE_MAX),
+        null,
+      );
+      if (readSize === 0) {
+        const octets = buffer.subarray(0, offset);
+        return decodeMasterFile(octets) === octets ? octets : null;
+      }
+      // A large file that is not text is given up early. The normal reader then reports the error.
+      if (
+        readSize === READ_SIZE_MAX &&
+        findZoneFileRefusal(buffer.subarray(offset, offset + readSize), offset) !== null
+      )
+        return null;
+      offset += readSize;
+      // The file has grown during the read, so its writer has not finished.
+      if (offset === buffer.length) return null;
+    }
+  } catch {
+    return null;
+  } finally {
+    closeSync(fd);
+  }
+}
+
+/**
+ * Returns the offset of the differences that a secondary has appended to its copy of a zone, or -1
+ * if there are none.
+ */
+export function findDifferences(text: Uint8Array): number {
+  if (text.length <= APPENDABLE_SIZE_MIN) return -1;
+  const octets = Buffer.from(text.buffer, text.byteOffset, text.length);
+  let offset = octets.indexOf(DIFFERENCE_MARK);
+  // The mark counts only at the start of a line.
+  while (offset > 0 && octets[offset - 1] !== LINE_FEED)
+    offset = octets.indexOf(DIFFERENCE_MARK, offset + 1);
+  return offset;
+}

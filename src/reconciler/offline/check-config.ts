@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The command `check`, which needs only files and no server. Its findings are those of a server
+ * that has just started and has not probed anything yet.
+ */
+
+import { isHidden } from "../../base/common/alias-id.ts";
+import type { Fault } from "../../base/common/faults.ts";
+import { computeSignatureBudget } from "../../serving/sign/budget.ts";
+import { type Distrust, findCheckoutBounds } from "../../state/config/bounds.ts";
+import { byPlace } from "../../state/config/load.ts";
+import { signingOf } from "../../state/config/node/section.ts";
+import { isToBeSigned } from "../../steering/resource/signing.ts";
+import type { GeoMap } from "../../steering/resource/types.ts";
+import { listAdvice } from "../jobs/advice.ts";
+import { hasStrategies, lacksMapFiles, listLeftToServers } from "./checkout-check.ts";
+import { compileAll } from "./compiled.ts";
+import { checkStrategies } from "./offline-strategies.ts";
+import type { SigningReport } from "./signing-check.ts";
+
+/** The result of checking a configuration and all files that it names. */
+export interface CheckReport {
+  readonly faults: readonly Fault[];
+  /** Counts in the order of printing, with plural nouns as keys: `{ zones: 3, policies: 2 }`. */
+  readonly summary: Readonly<Record<string, number>>;
+  /** Absent if no zone is to be signed. */
+  readonly signing?: SigningReport;
+  /** Maps with one point for each country, for which the built-in database would be better. */
+  readonly coarseMaps?: readonly string[];
+  /**
+   * For a checkout: the files and options that it names and that cannot be checked on this machine.
+   */
+  readonly leftToServers?: readonly string[];
+}
+
+/**
+ * `azimuth check`: reads everything that a server would read, and reports all faults at once.
+ * `anywhere` is set for a checkout: a copy of a cluster's configuration, whose servers are on other
+ * machines. `distrust` has the command's reasons to distrust the configuration, as in the check of
+ * a pull request. A distrusted configuration gets `bounds`, which limit the files that it may read.
+ */
+export async function checkConfig(
+  config: string,
+  anywhere = false,
+  distrust?: Distrust,
+): Promise<CheckReport> {
+  const bounds = findCheckoutBounds(config, distrust);
+  const { compiled, faults } = compileAll(config, { anywhere, bounds, isCheck: true });
+  if (compiled === null) return { faults: faults.map(promoteToError), summary: {} };
+
+  const { loaded } = compiled;
+  const { state, placeOf } = loaded;
+
+  // If the database of a map is missing here, the map is compiled with the built-in one. Advice on
+  // its regions would be wrong, so it gets none.
+  const incompleteMaps = anywhere ? state.maps.filter((map) => lacksMapFiles(map, bounds)) : [];
+  const incompleteMapIds = new Set(incompleteMaps.map(({ id }) => id));
+  const maps = new Map([...compiled.core.maps].filter(([id]) => !incompleteMapIds.has(id)));
+
+  // Without a `node` section, the default limit of signatures applies here, and only the servers
+  // know whether theirs is higher. So a configuration above that limit is no error, but signing is
+  // not tried.
+  const isOverBudget =
+    loaded.lacksNode &&
+    computeSignatureBudget(state).signatures > signingOf(loaded.node).variantsMax;
+  const toSign = isOverBudget ? [] : state.zones.filter(isToBeSigned);
+  const signing =
+    toSign.length === 0
+      ? null
+      : (await import("./signing-check.ts")).checkSigning(compiled, toSign);
+
+  const { strategiesFolder } = loaded.node;
+  // Loading a strategy runs it, with all the rights of this command. So none is loaded if the check
+  // has bounds. A checkout without strategy files leaves them to the servers.
+  const skipsStrategies = bounds !== undefined || (anywhere && !hasStrategies(loaded));
+  const faultsOfStrategies = skipsStrategies ? [] : await checkStrategies(compiled);
+  const allFaults = [...faults, ...(signing?.faults ?? []), ...faultsOfStrategies];
+
+  const coarseMaps = state.maps.filter(isCoarseMap).map(({ id }) => id);
+  let leftToServers: readonly string[] | undefined;
+  if (anywhere) leftToServers = listLeftToServers(loaded, bounds);
+  else if (skipsStrategies && strategiesFolder) leftToServers = [strategiesFolder];
+
+  return {
+    ...(coarseMaps.length > 0 && { coarseMaps }),
+    ...(leftToServers && { leftToServers }),
+    ...(signing && { signing: signing.report }),
+    faults: [
+      ...allFaults.map(promoteToError),
+      ...listAdvice(state, maps, placeOf).toSorted(byPlace),
+    ],
+    summary: {
+      zones: state.zones.length,
+      pools: state.pools.length,
+      /** Hidden endpoints are generated for ALIAS records, and are not counted. */
+      endpoints: compiled.core.endpoints.endpoints.filter(({ id }) => !isHidden(id)).length,
+      maps: state.maps.length,
+      policies: state.policies.length,
+    },
+  };
+}
+
+/** Whether a map with a database file measures direct distances from one point for each country. */
+function isCoarseMap({ isRouted, granularity, cityFile, countryFile }: GeoMap): boolean {
+  return !isRouted && granularity === "country" && Boolean(cityFile || countryFile);
+}
+
+/**
+ * Maps the key of a warning to the error that a check reports instead. On a server these are only
+ * warnings, because it must start with any configuration that a released version has served. A
+ * check is the time to correct them.
+ */
+const ERRORS_OF_CHECK: Partial<Record<Fault["key"], Fault["key"]>> = {
+  CONFIG_COUNTRY_UNKNOWN: "CONFIG_COUNTRY",
+  CONFIG_PROBE_HOST_FORM: "CONFIG_VALUE",
+  SECRET_FILE_INCOMPLETE: "SECRET_FILE",
+};
+
+function promoteToError(finding: Fault): Fault {
+  return { ...finding, key: ERRORS_OF_CHECK[finding.key] ?? finding.key };
+}

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Carries out the effects of the core for compiled.ts: compiles zones and maps, and publishes them.
+ * A server queues these as jobs (src/reconciler/jobs). Here each runs at once, and the clock stands at 0.
+ */
+
+import { append } from "../../base/common/append.ts";
+import type { Fault } from "../../base/common/faults.ts";
+import { writePlans } from "../../runtime/dataplane/plan-writer.ts";
+import type { Publisher } from "../../runtime/dataplane/publisher.ts";
+import type { FileBounds } from "../../state/config/file-bounds.ts";
+import type { UpdatesFinder } from "../../state/files/updates-file.ts";
+import type { PlaceOf } from "../../steering/resource/place.ts";
+import { hasOwnFile, isPrimary, verifiesZonemd } from "../../steering/resource/roles.ts";
+import type { GeoMap } from "../../steering/resource/types.ts";
+import { downloadedFile } from "../compile/builtin-map.ts";
+import { compileMap } from "../compile/map.ts";
+import type { StoreJob } from "../compile/stored-rows.ts";
+import { compileZone } from "../compile/zone.ts";
+import type { ControlEffect } from "../core/effect.ts";
+import type { ControlEvent } from "../core/event.ts";
+import { type ControlCore, isAwaitingFirstTransfer } from "../core/state.ts";
+import { freeMaps, publishEffect } from "../jobs/publish.ts";
+
+/** The inputs of the compilers that the core's effects do not carry. See also `CompileOptions`. */
+interface Sources {
+  /** Undefined if no rows of the store are to be applied. */
+  readonly store: StoreJob | undefined;
+  /** Finds the file with the saved dynamic updates of a zone. */
+  readonly updatesOf: UpdatesFinder;
+  readonly isCheck: boolean;
+  readonly zoneText: Uint8Array | undefined;
+  readonly bounds: FileBounds | undefined;
+  /** Gives the faults of a map their place in the configuration, which the core does not know. */
+  readonly placeOf: PlaceOf;
+  readonly databases: ReadonlyMap<string, string>;
+}
+
+/**
+ * Runs one effect of the core synchronously, and returns its results as events. It appends to
+ * `faults`.
+ */
+export function runEffect(
+  core: ControlCore,
+  publisher: Publisher,
+  effect: ControlEffect,
+  { store, updatesOf, isCheck, zoneText, bounds, placeOf, databases }: Sources,
+  faults: Fault[],
+): ControlEvent[] {
+  if (effect.kind === "compile-zones") {
+    return effect.zones.map((zone) => {
+      const result = compileZone({
+        ...zone,
+        ...(zoneText && { octets: zoneText }),
+        bounds: hasOwnFile(zone) ? bounds : undefined,
+        isSecondary: !isPrimary(zone),
+        verifiesZonemd: verifiesZonemd(zone),
+        isCheck,
+        /** No earlier version of the zone is in the table, so the result must be complete. */
+        known: null,
+        store: isPrimary(zone) ? store : undefined,
+        updates: updatesOf(zone),
+        tableOctets: publisher.memory.shared.table.byteLength,
+      });
+      if (!isAwaitingFirstTransfer(core, result)) append(faults, result.faults);
+      return { kind: "zone-compiled", now: 0, ...result };
+    });
+  }
+
+  if (effect.kind === "compile-map") {
+    const place = placeOf(["maps", effect.map.id], "key");
+    const map = withDatabases(effect.map, databases);
+    const result = compileMap({ ...effect, map, place, bounds });
+    append(faults, result.faults);
+    return [{ kind: "map-compiled", now: 0, ...result }];
+  }
+
+  if (effect.kind === "write-plans") writePlans(publisher, effect.groups, effect.rows);
+  // The core has interrupted long work. A server would continue in its next turn; here it continues
+  // at once.
+  if (effect.kind === "call-again") return [{ kind: "turn-ended", now: 0 }];
+  if (effect.kind !== "publish") return [];
+
+  const result = publishEffect(publisher, effect);
+  const isPublished = "epoch" in result;
+  if (isPublished) freeMaps(effect);
+  const publishFaults = isPublished ? [] : result;
+  append(faults, publishFaults);
+  return [{ kind: "publication-done", now: 0, faults: publishFaults }];
+}
+
+/**
+ * Applies `CompileOptions.databases`. A built-in map gets a city file only if its downloaded
+ * database is replaced.
+ */
+function withDatabases(map: GeoMap, databases: ReadonlyMap<string, string>): GeoMap {
+  const replaceFile = (file: string): string => databases.get(file) ?? file;
+  const { cityFile, countryFile, asnFile } = map;
+  return {
+    ...map,
+    cityFile: map.isBuiltin ? (databases.get(downloadedFile(map)) ?? "") : replaceFile(cityFile),
+    countryFile: replaceFile(countryFile),
+    asnFile: replaceFile(asnFile),
+    ...(map.feedFiles && { feedFiles: map.feedFiles.map(replaceFile) }),
+  };
+}
