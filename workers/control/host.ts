@@ -42,9 +42,9 @@ import {
   type ChangedFiles,
   createChangedFiles,
 } from "../../src/reconciler/reload/changed-files.ts";
+import type { ConfigurationOptions } from "../../src/reconciler/reload/config-state.ts";
 import {
   type Configuration,
-  type ConfigurationOptions,
   openConfiguration,
 } from "../../src/reconciler/reload/configuration.ts";
 import { createKeyring } from "../../src/reconciler/reload/keyring.ts";

@@ -11,7 +11,7 @@ import { service as measuringService } from "../../features/measuring/service.ts
 import { type SessionService, service as sessionService } from "../../features/sessions/service.ts";
 import { service as statusService } from "../../features/status/service.ts";
 import { type StoredTokens, service as tokenService } from "../../features/tokens/service.ts";
-import type { ConfigurationState } from "../../reconciler/reload/configuration.ts";
+import type { ConfigurationState } from "../../reconciler/reload/config-state.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
 import type { TransferReport } from "../../runtime/dataplane/transfer-link.ts";
 import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";

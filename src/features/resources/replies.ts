@@ -5,8 +5,8 @@
  */
 import { listAbsent } from "../../base/common/absent-text.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
-import { NOT_COMBINED } from "../../reconciler/resources/lags.ts";
 import type { Readable } from "../../reconciler/resources/read.ts";
+import { NOT_COMBINED } from "../../reconciler/resources/row-verdict.ts";
 import type { Changed, DryRun, Refused } from "../../reconciler/resources/types.ts";
 import { fieldReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
 import { ERRORS_MAX } from "../../runtime/http/route.ts";

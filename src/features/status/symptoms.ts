@@ -12,7 +12,7 @@ import {
   ONLY_SAVED,
   refusedText,
 } from "../../reconciler/desired/unserved-text.ts";
-import type { ConfigurationState } from "../../reconciler/reload/configuration.ts";
+import type { ConfigurationState } from "../../reconciler/reload/config-state.ts";
 import { readCertificateExpiries } from "../../reconciler/reload/expiries.ts";
 import { listRefusedFiles } from "../../reconciler/reload/refused-files.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";

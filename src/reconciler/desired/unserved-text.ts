@@ -3,12 +3,7 @@
  * Texts that explain why a server does not serve what is configured, for `/readyz` and the reply to
  * a reload. It also formats faults as lines.
  */
-import {
-  faults as catalogue,
-  type Fault,
-  mainFault,
-  severityOf,
-} from "../../base/common/faults.ts";
+import { type Fault, faults, mainFault, severityOf } from "../../base/common/faults.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
 
 export const NO_REVISION = "the cluster has sent no revision yet";
@@ -39,13 +34,15 @@ export function explainMissingKeys(
     .missed()
     .filter((missedApex) => missedApex === (apex ?? missedApex));
   if (unsaved !== null) return [faultLine(unsaved)];
+  if (first === undefined) return [];
+
   const zones = more.length === 0 ? `${first} has` : `${first} and ${more.length} more zones have`;
-  return first === undefined ? [] : [`${zones} no keys yet: see azimuth dnssec status`];
+  return [`${zones} no keys yet: see azimuth dnssec status`];
 }
 
 /** `file:line:column severity CODE detail`, on one line. */
 export function faultLine({ key, place, detail }: Fault): string {
-  const { severity } = catalogue[key];
+  const { severity } = faults[key];
   const location = place.line === 0 ? place.file : `${place.file}:${place.line}:${place.column}`;
   return `${location} ${severity} ${key} ${detail}`.trim();
 }
@@ -63,5 +60,5 @@ export function mayBeOfRows(fault: Fault): boolean {
   return severityOf(fault) === "error" && (isRelated || key.startsWith("ZONE_STEERED"));
 }
 
-export const uncompiledText = (faults: readonly Fault[]): string =>
-  `the zone cannot be compiled: ${mainFault(faults)?.detail}`;
+export const uncompiledText = (found: readonly Fault[]): string =>
+  `the zone cannot be compiled: ${mainFault(found)?.detail}`;

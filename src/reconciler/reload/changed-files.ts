@@ -26,11 +26,11 @@ import { hasOwnFile, isSecondary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { type FileStamp, hasGrown, readFileStamp } from "../compile/stamps.ts";
 import type { Loop } from "../jobs/loop.ts";
-import type { Configuration } from "./configuration.ts";
-import { reloadAfterShortage } from "./configuration.ts";
+import { type Configuration, reloadAfterShortage } from "./configuration.ts";
 import type { Members } from "./folder-events.ts";
 import { findChangedMembers, hasLargeFolders } from "./large-folders.ts";
-import { AWAITED, createWatcher, type Watcher } from "./watch.ts";
+import { createWatcher, type Watcher } from "./watch.ts";
+import { AWAITED } from "./watch-state.ts";
 
 /** Jobs report what they have read one by one; the watcher gets it in batches. Milliseconds. */
 const GROUP_MS = 100;
@@ -39,6 +39,10 @@ const GROUP_MS = 100;
  * until the files that may be unused exceed this fraction of the number of zones.
  */
 const GONE_SHARE_MAX = 1 / 20;
+/** No operator has asked for the reloads of this file, so they may not remove most zones. */
+const UNASKED = false;
+/** The number of a revision ends within this many octets of the list of its files. */
+const REVISION_END_MAX = 12;
 
 export interface ChangedFiles {
   /** Checks all files now, also those that jobs have only just reported. */
@@ -96,7 +100,6 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
   let unwatchedFiles: FileStamp[] = [];
   /** How many watched files may be unused by now. */
   let maybeUnusedCount = 0;
-  // The configuration whose files are watched.
   let watchedConfiguration: LastGood | null = null;
 
   // Replaces the whole set of watched files, which also drops the unused ones.
@@ -208,16 +211,15 @@ function listFilesOfNextRevision(
   // This marker exists while the files of a revision are being written.
   if (existsSync(join(stateFolder, SHARED_INCOMPLETE))) return shared;
 
-  // The list of the written files begins with the number of their revision, within its first 12
-  // octets. `readRegular` returns a string if it fails, and then the number is 0.
+  const isAhead = readWrittenRevision(stateFolder) > loaded.revision;
+  return isAhead && !isRefused ? shared : [];
+}
+
+/** The number with which the list of a revision's files begins; 0 if that list cannot be read. */
+function readWrittenRevision(stateFolder: string): number {
   const list = readRegular(join(stateFolder, SHARED_LOADED));
-  const writtenRevision =
-    typeof list === "string"
-      ? 0
-      : Number.parseInt(String.fromCharCode(...list.subarray(0, 12)), 10);
-  // The files wait if a later revision is written, unless the last reading of the configuration was
-  // refused.
-  return writtenRevision > loaded.revision && !isRefused ? shared : [];
+  if (typeof list === "string") return 0;
+  return Number.parseInt(String.fromCharCode(...list.subarray(0, REVISION_END_MAX)), 10);
 }
 
 /**
@@ -257,7 +259,7 @@ function createBackgroundReload({ configuration }: ChangedFilesOptions) {
       while (isWanted && !isClosed) {
         isWanted = false;
         const members = await findChangedMembers(configuration().state.loaded);
-        if (!isClosed) configuration().reload(false, members);
+        if (!isClosed) configuration().reload(UNASKED, members);
       }
       isRunning = false;
     },
@@ -274,7 +276,7 @@ function createBackgroundReload({ configuration }: ChangedFilesOptions) {
 function retryTransient({ state, reload, refresh }: Configuration): void {
   const hasTransient = (faults: readonly Fault[]) =>
     faults.some(({ detail }) => isTransient(detail));
-  if (state.isRefused && hasTransient(state.faults)) reload(false);
+  if (state.isRefused && hasTransient(state.faults)) reload(UNASKED);
   else if (hasTransient(state.credentialFaults)) refresh();
 }
 
@@ -295,15 +297,14 @@ function handleChangedFiles(
   const hasChanged = (path: string): boolean => changed.has(path);
 
   const needsReload = hasChanged(resolve(options.configFile)) || folders.some(hasChanged);
-  // The `false` in both reloads means that no operator has asked for them.
   let isReloaded = false;
   if (needsReload && members === null && hasLargeFolders(state.loaded)) {
     // The changed members are unknown, and listing large folders here would block the thread.
     void backgroundReload.request();
   } else if (needsReload) {
-    isReloaded = reload(false, members);
+    isReloaded = reload(UNASKED, members);
     // A reload that was refused for a lack of memory is repeated once.
-    if (!isReloaded) void reloadAfterShortage({ state, reload }, false);
+    if (!isReloaded) void reloadAfterShortage({ state, reload }, UNASKED);
   }
 
   // Without a successful reload, the configuration in force still needs its renewed certificates.

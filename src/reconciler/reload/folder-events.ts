@@ -2,7 +2,7 @@
 /**
  * Collects from file system events which files ("members") were added to or removed from the
  * watched zone folders. So one new zone file does not make the server list ten thousand others.
- * watch.ts passes these names on when it reports a folder as changed.
+ * The watcher passes these names on when it reports a folder as changed.
  *
  * Events can be missing: the queue of the kernel has a limit, and other machines may write to a
  * network file system. So the names are trusted only under these rules.

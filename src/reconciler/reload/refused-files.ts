@@ -13,7 +13,7 @@ import { type Family, family } from "../../runtime/telemetry/metrics.ts";
 import { listCredentialFiles } from "../../state/config/credential-files.ts";
 import { listMapFiles } from "../../state/config/load.ts";
 import type { CoreView } from "../core/state.ts";
-import type { ConfigurationState } from "./configuration.ts";
+import type { ConfigurationState } from "./config-state.ts";
 
 /** The errors of each file, by path. The list is empty for a valid file. */
 export type RefusedFiles = ReadonlyMap<string, readonly string[]>;

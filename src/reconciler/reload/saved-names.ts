@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Lets last-good.ts save a configuration with very many steered names as the changes to an earlier one.
+ * Lets last-good-packer.ts save a configuration with very many steered names as the changes to an earlier one.
  *
  * Such a configuration is loaded as a whole after each edit (src/state/config/steer-cut.ts), so its
  * equal rows are new objects, and would all count as changed. A changed zone would also carry all

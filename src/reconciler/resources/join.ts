@@ -17,7 +17,9 @@ import { RowMap } from "../../steering/resource/overlay/row-map.ts";
 import { findValueInView } from "../../steering/resource/overlay/view.ts";
 import { canonicalText } from "../../steering/resource/written.ts";
 import { refuseFiles } from "./guards.ts";
-import { extractSteeredState, listAddressLosses, type Present } from "./prepare.ts";
+import { listAddressLosses } from "./harms.ts";
+import { extractSteeredState } from "./prepare.ts";
+import type { Present } from "./present.ts";
 
 type Cluster = Pick<Present, "merged" | "overrides" | "revision" | "context" | "core">;
 type Rows = readonly (readonly [string, Override])[];

@@ -14,40 +14,33 @@
  * are two lags: the failure of version 3 alone, and one without a reason since version 4.
  */
 
-import type { Merged } from "../../state/merge/steering/merge.ts";
 import { failureOfOneChange, type Lag, STEERING_WAIT_MS } from "../../state/store/progress.ts";
 import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
 import type { Row } from "../../state/store/transaction.ts";
-import { resourceKeyFromText } from "../../steering/resource/overlay/keys.ts";
-import type { Serving, ServingView } from "../core/serving.ts";
-import { faultText } from "../desired/unserved-text.ts";
-
-export const NOT_COMBINED = "the server has no usable configuration or store, see `azimuth status`";
+import type { ServingView } from "../core/serving.ts";
+import { judgeRows, listReasons, type MergedRows, type Verdict } from "./row-verdict.ts";
 
 /**
  * Beyond this many keys, steered names are tracked by their zone alone. That happens at a start,
  * which reads all rows.
  */
 const KEYS_MAX = 20_000;
+
 /** Matches the key of a steered name, `names <apex> <owner>`, and captures all but the owner. */
 const OWNER_IN_KEY = /^(names \S+ ).*/;
+
 /**
  * The most failures that get a lag of their own. A server's report of its lags goes to all servers,
  * and has room for 50 lags of all kinds.
  */
 const OWN_FAILURES_MAX = 20;
+
 /**
  * The most versions that are tracked for one key; older ones are merged. It is above
  * OWN_FAILURES_MAX, so if such a key fails, its failures share one lag, which covers the merged
  * versions too.
  */
 const VERSIONS_MAX = OWN_FAILURES_MAX + 1;
-
-/**
- * `suspended` has the rows that cannot be served, by key, and `early` the keys of rows that wait
- * for a later revision. Null if the rows cannot be combined with the files at all.
- */
-type MergedRows = Pick<Merged, "suspended" | "early"> | null;
 
 /** One transaction, by its version of the store, with the keys of its rows that have failed. */
 interface FailedChange {
@@ -217,80 +210,4 @@ function findFailedChanges(
   for (const [key, reason] of reasons) add(key, reason);
   if (reasonForAll !== null) for (const key of pendingVersions.keys()) add(key, reasonForAll);
   return failed;
-}
-
-/** Returns the reasons why the rows with these keys will not be served. */
-export function listFailures(
-  merged: MergedRows,
-  keys: ReadonlySet<string>,
-  serving: ServingView,
-): readonly string[] {
-  return listReasons(judgeRows(merged, keys, serving));
-}
-
-interface Verdict {
-  /** By key: why the row will not be served. */
-  readonly reasons: ReadonlyMap<string, string>;
-  /** Why no change of steering can be served. */
-  readonly reasonForAll: string | null;
-  /** Some of the rows are still on their way into the table. */
-  readonly isLate: boolean;
-}
-
-function listReasons({ reasons, reasonForAll }: Verdict): string[] {
-  return [...reasons.values(), ...(reasonForAll === null ? [] : [reasonForAll])];
-}
-
-/**
- * Finds out whether the rows with these keys are served, pending or failed. All rows depend on the
- * publication of the steering. A map or a steered name also has a state of its own.
- */
-function judgeRows(
-  merged: MergedRows,
-  rows: Pick<ReadonlySet<string>, "has"> & { keys(): Iterable<string> },
-  serving: ServingView,
-): Verdict {
-  const reasons = new Map<string, string>();
-  if (merged === null) return { reasons, reasonForAll: NOT_COMBINED, isLate: false };
-
-  const steering = serving.ofSteering();
-  let isLate = steering.kind === "pending" || merged.early.some((key) => rows.has(key));
-
-  for (const key of rows.keys()) {
-    const { kind, parent, id } = resourceKeyFromText(key);
-    let rowServing: Serving | null = null;
-    if (kind === "maps") rowServing = serving.ofMap(id);
-    if (kind === "names") rowServing = serving.ofSteeredName(parent, id, steering);
-
-    // `ofSteeredName` may return the state of the whole steering itself. That is reported only
-    // once, in `reasonForAll` and `isLate`.
-    if (rowServing === steering) rowServing = null;
-
-    isLate ||= rowServing?.kind === "pending";
-    const reason =
-      merged.suspended.get(key)?.reason ??
-      (kind === "maps"
-        ? readMapFailure(rowServing)
-        : readReason(rowServing, `the zone ${parent} has no data`));
-    if (reason !== null) reasons.set(key, reason);
-  }
-
-  const reasonForAll = readReason(steering, "a map could not be built, see `azimuth status`");
-  return { reasons, reasonForAll, isLate };
-}
-
-/**
- * Returns the fault of a failed map, or else null. The text names the file, because a map can have
- * several.
- */
-export function readMapFailure(serving: Serving | null): string | null {
-  return serving?.kind === "failed" ? faultText(serving.faults[0]!) : null;
-}
-
-/**
- * Returns the reason of a failure, or null if there is none. `defaultReason` is for a failure
- * without faults.
- */
-function readReason(serving: Serving | null, defaultReason: string): string | null {
-  return serving?.kind === "failed" ? (serving.faults[0]?.detail ?? defaultReason) : null;
 }

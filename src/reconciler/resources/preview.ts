@@ -23,7 +23,8 @@ import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import { extractWrittenRows } from "../../steering/resource/written.ts";
 import type { NextRevision, RevisionEffects } from "../service-host/service.ts";
-import { extractSteeredState, type Present } from "./prepare.ts";
+import { extractSteeredState } from "./prepare.ts";
+import type { Present } from "./present.ts";
 
 /**
  * Stands for the new revision. The next free number would not do: a withdrawn rollout may have had

@@ -31,7 +31,7 @@ import type { Host } from "../service-host/service.ts";
 import { SteeringLags } from "./lags.ts";
 import { readLastRows } from "./last-rows.ts";
 import { createOverlay } from "./overlay.ts";
-import type { Present } from "./prepare.ts";
+import type { Present } from "./present.ts";
 
 export interface Stored {
   /**

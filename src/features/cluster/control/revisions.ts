@@ -24,7 +24,7 @@ import type { CoreView, ZoneRecord } from "../../../reconciler/core/state.ts";
 import { findZoneLack } from "../../../reconciler/core/zone-lack.ts";
 import { explainMissingKeys, faultLine } from "../../../reconciler/desired/unserved-text.ts";
 import type { Loop } from "../../../reconciler/jobs/loop.ts";
-import type { ConfigurationState } from "../../../reconciler/reload/configuration.ts";
+import type { ConfigurationState } from "../../../reconciler/reload/config-state.ts";
 import type { CertificateWatch } from "../../../reconciler/reload/expiries.ts";
 import { healthRole } from "../../../runtime/failover/cluster-health.ts";
 import type { ClusterReport, RevisionLoaded } from "../../../runtime/threads/messages.ts";

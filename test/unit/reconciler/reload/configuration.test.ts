@@ -3,11 +3,9 @@ import assert from "node:assert/strict";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import {
-  listChangesNeedingRestart,
-  openConfiguration,
-} from "../../../../src/reconciler/reload/configuration.ts";
+import { openConfiguration } from "../../../../src/reconciler/reload/configuration.ts";
 import { readLastGood } from "../../../../src/reconciler/reload/last-good.ts";
+import { listChangesNeedingRestart } from "../../../../src/reconciler/reload/needs-restart.ts";
 import { createLog } from "../../../../src/runtime/telemetry/log.ts";
 import { createTransitionRing } from "../../../../src/runtime/telemetry/transitions.ts";
 import { loadConfig } from "../../../../src/state/config/load.ts";

@@ -8,16 +8,18 @@ import { deserialize, serialize } from "node:v8";
 import { defaultCountryFile } from "../../../../src/base/system/default-country.ts";
 import { findLastGood } from "../../../../src/reconciler/reload/find-last-good.ts";
 import {
-  createLastGoodWriter,
-  createPacker,
   LAST_BASE_NAME,
   LAST_GOOD_NAME,
   openLastGood,
-  packLastGood,
   readLastGood,
   readUnchangedConfiguration,
-  writeLastGood,
 } from "../../../../src/reconciler/reload/last-good.ts";
+import {
+  createLastGoodWriter,
+  createPacker,
+  packLastGood,
+  writeLastGood,
+} from "../../../../src/reconciler/reload/last-good-packer.ts";
 import { loadConfig } from "../../../../src/state/config/load.ts";
 import { changeState, findZoneByApex } from "../../../../src/steering/resource/changes.ts";
 import {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createPacker, openLastGood } from "../../../../src/reconciler/reload/last-good.ts";
+import { openLastGood } from "../../../../src/reconciler/reload/last-good.ts";
+import { createPacker } from "../../../../src/reconciler/reload/last-good-packer.ts";
 import { loadConfigText } from "../../../../src/state/config/load.ts";
 import { RELEASED_NAMES_MAX } from "../../../../src/steering/resource/steered-names.ts";
 import { CONFIG } from "../../../support/control.ts";

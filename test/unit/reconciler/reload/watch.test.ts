@@ -15,7 +15,8 @@ import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { readFileStamp } from "../../../../src/reconciler/compile/stamps.ts";
-import { AWAITED, createWatcher } from "../../../../src/reconciler/reload/watch.ts";
+import { createWatcher } from "../../../../src/reconciler/reload/watch.ts";
+import { AWAITED } from "../../../../src/reconciler/reload/watch-state.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 

@@ -4,12 +4,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { LARGE_FOLDER_FILES } from "../../../../src/reconciler/reload/large-folders.ts";
-import {
-  hadLargeFolders,
-  packLastGood,
-  readLastGood,
-  writeLastGood,
-} from "../../../../src/reconciler/reload/last-good.ts";
+import { hadLargeFolders, readLastGood } from "../../../../src/reconciler/reload/last-good.ts";
+import { packLastGood, writeLastGood } from "../../../../src/reconciler/reload/last-good-packer.ts";
 import { zonesToRuns } from "../../../../src/reconciler/reload/zone-runs.ts";
 import { loadConfig } from "../../../../src/state/config/load.ts";
 import { createFolder } from "../../../support/control.ts";

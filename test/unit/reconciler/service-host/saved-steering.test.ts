@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compileAll } from "../../../../src/reconciler/offline/compiled.ts";
-import { packLastGood, writeLastGood } from "../../../../src/reconciler/reload/last-good.ts";
+import { packLastGood, writeLastGood } from "../../../../src/reconciler/reload/last-good-packer.ts";
 import {
   findSteering,
   listCandidateStates,

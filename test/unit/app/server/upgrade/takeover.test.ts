@@ -2,7 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkTakeover } from "../../../../../src/app/server/upgrade/takeover.ts";
-import { packLastGood, writeLastGood } from "../../../../../src/reconciler/reload/last-good.ts";
+import {
+  packLastGood,
+  writeLastGood,
+} from "../../../../../src/reconciler/reload/last-good-packer.ts";
 import { loadConfig } from "../../../../../src/state/config/load.ts";
 import { createFolder } from "../../../../support/control.ts";
 

@@ -4,7 +4,8 @@
 import assert from "node:assert/strict";
 import { createCore } from "../../../../../src/reconciler/core/core.ts";
 import { createCombineContext } from "../../../../../src/reconciler/desired/stored-steering.ts";
-import { type Present, prepareChange } from "../../../../../src/reconciler/resources/prepare.ts";
+import { prepareChange } from "../../../../../src/reconciler/resources/prepare.ts";
+import type { Present } from "../../../../../src/reconciler/resources/present.ts";
 import type {
   ChangeOptions,
   ResourceChange,

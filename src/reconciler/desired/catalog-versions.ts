@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads new versions of catalogs from the table, and decides whether each replaces the last good
+ * list of members. The invariants and terms are those of catalogs.ts.
+ */
+
+import { sameOctets } from "../../base/common/octets.ts";
+import { estimateCatalog, estimateZones } from "../../base/system/budget/estimates.ts";
+import { explainShortage } from "../../base/system/budget/room.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import { serialNewer } from "../../dns/zone/serial.ts";
+import type { TableViews } from "../../serving/table/reader.ts";
+import type { ZoneHeader } from "../../serving/table/table-image.ts";
+import { readZoneRRsets, sourceZone } from "../../serving/table/zone-records.ts";
+import { type CatalogMember, readCatalog } from "../../serving/transfer/catalog.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
+import { countGuarded, describeMassRemoval } from "../core/removals.ts";
+import type { CatalogList } from "./catalog-file.ts";
+import { type CatalogState, findCatalogTemplates } from "./catalog-state.ts";
+
+/**
+ * Forgets removed catalogs, and reads those with a new version. Returns true if any member list has
+ * changed.
+ */
+export function readNewVersions(tracker: CatalogState, views: TableViews, root: number): boolean {
+  let isNew = false;
+  for (const apex of new Set([...tracker.lists.keys(), ...tracker.seen.keys()])) {
+    if (findCatalogTemplates(tracker.given, apex) !== null) continue;
+    tracker.seen.delete(apex);
+    isNew = tracker.lists.delete(apex) || isNew;
+  }
+
+  for (const apex of tracker.apexes) isNew = readCatalogIfNew(tracker, apex, views, root) || isNew;
+  return isNew;
+}
+
+/**
+ * Reads the catalog if the table has a new version of it. Returns true if its member list was
+ * replaced.
+ */
+function readCatalogIfNew(
+  tracker: CatalogState,
+  apex: string,
+  views: TableViews,
+  root: number,
+): boolean {
+  const { lists, seen, log } = tracker;
+  const name = nameFromText(apex)!;
+  const header = sourceZone(views, root, name);
+  // A catalog without data keeps its last good members (G1).
+  if (header === null) return false;
+
+  const { serial, shardDigests } = header;
+  const before = seen.get(apex);
+  const isSeen = before?.serial === serial && sameOctets(before.digests, shardDigests);
+  // An operator's confirmation is used up here. It holds only for the version that was held, and
+  // makes that version be read again.
+  const isConfirmed = tracker.confirmed.delete(apex) && isSeen;
+  if (isSeen && !isConfirmed) return false;
+
+  const version = { serial, digests: shardDigests.slice() };
+  const lastGood = lists.get(apex);
+  // After a start, a version that is older than the saved state is ignored (G4).
+  if (before === undefined && lastGood !== undefined && serialNewer(lastGood.serial, serial)) {
+    seen.set(apex, { ...version, broken: null });
+    return false;
+  }
+
+  const catalog = readWithinMemory(views, header, lastGood);
+  if ("broken" in catalog) {
+    seen.set(apex, { ...version, broken: catalog.broken, isHeld: "lacksMemory" in catalog });
+    const text = "catalog cannot be used; its members stay as they were";
+    log.warn({ zone: apex, serial, reason: catalog.broken }, text);
+    return false;
+  }
+
+  const droppedMembers = listDroppedMembers(tracker, apex, catalog.members);
+  const zoneCount =
+    droppedMembers.length === 0 ? 0 : countGuarded(tracker.given!) + tracker.memberships.length;
+  // Members are kept if their removal would take most zones and is not confirmed (G5).
+  const holdReason = isConfirmed
+    ? null
+    : describeMassRemoval(
+        droppedMembers.map(({ zone }) => zone),
+        zoneCount,
+      );
+
+  seen.set(apex, { ...version, broken: holdReason, isHeld: holdReason !== null });
+  lists.set(apex, {
+    serial,
+    members: [...catalog.members, ...(holdReason === null ? [] : droppedMembers)],
+  });
+  if (holdReason !== null) {
+    const fields = { zone: apex, serial, code: "CONFIG_ZONES_REMOVED", reason: holdReason };
+    log.warn(fields, "catalog would remove most zones; they stay in service");
+  }
+  return true;
+}
+
+/** A version whose new members do not fit counts as broken. It is held, so an operator's reload reads it again. */
+function readWithinMemory(
+  views: TableViews,
+  header: ZoneHeader,
+  lastGood: CatalogList | undefined,
+) {
+  const refuse = (shortage: string) => ({
+    broken: `to serve its members, ${shortage}`,
+    lacksMemory: true,
+  });
+  const readShortage = explainShortage(estimateCatalog(header.ownerCount));
+  if (readShortage !== null) return refuse(readShortage);
+
+  const catalog = readCatalog(header.apex.slice(), readZoneRRsets(views, header));
+  if ("broken" in catalog) return catalog;
+
+  const shortage = explainShortage(
+    estimateZones(catalog.members.length - (lastGood?.members.length ?? 0)),
+  );
+  return shortage === null ? catalog : refuse(shortage);
+}
+
+/** Members of a catalog that neither its new version, nor another catalog, nor the configuration has. */
+function listDroppedMembers(
+  { lists, owned, given }: CatalogState,
+  apex: string,
+  members: readonly CatalogMember[],
+): readonly CatalogMember[] {
+  const others = [...lists].flatMap(([catalog, list]) => (catalog === apex ? [] : list.members));
+  const listed = new Set([...members, ...others].map(({ zone }) => zone));
+  return (lists.get(apex)?.members ?? []).filter(
+    ({ zone }) => !listed.has(zone) && owned.has(zone) && !(given && findZoneByApex(given, zone)),
+  );
+}

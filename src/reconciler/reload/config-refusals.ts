@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Refuses a configuration that has no errors, but would remove most zones or exceed the resources
+ * of the server.
+ */
+
+import { type Fault, fault } from "../../base/common/faults.ts";
+import { estimateZones } from "../../base/system/budget/estimates.ts";
+import { explainShortage } from "../../base/system/budget/room.ts";
+import type { LastGood } from "../../runtime/threads/messages.ts";
+import { checkSignatureBudget, computeSignatureBudget } from "../../serving/sign/budget.ts";
+import { signingOf } from "../../state/config/node/section.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
+import { refuseRemoval } from "../core/removals.ts";
+import { explainSteeringShortage } from "../desired/steering-budget.ts";
+import { type ConfigurationOptions, findPlaces } from "./config-state.ts";
+
+/**
+ * Returns the fault for which a configuration without errors is refused, or null. The checks
+ * include what catalogs and the API add to it. In this order: it removes most zones unasked, its
+ * plans or its new zones do not fit into memory, or its steered answers need too many signatures.
+ */
+export function findRefusal(
+  { composer, data }: ConfigurationOptions,
+  desired: () => DesiredState,
+  next: LastGood,
+  asked: boolean,
+): Fault | null {
+  const [before, after] = [desired(), composer.extend(next.state)];
+  // The members of catalogs count too: removing a catalog removes them, and their saved data.
+  const removal = asked ? null : refuseRemoval(before, after, data.configFile);
+  const refusal =
+    removal ??
+    refuseSteeringGrowth(before, after, data.configFile) ??
+    refuseZoneGrowth(before, after, data.configFile);
+  // The check of the files has covered their own signature budget.
+  const hasOnlyFiles = after === next.state;
+  if (refusal !== null || hasOnlyFiles) return refusal;
+
+  const placeOf = findPlaces(next, data.configFile);
+  const [excess = null] = checkSignatureBudget(after, signingOf(next.node).variantsMax, placeOf);
+  if (excess === null) return null;
+
+  // A server that is over the budget already must accept a change that makes it no worse.
+  return computeSignatureBudget(after).signatures > computeSignatureBudget(before).signatures
+    ? excess
+    : null;
+}
+
+/** Returns a fault if the server lacks the memory for the plans of `after`. */
+export function refuseSteeringGrowth(
+  before: DesiredState,
+  after: DesiredState,
+  file: string,
+): Fault | null {
+  const shortage = explainSteeringShortage(before, after);
+  if (shortage === null) return null;
+  return fault("MEMORY_SHORT", { file, line: 0, column: 0 }, `to plan its policies, ${shortage}`);
+}
+
+/**
+ * Returns a fault if the server lacks the memory for the number of new zones. Each zone's records
+ * are estimated when it is built.
+ */
+function refuseZoneGrowth(before: DesiredState, after: DesiredState, file: string): Fault | null {
+  const shortage = explainShortage(estimateZones(after.zones.length - before.zones.length));
+  if (shortage === null) return null;
+  return fault("MEMORY_SHORT", { file, line: 0, column: 0 }, `to serve its new zones, ${shortage}`);
+}

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Serializes the last good configuration and writes it: whole, or after a small change as an edit
+ * of the last whole one. last-good.ts explains the files, and reads them.
+ */
+
+import { randomUUID } from "node:crypto";
+import { existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { serialize } from "node:v8";
+import type { LastGood, Packed } from "../../runtime/threads/messages.ts";
+import { encodeValueFile } from "../../state/files/value-file.ts";
+import { writePieces } from "../../state/files/write-file.ts";
+import { diffStates, type StateChanges } from "../../steering/resource/changes.ts";
+import { unpackZoneNames } from "../../steering/resource/steered-names.ts";
+import { hasLargeFolders } from "./large-folders.ts";
+import { LAST_BASE_NAME, LAST_GOOD_NAME } from "./last-good.ts";
+import {
+  FORMAT,
+  FORMAT_WITH_RUNS,
+  NO_VERDICT,
+  PACKED_FORMAT,
+  type Saved,
+  type SavedEdit,
+  WRITER,
+} from "./last-good-format.ts";
+import { getReaderId } from "./reader-id.ts";
+import { withEqualParts, withoutEqualNames } from "./saved-names.ts";
+import { zonesToRuns } from "./zone-runs.ts";
+
+/** With more changed zones and policies than this, the whole configuration is packed again. */
+const CHANGES_MAX = 256;
+
+/**
+ * Serializes a configuration, for the file and for the main thread, which keeps the octets without
+ * reading them.
+ */
+export function packLastGood(
+  configFile: string,
+  lastGood: LastGood,
+  id = randomUUID(),
+): Uint8Array {
+  const {
+    node,
+    state,
+    files,
+    folders,
+    digest,
+    nodes,
+    faults = [],
+    revision,
+    awaitsRevision,
+  } = lastGood;
+  // Steered names have a compact form that release 0.2.0 cannot read. If they can be converted to
+  // the plain form, the file gets the old FORMAT. With null they stay compact, in PACKED_FORMAT.
+  const plainZones = unpackZoneNames(state.zones);
+  const essentials = {
+    node,
+    state: plainZones === null ? state : { ...state, zones: plainZones },
+    files,
+    folders,
+    ...NO_VERDICT,
+    ...(nodes && { nodes }),
+  };
+
+  const saved: Saved = {
+    version: plainZones === null ? PACKED_FORMAT : FORMAT,
+    writer: WRITER,
+    configFile,
+    lastGood: {
+      ...essentials,
+      ...(revision && { revision }),
+      ...(awaitsRevision && { awaitsRevision }),
+    },
+    verdict: { digest, faults },
+    reader: getReaderId(),
+    id,
+  };
+
+  if (!hasLargeFolders(lastGood)) return serialize(saved);
+  const withoutZones = { ...saved.lastGood, state: { ...state, zones: [] } };
+  return serialize({
+    ...saved,
+    version: FORMAT_WITH_RUNS,
+    lastGood: withoutZones,
+    runs: zonesToRuns(state.zones),
+  });
+}
+
+/**
+ * Returns a function that serializes one configuration after another. If only a few rows have
+ * changed, it serializes just these as an edit. The base stays in shared memory, because copies of
+ * megabytes would cause a garbage collection.
+ */
+export function createPacker(configFile: string): (lastGood: LastGood) => Packed {
+  let lastWhole: { lastGood: LastGood; octets: Uint8Array; id: string } | null = null;
+  return (lastGood) => {
+    // A result has one piece, the whole configuration, or two: the edit and its base.
+    // `withEqualParts` reuses the base's objects for equal parts, so that they do not count as
+    // changed.
+    const changes =
+      lastWhole &&
+      findSmallChanges(lastWhole.lastGood, withEqualParts(lastWhole.lastGood, lastGood));
+    if (lastWhole === null || changes === null) {
+      const id = randomUUID();
+      const packed = packLastGood(configFile, lastGood, id);
+      lastWhole = { lastGood, id, octets: new Uint8Array(new SharedArrayBuffer(packed.length)) };
+      lastWhole.octets.set(packed);
+      return [lastWhole.octets];
+    }
+
+    const { digest, nodes, faults = [] } = lastGood;
+    const base = { writer: WRITER, baseSize: lastWhole.octets.length, baseId: lastWhole.id };
+    const edit: SavedEdit = { ...base, ...NO_VERDICT, changes, nodes, verdict: { digest, faults } };
+    return [serialize(edit), lastWhole.octets];
+  };
+}
+
+/** Returns the changes for an edit, or null if there are too many or other parts have changed. */
+function findSmallChanges(before: LastGood, after: LastGood): StateChanges | null {
+  const hasSameOtherParts = (["node", "files", "folders"] as const).every(
+    (key) => before[key] === after[key],
+  );
+  if (!hasSameOtherParts) return null;
+  const changes = diffStates(before.state, after.state);
+  if (changes === null) return null;
+
+  const lists = [changes.zones, changes.policies];
+  const count = lists.reduce((sum, { removed, put }) => sum + removed.length + put.length, 0);
+  if (count > CHANGES_MAX) return null;
+  // `withoutEqualNames` replaces unchanged steered names with references to the base. It returns
+  // null if the changes are still too large.
+  return withoutEqualNames(before.state, changes);
+}
+
+/** Throws if it cannot be written. */
+export function writeLastGood(folder: string, whole: Uint8Array): void {
+  writePieces(join(folder, LAST_GOOD_NAME), encodeValueFile(whole));
+  rmSync(join(folder, LAST_BASE_NAME), { force: true });
+}
+
+/**
+ * Returns a function that writes the pieces of a packer. It writes each base only once. The edit is
+ * in the main file, so if a file is lost there is no configuration, and never an older one. Throws
+ * like `writeLastGood`.
+ */
+export function createLastGoodWriter(folder: string): (pieces: Packed) => void {
+  const baseFile = join(folder, LAST_BASE_NAME);
+  let writtenBase: Uint8Array | null = null;
+  // `first` is the whole configuration if there is no `base`, and otherwise the edit.
+  return ([first, base]) => {
+    if (base === undefined) return writeLastGood(folder, first!);
+    if (base !== writtenBase || !existsSync(baseFile)) writePieces(baseFile, encodeValueFile(base));
+    writtenBase = base;
+    writePieces(join(folder, LAST_GOOD_NAME), encodeValueFile(first!));
+  };
+}

@@ -1,0 +1,227 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Compares the stamps of watched files with the known ones, and reports the files that have
+ * changed. The invariants and terms are those of watch.ts.
+ */
+
+import { lstatSync } from "node:fs";
+import { type FileStamp, readFileStamp } from "../compile/stamps.ts";
+import { CUT_MS, computeWaitMs } from "./half-written.ts";
+import { SLICE_FILES, sweepFileStamps } from "./sweep.ts";
+import { AWAITED, inodeOf, readKnown, type WatchState } from "./watch-state.ts";
+
+/** The values of `careful`: whether a check holds back files that may be half written. */
+const CAREFUL = true;
+
+const WITHOUT_WAITING = false;
+
+/**
+ * Checks all files without waiting for writers (W4). It counts as a request while its sweep runs.
+ */
+export async function checkOnRequest(state: WatchState): Promise<void> {
+  const done = checkAll(state, WITHOUT_WAITING);
+  if (done === null) return;
+  state.requests += 1;
+  await done;
+  state.requests -= 1;
+}
+
+/**
+ * Checks the files that events have named, and all files only if a name remains unexplained (W6). A
+ * temporary file is gone by now, and the file of a new zone is known after the first check. The
+ * slow poll (`isSlow`) always checks all.
+ */
+export function checkOnTimer(state: WatchState, isSlow: boolean): void {
+  if (state.touched !== null && !isSlow) {
+    const named = [...state.touched];
+    checkFiles(state, CAREFUL);
+    if (named.every((path) => state.files.has(path) || isGone(path))) return;
+  }
+  void checkAll(state, CAREFUL);
+}
+
+/**
+ * Checks the files that a requested check has skipped, once their stamps have arrived. There may be
+ * no second request (W7).
+ */
+export function checkLateStamps(state: WatchState, list: readonly FileStamp[]): void {
+  if (state.awaitingStamp.size === 0) return;
+  const late = list.filter(
+    ({ file, stamp }) => stamp !== AWAITED && state.awaitingStamp.delete(file),
+  );
+  const files = late.map(({ file }) => file);
+  if (files.length > 0) checkFiles(state, WITHOUT_WAITING, files);
+}
+
+/**
+ * Checks all files. Returns null if that is done at once, or else the promise of a sweep. Requests
+ * share a sweep that has not begun yet (W10).
+ */
+function checkAll(state: WatchState, careful: boolean): Promise<void> | null {
+  if (state.files.size <= SLICE_FILES) {
+    const startedAt = performance.now();
+    // Null marks the check as a full one, which also sorts out the unrelated files (W6).
+    if (careful) state.touched = null;
+    checkFiles(state, careful, null, [...state.files.keys()]);
+    state.wholeMs = performance.now() - startedAt;
+    return null;
+  }
+
+  if (state.nextSweep !== null) {
+    // The shared sweep is careful only if all its requests are.
+    state.nextSweep.careful &&= careful;
+    return state.sweeping;
+  }
+
+  const sweep = { careful };
+  state.nextSweep = sweep;
+  // The sweep covers the events so far, so names are collected anew from here on.
+  state.touched ??= new Set();
+  state.sweeping = state.sweeping.then(async () => {
+    state.nextSweep = null;
+    const { suspects, tookMs } = await sweepFileStamps(state.files, AWAITED);
+    state.wholeMs = tookMs;
+    if (state.isClosed) return;
+
+    // Events may have come during the sweep, for files that it had already passed. The files that
+    // they name are checked first. Then the suspects, whose stamps have differed, are checked as a
+    // full check. If the events were too many to name files (`isFlooded`), another sweep follows.
+    const isFlooded = state.touched === null;
+    if (!isFlooded) checkFiles(state, sweep.careful);
+    state.touched = null;
+    checkFiles(state, sweep.careful, null, new Set([...suspects, ...listCandidates(state)]));
+    if (isFlooded) void checkAll(state, CAREFUL);
+  });
+  return state.sweeping;
+}
+
+/**
+ * Compares stamps, and reports the changed files. With `careful`, files that may be half written
+ * are left for a later check. It examines `onlyFiles`, or else `givenFiles`, or else those of
+ * `listCandidates`. A call with `onlyFiles` is a side check, which leaves `state.touched` alone.
+ * Any other empties `state.touched`, and counts as a full check if that was null.
+ */
+function checkFiles(
+  state: WatchState,
+  careful: boolean,
+  onlyFiles: Iterable<string> | null = null,
+  givenFiles?: Iterable<string>,
+): void {
+  const { events, written } = state;
+  const now = performance.now();
+  const wanted = onlyFiles ?? givenFiles ?? listCandidates(state);
+  const named = state.touched;
+  const isFullCheck = onlyFiles === null && named === null;
+  if (onlyFiles === null) state.touched = new Set();
+
+  const check: FileCheck = {
+    careful,
+    now,
+    named,
+    changed: [],
+    waitMs: Number.POSITIVE_INFINITY,
+    skippedCount: 0,
+    // A side check does not examine the folders, so their changed members must be kept.
+    holdsFolder: onlyFiles !== null,
+  };
+  for (const file of wanted) checkFile(state, check, file);
+  const { changed, waitMs, holdsFolder } = check;
+
+  // A write is forgotten when no wait can depend on it any more, or when its file is reported.
+  for (const [path, writtenAt] of written) if (now - writtenAt >= CUT_MS) written.delete(path);
+  for (const file of changed) written.delete(file);
+  if (isFullCheck) noteUnrelatedWrites(state, check);
+
+  if (waitMs < Number.POSITIVE_INFINITY) state.timers.within(waitMs);
+  if (changed.length > 0) state.onChange(changed, events.take(holdsFolder));
+}
+
+/** One run of `checkFiles`, and what it has found so far. */
+interface FileCheck {
+  readonly careful: boolean;
+  readonly now: number;
+  /** The files that events have named; null if they are unknown. */
+  readonly named: ReadonlySet<string> | null;
+  readonly changed: string[];
+  /** The time until the first file that is held back may be complete. */
+  waitMs: number;
+  /** The number of files without an event whose job has not reported a stamp yet (W7). */
+  skippedCount: number;
+  /** Whether the changed members of folders are kept for a later report. */
+  holdsFolder: boolean;
+}
+
+/** Compares the stamp of one file, and records in `check` whether it is skipped, held back or changed. */
+function checkFile(state: WatchState, check: FileCheck, file: string): void {
+  const { events, files, pending, written } = state;
+  const { careful, now, named } = check;
+  const known = files.get(file);
+  if (known === undefined) return;
+  const isLeftToJob = known.stamp === AWAITED && !named?.has(file) && !written.has(file);
+  if (isLeftToJob) {
+    // Only a requested check needs a follow-up, because the slow poll repeats by itself.
+    if (!careful) state.awaitingStamp.add(file);
+    check.skippedCount += 1;
+    return;
+  }
+
+  const stamp = readFileStamp(file);
+  const isFolder = state.folderNames.has(file);
+  if (stamp === known.stamp && !(isFolder && isFolderDue(state, file, now))) {
+    pending.delete(file);
+    return;
+  }
+
+  const leftMs = careful ? computeWaitMs(state, file, known, stamp, now) : 0;
+  if (leftMs > 0) {
+    check.waitMs = Math.min(check.waitMs, leftMs);
+    check.holdsFolder ||= isFolder;
+    return;
+  }
+
+  // The members that events have named are trusted only in a careful check, and if the folder has
+  // the same inode. Otherwise any member counts as changed.
+  if (isFolder) events.changed(file, careful && inodeOf(stamp) === inodeOf(known.stamp), now);
+  pending.delete(file);
+  files.set(file, readKnown(file, stamp, isFolder));
+  check.changed.push(file);
+}
+
+/** If a full check finds nothing, the unwatched files that were written are unrelated (W6). */
+function noteUnrelatedWrites(
+  state: WatchState,
+  { changed, skippedCount, waitMs }: FileCheck,
+): void {
+  const mayHaveChanges =
+    changed.length + state.pending.size + skippedCount > 0 || Number.isFinite(waitMs);
+  if (!mayHaveChanges) for (const path of state.unwatchedWrites) state.unrelated.add(path);
+  state.unwatchedWrites.clear();
+}
+
+/**
+ * Whether a folder with an unchanged stamp must be reported anyway (W8). Either events have named
+ * members, or the full listing is due that follows a while after each report with names
+ * (`isRecheck`). A report causes a reload, so that listing waits while a watched file is being
+ * written.
+ */
+function isFolderDue({ events, files, written }: WatchState, folder: string, now: number): boolean {
+  if (events.isNamed(folder)) return true;
+  return events.isRecheck(folder, now) && ![...written.keys()].some((path) => files.has(path));
+}
+
+/**
+ * The files that a partial check examines: those that events have named, those that wait, and all
+ * folders (W6).
+ */
+function listCandidates(state: WatchState): Iterable<string> {
+  return new Set([
+    ...(state.touched ?? []),
+    ...state.pending.keys(),
+    ...state.written.keys(),
+    ...state.folderNames,
+  ]);
+}
+
+function isGone(path: string): boolean {
+  return lstatSync(path, { throwIfNoEntry: false }) === undefined;
+}

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Commits a prepared change of steering resources, waits until it is served, and raises the serials
+ * that secondaries need to get it.
+ */
+
+import { withHistory } from "../../state/store/history-rows.ts";
+import type { Unserved } from "../../state/store/progress.ts";
+import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
+import type { Row } from "../../state/store/transaction.ts";
+import { listReflattenedZones } from "../desired/wanted-transfers.ts";
+import type { Host } from "../service-host/service.ts";
+import type { Checked, Present } from "./present.ts";
+import { listFailures } from "./row-verdict.ts";
+import { type Changed, type PreparedChange, type Refused, refused } from "./types.ts";
+
+export type Prepare = () => PreparedChange | Refused;
+
+/**
+ * Commits a change and waits until it is served. The store calls `prepare` again after each
+ * conflict.
+ */
+export async function commitChange(
+  host: Host,
+  prepare: Prepare,
+  present: () => Present | null,
+): Promise<Changed | Refused> {
+  const { store, data } = host;
+  let lastPrepared: PreparedChange | undefined;
+  // If the change writes nothing, these are the stored rows that it repeats. The reply reports
+  // whether they are served.
+  let unchangedRows: readonly Row[] = [];
+
+  // An attempt has four possible results: a refusal, a transaction, `repeats` (nothing to write,
+  // but wait until these stored rows are served), or `declined: null` (nothing to write or to wait
+  // for).
+  const result = await store.commit<Refused | null>(() => {
+    const prepared = prepare();
+    if ("refusal" in prepared) return { declined: prepared };
+    lastPrepared = prepared;
+
+    const { reads, revision } = prepared;
+    const writes = withHistory(store.reader, `${data.node.name} steering`, prepared.writes);
+    const scope = STEERING_SCOPE;
+    if (writes.length > 0) {
+      unchangedRows = [];
+      return { transaction: { reads, writes, ...(revision !== undefined && { revision }) } };
+    }
+
+    unchangedRows = prepared.keys.flatMap((key) => store.reader.get({ scope, key }) ?? []);
+    // Nothing is written, and the caller waits for the newest of these rows instead. Writing them
+    // again would make them newer than an export that has them. Version 0 means that there is no
+    // such row.
+    const version = unchangedRows.reduce((latest, row) => Math.max(latest, row.version), 0);
+    return version === 0 ? { declined: null } : { repeats: { version, scopes: [scope] } };
+  });
+
+  if (result.kind === "unavailable") return refused(503, `The change failed: ${result.reason}.`);
+  if (result.kind === "declined" && result.value !== null) return result.value;
+
+  const { resources, warnings } = lastPrepared!;
+  // The servers that do not serve the change, by their own reports.
+  const reported = result.kind === "done" ? result.unserved : [];
+  const unserved =
+    unchangedRows.length > 0
+      ? listUnservedForRepeat(host, present(), unchangedRows, reported)
+      : reported;
+  return { resources, warnings, unserved };
+}
+
+/**
+ * For a change that only repeats stored `rows`: lists the servers that do not serve them. Servers
+ * report only their latest failure, which may belong to other rows. So this server checks the rows
+ * itself. If they fail here, this server alone is listed. Otherwise the result is `reported`,
+ * without the failures of other rows.
+ */
+function listUnservedForRepeat(
+  { data, loop }: Host,
+  current: Present | null,
+  rows: readonly Row[],
+  reported: readonly Unserved[],
+): readonly Unserved[] {
+  const listRowFailures = (keys: Iterable<string>): readonly string[] =>
+    listFailures(current?.merged ?? null, new Set(keys), loop.serving);
+
+  const [reason] = listRowFailures(rows.map(({ key }) => key));
+  if (reason !== undefined) return [{ name: data.node.name, reason, isAbsent: false }];
+  // Servers that are absent have reported no failure, so there is nothing to filter.
+  if (reported.every(({ isAbsent }) => isAbsent)) return reported;
+
+  // A server that only reports the failure of other rows does serve these, so it is left out.
+  const failuresOfOtherRows = new Set(listRowFailures(current!.overrides.rows.keys()));
+  return reported.filter((server) => !failuresOfOtherRows.has(server.reason));
+}
+
+/**
+ * Raises the serial of each zone whose secondaries get steered names as plain records, since they
+ * transfer only for a newer serial. It runs once all servers have the new steering, so that none
+ * sends the old records with the new serial.
+ */
+export async function raiseSerials(
+  { loop, transfer }: Host,
+  states: Checked["states"],
+  result: Changed,
+): Promise<Changed> {
+  const raise = async (apex: string): Promise<readonly string[]> => {
+    const serialAbove = loop.signing.sourceSerial(apex);
+    if (serialAbove === null) return [];
+    // An empty change of the zone, which only raises its serial above the served one.
+    const change = { serial: null, sets: [], records: [], by: "API", serialAbove };
+    // `isSaved` means that the change is stored, even if it is not served everywhere yet.
+    const { outcome, isSaved, reason } = await transfer.change(apex, change);
+    if (outcome === "done" || isSaved) return [];
+    return [
+      `the serial of ${apex} could not be raised, so secondaries get this change only with its next serial: ${reason}`,
+    ];
+  };
+  const warnings = await Promise.all(listReflattenedZones(...states).map(raise));
+  return { ...result, warnings: [...result.warnings, ...warnings.flat()] };
+}

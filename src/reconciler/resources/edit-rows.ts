@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds the rows that a request writes or deletes, from the values after its changes. edit.ts
+ * explains the terms.
+ */
+
+import {
+  isChange,
+  keyText,
+  type Override,
+  type ResourceKey,
+  resourceKeyFromText,
+  toWholeResourceKey,
+} from "../../steering/resource/overlay/keys.ts";
+import {
+  findValueInView,
+  omitPoolEndpoints,
+  readWrittenEndpoints,
+  type Values,
+  writtenName,
+} from "../../steering/resource/overlay/view.ts";
+import { decodeName } from "../../steering/resource/overlay/zone-names.ts";
+import { valueAt } from "../../steering/resource/place.ts";
+import { canonicalText, isMapping } from "../../steering/resource/written.ts";
+import { createOverride, type EditInput, findStoredRow } from "./edit-override.ts";
+import { listResourceKeys } from "./read.ts";
+import type { ResourceChange } from "./types.ts";
+
+export interface Edit {
+  /** By key; null deletes a row. */
+  readonly rows: ReadonlyMap<string, Override | null>;
+  /**
+   * The held resources that remain: copies that are served because a row needs a resource that the
+   * files have removed or changed.
+   */
+  readonly held: ReadonlyMap<string, unknown>;
+}
+
+/** Builds the rows of all changed resources from the finished draft. `requested` has the changes by key. */
+export function deriveRows(
+  input: EditInput,
+  draft: Values,
+  changes: readonly ResourceChange[],
+  requested: ReadonlyMap<string, ResourceChange>,
+): Edit {
+  const rows = new Map<string, Override | null>();
+  const held = new Map(input.held);
+  // A changed endpoint is handled with its whole pool, so each resource is visited once.
+  for (const resourceKeyText of new Set(
+    changes.map((change) => keyText(toWholeResourceKey(change))),
+  )) {
+    const key = resourceKeyFromText(resourceKeyText);
+    const poolValues = key.kind === "pools" ? listPoolValues(input, draft, key, requested) : null;
+    const values = poolValues ?? [[key, normalizeValue(input, draft, key)] as const];
+
+    for (const [rowKey, value] of values) {
+      const change = requested.get(keyText(rowKey));
+      // A reset returns to the value of the files, so it deletes the row. The reset of a pool
+      // covers its endpoints. A value of null is a deletion, which needs a row.
+      const isReset = (change ?? requested.get(resourceKeyText))?.reset === true;
+      const needsRow = !isReset && value !== undefined;
+      rows.set(keyText(rowKey), needsRow ? createOverride(input, rowKey, value, change) : null);
+    }
+
+    if (poolValues !== null) forgetDeletion(input, key, rows);
+    // A resource that the request changes is no longer served from a held copy.
+    held.delete(resourceKeyText);
+  }
+  return { rows, held };
+}
+
+/**
+ * Handles a change of a pool that the API once deleted and the files have added again. A row's
+ * `taken` lists its earlier changes that exported files have taken up, so that a rollback of the
+ * files can serve them again. The deletion is dropped from that list, so that no rollback repeats
+ * it. The rows of the pool's endpoints are treated alike. The altered rows are put into `rows`.
+ */
+function forgetDeletion(
+  input: EditInput,
+  pool: ResourceKey,
+  rows: Map<string, Override | null>,
+): void {
+  const dropDeletion = (key: ResourceKey): boolean => {
+    const row = rows.has(keyText(key)) ? rows.get(keyText(key)) : findStoredRow(input, key);
+    if (!row || !isRestoredByFiles(row)) return false;
+
+    rows.set(keyText(key), { ...row, taken: row.taken!.slice(0, -1) });
+    return true;
+  };
+
+  if (dropDeletion(pool))
+    for (const key of listResourceKeys(input, "endpoints", pool.id)) dropDeletion(key);
+}
+
+/** Whether the files in force have seen the deletion of the resource, and have it again. */
+function isRestoredByFiles(row: Override): boolean {
+  const lastTaken = row.taken?.at(-1);
+  const equalsFiles = row.value !== null && !isChange(row);
+  return equalsFiles && lastTaken?.value === null && !lastTaken.isAhead;
+}
+
+/**
+ * Returns the value to store: a steered name in the form that the files use, and a policy with its
+ * map filled in.
+ */
+function normalizeValue({ files }: EditInput, draft: Values, key: ResourceKey): unknown {
+  const value = findValueInView(draft, key);
+  if (key.kind === "names" && value !== null) return writtenName(decodeName(key, value)) ?? value;
+  if (key.kind !== "policies" || !isMapping(value) || "map" in value) return value;
+
+  // A policy that the files have without a map stays without one.
+  const written = findValueInView(files, key);
+  if (written !== null && valueAt(written, ["map"]) === undefined) return value;
+  // If there is only one map, it is written into the policy, which must stay valid when more maps
+  // are added.
+  const [soleMap] = [files, draft].flatMap(({ sections: { maps } }) =>
+    maps.size === 1 ? [...maps.keys()] : [],
+  );
+  return soleMap === undefined ? value : { map: soleMap, ...value };
+}
+
+/**
+ * Returns the values of those settings and endpoints of a pool whose row changes. A value of null
+ * is a deletion, and undefined means that no row is needed.
+ */
+function listPoolValues(
+  input: EditInput,
+  draft: Values,
+  key: ResourceKey,
+  requested: ReadonlyMap<string, ResourceChange>,
+): (readonly [ResourceKey, unknown])[] {
+  const [before, pool] = [findValueInView(input.view, key), findValueInView(draft, key)];
+  // If the pool is deleted, the endpoints that the staged revision gives it are deleted too.
+  const stagedPool =
+    pool === null && input.staged ? findValueInView(input.staged.files, key) : null;
+  // The ids of all endpoints that the pool has in any version: served or stored, after the change,
+  // in the files, or staged.
+  const ids = new Set([
+    ...listResourceKeys(input, "endpoints", key.id).map(({ id }) => id),
+    ...[pool, findValueInView(input.files, key), stagedPool].flatMap((version) => [
+      ...readWrittenEndpoints(version).keys(),
+    ]),
+  ]);
+  const endpoints = [...ids].map((id) => ({ kind: "endpoints", parent: key.id, id }) as const);
+
+  if (pool === null) {
+    // An endpoint gets a deletion row if the files in force or the staged ones have it, or if an
+    // export once took it up. Without that row, older files could bring it back after the pool is
+    // added again. Other endpoints need no row.
+    const wasEverInFiles = (endpoint: ResourceKey): boolean =>
+      findValueInView(input.files, endpoint) !== null ||
+      readWrittenEndpoints(stagedPool).has(endpoint.id) ||
+      findStoredRow(input, endpoint)?.taken !== undefined;
+    const rows = endpoints.map(
+      (endpoint) => [endpoint, wasEverInFiles(endpoint) ? null : undefined] as const,
+    );
+    return [[key, null], ...rows];
+  }
+
+  // All rows are written if the pool is new, is served only as a held copy, or is reset.
+  const rewritesAllRows =
+    before === null || input.held.has(keyText(key)) || requested.get(keyText(key))?.reset;
+  // The first entry is for the settings of the pool, without its endpoints.
+  const rows = [
+    { key, old: omitPoolEndpoints(before), value: omitPoolEndpoints(pool) },
+    ...endpoints.map((endpoint) => ({
+      key: endpoint,
+      old: findValueInView(input.view, endpoint),
+      value: findValueInView(draft, endpoint),
+    })),
+  ];
+  return rows
+    .filter(({ key: rowKey, old, value }) => {
+      const isChanged = old !== value && canonicalText(old) !== canonicalText(value);
+      return rewritesAllRows || isChanged || requested.has(keyText(rowKey));
+    })
+    .map((row) => [row.key, row.value]);
+}
