@@ -49,6 +49,7 @@ import {
 } from "../../src/reconciler/reload/configuration.ts";
 import { createKeyring } from "../../src/reconciler/reload/keyring.ts";
 import { createReloads } from "../../src/reconciler/reload/reloads.ts";
+import { createServices } from "../../src/reconciler/service-host/create-services.ts";
 import { createExplainer, type Explainer } from "../../src/reconciler/service-host/explainer.ts";
 import {
   createNodeSettings,
@@ -61,13 +62,12 @@ import {
   type RulesKeeper,
   readSavedSteeringRules,
 } from "../../src/reconciler/service-host/saved-steering.ts";
-import {
-  createServices,
-  type Host,
-  type ServiceDefinition,
-  type Services,
-  type Sources,
-  type Thread,
+import type {
+  Host,
+  ServiceDefinition,
+  Services,
+  Sources,
+  Thread,
 } from "../../src/reconciler/service-host/service.ts";
 import { reloadAll } from "../../src/reconciler/service-host/settled.ts";
 import { createTransferHandlers } from "../../src/reconciler/service-host/transfer-reports.ts";

@@ -37,11 +37,11 @@ import {
   warnOfStrandedAliases,
 } from "../../reconciler/review/aliases.ts";
 import { namesAtRoot } from "../../reconciler/review/served-names.ts";
+import { warnOfIneffectiveSettings } from "../../reconciler/review/zone-settings.ts";
 import { createZoneTree } from "../../reconciler/review/zone-tree.ts";
 import {
   listZonesWithUnknownRecords,
   reviewZones,
-  warnOfIneffectiveSettings,
   warnOfRemovedCatalogs,
 } from "../../reconciler/review/zones.ts";
 import { createMemory } from "../../runtime/dataplane/memory.ts";

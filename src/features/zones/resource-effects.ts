@@ -20,11 +20,11 @@ import { listSteeredTypesAt } from "../../reconciler/review/addresses.ts";
 import { createHiddenNames } from "../../reconciler/review/hidden-names.ts";
 import { NEEDS_FORCE } from "../../reconciler/review/records.ts";
 import { readServedNames } from "../../reconciler/review/served-names.ts";
+import { warnOfIneffectiveSettings } from "../../reconciler/review/zone-settings.ts";
 import {
   describeHiddenNames,
   reviewZones,
   warnOfBrokenTrust,
-  warnOfIneffectiveSettings,
   warnOfRemovedCatalogs,
 } from "../../reconciler/review/zones.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";

@@ -21,10 +21,11 @@ import { listSteeredTypesAt } from "../review/addresses.ts";
 import { createAliasEffects } from "../review/aliases.ts";
 import { createChildZoneView } from "../review/children.ts";
 import { createHiddenNames } from "../review/hidden-names.ts";
+import { type NameTypes, readTypesInTable } from "../review/name-types.ts";
 import { findChainEnd, type RecordsAt, withZone, type Zones } from "../review/pointers.ts";
 import { isDelegated, isPointer, type RecordHarms } from "../review/records.ts";
 import { withReplacedSteering, zonesInTable } from "../review/served-names.ts";
-import { type NameTypes, readTypesInTable, reviewVersion } from "../review/versions.ts";
+import { reviewVersion } from "../review/versions.ts";
 import { readChangedZone } from "./unbuilt-zone.ts";
 import type { ZoneJob } from "./zone-job.ts";
 

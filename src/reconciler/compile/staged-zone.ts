@@ -8,7 +8,7 @@ import { ownerName, typesAt } from "../../dns/zone/owner-index.ts";
 import { refusesZone } from "../../dns/zone/strict.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
 import { isSignedFile } from "../../state/merge/records/judge.ts";
-import { readTypesInTable } from "../review/versions.ts";
+import { readTypesInTable } from "../review/name-types.ts";
 import type { ServedTable } from "./next-zone.ts";
 import { readChangedZone } from "./unbuilt-zone.ts";
 import type { ZoneJob } from "./zone-job.ts";

@@ -25,7 +25,7 @@ export interface ReceiversInput {
   /** The load of sites to which no client is steered. */
   readonly background: ReadonlyMap<PoolAtPopKey, number>;
   /** Rounds a rate for the report. It returns null if no queries were counted at all. */
-  readonly shown: (rate: number) => number | null;
+  readonly formatRate: (rate: number) => number | null;
 }
 
 const NO_CLIENTS: Readonly<Amount> = { rate: 0, weight: 0, load: 0 };
@@ -83,14 +83,14 @@ const differs = (a: number, b: number): boolean => Math.abs(a - b) > CHANGE_MIN 
  */
 function selectTopRows<T extends { readonly before: ReceiverState; readonly after: ReceiverState }>(
   rows: readonly T[],
-  { shown }: ReceiversInput,
+  { formatRate }: ReceiversInput,
 ) {
   // 1 if the change leaves the receiver at or above its capacity and fuller than before, else 0.
   const rankOverflow = ({ before, after }: T): number =>
     Number((after.fullRatio ?? 0) >= 1 && after.fullRatio! > (before.fullRatio ?? 0));
   const measureChange = ({ before, after }: T): number => Math.abs(after.weight - before.weight);
   const formatState = ({ rate, fullRatio }: ReceiverState) => ({
-    queriesPerSecond: shown(rate),
+    queriesPerSecond: formatRate(rate),
     fullRatio,
   });
 
@@ -130,7 +130,6 @@ function sumReceived({ outlets }: Scene) {
 function createReceiverView({ job, scenes, background }: ReceiversInput, side: 0 | 1) {
   const { endpoints: endpointIndex, balance } = scenes[side].planned;
   const { bySite, byEndpoint } = sumReceived(scenes[side]);
-  // By site: the relative load that a client causes there.
   const costs = computeSiteCosts(job);
 
   // By endpoint id (`pool/endpoint`): the present load report, or else the last one.

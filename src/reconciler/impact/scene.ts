@@ -23,7 +23,8 @@ import type { LearnedBalance } from "../../steering/rules/learned.ts";
 import type { PolicyStructure } from "../../steering/rules/lines.ts";
 import { isScored } from "../../steering/rules/preferences.ts";
 import type { RegionPlan } from "../../steering/rules/region-plan.ts";
-import type { ImpactJob, Version } from "./job.ts";
+import type { Version } from "./change.ts";
+import type { ImpactJob } from "./job.ts";
 import { createSpreads, NOWHERE, type Outlet, type Spread } from "./spread.ts";
 
 /** Where the clients of one region go, and how well they are served. */
@@ -47,6 +48,10 @@ export interface Scene extends PlanSet {
   /** The outlets of all outcomes that were listed so far. */
   readonly outlets: ReadonlyMap<string, Outlet>;
 }
+
+/** Without a clock, gradual drains count as complete. */
+const NO_CLOCK = null;
+const PLANNED_AT = 0;
 
 /**
  * Plans one version in a scratch core. `learned` has the estimated load of each region. The plans
@@ -78,18 +83,10 @@ export function planScene(
   const settled = endpoints.endpoints.map(({ id }) =>
     settleVerdict(judged.get(id) ?? VERDICT_UNPROBED),
   );
-  // Applies the forced states and drains. The null is the clock: without one, gradual drains count
-  // as complete.
-  const withForced = overlayForced(
-    endpoints,
-    settled,
-    buildForcedTable(state, forced, job.drains),
-    null,
-  );
-  // Newcomers are endpoints that were added and have never been up.
+  const forcedTable = buildForcedTable(state, forced, job.drains);
+  const withForced = overlayForced(endpoints, settled, forcedTable, NO_CLOCK);
   const verdicts = markNewcomers(endpoints, new Set(job.newcomers), withForced);
-  // The 0 is the time of planning.
-  return createScene(planAll(core, 0, { ...core, desired: state, endpoints, verdicts }));
+  return createScene(planAll(core, PLANNED_AT, { ...core, desired: state, endpoints, verdicts }));
 }
 
 function createScene({ policies, planned }: PlanSet): Scene {
@@ -134,10 +131,8 @@ function createScene({ policies, planned }: PlanSet): Scene {
       if (plansInForce[region] !== plan)
         return createOutcome(structure, plansInForce[region]!, plan);
 
-      const cache =
-        plan.branches === undefined && plan.state !== planStates.ALL_DOWN
-          ? sharedOutcomes
-          : policyOutcomes;
+      const isShareable = plan.branches === undefined && plan.state !== planStates.ALL_DOWN;
+      const cache = isShareable ? sharedOutcomes : policyOutcomes;
       return cache.get(plan) ?? cache.set(plan, createOutcome(structure, plan, plan)).get(plan)!;
     });
   };

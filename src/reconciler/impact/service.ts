@@ -11,8 +11,9 @@ import type { ServiceKey } from "../../runtime/http/view.ts";
 import type { Coverage, Scope, Survey, SurveyQuestion } from "../../state/documents/survey.ts";
 import { createTrafficReader, type Traffic } from "../../steering/planning/traffic.ts";
 import type { Host, Service } from "../service-host/service.ts";
+import type { Change } from "./change.ts";
 import { ratesFromSurveySums, ratesToSurveySums } from "./cluster-traffic.ts";
-import type { Change, Predicted } from "./job.ts";
+import type { Predicted } from "./job.ts";
 
 export interface ImpactService extends Service {
   /**

@@ -15,7 +15,8 @@ import { listZonesToResend } from "../desired/wanted-transfers.ts";
 import type { Loop } from "../jobs/loop.ts";
 import { findLostAliasTargets, listOwnersToLookUp, reviewAddresses } from "../review/addresses.ts";
 import { readServedNames, type ServedNames } from "../review/served-names.ts";
-import { refusesTransfers, warnOfStaleSecondaries } from "../review/zones.ts";
+import { refusesTransfers } from "../review/zone-settings.ts";
+import { warnOfStaleSecondaries } from "../review/zones.ts";
 import { type AliasSources, reviewAliases } from "./aliases.ts";
 
 export interface ConfigEdit {
@@ -50,15 +51,15 @@ export function prepareAddressReview(
   { before, after, changes }: ConfigEdit,
   former: ReturnType<typeof readFormerNames>,
 ): () => string[] {
-  // The ALIAS targets that lose their zone or their steering. `lost.effects` later leaves out those
-  // that have got ordinary records instead.
-  const lost = findLostAliasTargets(before, changes, () => host.services.aliasTargets().keys());
+  const lostTargets = findLostAliasTargets(before, changes, () =>
+    host.services.aliasTargets().keys(),
+  );
   return () => {
     const { recordTypes, endOf } = readServedNames(host.memory);
     const present = { state: after, recordTypes, endOf };
     return [
       ...reviewAddresses(former, present, readPresentHealth(loop().core), Date.now()),
-      ...reviewAliases(host, lost.effects(recordTypes)),
+      ...reviewAliases(host, lostTargets.effects(recordTypes)),
     ];
   };
 }
@@ -90,7 +91,6 @@ export class ResteeredZones {
   /** Notes an edit, before it is served. */
   add({ before, after }: Pick<ConfigEdit, "before" | "after">): void {
     const unraised = new Set(this.#pruneAndListUnraised());
-    // These are the zones whose flattened records differ between the two states.
     for (const apex of listZonesToResend(before, after)) {
       this.#unreported.add(apex);
       // After several edits without a new serial, the secondaries still have the oldest state.
@@ -100,14 +100,16 @@ export class ResteeredZones {
         state: before,
       });
     }
+    this.#forgetUndone(unraised, after);
+  }
 
-    // If an edit is undone, the secondaries have the right records again, and the zone is
-    // forgotten. Zones are grouped by the state that their secondaries have, so that each state is
-    // compared with the new one only once.
-    for (const [state, apexes] of Map.groupBy(
+  /** Forgets the zones whose secondaries have the right records again, because edits were undone. */
+  #forgetUndone(unraised: ReadonlySet<string>, after: DesiredState): void {
+    const bySecondaryState = Map.groupBy(
       unraised,
       (apex) => this.#secondaryVersions.get(apex)!.state,
-    )) {
+    );
+    for (const [state, apexes] of bySecondaryState) {
       const different = new Set(listZonesToResend(state, after));
       for (const apex of apexes) if (!different.has(apex)) this.#secondaryVersions.delete(apex);
     }

@@ -35,9 +35,11 @@ import type { EditedZone } from "../jobs/parts.ts";
 import { warnOfForcedStates } from "../review/changed-endpoints.ts";
 import { createChildZoneView } from "../review/children.ts";
 import { isNoLongerHidden } from "../review/hidden-names.ts";
+import { readTypesInTable } from "../review/name-types.ts";
 import { readServedNames } from "../review/served-names.ts";
-import { readTypesInTable, reviewAddedZones, reviewBuilt } from "../review/versions.ts";
-import { reviewZones, warnOfIneffectiveSettings } from "../review/zones.ts";
+import { reviewAddedZones, reviewBuilt } from "../review/versions.ts";
+import { warnOfIneffectiveSettings } from "../review/zone-settings.ts";
+import { reviewZones } from "../review/zones.ts";
 import { readStateBeforeStart, type StartHost } from "./before-start.ts";
 import {
   type ConfigEdit,
@@ -173,7 +175,6 @@ class EditReviewer {
       // too slow.
       if (before === null) return;
 
-      // Warns if the files are an export that lacks later changes through the API.
       if (isOwnFiles)
         this.report.addHarms(
           checkStaleExport(this.#reader(), previous?.state ?? before, loaded.state),
@@ -181,11 +182,11 @@ class EditReviewer {
       const changes = diffZones(before, state);
       if (isOwnFiles) this.#signing.configured(before, state, changes);
 
-      // The review ends here if nothing has changed. The digest of the text does not show that
-      // alone, because a zone folder can bring other zones.
+      // The digest alone does not show a change, because a zone folder can bring other zones.
       const hasSameZones =
         changes.removed.length === 0 && before.zones.length === state.zones.length;
-      if (previous?.digest === loaded.digest && hasSameZones) return;
+      const isUnchanged = previous?.digest === loaded.digest && hasSameZones;
+      if (isUnchanged) return;
 
       // The review of an earlier edit ends here, before this one changes the table.
       this.#finishAddresses();
@@ -245,15 +246,17 @@ class EditReviewer {
         this.#newZones.push(apex);
         this.#aliases.noteNewZone(apex);
       }
-
-      // The files may override settings that a zone has got from the API. If the store still has to
-      // be rewritten for that (`unsettled`), they are logged then, so here they are only added to
-      // the report. Otherwise they are harms if the files take over a zone of the API.
-      if (this.#storedZones.unsettled.has(apex))
-        for (const line of this.#storedZones.overriddenOf(apex)) report.addLine(line);
-      else if (!isFromApi && formerZone?.isFromApi)
-        report.addHarms(this.#storedZones.overriddenOf(apex));
+      this.#reportOverridden(apex, !isFromApi && formerZone?.isFromApi === true);
     }
+  }
+
+  /** Reports the settings that a zone has got from the API, and that the files override. */
+  #reportOverridden(apex: string, isTakenOverByFiles: boolean): void {
+    // The rewrite of the store logs them, so they must not be logged here as harms.
+    const awaitsRewrite = this.#storedZones.unsettled.has(apex);
+    if (awaitsRewrite)
+      for (const line of this.#storedZones.overriddenOf(apex)) this.report.addLine(line);
+    else if (isTakenOverByFiles) this.report.addHarms(this.#storedZones.overriddenOf(apex));
   }
 
   /**
@@ -261,8 +264,8 @@ class EditReviewer {
    * and its result joins the report later.
    */
   reviewZoneFile({ before: { views, header, policies }, built, faults }: EditedZone): void {
-    // In a cluster, only the first revision is reviewed here.
-    if (this.#hasRevision() && !this.#isJoining) return;
+    const isLaterRevision = this.#hasRevision() && !this.#isJoining;
+    if (isLaterRevision) return;
 
     const next = unpackZone(built);
     const apex = nameToText(next.apex);
@@ -275,11 +278,9 @@ class EditReviewer {
     const children = createChildZoneView(views, getRoot, next.apex, digest);
     this.#snapshot ??= takeSnapshot(this.#loop(), this.#loop().core.desired);
     const { state: before, zones: served } = this.#snapshot;
-    // What the review needs from around the zone: its present records, its child zones, and the
-    // other zones as they were before the edits.
     const neighbours = { inTable: listTypesInTable, children, isZone: this.#isZone, served };
     const work = finishInSlices(reviewBuilt(views, header, policies, next, neighbours));
-    const reviewed = work.catch((error) => void this.report.logFailure(error));
+    const harmsUnlessFailed = work.catch((error) => void this.report.logFailure(error));
 
     // The results are reported in the order of the edits, because an edit may repair the harms of
     // earlier ones.
@@ -290,8 +291,7 @@ class EditReviewer {
       if (faultsToCompare !== null)
         this.report.addNewWarnings(faultsToCompare.before, faultsToCompare.after, apex);
 
-      const recordHarms = await reviewed;
-      // Undefined means that the review has failed.
+      const recordHarms = await harmsUnlessFailed;
       if (recordHarms === undefined) return;
       this.report.addHarms(recordHarms.harms, apex);
       this.#aliases.addChanges(apex, before, recordHarms);
@@ -325,7 +325,6 @@ class EditReviewer {
     this.#finishSteering();
 
     const lines = [
-      /** A warning that a new zone hides names is dropped if that zone is gone again. */
       ...this.report.listLines().filter((line) => !isNoLongerHidden(line, this.#isZone)),
       ...this.resteered.listHarms(),
     ];
@@ -349,9 +348,8 @@ class EditReviewer {
     this.#isJoining = false;
   }
 
+  /** Reports the new DNSSEC warnings of the edited zones. No other code finds them, so it logs them. */
   #finishSigning(): void {
-    // Reports the new DNSSEC warnings of the edited zones. No other code finds them, so they are
-    // logged here.
     const finished = this.#signing.take().then(
       ({ before, after }) =>
         logFaults(this.#host.log, "signing", this.report.addNewWarnings(before, after)),

@@ -6,7 +6,6 @@
  * these losses.
  */
 
-import { join } from "node:path";
 import { firstLines } from "../../base/common/list-text.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { remembered } from "../../base/common/remembered.ts";
@@ -14,36 +13,25 @@ import { Type } from "../../dns/protocol/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { isSteeredAway } from "../../dns/zone/exclusion.ts";
 import type { RRset } from "../../dns/zone/records.ts";
-import { createRevisionBounds } from "../../state/config/bounds.ts";
 import type { ChangeResult } from "../../state/documents/documents.ts";
-import { STAGED_FOLDER } from "../../state/revision/revision.ts";
-import type { StoreReader } from "../../state/store/reader.ts";
-import { nameOfKey, RRSET_KEYS, zoneScope } from "../../state/store/zone-rows.ts";
 import { findEnclosingZone, findZoneByApex, parentOf } from "../../steering/resource/changes.ts";
-import { hasOwnFile, isPrimary } from "../../steering/resource/roles.ts";
+import { isPrimary } from "../../steering/resource/roles.ts";
 import { lostToRolloutText } from "../../steering/resource/staged.ts";
-import { listOwnersBelow, sameNames } from "../../steering/resource/steered-names.ts";
+import { listOwnersBelow } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import type { StagedZone } from "../compile/staged-zone.ts";
-import type { StoredZones } from "../desired/stored-zones.ts";
-import { digestOfStaged } from "../jobs/served-rows.ts";
-import type { Configuration } from "../reload/configuration.ts";
 import { listSteeredTypesAt } from "../review/addresses.ts";
 import { givesAddress, isAnswer } from "../review/records.ts";
 import { readServedNames, type ServedNames } from "../review/served-names.ts";
-import { type ReviewHost, reviewInThread } from "./thread.ts";
-
-interface Host extends ReviewHost {
-  readonly configuration: Configuration;
-  readonly store: { readonly reader: StoreReader };
-  readonly storedZones: StoredZones;
-}
+import {
+  compareWithStaged,
+  type NamedType,
+  type Rollout,
+  type RolloutHost,
+} from "./staged-comparison.ts";
 
 /** A record type that a change sets, steers or deletes at a name. */
-export interface ChangedType {
-  /** Absolute, in lower case. */
-  readonly owner: string;
-  readonly type: number;
+export interface ChangedType extends NamedType {
   readonly change: "set" | "steer" | "delete";
 }
 
@@ -75,33 +63,11 @@ export interface RolloutReview {
   hiddenBy(apex: string): Promise<Hidden | string>;
 }
 
-interface Rollout {
-  /** The state that the revision's files describe. */
-  readonly files: DesiredState;
-  /** `files`, plus the steering changes made through the API. */
-  steering: DesiredState;
-  /**
-   * Returns the zone as it will be with these files, or undefined if they remove it. The result is
-   * wrapped so that undefined is cached too.
-   */
-  readonly findStaged: (zone: Zone) => { readonly zone: Zone | undefined };
-  /**
-   * By apex: the last result of `compareWithStaged`, and the version of the store up to which it
-   * holds.
-   */
-  readonly compared: Map<string, { readonly result: Promise<StagedZone>; version: number }>;
-}
-
 const LINES_MAX = 10;
-/** After this many changed rows, a zone is compared again whatever they are. */
-const CHANGED_ROWS_MAX = 1000;
-/** The record types that decide whether other names and types are valid. */
-const STRUCTURAL_TYPES: readonly number[] = [Type.NS, Type.DS, Type.DNAME, Type.ALIAS];
-
 const describeFailure = (error: unknown): string =>
   `the change could not be compared with the revision that is being rolled out: ${reasonOf(error)}`;
 
-export function createRolloutReview(host: () => Host): RolloutReview {
+export function createRolloutReview(host: () => RolloutHost): RolloutReview {
   let rollout: Rollout | null = null;
   const findStaged = ({ apex }: Zone) => ({ zone: host().storedZones.stagedZone(apex) });
 
@@ -136,37 +102,39 @@ export function createRolloutReview(host: () => Host): RolloutReview {
  * Returns the RRsets and steered names that the revision adds to the zone above `apex`, and that a
  * new zone at `apex` would hide. Returns null if there are none.
  */
-async function findHiddenNames(host: Host, rollout: Rollout, apex: string): Promise<Hidden> {
+async function findHiddenNames(host: RolloutHost, rollout: Rollout, apex: string): Promise<Hidden> {
   const { desired } = host.loop.core;
   const stagedParent = findEnclosingZone(rollout.steering, apex);
-  // The revision has no zone above the new one, or has a zone at this very apex.
   if (!stagedParent || stagedParent.apex === apex) return null;
-  // The parent is not in the revision's files, so they add nothing to it.
-  if (!findZoneByApex(rollout.files, stagedParent.apex)) return null;
+  const isParentInFiles = findZoneByApex(rollout.files, stagedParent.apex) !== undefined;
+  if (!isParentInFiles) return null;
 
   // If a zone of the API lies between the parent and the new zone, it hides the names already.
   const parentInForce = findZoneByApex(desired, stagedParent.apex);
   const nearest = findEnclosingZone(desired, apex);
   if (nearest?.isFromApi && nearest.apex.length > stagedParent.apex.length) return null;
 
-  // So does a delegation between them or at `apex`, whether it is served or added. `added` has, by
-  // owner, the types that the staged file adds.
-  const { added } = await compareWithStaged(host, rollout, [parentInForce, stagedParent], []);
+  // So does a delegation between them or at `apex`, whether it is served or added.
+  const { added: addedTypes } = await compareWithStaged(
+    host,
+    rollout,
+    [parentInForce, stagedParent],
+    [],
+  );
   const { recordTypes } = readServedNames(host.memory);
   for (let name = apex; name !== stagedParent.apex; name = parentOf(name)) {
-    const types = [...(added.get(name) ?? []), ...(recordTypes(name) ?? [])];
+    const types = [...(addedTypes.get(name) ?? []), ...(recordTypes(name) ?? [])];
     if (types.includes(Type.NS)) return null;
   }
 
   const isInNewZone = (name: string): boolean => name === apex || name.endsWith(`.${apex}`);
-  // The names in the new zone that the revision steers and that are not steered now, with their
-  // types.
   const newlySteered = [apex, ...listOwnersBelow(stagedParent.steered, apex)]
     .filter((owner) => listSteeredTypesAt(parentInForce, owner).length === 0)
     .map((owner) => [owner, listSteeredTypesAt(stagedParent, owner)] as const);
-  const sets = [...added.entries().filter(([name]) => isInNewZone(name)), ...newlySteered].flatMap(
-    ([name, types]) => types.map((type) => ({ owner: nameFromText(name)!, type })),
-  );
+  const sets = [
+    ...addedTypes.entries().filter(([name]) => isInNewZone(name)),
+    ...newlySteered,
+  ].flatMap(([name, types]) => types.map((type) => ({ owner: nameFromText(name)!, type })));
   return sets.length === 0 ? null : { parent: stagedParent.apex, sets };
 }
 
@@ -176,7 +144,7 @@ async function findHiddenNames(host: Host, rollout: Rollout, apex: string): Prom
  * steered names that it will have.
  */
 async function findLosses(
-  host: Host,
+  host: RolloutHost,
   rollout: Rollout,
   apex: string,
   { changed, isMade }: { readonly changed: readonly ChangedType[]; readonly isMade: boolean },
@@ -203,11 +171,15 @@ async function findLosses(
   // API, or one that is missing there, keeps its present ones.
   const { steered } = (!staged.isFromApi && findZoneByApex(rollout.steering, apex)) || zone;
   const next = { ...staged, steered };
-  // `added` has, by owner, the types that the staged file adds.
-  const { added, error } = await compareWithStaged(host, rollout, [zone, next], changed);
+  const { added: addedTypes, error } = await compareWithStaged(
+    host,
+    rollout,
+    [zone, next],
+    changed,
+  );
   if (error !== undefined && isMade)
     return [`the revision that is being rolled out will fail if the zone stays as it is: ${error}`];
-  if (added.get(apex)?.includes(Type.RRSIG))
+  if (addedTypes.get(apex)?.includes(Type.RRSIG))
     return [lostToRolloutText(`has a signed file for ${apex}`)];
 
   // Otherwise the revision may still hide single names.
@@ -216,7 +188,7 @@ async function findLosses(
     findZoneByApex(desired, name) === undefined &&
     host.storedZones.stagedZone(name) !== undefined;
   return additions
-    .flatMap((addition) => findCauseOfLoss(addition, next, added, isNewZone) ?? [])
+    .flatMap((addition) => findCauseOfLoss(addition, next, addedTypes, isNewZone) ?? [])
     .map(lostToRolloutText);
 }
 
@@ -251,74 +223,4 @@ function findCauseOfLoss(
     type === Type.ALIAS ? competingTypes.some(givesAddress) : isSteeredAway(competingTypes, type);
   if (!isLost) return null;
   return change === "steer" ? `has records for ${owner}` : `steers ${owner}`;
-}
-
-/**
- * Returns the types that the staged file adds to a zone, by owner, and the error if it does not
- * compile. `changed` is the change under review. A comparison reads the whole zone in a thread.
- * Most changes cannot alter its result, so they reuse the last one.
- */
-async function compareWithStaged(
-  host: Host,
-  { files, compared }: Rollout,
-  [zone, next]: readonly [inForce: Zone | undefined, next: Zone],
-  changed: readonly ChangedType[],
-): Promise<StagedZone> {
-  const { apex, file, aliases, steered, strict } = next;
-  // The staged file is the served one, with the same steered names and the same `strict`.
-  const staysTheSame = (): boolean =>
-    digestOfStaged(findZoneByApex(files, apex)!) === host.loop.rows.served(apex)?.file &&
-    zone !== undefined &&
-    sameNames(zone.steered, steered) &&
-    zone.strict === strict;
-  if (!hasOwnFile(next) || staysTheSame()) return { added: new Map() };
-
-  const cached = compared.get(apex);
-  const cachedResult = cached && (await cached.result);
-  const { reader } = host.store;
-  const { version } = reader.head();
-  // The last result is reused if it has no error, the zone is not strict, and no change since then
-  // has touched a structural type or an owner that the file adds.
-  if (cachedResult && !cachedResult.error && !strict) {
-    const altersResult = ({ owner, type }: NamedType): boolean =>
-      STRUCTURAL_TYPES.includes(type) || cachedResult.added.has(owner);
-    const isOutdated =
-      changed.some(altersResult) || hasStoredChange(reader, apex, cached.version, altersResult);
-    if (!isOutdated) {
-      cached.version = version;
-      return cachedResult;
-    }
-  }
-
-  // Changes that have waited for the same comparison share the next one. If another caller has put
-  // a new comparison into `compared` during the `await` above, this one starts none.
-  if (compared.get(apex) === cached || !compared.has(apex)) {
-    const folder = join(host.stateFolder, STAGED_FOLDER);
-    const bounds = { ...createRevisionBounds(host.configuration.state.loaded), folder };
-    const job = { apex, file, aliases, steered, strict, bounds };
-    compared.set(apex, { version, result: reviewInThread(host, "stagedZone", job) });
-  }
-  return compared.get(apex)!.result;
-}
-
-type NamedType = Omit<ChangedType, "change">;
-
-/**
- * Checks for relevant changes that did not pass this review, such as those by UPDATE or on other
- * servers. It also returns true if there are too many changes to examine.
- */
-function hasStoredChange(
-  reader: StoreReader,
-  apex: string,
-  sinceVersion: number,
-  matters: (changed: NamedType) => boolean,
-): boolean {
-  const rows = reader.changes(sinceVersion, CHANGED_ROWS_MAX);
-  const rrsets = rows
-    .filter(({ scope, key }) => scope === zoneScope(apex) && key.startsWith(RRSET_KEYS))
-    .map(({ key }) => nameOfKey(key));
-  return (
-    rows.length === CHANGED_ROWS_MAX ||
-    rrsets.some(({ owner, type }) => matters({ owner: nameToText(owner), type }))
-  );
 }

@@ -207,11 +207,11 @@ export function findLostAliasTargets(
     if (steered.length > 0 && steered !== zone.steered) resteered.set(zone.apex, zone);
   }
 
-  // `unserved` has the targets whose zone is removed. `unsteered` has those whose addresses are no
-  // longer steered, each with its new zone.
-  const [unserved, unsteered] = [new Set<string>(), new Map<string, Zone>()];
-  // `targets` is called only if a zone is removed or resteered.
-  for (const target of removedApexes.size + resteered.size === 0 ? [] : targets()) {
+  const unserved = new Set<string>();
+  // By target whose addresses are no longer steered: its new zone.
+  const unsteered = new Map<string, Zone>();
+  const mayLoseTargets = removedApexes.size + resteered.size > 0;
+  for (const target of mayLoseTargets ? targets() : []) {
     const old = findEnclosingZone(before, target);
     if (old !== undefined && removedApexes.has(old.apex)) unserved.add(target);
     const next = old && resteered.get(old.apex);

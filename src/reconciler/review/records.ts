@@ -152,12 +152,11 @@ export class RecordReview {
     const after = this.#after(this.#apex)!(owner);
     if (this.#children.has(owner)) return;
 
-    // The chains are compared if the name had an address, by a record or a policy, and either still
-    // has one or had it by a policy. Other losses are reported elsewhere: `noteRemovedTypes`
-    // reports records that end without a replacement, and `noteNewTarget` a missing target, which
-    // is why that case is silent here.
+    // Other losses are reported elsewhere: `noteRemovedTypes` reports records that end without a
+    // replacement, and `noteNewTarget` a missing target, which is why that case is silent here.
     const hadAddress = listTypes(before).some(givesAddress);
-    if (hadAddress && [...before.steered, ...listTypes(after)].some(givesAddress)) {
+    const wasSteeredOrStillAnswers = [...before.steered, ...listTypes(after)].some(givesAddress);
+    if (hadAddress && wasSteeredOrStillAnswers) {
       const isSilent =
         isServiceName(owner) || (after.target !== null && this.#isDangling(after.target));
       this.#compareEnds(owner, isSilent);
@@ -304,12 +303,9 @@ export function reviewRecords(
       if (typesAfter(name).some(isAnswer)) review.noteHidden(name);
   }
 
-  // Chains are compared for the names whose CNAME or ALIAS changes, and for those that had no
-  // records.
-  const toFollow = [
-    ...[...removed, ...added].filter(({ type }) => isPointer(type)),
-    ...added.filter(({ owner }) => readBefore(owner).records.length === 0),
-  ];
+  const changedPointers = [...removed, ...added].filter(({ type }) => isPointer(type));
+  const atNewNames = added.filter(({ owner }) => readBefore(owner).records.length === 0);
+  const toFollow = [...changedPointers, ...atNewNames];
   for (const owner of new Set([...resteered, ...toFollow.map(({ owner }) => nameToText(owner))]))
     review.follow(nameFromText(owner)!);
   return review.result();

@@ -19,8 +19,8 @@ import {
 import type { Target } from "../../steering/resource/rights.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { listSteeredTypesAt, type RecordTypes } from "./addresses.ts";
+import { readTypesInTable } from "./name-types.ts";
 import { findChainEnd, type RecordsAt, type Zones } from "./pointers.ts";
-import { readTypesInTable } from "./versions.ts";
 
 export interface ServedNames {
   /**

@@ -5,45 +5,27 @@
  * zone's names are hashed) with the rules of records.ts. Only types, DS records and the targets of
  * aliases are compared. addresses.ts reviews the answers of policies.
  */
-import { aliasOf } from "../../base/common/alias-id.ts";
 import { compareOctets } from "../../base/common/octets.ts";
-import {
-  NODE_FLAG_CUT,
-  NODE_FLAG_OCCLUDED,
-  RRSET_FLAG_STEERED,
-} from "../../base/layout/gen/enums.ts";
 import * as layout from "../../base/layout/gen/table.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { equalName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { type BuiltZone, shardOctets } from "../../serving/table/build/build-zone.ts";
 import { DIGEST_SIZE } from "../../serving/table/digest.ts";
 import { type TableViews, viewsOf } from "../../serving/table/reader.ts";
-import { findNode, readNames, readRRset } from "../../serving/table/shard-nodes.ts";
 import type { ZoneHeader } from "../../serving/table/table-image.ts";
 import { ownerShard, type ZonePlace } from "../../serving/table/zone-records.ts";
 import type { Children } from "./children.ts";
 import { createHiddenNames, type IsZone } from "./hidden-names.ts";
-import { type NameRecords, type RecordsAt, withZone, type Zones } from "./pointers.ts";
+import {
+  listOwners,
+  type NameTypes,
+  readTypes,
+  readTypesInTable,
+  type Shard,
+  type ZonePart,
+} from "./name-types.ts";
+import { type RecordsAt, withZone, type Zones } from "./pointers.ts";
 import { givesAddress, isAnswer, listTypes, type RecordHarms, RecordReview } from "./records.ts";
-
-/** What the review reads of a name: its types and target, and the RDATA of its DS records. */
-export interface NameTypes extends NameRecords {
-  readonly ds: readonly Uint8Array[];
-}
-
-export interface Shard {
-  readonly views: TableViews;
-  /** The offset of the shard in `views`. It is 0 for a shard with a buffer of its own. */
-  readonly ref: number;
-}
-
-/** Some or all names of a zone. */
-export interface ZonePart {
-  readonly apex: Uint8Array;
-  readonly shards: Iterable<Shard>;
-  /** The ids of its policies; needed only if it has ALIAS records. */
-  readonly policies: readonly string[] | undefined;
-}
 
 /**
  * Compares each name of `before` with its next version, and then looks at the new names. `after`
@@ -102,8 +84,6 @@ function compareName(
     review.noteRemovedTypes(owner, removedTypes, listTypes(after));
   if (after.ds.length > 0) review.compareDs(owner, before.ds, after.ds);
 
-  // A new delegation hides the name's records, if it has some that the parent no longer serves
-  // there.
   const isNewlyDelegated = after.isDelegated && !before.isDelegated;
   if (isNewlyDelegated && listTypes(before).some(isAnswer) && listTypes(after).some(isAnswer))
     review.noteHidden(owner);
@@ -120,15 +100,6 @@ function compareName(
 
 const isSameTarget = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
   a && b ? equalName(a, b) : a === b;
-
-function* listOwners({ views, ref }: Shard, apex: Uint8Array): Generator<Uint8Array> {
-  for (const labels of readNames(views, ref)) {
-    const owner = new Uint8Array(labels.length + apex.length);
-    owner.set(labels);
-    owner.set(apex, labels.length);
-    yield owner;
-  }
-}
 
 /** Access to what lies outside the changed shards. */
 interface Neighbours {
@@ -216,7 +187,10 @@ export function reviewBuilt(
   return review();
 }
 
-/** Finds the names of new zones that a child zone hides. The table may change after each shard, so `find` is called each time. */
+/**
+ * Finds the names of new zones that a child zone hides. The table may change after each shard, so
+ * `find` is called each time.
+ */
 export function* reviewAddedZones(
   views: TableViews,
   apexes: readonly string[],
@@ -242,73 +216,4 @@ export function* reviewAddedZones(
     for (const line of hidden.harms()) harms.push(line);
   }
   return harms;
-}
-
-/** Reads a name from a shard. The table has an ALIAS as a policy, but here it counts as a record. */
-function readTypes(
-  { views, ref: shard }: Shard,
-  { apex, policies }: Omit<ZonePart, "shards">,
-  owner: Uint8Array,
-): NameTypes {
-  const node = findNode(views, shard, apex, owner);
-  if (node === 0) return NO_NAME;
-
-  const records: number[] = [];
-  const steered: number[] = [];
-  let { target, dname, ds } = NO_NAME;
-  // The node is followed by one entry of fixed size for each RRset. The shifts turn octet offsets
-  // into indexes of `u16` and `u32`.
-  for (let i = 0; i < views.u8[node + layout.NODE_RRSET_COUNT]!; i += 1) {
-    const ref = node + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
-    const type = views.u16[(ref + layout.RRSET_REF_TYPE) >> 1]!;
-    // For a steered type, `data` is the index of its policy. Otherwise it is the offset of the
-    // RRset in the shard.
-    const data = views.u32[(ref + layout.RRSET_REF_DATA) >> 2]!;
-    const isSteered = (views.u16[(ref + layout.RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_STEERED) !== 0;
-
-    const alias = isSteered ? aliasOf(policies?.[data] ?? "") : null;
-    if (alias) target = nameFromText(alias.target);
-    else if (type === Type.CNAME && !isSteered)
-      target = readRRset(views, shard + data, owner, apex).rdatas[0]!;
-    else if (type === Type.DNAME && !isSteered)
-      dname = readRRset(views, shard + data, owner, apex).rdatas[0]!;
-    else if (type === Type.DS) ds = readRRset(views, shard + data, owner, apex).rdatas;
-
-    if (alias) records.push(Type.ALIAS);
-    else if (isSteered) steered.push(type);
-    else records.push(type);
-  }
-
-  const flags = views.u16[(node + layout.NODE_FLAGS) >> 1]!;
-  return {
-    records,
-    steered,
-    target,
-    dname,
-    ds,
-    // A node without types exists only for the names below it.
-    hasNamesBelow: () => records.length + steered.length === 0,
-    isDelegated: (flags & (NODE_FLAG_CUT | NODE_FLAG_OCCLUDED)) !== 0,
-  };
-}
-
-const NO_NAME: NameTypes = {
-  records: [],
-  steered: [],
-  target: null,
-  dname: null,
-  ds: [],
-  isDelegated: false,
-  hasNamesBelow: () => false,
-};
-
-/** Reads a name of a zone in the table. `zone` is null if the table lacks it. */
-export function readTypesInTable(
-  views: TableViews,
-  zone: ZonePlace | null,
-  owner: Uint8Array,
-): NameTypes {
-  if (zone === null) return NO_NAME;
-  const shard = { views, ref: zone.shardRefs[ownerShard(zone, owner)]! };
-  return readTypes(shard, { apex: zone.apex, policies: zone.aliases }, owner);
 }

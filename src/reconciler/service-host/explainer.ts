@@ -6,23 +6,14 @@
  *
  * A running server and `--offline` both use it. Each passes in its own table and core.
  *
- * Words:
- *   site        the endpoints of one pool at one POP
- *   group       a numbered set of endpoints: a site, or a whole pool
- *   strength    which endpoints of a group serve now, and with which weight
- *   plan        the groups that the clients of one region get from one policy
- *   candidate   an endpoint from which the kernel picks; the policy's other endpoints are *dropped*
- *   branch      one of the ways among which a policy splits its clients by shares
- *   hint        an address in an SVCB or HTTPS record that follows the steering of its target
+ * explain-planning.ts finds those reasons. A "hint" is an address in an SVCB or HTTPS record that
+ * follows the steering of its target.
  */
 
 import { addressFromText } from "../../base/common/address.ts";
-import { isHidden, policyText } from "../../base/common/alias-id.ts";
-import { stripProvider } from "../../base/common/provider-region.ts";
 import { COUNTER_BLOCK_WORDS } from "../../base/layout/gen/counters.ts";
 import { SETTINGS_FLAGS } from "../../base/layout/gen/settings.ts";
 import { settingsFlags } from "../../base/layout/settings.ts";
-import { endpointFlags } from "../../base/layout/table.ts";
 import { composeQuery } from "../../dns/protocol/compose.ts";
 import { Rcode, typeNumber, typeText } from "../../dns/protocol/iana.ts";
 import { isMessage, readMessage } from "../../dns/protocol/message.ts";
@@ -40,27 +31,11 @@ import type {
   ExplainRefusal,
   SelectDocument,
 } from "../../state/documents/documents.ts";
-import type { EndpointTargets } from "../../steering/health/targets.ts";
-import { browsersPlace } from "../../steering/health/verdict.ts";
-import { createFullnessReader, listComparedLatencies } from "../../steering/planning/balance.ts";
-import {
-  BRANCH_WORDS,
-  describeRegionDestination,
-  describeSharingMethod,
-} from "../../steering/planning/destinations.ts";
-import { forcedText } from "../../steering/planning/forced.ts";
-import { describePassedPool, listPassedPools } from "../../steering/planning/in-service.ts";
-import { servingConfiguration } from "../../steering/planning/state.ts";
 import { printServer } from "../../steering/resource/server-address.ts";
-import { policyOfBranch, wayOfBranch } from "../../steering/resource/shares.ts";
 import type { Forwarding } from "../../steering/resource/types.ts";
-import { applyAbsences, findAbsentGroups } from "../../steering/rules/absent.ts";
-import type { EndpointIndex } from "../../steering/rules/endpoints.ts";
-import { type ExplainedSite, explainSites } from "../../steering/rules/explain.ts";
-import { computeBranchParts } from "../../steering/rules/forks.ts";
-import { isScored } from "../../steering/rules/preferences.ts";
-import type { RegionBranch } from "../../steering/rules/region-plan.ts";
 import type { CoreView } from "../core/state.ts";
+import { explainPlanning } from "./explain-planning.ts";
+import { toShownEndpoint, withoutHidden } from "./hidden-ids.ts";
 import { findClientInRegion } from "./region-client.ts";
 
 export interface Explainer {
@@ -76,6 +51,8 @@ export interface Explainer {
 
 /** The client address of a query that names none. */
 const CLIENT_DEFAULT = "127.0.0.1";
+/** The address families of ECS (RFC 7871 §6). */
+const ECS_FAMILY = { v4: 1, v6: 2 } as const;
 
 const admitEverybody = (): boolean => true;
 
@@ -207,6 +184,7 @@ function explainAnswer(
   const explained = forward === undefined ? first : withForwarding(kernel, runQuery);
 
   const reply = readMessage(explained.reply);
+  const isRefusedByAccessRules = zone !== null && isMessage(reply) && reply.rcode === Rcode.REFUSED;
   const steering = explained.steering;
   return {
     question: { name: nameToText(name), type: typeText(type) },
@@ -218,8 +196,7 @@ function explainAnswer(
     synthesized: explained.synthesized,
     /** A REFLECT record has decided the answer. */
     ...(explained.reflected && { reflected: true }),
-    /** A refusal for a zone of this server comes from its access rules. */
-    ...(zone !== null && isMessage(reply) && reply.rcode === Rcode.REFUSED && { prohibited: true }),
+    ...(isRefusedByAccessRules && { prohibited: true }),
     steering: steering && withoutHidden({ ...steering, ...explainPlanning(core, steering) }),
     hints: explained.hints.map((hint) => ({
       key: hint.key,
@@ -229,44 +206,6 @@ function explainAnswer(
     replyText: isMessage(reply) ? messageToText(reply) : forwardText(forward),
     replyBase64: Buffer.from(explained.reply).toString("base64"),
   };
-}
-
-type Explained = NonNullable<ExplainDocument["steering"]>;
-
-/**
- * Replaces the hidden ids in the steering of an ALIAS. An ALIAS is served by a generated policy and
- * pool, whose ids are not shown to the operator. Its policy is shown under the name of the record,
- * and its fixed addresses without pool, POP or map.
- */
-function withoutHidden(steering: Explained): Explained {
-  const { policy, map, branch, shares, candidates, sites, dropped } = steering;
-  if (!isHidden(policy)) return steering;
-  // The id of a branch begins with that of its policy. Only that part is replaced.
-  const toShownId = (id: string): string => {
-    const policyId = policyOfBranch(id);
-    return policyText(policyId) + id.slice(policyId.length);
-  };
-  return {
-    ...steering,
-    policy: toShownId(policy),
-    map: isHidden(map) ? "" : map,
-    ...(branch !== undefined && { branch: toShownId(branch) }),
-    ...(shares && {
-      shares: shares.map((share) => ({ ...share, branch: toShownId(share.branch) })),
-    }),
-    candidates: candidates.map(toShownEndpoint),
-    sites: sites.filter(({ pool }) => !isHidden(pool)),
-    dropped: dropped.filter(({ endpoint }) => !isHidden(endpoint)),
-  };
-}
-
-/** Strips the hidden pool from the id `pool/endpoint`, and blanks the hidden POP. */
-function toShownEndpoint<T extends { readonly endpoint: string; readonly pop: string }>(
-  entry: T,
-): T {
-  return isHidden(entry.pop)
-    ? { ...entry, endpoint: entry.endpoint.split("/")[1]!, pop: "" }
-    : entry;
 }
 
 /**
@@ -287,275 +226,6 @@ function forwardText(forward: Forwarding | undefined): string {
   return `;; The query is forwarded to ${forward.upstreams.map(printServer).join(", ")}.\n`;
 }
 
-type Steering = NonNullable<ReturnType<typeof explain>["steering"]>;
-
-/** The most endpoints that are listed as dropped, that is, as not being candidates. */
-const DROPPED_MAX = 100;
-
-/**
- * Adds what the control plane knows about the client's region: the ranking of the sites, the health
- * of each candidate, and why other endpoints are dropped.
- */
-function explainPlanning(core: CoreView | null, steering: Steering) {
-  if (core === null) {
-    const candidates = steering.candidates.map((candidate) => ({ ...candidate, notes: [] }));
-    return { candidates, sites: [], dropped: [] };
-  }
-
-  const resolverFile = core.desired.maps.find(({ id }) => id === steering.map)?.resolverFile;
-  // A policy with shares has a separate plan for each branch.
-  const plannedId = steering.branch ?? steering.policy;
-  const ranking = rankSites(core, plannedId, steering.region);
-  const { record, region, plan, findPassedPool } = ranking;
-
-  const siteByEndpoint = indexSitesByEndpoint(core, ranking.sites);
-  const candidates = explainCandidates(core, steering, siteByEndpoint);
-
-  const sharing = explainSharing(core, plannedId, region);
-  const candidateIds = new Set(steering.candidates.map(({ endpoint }) => endpoint));
-  const dropped = [...siteByEndpoint].filter(([id]) => !candidateIds.has(id));
-  const latencies = listComparedLatencies(core, plannedId, region);
-  return {
-    candidates,
-    /** The map's list of resolvers has located the client, so the file is named. */
-    ...(steering.layer === "resolvers" && resolverFile !== undefined ? { list: resolverFile } : {}),
-    ...(sharing === undefined ? {} : { shared: sharing }),
-    ...(steering.branch !== undefined && { shares: explainBranches(core, steering, region) }),
-    sites: annotateSites(core, ranking, { regionName: steering.region, candidateIds, latencies }),
-    dropped: explainDropped(core, dropped, findPassedPool),
-    ...(plan &&
-      !isHidden(plannedId) && { destination: describeRegionDestination(core, record!, region) }),
-  };
-}
-
-type Ranking = ReturnType<typeof rankSites>;
-
-/**
- * Finds the plan of a region, its sites in order, and the groups that the plan does not use.
- * `plannedId` is the id of a policy or branch. In the result, `region` is the index of the region,
- * or -1 if it is unknown.
- */
-function rankSites(core: CoreView, plannedId: string, regionName: Steering["region"]) {
-  const { groups, strengths } = core.planned;
-  // `record` is the core's state of the policy, and `structure` its part that does not depend on
-  // health.
-  const record = core.policies.get(plannedId);
-  const structure = record?.structure;
-  const region = structure?.regions.findIndex((candidate) => candidate.name === regionName) ?? -1;
-  const plan = record?.plans[region];
-
-  const regionStructure = structure?.regions[region];
-  // The groups that are down for the clients of this region only.
-  const absent = regionStructure && findAbsentGroups(regionStructure, strengths);
-  const sites =
-    structure === undefined || region < 0
-      ? []
-      : explainSites(structure, region, applyAbsences(strengths, absent));
-
-  // `plan.left` has the groups of the best POPs that the option `skip` leaves out. With scores, the
-  // order of the sites is a different one, and it does not apply. `plan.by` is the policy whose
-  // options apply, if this one refers to others.
-  const leftOutGroups =
-    plan === undefined || isScored(plan.by ?? structure!.policy) ? null : plan.left;
-  const passedPools = plan === undefined ? [] : listPassedPools(plan, core.planned);
-  /**
-   * A pool is passed over if less than its `minUpRatio` is up. If that holds for the pool of this
-   * site, returns the group of the whole pool.
-   */
-  const findPassedPool = (siteGroup: number) =>
-    passedPools.find((poolGroup) =>
-      groups[poolGroup]!.endpoints.includes(groups[siteGroup]!.endpoints[0]!),
-    );
-
-  return { record, region, plan, sites, absent, leftOutGroups, findPassedPool };
-}
-
-/** Maps each endpoint to the first site that has it. */
-function indexSitesByEndpoint(
-  core: CoreView,
-  sites: readonly ExplainedSite[],
-): ReadonlyMap<string, ExplainedSite> {
-  const { endpoints, groups } = core.planned;
-  const siteByEndpoint = new Map<string, ExplainedSite>();
-  // In reverse order, so that earlier sites overwrite later ones.
-  for (const site of sites.toReversed()) {
-    for (const index of groups[site.group]!.endpoints)
-      siteByEndpoint.set(endpoints.endpoints[index]!.id, site);
-  }
-  return siteByEndpoint;
-}
-
-/** Adds to each candidate its health and the rank of its site. */
-function explainCandidates(
-  core: CoreView,
-  steering: Steering,
-  siteByEndpoint: ReadonlyMap<string, ExplainedSite>,
-) {
-  const { endpoints } = core.planned;
-  return annotateHostMembers(steering.candidates, endpoints).map((candidate) => {
-    const site = siteByEndpoint.get(candidate.endpoint);
-    const notes = [describeHealth(core, candidate.endpoint), ...candidate.notes];
-    return { ...candidate, rank: site?.rank ?? candidate.rank, notes };
-  });
-}
-
-interface SiteContext {
-  readonly regionName: Steering["region"];
-  readonly candidateIds: ReadonlySet<string>;
-  readonly latencies: ReturnType<typeof listComparedLatencies>;
-}
-
-/** Adds to each site its latency, whether it serves the client, and the reasons why it may not. */
-function annotateSites(
-  core: CoreView,
-  { sites, absent, leftOutGroups, findPassedPool }: Ranking,
-  { regionName, candidateIds, latencies }: SiteContext,
-) {
-  const { endpoints, groups, strengths } = core.planned;
-  return sites.map(({ group, ...site }) => ({
-    ...site,
-    ...latencies.get(site.pop ?? ""),
-    serves: groups[group]!.endpoints.some((index) =>
-      candidateIds.has(endpoints.endpoints[index]!.id),
-    ),
-    ...(leftOutGroups?.has(group) ? { leftOut: true } : {}),
-    ...(findPassedPool(group) === undefined ? {} : { belowMinUpRatio: true }),
-    ...(absent?.has(group) ? { downHere: true } : {}),
-    /** Browsers in this region report that they cannot reach the site. */
-    ...(strengths[group]!.absent?.[browsersPlace(stripProvider(regionName))]
-      ? { unreached: true }
-      : {}),
-  }));
-}
-
-/** Explains why endpoints are not candidates, beginning with those of the best-ranked sites. */
-function explainDropped(
-  core: CoreView,
-  dropped: [endpoint: string, site: ExplainedSite][],
-  findPassedPool: (group: number) => number | undefined,
-) {
-  const { endpoints } = core.planned;
-  return dropped
-    .sort(([, a], [, b]) => a.rank - b.rank)
-    .slice(0, DROPPED_MAX)
-    .map(([endpoint, site]) => {
-      const { pop } = endpoints.endpoints[endpoints.at.get(endpoint)!]!;
-      const health = describeHealth(core, endpoint);
-      const poolGroup = findPassedPool(site.group);
-      const cause =
-        poolGroup === undefined ? "" : `; ${describePassedPool(core.planned, poolGroup)}`;
-      return {
-        endpoint,
-        why: `${describeSiteRank(site)}; ${health}${cause}`,
-        pop: pop.id,
-        health,
-        ...findHealthFacts(core, endpoint),
-      };
-    });
-}
-
-/**
- * Describes an endpoint's health. A probed endpoint also gets the number of probes that it needs
- * or, if its state is forced, the status that its probes alone would give.
- */
-function describeHealth(core: CoreView, id: string): string {
-  const { endpoints, verdicts } = core.planned;
-  // `verdicts` has the final health of each endpoint, and `byProbes` that by its probes alone. Each
-  // has its own numbering of the endpoints, which `at` gives.
-  const { byProbes, endpoints: probedIndex, targets: probeTargets } = servingConfiguration(core);
-  const verdict = verdicts[endpoints.at.get(id) ?? -1];
-  if (verdict === undefined) return "unknown";
-
-  const text = verdict.reason === "" ? verdict.status : `${verdict.status}: ${verdict.reason}`;
-  const endpointTargets = probeTargets.endpoints.get(id);
-  if (!isProbed(endpointTargets))
-    return `${text}, ${endpointTargets?.observed ? "only observed" : "not probed"}`;
-
-  const probeVerdict = byProbes[probedIndex.at.get(id) ?? -1];
-  return verdict.forced === null || probeVerdict === undefined
-    ? text +
-        (endpointTargets?.upMin === undefined
-          ? ""
-          : `; needs ${endpointTargets.upMin} of its probes`)
-    : `${text}; according to its probes ${probeVerdict.status}`;
-}
-
-type HealthFacts = Pick<Explained["dropped"][number], "status" | "reason" | "decidedBy">;
-
-/** Returns the main facts of `describeHealth` as fields, for programs. */
-function findHealthFacts(core: CoreView, id: string): HealthFacts {
-  const { endpoints, verdicts } = core.planned;
-  const verdict = verdicts[endpoints.at.get(id) ?? -1];
-  if (verdict === undefined) return {};
-
-  const { status, reason, forced } = verdict;
-  // "order" means that a forced state decides.
-  if (forced?.state === status) return { status, reason: forcedText(forced), decidedBy: "order" };
-  const isByProbes =
-    forced === null && isProbed(servingConfiguration(core).targets.endpoints.get(id));
-  return { status, reason, ...(isByProbes && { decidedBy: "probes" }) };
-}
-
-/**
- * Whether any probe decides the health of one of its address families, or of the whole endpoint.
- */
-function isProbed(endpointTargets: EndpointTargets | undefined): boolean {
-  return (
-    [endpointTargets?.v4, endpointTargets?.v6, endpointTargets?.whole].flatMap((keys) => keys ?? [])
-      .length > 0
-  );
-}
-
-type ExplainedBranch = NonNullable<NonNullable<ExplainDocument["steering"]>["shares"]>[number];
-
-/**
- * Lists all branches at each split by shares on the client's way through the policy, and marks
- * those that it took.
- */
-function explainBranches({ policies }: CoreView, { policy, branch }: Steering, region: number) {
-  // The id of a branch is a path. A branch was taken if its id is that of the client's branch, or a
-  // prefix of it.
-  const isPicked = (id: string): boolean => `${branch}/`.startsWith(`${id}/`);
-  const listBranches = (branches: readonly RegionBranch[] = []): ExplainedBranch[] =>
-    branches.flatMap(({ id, share, state, plan }, i) => {
-      // The fraction of the clients that this branch gets for IPv4, IPv6 or other types.
-      const partOf = (flag: number): number => computeBranchParts(branches, flag)[i]!;
-      const { V4, V6, OTHER } = endpointFlags;
-      const parts = { partV4: partOf(V4), partV6: partOf(V6), partOther: partOf(OTHER) };
-      const why = `${wayOfBranch(id)} ${BRANCH_WORDS[state]}${share === 0 ? ", as a standby" : ""}`;
-      const explained = { branch: id, share, ...parts, state, why, picked: isPicked(id) };
-      return [explained, ...(explained.picked ? listBranches(plan.branches) : [])];
-    });
-  return listBranches(policies.get(policy)?.plans[region]?.branches);
-}
-
-/**
- * Explains how load or scores divide the region's clients among POPs. Returns undefined if they
- * have moved none.
- */
-function explainSharing(core: CoreView, id: string, region: number) {
-  const { planned, policies } = core;
-  const record = policies.get(id);
-  // A policy has rules in `match`, and `lineOf` gives the line of rules that applies to a region.
-  // `moved` has the shares that differ from the plan, by line and then by region.
-  const sharing = record?.moved?.[record.structure.lineOf[region]!]?.get(region);
-  if (record === undefined || sharing === undefined) return undefined;
-
-  const fullnessOf = createFullnessReader(core);
-  const pops = sharing.shares.map(({ group, part }) => ({
-    pop: planned.groups[group]!.pop!.id,
-    part,
-    ...fullnessOf(group),
-  }));
-  return { by: describeSharingMethod(record.plans[region]!.by ?? record.structure.policy), pops };
-}
-
-function describeSiteRank({ rank, distanceKm, standby, otherRow }: ExplainedSite): string {
-  const how = distanceKm === null ? "by weight" : `${distanceKm} km`;
-  const last = otherRow ? ", last resort" : "";
-  return `rank ${rank}, ${how}${standby ? ", standby of weight 0" : ""}${last}`;
-}
-
 function parseSubnet(
   text: string,
 ): { family: 1 | 2; source: number; scope: 0; address: Uint8Array } | "bad" {
@@ -572,23 +242,6 @@ function parseSubnet(
   const network = address.map(
     (octet, i) => octet & (0xff00 >> Math.min(8, Math.max(0, bits - i * 8))),
   );
-  // The families of ECS: 1 is IPv4, and 2 is IPv6.
-  return { family: address.length === 4 ? 1 : 2, source: bits, scope: 0, address: network };
-}
-
-/**
- * An endpoint with a host name has a member endpoint for each address. Members get a note on the
- * weight that they share. The host endpoint is left out, unless it could be picked itself.
- */
-function annotateHostMembers(candidates: Steering["candidates"], { endpoints, at }: EndpointIndex) {
-  // `parent` is the index of a member's host endpoint. Other endpoints have none.
-  const hostOf = (id: string) => endpoints[endpoints[at.get(id) ?? -1]?.parent ?? -1];
-  const hosts = new Set(candidates.map(({ endpoint }) => hostOf(endpoint)?.id));
-  return candidates.flatMap((candidate) => {
-    // `kept` means that the candidate was available to be picked.
-    if (hosts.has(candidate.endpoint) && !candidate.kept) return [];
-    const host = hostOf(candidate.endpoint);
-    const notes = host ? [`shares the weight ${host.endpoint.weight} of ${host.id}`] : [];
-    return [{ ...candidate, notes }];
-  });
+  const family = address.length === 4 ? ECS_FAMILY.v4 : ECS_FAMILY.v6;
+  return { family, source: bits, scope: 0, address: network };
 }

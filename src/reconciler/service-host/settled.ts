@@ -80,11 +80,10 @@ export async function reloadAll({
   const changedZoneFiles = hasLargeFolders(state.loaded)
     ? await findChangedMembers(state.loaded)
     : null;
-  // `true` means that an operator has asked for the reload. A reload that fails for lack of memory
-  // is tried again.
+  const isAskedByOperator = true;
   const isLoaded =
-    configuration.reload(true, changedZoneFiles) ||
-    (await reloadAfterShortage(configuration, true));
+    configuration.reload(isAskedByOperator, changedZoneFiles) ||
+    (await reloadAfterShortage(configuration, isAskedByOperator));
   // A running job may have read a file before or after its edit, so the files are checked again
   // once it has ended.
   const wasCompiling = isCompiling(core);
@@ -97,7 +96,7 @@ export async function reloadAll({
   if (!state.isConfigured) return { ok: false, inForce: false, reasons: [ONLY_SAVED] };
 
   // Another reload may replace these during the wait.
-  const { loaded, faults, credentialFaults, unapplied } = state;
+  const { loaded, faults, credentialFaults, unapplied: keysForRestart } = state;
   const hasCluster = Boolean(loaded.node.cluster);
   const isSettled = (): boolean => {
     if (files.isChecking()) return false;
@@ -131,11 +130,9 @@ export async function reloadAll({
   ];
 
   const warnings = [
-    /** `unapplied` has the changed keys of the `node` section that need a restart. */
-    ...(unapplied.length === 0 ? [] : [`${unapplied.join(", ")}: ${NEEDS_RESTART}`]),
+    ...(keysForRestart.length === 0 ? [] : [`${keysForRestart.join(", ")}: ${NEEDS_RESTART}`]),
     ...warnOfEmptySecondaries(core),
     ...warnOfOldSignatures(core),
-    /** These zones were edited without a new serial. */
     ...listUnraisedSerials(loop)
       .slice(0, NAMED_MAX)
       .map(({ apex, detail }) => `the secondaries of ${apex} miss an edit: ${detail}`),

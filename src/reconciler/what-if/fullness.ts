@@ -5,7 +5,7 @@
  */
 
 import type { SteeredName } from "../../steering/resource/types.ts";
-import { writtenId } from "../../steering/rules/endpoints.ts";
+import { type EndpointIndex, writtenId } from "../../steering/rules/endpoints.ts";
 import { findConfiguredCapacity } from "../../steering/rules/sites.ts";
 import type { SampleClient } from "./samples.ts";
 import { createSampleAsker } from "./shared-samples.ts";
@@ -25,10 +25,11 @@ export function computeEndpointLoads(
   const useCounts = new Map<ReadonlyMap<string, number>, number>();
   for (const { name, clients } of queried) {
     const computeShares = (subset: readonly SampleClient[]) => trial.shares(name, subset);
-    const results = isShared
+    const sharesOfClientGroups = isShared
       ? askShared({ names: [name], types: name.types, clients }, computeShares)
       : [computeShares(clients)];
-    for (const shares of results) useCounts.set(shares, (useCounts.get(shares) ?? 0) + 1);
+    for (const shares of sharesOfClientGroups)
+      useCounts.set(shares, (useCounts.get(shares) ?? 0) + 1);
   }
 
   const loads = new Map<string, number>();
@@ -60,30 +61,44 @@ export function computePopFullness(
   mix: Mix = {},
 ): ReadonlyMap<string, number> {
   const { endpoints, pops } = compiled.core.endpoints;
+  const resources = [PLAIN_LOAD, ...Object.entries(mix)];
   const fullnessByPop = new Map<string, number>();
   for (const pop of pops) {
     const popEndpoints = endpoints.filter((entry) => entry.pop.id === pop.id);
-    const sumLoads = (list: typeof popEndpoints): number =>
+    const sumLoads = (list: Endpoints): number =>
       list.reduce((total, { id }) => total + (loads.get(id) ?? 0), 0);
-    const ratios = [[null, 1] as const, ...Object.entries(mix)].flatMap(([resource, perUnit]) => {
-      // The addresses of a host name get the load, and their host endpoint has the capacity.
-      const withCapacity = popEndpoints.filter(
-        (entry) =>
-          writtenId(entry) === entry.id && findConfiguredCapacity(entry.endpoint, resource) > 0,
-      );
-      const ids = new Set(withCapacity.map(({ id }) => id));
-      const limited = popEndpoints.filter((entry) => ids.has(writtenId(entry)));
-      const capacity = withCapacity.reduce(
-        (total, entry) => total + findConfiguredCapacity(entry.endpoint, resource),
-        0,
-      );
+
+    const ratios: number[] = [];
+    for (const [resource, perUnit] of resources) {
+      const { limited, capacity } = sumEndpointCapacities(popEndpoints, resource);
       const popCapacity = findConfiguredCapacity(pop, resource);
-      return [
-        ...(capacity === 0 ? [] : [(perUnit * sumLoads(limited)) / capacity]),
-        ...(popCapacity === 0 ? [] : [(perUnit * sumLoads(popEndpoints)) / popCapacity]),
-      ];
-    });
+      if (capacity !== 0) ratios.push((perUnit * sumLoads(limited)) / capacity);
+      if (popCapacity !== 0) ratios.push((perUnit * sumLoads(popEndpoints)) / popCapacity);
+    }
     if (ratios.length > 0) fullnessByPop.set(pop.id, Math.max(...ratios));
   }
   return fullnessByPop;
+}
+
+/** Load itself, as an entry of a `Mix`. It has no name, and one unit of load uses one of it. */
+const PLAIN_LOAD = [null, 1] as const;
+
+type Endpoints = EndpointIndex["endpoints"];
+
+/**
+ * Returns the summed capacity of the endpoints, and those whose load counts against it. The
+ * addresses of a host name get the load, and their host endpoint has the capacity.
+ */
+function sumEndpointCapacities(endpoints: Endpoints, resource: string | null) {
+  const withCapacity = endpoints.filter(
+    (entry) =>
+      writtenId(entry) === entry.id && findConfiguredCapacity(entry.endpoint, resource) > 0,
+  );
+  const ids = new Set(withCapacity.map(({ id }) => id));
+  const limited = endpoints.filter((entry) => ids.has(writtenId(entry)));
+  const capacity = withCapacity.reduce(
+    (total, entry) => total + findConfiguredCapacity(entry.endpoint, resource),
+    0,
+  );
+  return { limited, capacity };
 }

@@ -121,8 +121,11 @@ export function tryConfig(
   const { compiled, faults } = compileAll(config, options);
   // A comparison of databases ignores broken strategies. POPs are then ranked by distance, as in a
   // server.
-  const isStrict = databases === undefined;
-  return { trial: compiled === null ? null : createTrial(compiled, isStrict), faults };
+  const refusesFailedStrategy = databases === undefined;
+  return {
+    trial: compiled === null ? null : createTrial(compiled, { refusesFailedStrategy }),
+    faults,
+  };
 }
 
 /** The records of the invented root zone of `trySteered`. */
@@ -147,12 +150,15 @@ export function trySteered(
     { ...emptySources, node, state: { ...state, zones } },
     options,
   );
-  // `false` is `isStrict`: a failing strategy is ignored.
-  return { trial: createTrial(compiled, false, homes), faults };
+  return { trial: createTrial(compiled, { refusesFailedStrategy: false, homes }), faults };
 }
 
-/** With `isStrict`, a failing strategy makes `setScene` return a refusal. */
-function createTrial(compiled: Compiled, isStrict: boolean, homes?: readonly SigningZone[]): Trial {
+interface TrialSettings {
+  readonly refusesFailedStrategy: boolean;
+  readonly homes?: readonly SigningZone[];
+}
+
+function createTrial(compiled: Compiled, { refusesFailedStrategy, homes }: TrialSettings): Trial {
   const { core, loaded } = compiled;
   // The simulated time, in milliseconds.
   let now = 0;
@@ -163,7 +169,7 @@ function createTrial(compiled: Compiled, isStrict: boolean, homes?: readonly Sig
     const before = core.scores;
     const refusal = await strategies.score();
     // Without new scores, no time has to pass. New ones take effect at the next tick.
-    if (core.scores === before) return isStrict ? refusal : null;
+    if (core.scores === before) return refusesFailedStrategy ? refusal : null;
     now += STEP_MS;
     compiled.feed({ kind: "tick", now });
     return refusal;

@@ -8,18 +8,15 @@
  * found in the same way.
  *
  * A client moves if it gets another endpoint, other data or no answer, for any of the steered types.
- *
- * Names with the same policies before and after form one case, because their results would be
- * equal. asked-names.ts describes an exception.
  */
 
 import { indexById } from "../../base/common/remembered.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
-import { type Distrust } from "../../state/config/bounds.ts";
+import type { Distrust } from "../../state/config/bounds.ts";
 import type { WhatIfReport } from "../../state/documents/databases.ts";
 import { collectPolicyReach } from "../../steering/resource/chain.ts";
-import type { SteeredName } from "../../steering/resource/types.ts";
 import { pickLookupWarnings } from "../desired/stored-lookups.ts";
+import { createCase, findCases } from "./cases.ts";
 import { type Case, createComparer, type Names, type Pair } from "./compare.ts";
 import {
   computeEndpointLoads,
@@ -31,7 +28,7 @@ import { readQueryList } from "./query-list.ts";
 import { compareRoundTrips, type MeasuredNetwork, readRoundTrips } from "./round-trips.ts";
 import { createSampler } from "./samples.ts";
 import { type Refused, type Trial, type Tried, tryConfig } from "./trial.ts";
-import { createTrialAnswerer, resolveUnsteeredName } from "./trial-answers.ts";
+import { createTrialAnswerer } from "./trial-answers.ts";
 
 /** Two configurations that are to be compared. */
 export interface WhatIfRequest {
@@ -127,19 +124,17 @@ async function compareTried(
   const cases = nameSets.map((nameSet) =>
     createCase(trials, nameSet, (maps) => queryList?.clients ?? sample(maps)),
   );
-  // Whether cases reuse each other's results.
-  const isShared = queryList === null && cases.length >= SHARED_CASES_MIN;
+  const reusesResults = queryList === null && cases.length >= SHARED_CASES_MIN;
 
   // Both trials get the outage and the load. The report shows the utilisation of the second.
   let popFullness: ReadonlyMap<string, number> = new Map();
   const steeredInBoth = cases.filter(({ names }) => !names.includes(null));
   for (const [i, trial] of trials.entries()) {
     const queried = steeredInBoth.map(({ names, clients }) => ({ name: names[i]!, clients }));
-    // `refuse` returns null for a subject that this configuration has.
-    const down = request.down.filter((subject) => trial.refuse(subject) === null);
+    const down = request.down.filter((subject) => hasSubject(trial, subject));
     const result = await simulateOutage(
       trial,
-      (load) => computeEndpointLoads(trial, queried, load, isShared),
+      (load) => computeEndpointLoads(trial, queried, load, reusesResults),
       request,
       down,
     );
@@ -151,7 +146,7 @@ async function compareTried(
 
   const { warnings: lookupLines = [] } = pickLookupWarnings([...before.faults, ...after.faults]);
   const warnings = [...lookupLines, ...(roundTrips?.warnings ?? [])];
-  const compare = createComparer(trials, popFullness, isShared);
+  const compare = createComparer(trials, popFullness, reusesResults);
   return {
     clients: queryList === null ? "networks" : "list",
     skippedLines: queryList?.skipped ?? 0,
@@ -164,6 +159,8 @@ async function compareTried(
     ...(warnings.length > 0 && { warnings }),
   };
 }
+
+const hasSubject = (trial: Trial, subject: string): boolean => trial.refuse(subject) === null;
 
 interface Inputs {
   readonly queryList: Exclude<ReturnType<typeof readQueryList>, Refusal> | null;
@@ -183,7 +180,7 @@ function readInputs(trials: Pair<Trial>, request: WhatIfRequest): Inputs | Refus
 
   // A subject in `down` need only exist in one of the two configurations.
   const unknown = request.down.filter((subject) =>
-    trials.every((trial) => trial.refuse(subject) !== null),
+    trials.every((trial) => !hasSubject(trial, subject)),
   );
   if (unknown.length > 0) return { error: trials[1].refuse(unknown[0]!)! };
 
@@ -203,23 +200,6 @@ function refuseUnbuiltMaps(
     if (!isBuilt) return { error: `${file}: a map cannot be built`, faults };
   }
   return null;
-}
-
-/** Adds the maps and the clients to a set of names. If answers depend on the name, clients are spread over all owners. */
-function createCase(
-  trials: Pair<Trial>,
-  nameSet: Names,
-  findClients: (maps: Case["maps"]) => Case["clients"],
-): Case {
-  const maps = trials.flatMap((trial, i) => trial.networks(nameSet.names[i]?.policy ?? "") ?? []);
-  const isByName = nameSet.names.some(
-    (name, i) => name !== null && trials[i]!.isByName(name.policy),
-  );
-  // `among` has the owners over which the clients are spread.
-  const toAskedName = (name: SteeredName | null) =>
-    name && isByName ? { ...name, among: nameSet.owners } : name;
-  const names = [toAskedName(nameSet.names[0]), toAskedName(nameSet.names[1])] as const;
-  return { ...nameSet, names, maps, clients: findClients(maps) };
 }
 
 function compareCaseRoundTrips(
@@ -242,52 +222,6 @@ function compareCaseRoundTrips(
 function listSteeredOnlyIn(trial: Trial, other: Trial): readonly string[] {
   const others = new Set(other.names.map(({ owner }) => owner));
   return [...new Set(trial.names.map(({ owner }) => owner))].filter((owner) => !others.has(owner));
-}
-
-/**
- * Groups the steered names into cases with the same policies or records and the same types. Those
- * that are steered both before and after come first.
- */
-function findCases(trials: Pair<Trial>): readonly Names[] {
-  const steered = trials.map(({ names }) => Map.groupBy(names, ({ owner }) => owner));
-  const cases = new Map<string, Names & { readonly owners: string[] }>();
-  for (const owner of new Set(steered.flatMap((byOwner) => [...byOwner.keys()]))) {
-    // The owner's steering before and after; a list is empty where it is not steered.
-    const versions = steered.map((byOwner) => byOwner.get(owner) ?? []);
-    const findSteering = (type: string): Names["names"] => {
-      const [old, next] = versions.map((names) => names.find(({ types }) => types.includes(type)));
-      return [old ?? null, next ?? null];
-    };
-    // What answers this type before and after: a policy, or else the result of the records. Types
-    // with equal sources go into one case.
-    const describeSource = (type: string): string =>
-      JSON.stringify(
-        findSteering(type).map(
-          (name, i) => name?.policy ?? resolveUnsteeredName(trials[i]!, owner, type),
-        ),
-      );
-    // A type without any former answer is left out, because no client can lose it.
-    const isNew = (type: string): boolean =>
-      findSteering(type)[0] === null && trials[0].records(owner, type).data.length === 0;
-
-    const types = [...new Set(versions.flat().flatMap((name) => name.types))].filter(
-      (type) => !isNew(type),
-    );
-    for (const [source, typesOfSource] of Map.groupBy(types, describeSource)) {
-      const key = `${source} ${typesOfSource.join()}`;
-      const entry = cases.get(key) ?? {
-        names: findSteering(typesOfSource[0]!),
-        types: typesOfSource,
-        owners: [],
-      };
-      cases.set(key, entry);
-      entry.owners.push(owner);
-    }
-  }
-
-  // 1 for a case that is steered in only one version.
-  const isUneven = ({ names }: Names): number => Number(names.includes(null));
-  return [...cases.values()].sort((a, b) => isUneven(a) - isUneven(b));
 }
 
 /**

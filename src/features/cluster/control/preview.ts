@@ -51,10 +51,10 @@ import {
   listSignedZonesToCheck,
   withChildren,
 } from "../../../reconciler/review/signed-zones.ts";
+import { warnOfIneffectiveSettings } from "../../../reconciler/review/zone-settings.ts";
 import {
   listZonesWithUnknownRecords,
   reviewZones,
-  warnOfIneffectiveSettings,
   warnOfRemovedCatalogs,
   warnOfRemovedZones,
   warnOfStaleSecondaries,

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
+import { createServices } from "../../../../src/reconciler/service-host/create-services.ts";
 import {
-  createServices,
   defineService,
   type Host,
   type ServiceDefinition,
