@@ -14,7 +14,8 @@ import { createGroups } from "../../src/steering/rules/groups.ts";
 import { buildPolicyStructure } from "../../src/steering/rules/lines.ts";
 import { createPlanner } from "../../src/steering/rules/planner.ts";
 import type { RegionPlan } from "../../src/steering/rules/region-plan.ts";
-import { computeGroupStrength, type EndpointFact } from "../../src/steering/rules/strength.ts";
+import { computeGroupStrength } from "../../src/steering/rules/strength.ts";
+import type { EndpointFact } from "../../src/steering/rules/ways.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "../unit/steering/rules/world.ts";
 

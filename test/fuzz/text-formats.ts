@@ -21,11 +21,8 @@ import { readLatencies } from "../../src/steering/geo/latency.ts";
 import { parseLocation } from "../../src/steering/geo/location.ts";
 import { parseLoggedAddress, parsePrefix } from "../../src/steering/geo/prefix.ts";
 import { readResolvers } from "../../src/steering/geo/resolvers.ts";
-import {
-  parseDuration,
-  parseRate,
-  parseSubject,
-} from "../../src/steering/planning/forced-order.ts";
+import { parseDuration, parseRate } from "../../src/steering/planning/forced-durations.ts";
+import { parseSubject } from "../../src/steering/planning/forced-subjects.ts";
 import { parseMoment } from "../../src/steering/resource/moment.ts";
 import { parseServer } from "../../src/steering/resource/server-address.ts";
 import { parseWeekly } from "../../src/steering/resource/weekly.ts";

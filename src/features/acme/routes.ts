@@ -29,7 +29,7 @@ import {
   routeOf,
 } from "../../runtime/http/route.ts";
 import type { ChallengeReply, ChallengeRequest } from "../../state/documents/documents.ts";
-import { DURATION_WORDS, parseDuration } from "../../steering/planning/forced-order.ts";
+import { DURATION_WORDS, parseDuration } from "../../steering/planning/forced-durations.ts";
 import { type ChallengeService, service } from "./service.ts";
 
 const route = routeOf(service);

@@ -21,7 +21,8 @@ import { chooseConfig } from "../../runtime/terminal/config-path.ts";
 import { type OptionRow, ofServer } from "../../runtime/terminal/verb-rows.ts";
 import type { StagesRequest } from "../../state/revision/documents.ts";
 import { checkRolloutStages, STAGE_SECS_MAX, STAGES_WANTED } from "../../state/revision/rollout.ts";
-import { parseDuration, parseSubject } from "../../steering/planning/forced-order.ts";
+import { parseDuration } from "../../steering/planning/forced-durations.ts";
+import { parseSubject } from "../../steering/planning/forced-subjects.ts";
 import {
   type ChangeOptions,
   runApply,

@@ -28,7 +28,7 @@ import { expandPools } from "../../steering/discovery/pools.ts";
 import type { FindLookup, Found, Target } from "../../steering/discovery/types.ts";
 import { addressWithPort } from "../../steering/health/targets.ts";
 import type { ForcedState, JudgedStatus } from "../../steering/health/verdict.ts";
-import type { PresentHealth } from "../../steering/planning/lost-addresses.ts";
+import type { PresentHealth } from "../../steering/planning/answer-sources.ts";
 import { findEnclosingZone } from "../../steering/resource/changes.ts";
 import { hasOwnFile } from "../../steering/resource/roles.ts";
 

@@ -23,13 +23,9 @@ import {
 } from "../../runtime/terminal/verb-rows.ts";
 import type { EndpointStatus } from "../../state/documents/documents.ts";
 import { type ForcedSubject, subjectText } from "../../steering/planning/forced.ts";
-import {
-  type ForcedAction,
-  findSubject,
-  isSubjectOrAddress,
-  parseRate,
-  RATE_WORDS,
-} from "../../steering/planning/forced-order.ts";
+import { parseRate, RATE_WORDS } from "../../steering/planning/forced-durations.ts";
+import type { ForcedAction } from "../../steering/planning/forced-order.ts";
+import { findSubject, isSubjectOrAddress } from "../../steering/planning/forced-subjects.ts";
 import { formatEndpointList, formatEndpointSummary, formatForcedResult } from "./text.ts";
 
 const group: GroupRow = {

@@ -8,19 +8,21 @@ import { fieldReply, jsonReply, problemReply, type Reply } from "../../runtime/h
 import { CHANGED, list, noQuery, one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
 import { scopeField } from "../../state/documents/survey.ts";
 import {
-  AUTHOR_MAX,
   DURATION_WORDS,
   FORCED_MS_MAX,
+  parseDuration,
+  parseRate,
+  RATE_WORDS,
+} from "../../steering/planning/forced-durations.ts";
+import {
+  AUTHOR_MAX,
   type ForcedAction,
   type ForcedOrder,
   forcedActions,
   isPlainText,
-  isSubjectOrAddress,
-  parseDuration,
-  parseRate,
-  RATE_WORDS,
   REASON_MAX,
 } from "../../steering/planning/forced-order.ts";
+import { isSubjectOrAddress } from "../../steering/planning/forced-subjects.ts";
 import { type DrainService, service } from "./service.ts";
 
 const route = routeOf(service);

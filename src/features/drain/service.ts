@@ -47,12 +47,13 @@ import type { ForcedRequest } from "../../steering/planning/forced-order.ts";
 import {
   decideForced,
   type ForcedDecision,
-  type ForcedRefusal,
   listSubjects,
   nameDecided,
 } from "../../steering/planning/forced-order.ts";
+import type { ForcedRefusal } from "../../steering/planning/forced-subjects.ts";
 import { warnOfOtherEndpoints, warnOfOtherFamily } from "../../steering/planning/machines.ts";
-import { type Preview, previewForced } from "../../steering/planning/preview.ts";
+import { previewForced } from "../../steering/planning/preview.ts";
+import type { Preview } from "../../steering/planning/preview-sides.ts";
 import { servingConfiguration } from "../../steering/planning/state.ts";
 import type { IndexedEndpoint } from "../../steering/rules/endpoints.ts";
 import { completeDryRun, listEndpointsUnder } from "./dry-run.ts";

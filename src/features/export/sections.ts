@@ -13,7 +13,7 @@ import { isSame } from "../../state/merge/steering/three-way.ts";
 import { addressToRemoteId, EXPORTED_REMOTES } from "../../steering/resource/address-remote.ts";
 import { findResource } from "../../steering/resource/changes.ts";
 import { canonicalName } from "../../steering/resource/decode/decode-rows.ts";
-import { steeredOwnerText } from "../../steering/resource/decode/decode-zones.ts";
+import { steeredOwnerText } from "../../steering/resource/decode/owners.ts";
 import { resourceKeyFromText } from "../../steering/resource/overlay/keys.ts";
 import { lacksLoad } from "../../steering/resource/overlay/lists.ts";
 import { valueAt } from "../../steering/resource/place.ts";

@@ -12,7 +12,7 @@ import { readRegular } from "../../base/system/file.ts";
 import { listFiles } from "../../runtime/sources/file.ts";
 import { listAccessFiles } from "../../runtime/sources/kubernetes/access.ts";
 import type { Loaded } from "../../state/config/load.ts";
-import { parseOptions } from "../../steering/agent/options.ts";
+import { parseOptions } from "../../steering/agent/parse-options.ts";
 import type { Listing } from "../../steering/resource/listings.ts";
 
 /**

@@ -52,7 +52,7 @@ import { loadConfig, loadConfigText } from "../../state/config/load.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
 import { readZoneHead, zoneScope } from "../../state/store/zone-rows.ts";
-import type { PresentHealth } from "../../steering/planning/lost-addresses.ts";
+import type { PresentHealth } from "../../steering/planning/answer-sources.ts";
 import {
   apexOf,
   diffZones,

@@ -24,7 +24,7 @@ import { printable } from "../../runtime/terminal/table.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import { listenText } from "../../state/config/listen.ts";
 import type { Member, Role } from "../../state/store/member-rows.ts";
-import { parseDuration } from "../../steering/planning/forced-order.ts";
+import { parseDuration } from "../../steering/planning/forced-durations.ts";
 import {
   findDefaultAddress,
   isOwnAddress,

@@ -20,7 +20,7 @@ import { tableUse } from "../../runtime/dataplane/publisher.ts";
 import { type Symptom, symptomsFromWarnings } from "../../state/documents/symptom.ts";
 import { findSteeringPolicies } from "../../steering/planning/in-service.ts";
 import { listPlaceWarnings } from "../../steering/planning/places.ts";
-import { listRefutedUnused } from "../../steering/resource/check/check.ts";
+import { listRefutedUnused } from "../../steering/resource/check/check-unused.ts";
 import { type DesiredState } from "../../steering/resource/types.ts";
 import { type Reported, readSavedTableTime } from "./metrics.ts";
 import { listXdpWarnings } from "./xdp.ts";

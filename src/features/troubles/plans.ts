@@ -8,7 +8,8 @@
 import { planStates } from "../../base/layout/plan.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
 import type { CoreView } from "../../reconciler/core/state.ts";
-import { createPopWeights, describeSharingMethod } from "../../steering/planning/destinations.ts";
+import { describeSharingMethod } from "../../steering/planning/destination-reasons.ts";
+import { createPopWeights } from "../../steering/planning/plan-weights.ts";
 import type { PolicyRecord } from "../../steering/planning/state.ts";
 import type { Line } from "../../steering/rules/lines.ts";
 import type { RegionPlan } from "../../steering/rules/region-plan.ts";

@@ -9,7 +9,7 @@ import { getOrCompute } from "../../base/common/remembered.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
 import type { CoreView } from "../../reconciler/core/state.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
-import { ALL_DOWN, PENDING } from "../../steering/planning/destinations.ts";
+import { ALL_DOWN, PENDING } from "../../steering/planning/destination-reasons.ts";
 import {
   describeDrainedEntries,
   describePassedPool,
@@ -23,7 +23,7 @@ import {
 import type { PlannedWith, PolicyRecord } from "../../steering/planning/state.ts";
 import { isBranch } from "../../steering/resource/shares.ts";
 import type { RegionPlan } from "../../steering/rules/region-plan.ts";
-import { ways } from "../../steering/rules/strength.ts";
+import { ways } from "../../steering/rules/ways.ts";
 import { NAMED_MAX } from "./list.ts";
 import { findRegions, findTroubledRegions } from "./plans.ts";
 

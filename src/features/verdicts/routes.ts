@@ -13,12 +13,8 @@ import {
   routeOf,
 } from "../../runtime/http/route.ts";
 import { normaliseVerdictSubject, type Verdict } from "../../steering/health/outside.ts";
-import {
-  DURATION_WORDS,
-  isPlainText,
-  parseDuration,
-  REASON_MAX,
-} from "../../steering/planning/forced-order.ts";
+import { DURATION_WORDS, parseDuration } from "../../steering/planning/forced-durations.ts";
+import { isPlainText, REASON_MAX } from "../../steering/planning/forced-order.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);

@@ -5,10 +5,10 @@
  * "Steering" means the maps, pools and policies.
  */
 
-import { computeSettleTime, isSameSteering } from "../../steering/planning/core.ts";
 import { noteEffect } from "../../steering/planning/effect.ts";
 import { findRetimedPolicies } from "../../steering/planning/retime.ts";
 import { RULE_PARTS } from "../../steering/planning/state.ts";
+import { computeSettleTime, isSameSteering } from "../../steering/planning/wanted.ts";
 import { diffZones, findEnclosingZone, parentOf } from "../../steering/resource/changes.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { ControlEffect, Steer } from "./effect.ts";

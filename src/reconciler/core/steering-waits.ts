@@ -8,7 +8,7 @@
 import { isHidden } from "../../base/common/alias-id.ts";
 import { awaitsCluster } from "../../steering/planning/following.ts";
 import { HANDOVER_MS_MAX, isHandingOver } from "../../steering/planning/handover.ts";
-import { isAwaitingOutcomes } from "../../steering/planning/plan.ts";
+import { isAwaitingOutcomes } from "../../steering/planning/judge.ts";
 import { servingConfiguration } from "../../steering/planning/state.ts";
 import { findResource } from "../../steering/resource/changes.ts";
 import { listPolicyKinds } from "../../steering/resource/equal-policies.ts";

@@ -5,7 +5,7 @@
  */
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
-import { createPlanWeights } from "../../steering/planning/destinations.ts";
+import { createPlanWeights } from "../../steering/planning/plan-weights.ts";
 import type { PlannedWith } from "../../steering/planning/state.ts";
 import { computeBranchParts } from "../../steering/rules/forks.ts";
 import type { RegionPlan } from "../../steering/rules/region-plan.ts";

@@ -17,7 +17,7 @@ import {
   findChangedPolicies,
   findInnerPolicies,
 } from "../../steering/resource/chain.ts";
-import { checkPlanRows } from "../../steering/resource/check/check.ts";
+import { checkPlanRows } from "../../steering/resource/check/check-limits.ts";
 import type { PlaceOf } from "../../steering/resource/place.ts";
 import { listSteeringRows } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Policy } from "../../steering/resource/types.ts";

@@ -8,7 +8,7 @@
 
 import type { ListChanges } from "../../base/common/sorted-list.ts";
 import type { Memory } from "../../runtime/dataplane/memory.ts";
-import { readPresentHealth } from "../../steering/planning/lost-addresses.ts";
+import { readPresentHealth } from "../../steering/planning/answer-sources.ts";
 import { findZoneByApex } from "../../steering/resource/changes.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import { listZonesToResend } from "../desired/wanted-transfers.ts";

@@ -24,7 +24,7 @@ import { sourceZone } from "../../serving/table/zone-records.ts";
 import type { Loaded } from "../../state/config/load.ts";
 import { checkStaleExport } from "../../state/merge/after-export.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
-import { isSameSteering } from "../../steering/planning/core.ts";
+import { isSameSteering } from "../../steering/planning/wanted.ts";
 import { diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import { placeNowhere } from "../../steering/resource/place.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";

@@ -8,7 +8,7 @@
 import type { Repointed } from "../../base/common/chain-end.ts";
 import { isHeld, releaseHold, takeHold } from "../../runtime/dataplane/publisher.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
-import { readPresentHealth } from "../../steering/planning/lost-addresses.ts";
+import { readPresentHealth } from "../../steering/planning/answer-sources.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { Loop } from "../jobs/loop.ts";
 import { reviewRepointed } from "../review/addresses.ts";

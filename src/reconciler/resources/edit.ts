@@ -10,7 +10,7 @@
  * revision of the files, the *staged* one, beside the one in force.
  */
 import { parseEntityTags } from "../../runtime/http/condition.ts";
-import { ID_PATTERN } from "../../steering/resource/decode/decode.ts";
+import { ID_PATTERN } from "../../steering/resource/decode/sections.ts";
 import {
   keyText,
   pathOfKey,

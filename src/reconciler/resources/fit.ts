@@ -18,7 +18,7 @@ import { currentRoot } from "../../serving/table/publish.ts";
 import { sourceZone, zoneNode, zoneSoa } from "../../serving/table/zone-records.ts";
 import { PROVIDERS_MAX } from "../../steering/geo/providers.ts";
 import { findResource, findZoneByApex } from "../../steering/resource/changes.ts";
-import { checkPlanRows } from "../../steering/resource/check/check.ts";
+import { checkPlanRows } from "../../steering/resource/check/check-limits.ts";
 import { pathOfKey, type ResourceKey } from "../../steering/resource/overlay/keys.ts";
 import { pathText, placeNowhere } from "../../steering/resource/place.ts";
 import { findSteeredRows } from "../../steering/resource/steered-names.ts";

@@ -5,11 +5,8 @@
  */
 
 import { Type } from "../../dns/protocol/iana.ts";
-import {
-  findLostAddresses,
-  readPresentHealth,
-  type Version,
-} from "../../steering/planning/lost-addresses.ts";
+import { readPresentHealth } from "../../steering/planning/answer-sources.ts";
+import { findLostAddresses, type Version } from "../../steering/planning/lost-addresses.ts";
 import { findEnclosingZone, findZoneByApex } from "../../steering/resource/changes.ts";
 import type { View } from "../../steering/resource/overlay/view.ts";
 import { applyPeriods } from "../../steering/resource/periods.ts";

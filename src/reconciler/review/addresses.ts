@@ -9,13 +9,11 @@ import type { AliasEffects } from "../../base/common/alias-id.ts";
 import type { ChainEnd, Repointed } from "../../base/common/chain-end.ts";
 import type { ListChanges } from "../../base/common/sorted-list.ts";
 import { Type, typeNumber } from "../../dns/protocol/iana.ts";
+import type { AddressType, Answer, PresentHealth } from "../../steering/planning/answer-sources.ts";
 import {
-  type AddressType,
-  type Answer,
   findLostAddresses,
   findLostAnswers,
   listUnevenlySteered,
-  type PresentHealth,
   type Version,
 } from "../../steering/planning/lost-addresses.ts";
 import {

@@ -22,9 +22,9 @@ import { browsersPlace } from "../../steering/health/verdict.ts";
 import { createFullnessReader, listComparedLatencies } from "../../steering/planning/balance.ts";
 import {
   BRANCH_WORDS,
-  describeRegionDestination,
   describeSharingMethod,
-} from "../../steering/planning/destinations.ts";
+} from "../../steering/planning/destination-reasons.ts";
+import { describeRegionDestination } from "../../steering/planning/destinations.ts";
 import { describePassedPool, listPassedPools } from "../../steering/planning/in-service.ts";
 import { wayOfBranch } from "../../steering/resource/shares.ts";
 import { applyAbsences, findAbsentGroups } from "../../steering/rules/absent.ts";

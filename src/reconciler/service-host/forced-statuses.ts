@@ -7,7 +7,7 @@ import { plainId } from "../../base/common/staged-id.ts";
 import type { ForcedStatus } from "../../state/documents/documents.ts";
 import type { ForcedState } from "../../steering/health/verdict.ts";
 import { buildForcedTable, findForcedState, subjectText } from "../../steering/planning/forced.ts";
-import { listConfiguredSubjects } from "../../steering/planning/forced-order.ts";
+import { listConfiguredSubjects } from "../../steering/planning/forced-subjects.ts";
 import { servingConfiguration } from "../../steering/planning/state.ts";
 import { createPeriodEvaluator } from "../../steering/resource/periods.ts";
 import type { DesiredState, Pool } from "../../steering/resource/types.ts";

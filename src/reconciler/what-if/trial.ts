@@ -24,7 +24,7 @@ import type { NodeConfig } from "../../state/config/node.ts";
 import { resolveServerPlace, withServerSite } from "../../state/config/site.ts";
 import { type LoadFact, mapResources } from "../../steering/health/load.ts";
 import type { ForcedState } from "../../steering/health/verdict.ts";
-import { findSubject, listConfiguredSubjects } from "../../steering/planning/forced-order.ts";
+import { findSubject, listConfiguredSubjects } from "../../steering/planning/forced-subjects.ts";
 import { applyPeriods } from "../../steering/resource/periods.ts";
 import { placeNowhere } from "../../steering/resource/place.ts";
 import { iterateSteeredNames } from "../../steering/resource/steered-names.ts";

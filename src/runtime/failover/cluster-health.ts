@@ -18,7 +18,7 @@ import type { Track } from "../../steering/health/track.ts";
 import { TrackChanges } from "../../steering/health/track-changes.ts";
 import type { TargetList, VantageReport } from "../../steering/health/types.ts";
 import type { SteeringEvent } from "../../steering/planning/event.ts";
-import { believedTracks } from "../../steering/planning/plan.ts";
+import { believedTracks } from "../../steering/planning/judge.ts";
 import { listProbeLatencies } from "../../steering/planning/probe-latencies.ts";
 import type { SteeringCore } from "../../steering/planning/state.ts";
 import type { BeliefsReport, ClusterHealth, ClusterReport } from "../threads/messages.ts";

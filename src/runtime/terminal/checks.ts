@@ -4,12 +4,8 @@
 import { typeNumber } from "../../dns/protocol/iana.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
 import { parseAddress } from "../../steering/geo/prefix.ts";
-import {
-  DURATION_WORDS,
-  isPlainText,
-  parseDuration,
-  REASON_MAX,
-} from "../../steering/planning/forced-order.ts";
+import { DURATION_WORDS, parseDuration } from "../../steering/planning/forced-durations.ts";
+import { isPlainText, REASON_MAX } from "../../steering/planning/forced-order.ts";
 import { parseMoment } from "../../steering/resource/moment.ts";
 import { parseServer } from "../../steering/resource/server-address.ts";
 import type { Check } from "./verb-rows.ts";

@@ -37,8 +37,8 @@ import {
   RAMP_STEPS,
   WEIGHT_MAX,
 } from "../../base/layout/limits.ts";
+import type { MemberShare } from "../../steering/rules/members.ts";
 import type { GroupMember } from "../../steering/rules/row-values.ts";
-import type { MemberShare } from "../../steering/rules/strength.ts";
 
 const HEAD_WORDS = at.GROUP_SIZE >> 2;
 const MEMBER_WORDS = at.GROUP_MEMBER_SIZE >> 2;

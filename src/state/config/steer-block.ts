@@ -18,7 +18,7 @@ import {
   valuesOf,
   withEntries,
 } from "../../base/common/packed-map.ts";
-import type { KeyReader } from "../../steering/resource/decode/decode-zones.ts";
+import type { KeyReader } from "../../steering/resource/decode/owners.ts";
 import { findCommonEnds } from "./edited-rows.ts";
 
 export interface SteerEntry {

@@ -14,7 +14,7 @@ import { mapValues } from "../../base/common/packed-map.ts";
 import { collectIfLarge } from "../../base/system/garbage.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { changeState, findZoneByApex } from "../../steering/resource/changes.ts";
-import { createKeyReader, type KeyReader } from "../../steering/resource/decode/decode-zones.ts";
+import { createKeyReader, type KeyReader } from "../../steering/resource/decode/owners.ts";
 import {
   compactNames,
   iterateSteeredNames,

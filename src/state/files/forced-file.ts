@@ -13,7 +13,8 @@
 
 import type { ForcedState } from "../../steering/health/verdict.ts";
 import { SERVER, subjectText } from "../../steering/planning/forced.ts";
-import { FORCED_MAX, parseSubject, REASON_MAX } from "../../steering/planning/forced-order.ts";
+import { FORCED_MAX, REASON_MAX } from "../../steering/planning/forced-order.ts";
+import { parseSubject } from "../../steering/planning/forced-subjects.ts";
 import { defineStateFile, type Parsed, parseRows, type ReadStatus } from "./state-file.ts";
 
 export const FORCED_FILE_NAME = "forced.json";

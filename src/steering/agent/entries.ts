@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Parses the text of agent.yaml into a flat list of keys and text values, which options.ts
+ * Parses the text of agent.yaml into a flat list of keys and text values, which parse-options.ts
  * validates.
  *
  * The format is YAML, with one exception. Released versions took the rest of each line literally,

@@ -15,7 +15,7 @@ import type { MapRules } from "./types.ts";
 
 export interface PrefixValue {
   readonly prefix: Prefix;
-  /** What the layer gives the addresses of this prefix: a slot of build.ts. */
+  /** What the layer gives the addresses of this prefix: a slot of slots.ts. */
   readonly value: number;
 }
 

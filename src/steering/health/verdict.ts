@@ -24,7 +24,7 @@ import type { HealthStatus } from "./types.ts";
 
 export type JudgedStatus = "unknown" | "up" | "down";
 
-/** An operator's override of the probes. src/steering/planning/forced.ts applies it. */
+/** An operator's override of the probes. src/steering/planning/forced-verdicts.ts applies it. */
 export interface ForcedState {
   readonly scope: "endpoint" | "pool" | "pop" | "server";
   /** `pool/endpoint`, or the id of the pool or POP; `server` for this server and its anycast prefixes. */

@@ -2,10 +2,13 @@
 /**
  * A "figure" is the latency of one POP for one region, as steering compares it.
  *
- * It is the level (the plain latency) of the region's usual POP plus a measured difference, so it
- * moves with that level. This keeps the noise of the level out of comparisons. But a clear change
- * of the level may concern the usual POP alone. If ams goes from 12 to 150 ms, and fra had 50, then
- * 188 for fra would be a guess. So fra keeps its 50 until it is compared again.
+ * The region's "usual POP" is the one that is measured most, and its plain latency is the "level".
+ * The figure of another POP is the level plus a measured difference. All figures move with the
+ * level, so its noise stays out of comparisons.
+ *
+ * But a clear change of the level may concern the usual POP alone. Say ams is the usual POP at 12
+ * ms, and fra is 38 ms slower: 50 ms. If ams goes to 150 ms, `latestMs` of fra becomes 188, of
+ * which 138 are a guess. `findMeasuredMs` gives 50 until fra is compared again.
  */
 import { DAY_MS } from "./samples.ts";
 
@@ -13,14 +16,15 @@ import { DAY_MS } from "./samples.ts";
 export const CLEAR_GAIN_MS = 3;
 
 export const FIGURE_AGE_MAX_MS = 7 * DAY_MS;
-/** A smaller change of a figure may be chance, from which networks were measured. */
+/** A smaller change of a figure may only mean that other networks were measured. */
 const CLEAR_CHANGE = { ms: 5, ratio: 0.1 } as const;
 
 export interface Figure {
-  /** The smoothed figure. It follows `targetMs`, so that one bad minute changes little. */
+  /** The smoothed figure. It follows `latestMs`, so that one bad minute changes little. */
   ms: number;
-  targetMs: number;
-  /** `targetMs` when measurements last confirmed it, and when that was. */
+  /** The level plus the difference, not smoothed. */
+  latestMs: number;
+  /** `latestMs` when measurements last confirmed it, and when that was. */
   confirmedMs: number;
   confirmedAt: number;
   /** How far the level of the usual POP moves by chance. */
@@ -47,7 +51,7 @@ export function createFigure(exactMs: number, comparedAt: number, win?: Win): Fi
   const ms = Math.round(10 * exactMs) / 10;
   return {
     ms,
-    targetMs: ms,
+    latestMs: ms,
     confirmedMs: ms,
     confirmedAt: comparedAt,
     noiseMs: 0,
@@ -59,18 +63,18 @@ export function createFigure(exactMs: number, comparedAt: number, win?: Win): Fi
 }
 
 export function confirmFigure(figure: Figure, now: number): void {
-  figure.confirmedMs = figure.targetMs;
+  figure.confirmedMs = figure.latestMs;
   figure.confirmedAt = now;
 }
 
 /** The part of a figure that only the level of another POP has added; 0 while that may be noise. */
-export function findGuessedMs({ targetMs, confirmedMs, noiseMs }: Figure): number {
-  return isClearChange(confirmedMs, targetMs, noiseMs) ? targetMs - confirmedMs : 0;
+export function findGuessedMs({ latestMs, confirmedMs, noiseMs }: Figure): number {
+  return isClearChange(confirmedMs, latestMs, noiseMs) ? latestMs - confirmedMs : 0;
 }
 
-/** The target without its guessed part. */
+/** `latestMs` without its guessed part. */
 export function findMeasuredMs(figure: Figure): number {
-  return figure.targetMs - findGuessedMs(figure);
+  return figure.latestMs - findGuessedMs(figure);
 }
 
 export function noteWin(figure: Figure, ms: number, now: number): void {

@@ -52,7 +52,7 @@ const WINNER_RETRY = { afterMs: 40 * MINUTE_MS, forMs: DAY_MS } as const;
 export class RegionFigures {
   readonly samples = new RegionSamples();
   /**
-   * By POP. A figure moves from `ms` towards `targetMs`. `comparedAt` is when it was last measured
+   * By POP. A figure moves from `ms` towards `latestMs`. `comparedAt` is when it was last measured
    * against the usual POP, and `confirmedAt` when it was last known to be no guess.
    */
   readonly figures = new Map<string, Figure>();
@@ -146,8 +146,8 @@ export class RegionFigures {
   /** Moves each figure towards its target. `keptRatio` is the part of the distance that remains. */
   follow(keptRatio: number): void {
     for (const figure of this.figures.values()) {
-      const leftMs = (figure.ms - figure.targetMs) * keptRatio;
-      figure.ms = figure.targetMs + (Math.abs(leftMs) < NOISE_MS ? 0 : leftMs);
+      const leftMs = (figure.ms - figure.latestMs) * keptRatio;
+      figure.ms = figure.latestMs + (Math.abs(leftMs) < NOISE_MS ? 0 : leftMs);
     }
   }
 
@@ -185,7 +185,7 @@ export class RegionFigures {
   ): Figure | null {
     for (const [pop, { ms }] of differences) {
       const knownFigure = this.figures.get(pop);
-      if (knownFigure !== undefined) return createFigure(knownFigure.targetMs - ms, now);
+      if (knownFigure !== undefined) return createFigure(knownFigure.latestMs - ms, now);
     }
     if (this.figures.size > 1 && now < this.#linkedAt + HOUR_MS) return null;
 
@@ -198,12 +198,12 @@ export class RegionFigures {
    * stay.
    */
   #shiftAll(levelMs: number, usual: Figure): void {
-    const shiftMs = Math.round(levelMs - usual.targetMs);
+    const shiftMs = Math.round(levelMs - usual.latestMs);
     if (Math.abs(shiftMs) <= LEVEL_TOLERANCE_RATIO * levelMs) return;
 
     for (const figure of this.figures.values()) {
       figure.ms += shiftMs;
-      figure.targetMs += shiftMs;
+      figure.latestMs += shiftMs;
     }
   }
 
@@ -213,15 +213,15 @@ export class RegionFigures {
    */
   #takeDifference(pop: string, difference: Difference, usual: Figure, now: number): Figure {
     const { ms, lowMs, highMs, at } = difference;
-    const figure = this.figures.get(pop) ?? createFigure(usual.targetMs + ms, at);
+    const figure = this.figures.get(pop) ?? createFigure(usual.latestMs + ms, at);
     this.figures.set(pop, figure);
     figure.comparedAt = at;
     if (figure.isRetrying) figure.retriedAt = now;
     figure.isRetrying = false;
 
-    const knownMs = figure.targetMs - usual.targetMs;
+    const knownMs = figure.latestMs - usual.latestMs;
     if (knownMs < lowMs - NOISE_MS || knownMs > highMs + NOISE_MS)
-      figure.targetMs = usual.targetMs + ms;
+      figure.latestMs = usual.latestMs + ms;
     return figure;
   }
 
@@ -301,7 +301,7 @@ export class RegionFigures {
 
   /** How much slower a POP is than the usual one. */
   #findSlowerMs(figure: Figure): number {
-    return findMeasuredMs(figure) - this.figures.get(this.samples.usualPop)!.targetMs;
+    return findMeasuredMs(figure) - this.figures.get(this.samples.usualPop)!.latestMs;
   }
 }
 

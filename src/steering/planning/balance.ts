@@ -14,7 +14,7 @@ import { computeReliefSteps } from "../rules/relief.ts";
 import { type BalanceInput, computeRowSiteLoads, resolveRow } from "../rules/rows.ts";
 import { estimateLatencies } from "../rules/score.ts";
 import type { EndpointLoad } from "../rules/sites.ts";
-import { ways } from "../rules/strength.ts";
+import { ways } from "../rules/ways.ts";
 import { createQueryCounts } from "./answers.ts";
 import { findClientLatency, listMeasuredPops } from "./client-latency.ts";
 import { findEarlierBalance } from "./learned.ts";

@@ -18,7 +18,8 @@ import {
   type Sharing,
 } from "../rules/overlay.ts";
 import type { RegionPlan } from "../rules/region-plan.ts";
-import { type Strength, ways } from "../rules/strength.ts";
+import type { Strength } from "../rules/strength.ts";
+import { ways } from "../rules/ways.ts";
 import type { PlannedWith, PolicyRecord } from "./state.ts";
 
 /**

@@ -6,9 +6,9 @@
 
 import type { ProbeTarget } from "../health/types.ts";
 import type { Policy } from "../resource/types.ts";
+import type { MemberShare } from "../rules/members.ts";
 import type { RegionBranch, RegionEntry } from "../rules/region-plan.ts";
 import type { GroupMember, PlanRule } from "../rules/row-values.ts";
-import type { MemberShare } from "../rules/strength.ts";
 
 /** The current row of one region. */
 export interface RowContent {

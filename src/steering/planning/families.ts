@@ -9,7 +9,7 @@ import { remembered } from "../../base/common/remembered.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
 import type { EndpointVerdict } from "../health/verdict.ts";
 import type { EndpointIndex } from "../rules/endpoints.ts";
-import { ways } from "../rules/strength.ts";
+import { ways } from "../rules/ways.ts";
 
 const IPV4 = { key: "v4", flag: endpointFlags.V4 } as const;
 const IPV6 = { key: "v6", flag: endpointFlags.V6 } as const;

@@ -2,18 +2,15 @@
 /**
  * Parses commands about forced states, such as `azimuth drain`, and applies them to the list of
  * these states. An "order" is one such command, and its "subject" is the POP, pool or endpoint that
- * it names.
- *
- * Ambiguous or unknown ids are errors. An id that a POP and a pool share must be written `pop:fra`
- * or `pool:fra`. For an unknown id the most similar one is suggested, but not used.
+ * it names (forced-subjects.ts).
  */
+
 import { normaliseAddress } from "../../base/common/address.ts";
-import { isHidden } from "../../base/common/alias-id.ts";
-import { isStagedId, plainId } from "../../base/common/staged-id.ts";
 import type { ForcedState, Leaving } from "../health/verdict.ts";
-import { suggestionText } from "../resource/suggest.ts";
 import type { DesiredState } from "../resource/types.ts";
-import { type ForcedSubject, listConfiguredDrains, SERVER, subjectText } from "./forced.ts";
+import { type ForcedSubject, listConfiguredDrains, subjectText } from "./forced.ts";
+import { UNIT_MS } from "./forced-durations.ts";
+import { type ForcedRefusal, findSubject, listConfiguredSubjects } from "./forced-subjects.ts";
 import { findEndpointsAt } from "./machines.ts";
 
 /**
@@ -31,11 +28,6 @@ export const AUTHOR_MAX = 64;
  * file.
  */
 export const FORCED_MAX = 4096;
-/**
- * The longest duration, a year. Anything that is out of service for longer belongs in the
- * configuration.
- */
-export const FORCED_MS_MAX = 366 * 86_400_000;
 
 export interface ForcedOrder {
   readonly action: ForcedAction;
@@ -84,134 +76,12 @@ export interface ForcedDecision {
   readonly states: readonly ForcedState[];
 }
 
-/** Why an order is not carried out. `unknown` is set if no subject has the name. */
-export interface ForcedRefusal {
-  readonly refusal: string;
-  readonly unknown: boolean;
-}
-
 /**
  * Whether a text stays on one line and in its order wherever it is shown. It must have no control
  * characters, line ends or bidirectional marks.
  */
 export function isPlainText(text: string): boolean {
   return !/[\p{Cc}\p{Zl}\p{Zp}\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/u.test(text);
-}
-
-const UNIT_MS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000 } as const;
-
-/** The message for a text that `parseDuration` refuses. */
-export const DURATION_WORDS = `such as 90s, 15m, 2h, 1d or 1h30m, at most ${FORCED_MS_MAX / UNIT_MS.d} days`;
-
-/** Milliseconds of `90s`, `15m`, `2h`, `1d`, `1h30m`; null for anything else, and for none or too many. */
-export function parseDuration(text: string): number | null {
-  const parts = /^(?:(\d{1,9})d)?(?:(\d{1,9})h)?(?:(\d{1,9})m)?(?:(\d{1,9})s)?$/.exec(text);
-  if (parts === null) return null;
-  const ms = Object.values(UNIT_MS).reduce(
-    (sum, unit, i) => sum + unit * Number(parts[i + 1] ?? 0),
-    0,
-  );
-  return ms > 0 && ms <= FORCED_MS_MAX ? ms : null;
-}
-
-/** The message for a text that `parseRate` refuses. */
-export const RATE_WORDS = "such as 5%/min or 20%/h, at least 0.1%/min and at most 100%";
-/** The time that the slowest rate, 0.1%/min, takes. */
-const LEAVE_MS_MAX = 1000 * UNIT_MS.m;
-
-/** Milliseconds in which all clients have left, at `5%/min` or `20%/h`; null for anything else. */
-export function parseRate(text: string): number | null {
-  const parts = /^(\d{1,3}(?:\.\d{1,3})?) ?% ?\/ ?(min|m|h)$/.exec(text.trim());
-  if (parts === null) return null;
-  const ms = (100 / Number(parts[1])) * (parts[2] === "h" ? UNIT_MS.h : UNIT_MS.m);
-  return Number(parts[1]) <= 100 && ms <= LEAVE_MS_MAX ? Math.round(ms) : null;
-}
-
-const ID = "[A-Za-z0-9][A-Za-z0-9._-]{0,62}";
-/** Endpoints from outside have longer ids: `cloud@2001:db8::7`, `eu:cache-7`. */
-const MEMBER = "[A-Za-z0-9][A-Za-z0-9._:@-]{0,254}";
-/**
- * Matches `fra`, `pop:fra`, `pool:edge`, `edge/fra1` and `endpoint:edge/fra1`. Its groups are the
- * scope, the id of a POP or pool, and `pool/endpoint`.
- */
-const SUBJECT = new RegExp(`^(?:(?:(pop|pool):)?(${ID})|(?:endpoint:)?(${ID}/${MEMBER}))$`);
-
-/**
- * Parses the name of a subject; null if it is malformed. `scope` is null if it can be a POP or a
- * pool. A name from a staged revision, one that is being rolled out, is reduced to its final name
- * (`www~12` to `www`), because a command applies to both versions (forced.ts).
- */
-export function parseSubject(
-  text: string,
-): { readonly scope: ForcedSubject["scope"] | null; readonly id: string } | null {
-  const match = SUBJECT.exec(plainId(text));
-  if (match === null) return null;
-
-  const [, scope, id, endpoint] = match;
-  if (endpoint !== undefined) return { scope: "endpoint", id: endpoint };
-  return { scope: (scope as "pop" | "pool" | undefined) ?? null, id: id! };
-}
-
-/** Whether an order can name it: a POP, a pool, an endpoint, or the address of a machine. */
-export function isSubjectOrAddress(text: string): boolean {
-  return parseSubject(text) !== null || normaliseAddress(text) !== null;
-}
-
-/** Finds the subject among `known` that a text names, or refuses with a suggestion. */
-export function findSubject(
-  text: string,
-  known: readonly ForcedSubject[],
-): ForcedSubject | ForcedRefusal {
-  const parsed = parseSubject(text);
-  const named = known.filter(
-    ({ scope, id }) => id === parsed?.id && (parsed.scope === null || parsed.scope === scope),
-  );
-  // A POP or pool that is named `server` takes precedence over the server itself.
-  const matches = named.length > 1 ? named.filter((subject) => subject !== SERVER) : named;
-
-  if (matches.length === 1) return matches[0]!;
-  if (matches.length > 1) {
-    const names = matches.map(subjectText).join(" or ");
-    return { refusal: `${text} is ambiguous: write ${names}`, unknown: false };
-  }
-
-  // Operators often type only the last part of an endpoint's name.
-  const machines = known.filter(({ scope, id }) => scope === "endpoint" && id.endsWith(`/${text}`));
-  const names = machines.map(subjectText).slice(0, MACHINES_NAMED);
-  const hint =
-    names.length > 0
-      ? `; did you mean ${names.join(" or ")}?`
-      : suggestionText(text, [...known.map(({ id }) => id), ...known.map(subjectText)]);
-  return { refusal: `there is no POP, pool or endpoint ${text}${hint}`, unknown: true };
-}
-
-/** At most this many endpoints with the same last part are suggested. */
-const MACHINES_NAMED = 5;
-
-/**
- * Lists all subjects that can be forced. Those of a staged revision are included under their final
- * names.
- */
-export function listConfiguredSubjects({
-  pops,
-  pools,
-}: Pick<DesiredState, "pops" | "pools">): readonly ForcedSubject[] {
-  const subjects = [
-    ...pops.map(({ id }): ForcedSubject => ({ scope: "pop", id })),
-    ...pools.map(({ id }): ForcedSubject => ({ scope: "pool", id })),
-    ...pools.flatMap((pool) =>
-      pool.endpoints.map(
-        ({ id }): ForcedSubject => ({ scope: "endpoint", id: `${pool.id}/${id}` }),
-      ),
-    ),
-    SERVER,
-  ].filter(({ id }) => !isHidden(id));
-
-  if (!pools.some(({ id }) => isStagedId(id))) return subjects;
-  const plain = subjects.map((subject) =>
-    subject === SERVER ? subject : { ...subject, id: plainId(subject.id) },
-  );
-  return [...new Map(plain.map((subject) => [subjectText(subject), subject])).values()];
 }
 
 /**

@@ -31,11 +31,10 @@
 import { remembered } from "../../base/common/remembered.ts";
 import { isStagedId, plainId } from "../../base/common/staged-id.ts";
 import { timeText } from "../../dns/protocol/fields-dnssec.ts";
-import type { EndpointVerdict, ForcedState, Leaving } from "../health/verdict.ts";
+import type { ForcedState } from "../health/verdict.ts";
 import type { DesiredState } from "../resource/types.ts";
-import { type EndpointIndex, type IndexedEndpoint, writtenId } from "../rules/endpoints.ts";
+import { type IndexedEndpoint, writtenId } from "../rules/endpoints.ts";
 import type { TransitionNote } from "./effect.ts";
-import type { Judged } from "./state.ts";
 
 export type ForcedSubject = Pick<ForcedState, "scope" | "id">;
 
@@ -139,180 +138,6 @@ function createDrain(
   return { scope, id, state: "draining", source, author, reason, since, until };
 }
 
-/**
- * Applies the forced states to the verdicts, by endpoint index. With a null `clock`, gradual drains
- * count as complete.
- */
-export function overlayForced(
-  index: EndpointIndex,
-  judged: readonly EndpointVerdict[],
-  table: ForcedTable,
-  clock: ForcedClock | null,
-): readonly EndpointVerdict[] {
-  if (table.size === 0) return judged;
-
-  const isNamed = findNamed(index, table);
-  return judged.map((verdict, i) => {
-    const endpoint = index.endpoints[i]!;
-    const forced = isNamed[i] ? findForcedState(table, endpoint) : null;
-    if (forced === null) return verdict;
-
-    // `phase` is why a discovery source drains the endpoint.
-    const { phase } = endpoint.endpoint;
-    if (phase !== undefined && forced.state === "draining")
-      return applySourcePhase(verdict, forced, phase);
-    const leaving =
-      clock === null ? null : findRunningDrain(table, endpoint, forced, verdict, clock);
-    return forceVerdict(verdict, forced, leaving);
-  });
-}
-
-/** The time of the core, and the offset that converts it to UNIX time. Milliseconds. */
-export interface ForcedClock {
-  readonly now: number;
-  readonly unixOffsetMs: number;
-}
-
-/**
- * The gradual drain of an endpoint on the clock of the core. Null if it is over, or the endpoint
- * has no clients.
- */
-function findRunningDrain(
-  table: ForcedTable,
-  { pool, pop }: IndexedEndpoint,
-  forced: ForcedState,
-  { status }: EndpointVerdict,
-  { now, unixOffsetMs }: ForcedClock,
-): Leaving | null {
-  if (forced.leaving === undefined || (status !== "up" && status !== "degraded")) return null;
-
-  const wider = [`pool:${pool}`, `pop:${pop.id}`].flatMap((name) => table.get(name) ?? []);
-  // An immediate drain or outage of its pool or POP has already removed its clients.
-  if (
-    wider.some((state) => state !== forced && state.state !== "up" && state.leaving === undefined)
-  ) {
-    return null;
-  }
-
-  const { from, ms } = forced.leaving;
-  const began = from - unixOffsetMs;
-  return now < began + ms ? { from: began, ms } : null;
-}
-
-/**
- * Returns the verdict under a forced state. During a gradual drain (`leaving`), each family keeps
- * the status of its probes.
- */
-function forceVerdict(
-  verdict: EndpointVerdict,
-  forced: ForcedState,
-  leaving: Leaving | null,
-): EndpointVerdict {
-  const { state } = forced;
-  if (leaving !== null) {
-    return {
-      ...verdict,
-      status: state,
-      returnedAt: null,
-      reason: describeReason(forced),
-      forced,
-      leaving,
-    };
-  }
-
-  // A drained family that probes find down stays down. Drained machines are switched off next, and
-  // must then not even be a last resort.
-  const familyStatus = (judged: EndpointVerdict["v4"]): EndpointVerdict["v4"] =>
-    judged === null || (state === "draining" && judged === "down") ? judged : state;
-  const hasNoFamilies = verdict.v4 === null && verdict.v6 === null;
-  return {
-    status: hasNoFamilies && state === "draining" && verdict.status === "down" ? "down" : state,
-    v4: familyStatus(verdict.v4),
-    v6: familyStatus(verdict.v6),
-    // The results of probes must not change shares or TTLs while a state is forced.
-    recoveredAt: null,
-    returnedAt: null,
-    suspect: false,
-    reason: describeReason(forced),
-    forced,
-  };
-}
-
-/**
- * The verdict of a drained endpoint that its source reports as leaving or failing. That overrides a
- * gradual drain.
- */
-function applySourcePhase(
-  verdict: EndpointVerdict,
-  forced: ForcedState,
-  phase: "leaving" | "failing",
-): EndpointVerdict {
-  const drained = forceVerdict(verdict, forced, null);
-  if (phase === "leaving") return { ...drained, phase };
-  // A family that the endpoint lacks stays null.
-  const [v4, v6] = [verdict.v4 && "down", verdict.v6 && "down"] as const;
-  return { ...drained, status: "down", v4, v6, reason: "its source reports that it is not ready" };
-}
-
-function describeReason(forced: ForcedState): string {
-  return `${forced.scope === "endpoint" ? "" : `${subjectText(forced)}, `}${forcedText(forced)}`;
-}
-
-/**
- * Returns the verdicts that steering uses. It records in `returns` which endpoints are forced out
- * and when they came back, so that these get a slow start (X3).
- */
-export function forceVerdicts(
-  { desired, endpoints, judged, returns, drains }: Judged,
-  forcedStates: readonly ForcedState[],
-  clock: ForcedClock,
-): readonly EndpointVerdict[] {
-  const { now } = clock;
-  const table = buildForcedTable(desired, forcedStates, drains);
-  const verdicts = overlayForced(endpoints, judged, table, clock);
-
-  for (const id of returns.keys()) if (!endpoints.at.has(id)) returns.delete(id);
-  if (table.size + returns.size === 0) return verdicts;
-  return verdicts.map((verdict, i) => {
-    const { id } = endpoints.endpoints[i]!;
-    const { forced } = verdict;
-    if (forced !== null) {
-      if (forced.state === "up") returns.delete(id);
-      else returns.set(id, { at: null, leaving: verdict.leaving ?? asFinishedDrain(forced) });
-      return verdict;
-    }
-
-    const returned = returns.get(id);
-    if (returned === undefined) return verdict;
-    const { at, leaving } = returned;
-    // `at` is null at the first call after the forced state has ended, and is set then. After an
-    // unfinished gradual drain it is dated back, so that the slow start begins at the weight that
-    // was left.
-    const returnTime = at ?? now - stayedMs(leaving, now);
-    if (at === null) returns.set(id, { at: returnTime, leaving });
-
-    return {
-      ...verdict,
-      ...(leaving === undefined ? {} : { returnMs: leaving.ms }),
-      recoveredAt: Math.max(verdict.recoveredAt ?? returnTime, returnTime),
-      returnedAt: Math.max(verdict.returnedAt ?? returnTime, returnTime),
-    };
-  });
-}
-
-/** A finished gradual drain. It is kept because clients return at the same pace. */
-function asFinishedDrain({ leaving }: ForcedState): Leaving | undefined {
-  return leaving && { ...leaving, from: Number.NEGATIVE_INFINITY };
-}
-
-/**
- * The part of a gradual drain that had not yet run. The return skips as much, since those clients
- * never left.
- */
-function stayedMs(leaving: Leaving | undefined, now: number): number {
-  return leaving === undefined ? 0 : Math.max(0, leaving.ms - Math.max(0, now - leaving.from));
-}
-
 /** The most local states that are listed, because servers send them to each other every second. */
 export const LOCAL_FORCED_MAX = 20;
 
@@ -412,23 +237,4 @@ export function noteForced(
     const reason = next === undefined ? why : forcedText(next);
     return [{ subject: "forced", name, from, to: from === to ? `${to}, changed` : to, reason }];
   });
-}
-
-const lastNamed = new WeakMap<
-  EndpointIndex,
-  { readonly subjects: string; readonly isNamed: readonly boolean[] }
->();
-
-/**
- * By endpoint: whether the table has a state for it. It is cached, because every tick needs it
- * while anything is drained.
- */
-function findNamed(index: EndpointIndex, table: ForcedTable): readonly boolean[] {
-  const subjects = Array.from(table, ([subject, { source }]) => `${subject} ${source}`).join();
-  const last = lastNamed.get(index);
-  if (last?.subjects === subjects) return last.isNamed;
-
-  const isNamed = index.endpoints.map((endpoint) => findForcedState(table, endpoint) !== null);
-  lastNamed.set(index, { subjects, isNamed });
-  return isNamed;
 }

@@ -14,7 +14,7 @@ import type { DesiredState } from "../resource/types.ts";
 import type { IndexedEndpoint } from "../rules/endpoints.ts";
 import { ALL_FAMILIES } from "../rules/overlay.ts";
 import type { RegionEntry, RegionPlan } from "../rules/region-plan.ts";
-import { ways } from "../rules/strength.ts";
+import { ways } from "../rules/ways.ts";
 import {
   type PlannedWith,
   type PolicyRecord,

@@ -13,10 +13,10 @@
  * ones of a minute only their number is noted.
  */
 import { sameValue } from "../../base/common/same-value.ts";
+import type { LoadRefusal } from "../health/gauge.ts";
 import {
   expireLoad,
   type LoadFact,
-  type LoadRefusal,
   type LoadTrack,
   type LoadTrend,
   mapResources,

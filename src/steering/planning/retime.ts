@@ -3,7 +3,7 @@
  * Recognises a configuration that only has other TTLs, and so needs no publication.
  *
  * TTLs are stored only in plans, which can be rewritten in place. So the plans of these policies
- * are computed again (`retime` of plan.ts), and no other policy is touched.
+ * are computed again (`replanRetimed` of plan.ts), and no other policy is touched.
  */
 
 import { sameValue } from "../../base/common/same-value.ts";

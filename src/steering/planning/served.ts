@@ -9,7 +9,8 @@ import { endpointFlags } from "../../base/layout/table.ts";
 import type { EndpointIndex } from "../rules/endpoints.ts";
 import { restrictToFamilies } from "../rules/overlay.ts";
 import type { RegionEntry, RegionPlan } from "../rules/region-plan.ts";
-import { type Strength, ways } from "../rules/strength.ts";
+import type { Strength } from "../rules/strength.ts";
+import { ways } from "../rules/ways.ts";
 import type { PolicyRecord } from "./state.ts";
 
 /** The levels of service that clients can get, the worst first. */

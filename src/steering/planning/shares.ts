@@ -22,7 +22,8 @@ import { endpointFlags } from "../../base/layout/table.ts";
 import { isBranch, policyOfBranch } from "../resource/shares.ts";
 import type { Policy } from "../resource/types.ts";
 import type { RegionPlan } from "../rules/region-plan.ts";
-import { createPopWeights, listRowsInForce } from "./destinations.ts";
+import { listRowsInForce } from "./destinations.ts";
+import { createPopWeights } from "./plan-weights.ts";
 import type { PolicyRecord, SteeringCore } from "./state.ts";
 
 /**

@@ -6,7 +6,8 @@
  */
 import type { Fault } from "../../base/common/faults.ts";
 import { addressToRemoteId } from "./address-remote.ts";
-import { decodeDefaults, decodeTransfer, type TransferContext } from "./decode/decode-transfer.ts";
+import type { TransferContext } from "./decode/decode-remotes.ts";
+import { decodeDefaults, decodeTransfer } from "./decode/decode-transfer.ts";
 import type { ZoneDefaultsFields } from "./schema/schema-transfer.ts";
 import { type Dnssec, readDnssec } from "./signing.ts";
 import { suggestionText } from "./suggest.ts";

@@ -29,7 +29,8 @@ import { degradedTtl, type Lease } from "./lease.ts";
 import type { PolicyStructure } from "./lines.ts";
 import type { RegionPlan } from "./region-plan.ts";
 import { type LeftOut, leaveNone } from "./skips.ts";
-import { type Strength, ways } from "./strength.ts";
+import type { Strength } from "./strength.ts";
+import { ways } from "./ways.ts";
 
 /** By group: endpointFlags in which it is down for a region. */
 export type Absent = ReadonlyMap<number, number>;

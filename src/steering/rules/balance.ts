@@ -7,7 +7,7 @@
  *
  * Policies define where the clients of a region would go (`plans.ts`), and reports show how busy
  * the sites are (`sites.ts`). From both, the demand of each region is computed (`demand.ts`), and
- * from that the clients that have to use another site (`spill.ts`). Without reports nothing is
+ * from that the clients that have to use another site (`fill-sites.ts`). Without reports nothing is
  * moved. In this file `Share.group` holds the number of a site, until `rows.groupAt` converts it to
  * a group of the policy.
  *
@@ -24,12 +24,11 @@
  *       different shares here, as after a failure that the other has not seen yet.
  */
 
-import { getOrCompute } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
-import { PLAN_PART_ALL } from "../../base/layout/limits.ts";
 import { findAbsentGroups } from "./absent.ts";
 import { createDemand, type Demand } from "./demand.ts";
 import { raiseDoubtedLoads } from "./doubt.ts";
+import { fillSites } from "./fill-sites.ts";
 import {
   applyLearnedBalance,
   divideMergedDemand,
@@ -37,55 +36,32 @@ import {
   hasSameNames,
   type LearnedBalance,
 } from "./learned.ts";
-import { newWalk, nextRank, type PolicyStructure } from "./lines.ts";
-import { createMissedSitesFinder } from "./missed.ts";
+import type { PolicyStructure } from "./lines.ts";
+import { collectMovedRegions, type MovedRegions, type Round } from "./moved-regions.ts";
 import { updateDemandEstimate } from "./observe.ts";
-import {
-  restrictToFamilies,
-  type Sharing,
-  sharesToEntries,
-  uniteEntryFamilies,
-} from "./overlay.ts";
 import { measureMovedPart, moveShares } from "./pace.ts";
-import { planRegion } from "./plans.ts";
 import {
   computePreferences,
   createIsLeftOut,
   findBalancedPolicies,
   isBalanced,
-  isScored,
-  preferredRanks,
-  scoreSites,
 } from "./preferences.ts";
-import type { RegionEntry } from "./region-plan.ts";
 import {
   type BalanceInput,
   buildBalanceRows,
   computeRowSiteLoads,
-  findRowStrengths,
   type Row,
   type Rows,
   resolveRow,
 } from "./rows.ts";
-import { kmTo, type SiteLoads } from "./sites.ts";
-import { leaveOutPops } from "./skips.ts";
-import { fillGroups, type Share } from "./spill.ts";
-import { type Strength, ways } from "./strength.ts";
+import type { SiteLoads } from "./sites.ts";
+import type { Share } from "./spill.ts";
+import type { Strength } from "./strength.ts";
 import { raiseToAnticipated } from "./surge.ts";
-import { chooseTrials } from "./trials.ts";
 
 /** Shortest interval between two evaluations of the load reports. */
 export const BALANCE_STEP_MS = 5000;
-/**
- * If a pool's demand is above its target, its sites are filled equally, with limits that add up to
- * the demand times this factor.
- */
-const HEADROOM = 1.02;
-/**
- * Part of its capacity from which a pool passes clients on to the next. Estimates and the sizes of resolvers
- * are off by some percent, so sites that are filled to the brim would stay above it.
- */
-const FULL_RATIO = 0.9;
+
 /** A share that would change by less than this stays as it is (B2). */
 const SHARE_STEP = 0.01;
 /**
@@ -111,8 +87,7 @@ export interface Balance {
   readonly rowCount: number;
   /** By row: the shares in force, by site. */
   readonly shares: readonly (readonly Share[])[];
-  /** By policy and region: how clients are shared, where that differs from the plan. */
-  readonly moved: ReadonlyMap<string, ReadonlyMap<number, Sharing>>;
+  readonly moved: MovedRegions;
   /** The strengths that it was computed with. */
   readonly strengths: readonly Strength[];
   /** When reports were last taken in. */
@@ -123,13 +98,6 @@ export interface Balance {
   readonly capacity: Float64Array;
   /** The estimate that was taken over from another server (B5). Null if this server estimates. */
   readonly shared: LearnedBalance | null;
-}
-
-/** What all rows of one evaluation have in common. */
-interface Round {
-  readonly input: BalanceInput;
-  readonly rows: Rows;
-  readonly loads: SiteLoads;
 }
 
 /**
@@ -154,9 +122,8 @@ export function balanceClients(
   const reported = withCapacitiesOf(shared, rows, computeRowSiteLoads(input, rows));
   const hasSameLayout = before !== null && hasSameNames(before, rows, policies);
   const loads = hasSameLayout ? raiseDoubtedLoads(reported, before.demand.trust) : reported;
-  // By policy: whether load or scores affect it.
-  const concerned = findBalancedPolicies(input);
-  const preferences = computePreferences(input, rows, loads, concerned);
+  const isBalancedByPolicy = findBalancedPolicies(input);
+  const preferences = computePreferences(input, rows, loads, isBalancedByPolicy);
 
   // Start from the previous balance, or from the estimate of another server.
   const local =
@@ -165,14 +132,20 @@ export function balanceClients(
   const previous =
     shared === null || shared === local.shared ? local : adoptSharedEstimate(local, shared, now);
   const { demand } = previous;
-  const rowCount = countConcernedRows(input, concerned);
+  const rowCount = countBalancedRows(input, isBalancedByPolicy);
 
   // Update the demand from the reports, at most once for each interval.
   const sinceMs = now - previous.observedAt;
   const stepMs = balanceStepMs(rowCount);
   const isDue = shared === null && sinceMs >= stepMs;
   if (isDue)
-    updateDemandEstimate(input, previous, reported, concerned, Math.min(sinceMs, 4 * stepMs));
+    updateDemandEstimate(
+      input,
+      previous,
+      reported,
+      isBalancedByPolicy,
+      Math.min(sinceMs, 4 * stepMs),
+    );
 
   // Fill the sites, and move each row towards the result as fast as its policy allows. Where a rise
   // of queries predicts more demand than the estimate, the prediction is used.
@@ -191,8 +164,14 @@ export function balanceClients(
   return { rows, structures, demand, rowCount, shares, moved, observedAt, movedAt: now, ...inputs };
 }
 
-function countConcernedRows({ policies }: BalanceInput, concerned: readonly boolean[]): number {
-  return policies.reduce((sum, { plans }, i) => sum + (concerned[i] ? plans.length : 0), 0);
+function countBalancedRows(
+  { policies }: BalanceInput,
+  isBalancedByPolicy: readonly boolean[],
+): number {
+  return policies.reduce(
+    (sum, { plans }, i) => sum + (isBalancedByPolicy[i] ? plans.length : 0),
+    0,
+  );
 }
 
 /**
@@ -276,139 +255,6 @@ function hasSameStructures(
   );
 }
 
-/**
- * Computes new shares for the rows whose clients must move because a site is full. Only
- * `water-fill` policies move.
- */
-function fillSites(
-  input: BalanceInput,
-  rows: Rows,
-  loads: SiteLoads,
-  preferences: readonly (readonly Share[])[],
-  demand: Demand,
-): ReadonlyMap<number, readonly Share[]> {
-  // Yields the sites to which a row may move, in sets of equally good ones, the best set first.
-  const ranks = function* (row: number): Generator<readonly number[]> {
-    const rowInfo = resolveRow(input, rows, row);
-    if (!usesWaterFill(rowInfo)) return;
-    const isLeftOut = createIsLeftOut(input, rows, loads, rowInfo);
-    for (const rank of preferredRanks(input, rows, loads, rowInfo)) {
-      const open = rank.filter((site) => !isLeftOut(site));
-      if (open.length > 0) yield open;
-    }
-  };
-
-  // The cost of moving a row. The rows with the lowest cost leave a full site first. `rows.harm` is
-  // a cache, with NaN for "not computed".
-  const harm = (row: number): number => {
-    const rowInfo = resolveRow(input, rows, row);
-    // Its clients cannot be moved, so the others have to go.
-    if (!usesWaterFill(rowInfo)) return Number.POSITIVE_INFINITY;
-    if (Number.isNaN(rows.harm[row]!)) rows.harm[row] = measureDetourKm(rows, rowInfo);
-    return rows.harm[row]!;
-  };
-
-  const filling = { demand: demand.asked, nearest: preferences, ranks, harm };
-  const limitsFor = createLimits(input, rows, demand, preferences, loads.capacity);
-  const limit = limitsFor(new Map());
-  const filled = fillGroups({ ...filling, limit });
-
-  // Demand that found no room in the next pools raises the limits of its own pool, for a second
-  // pass.
-  const unplaced = new Map<string, number>();
-  rows.sites.sites.forEach(({ pool }, site) => {
-    const excess = filled.load[site]! - limit[site]!;
-    // The factor ignores rounding errors.
-    if (excess > 1e-6 * limit[site]!) unplaced.set(pool, (unplaced.get(pool) ?? 0) + excess);
-  });
-  const higher = limitsFor(unplaced);
-  const isHigher = higher.some((raised, site) => raised > limit[site]!);
-  return (isHigher ? fillGroups({ ...filling, limit: higher }) : filled).shares;
-}
-
-function usesWaterFill({ by }: Row): boolean {
-  return (by.allocator ?? "water-fill") === "water-fill";
-}
-
-/**
- * The cost of moving a region: how many kilometres farther its second rank of POPs is than its
- * first.
- */
-function measureDetourKm({ sites }: Rows, { structure, region }: Row): number {
-  const [section] = structure.lines[structure.lineOf[region]!]!.own;
-  const walk = newWalk();
-  const [first, next] = [0, 1].map(() => section && nextRank(structure, region, section, walk));
-  if (!first || !next) return Number.MAX_VALUE;
-
-  const km = ([group]: readonly number[]): number =>
-    kmTo(structure.regions[region]!, sites.sites[sites.ofGroup[group!]!]!.pop);
-  return km(next) - km(first);
-}
-
-/**
- * Returns a function that computes the load up to which each site is filled. All sites of a pool
- * are filled to the same ratio: the pool's target, or more if its demand requires it. The ratio
- * exceeds FULL_RATIO only for the demand in `unplaced` (by pool), and exceeds 1 only for clients
- * that have no next pool.
- */
-function createLimits(
-  input: BalanceInput,
-  rows: Rows,
-  { asked, trim }: Demand,
-  preferences: readonly (readonly Share[])[],
-  capacity: Float64Array,
-): (unplaced: ReadonlyMap<string, number>) => Float64Array {
-  const { sites } = rows.sites;
-  // `trim` is the logarithm of the load that a client causes at a site, relative to other sites. A
-  // site with expensive clients takes fewer.
-  const effectiveCapacity = capacity.map(
-    (siteCapacity, site) => siteCapacity / Math.exp(trim[site]!),
-  );
-
-  // By pool: its demand, the part of that which has no next pool (`bound`), and its effective
-  // capacity (`able`).
-  const totals = new Map(sites.map(({ pool }) => [pool, { asked: 0, bound: 0, able: 0 }]));
-  sites.forEach(({ pool }, site) => {
-    totals.get(pool)!.able += effectiveCapacity[site]!;
-  });
-
-  preferences.forEach((shares, row) => {
-    if (shares.length === 0) return;
-    const { structure, region } = resolveRow(input, rows, row);
-    const lastSection = structure.lines[structure.lineOf[region]!]!.own.findLast(
-      (section) => !section.standby,
-    );
-    for (const { group: site, part } of shares) {
-      const { pool } = sites[site]!;
-      const total = totals.get(pool)!;
-      total.asked += part * asked[row]!;
-      if (pool === lastSection?.pool) total.bound += part * asked[row]!;
-    }
-  });
-
-  return (unplaced) =>
-    effectiveCapacity.map((siteCapacity, site) => {
-      if (siteCapacity === 0) return 0;
-
-      const { pool } = sites[site]!;
-      const total = totals.get(pool)!;
-      // The ratio to which the sites must be filled to take this demand.
-      const ratioOf = (demand: number): number => (HEADROOM * demand) / total.able;
-      const { targetRatio } = input.index.pools.get(pool)!;
-      // The ratio from which clients are passed on to the next pool.
-      const full = Math.min(
-        1,
-        Math.max(targetRatio, FULL_RATIO) + ratioOf(unplaced.get(pool) ?? 0),
-      );
-      // The highest of three ratios applies: the target; that for the pool's demand, up to `full`;
-      // and that for the clients that have no next pool, without a limit.
-      return (
-        siteCapacity *
-        Math.max(targetRatio, Math.min(full, ratioOf(total.asked)), ratioOf(total.bound))
-      );
-    });
-}
-
 /** Creates the balance for new rows, and carries over what has been learned about them (B3). */
 function startBalance(
   input: BalanceInput,
@@ -459,163 +305,4 @@ function isNear(a: readonly Share[], b: readonly Share[]): boolean {
       return other !== undefined && Math.abs(other.part - part) < SHARE_STEP;
     })
   );
-}
-
-/** Builds `Balance.moved` from the shares. Unchanged entries are the same objects as in `old`. */
-function collectMovedRegions(
-  round: Round,
-  shares: readonly (readonly Share[])[],
-  old: Balance,
-): Balance["moved"] {
-  const moved = new Map<string, Map<number, Sharing>>();
-  const findSharing = createSharingFinder(round);
-
-  shares.forEach((rowShares, row) => {
-    if (rowShares.length === 0) return;
-
-    const rowInfo = resolveRow(round.input, round.rows, row);
-    const { id } = rowInfo.structure.policy;
-    const before =
-      rowShares === old.shares[row] ? old.moved.get(id)?.get(rowInfo.region) : undefined;
-    const sharing = findSharing(row, rowInfo, rowShares, before);
-    if (sharing === null) return;
-
-    const regions = moved.get(id) ?? new Map<number, Sharing>();
-    moved.set(id, regions);
-    regions.set(rowInfo.region, sharing);
-  });
-
-  return reuseUnchangedPolicies(moved, old);
-}
-
-/**
- * Returns a function that gives the sharing of a row, or null if the row follows its plan. `before`
- * is its last sharing if the shares are the same, and is returned if nothing else has changed.
- */
-function createSharingFinder(round: Round) {
-  const { input, rows, loads } = round;
-  const missedBy = createMissedSitesFinder(input, rows);
-  // Equal sharings are one object, so that their plans are made once.
-  const known = new Map<string, Sharing>();
-  const intern = (sharing: Sharing) => getOrCompute(known, JSON.stringify(sharing), () => sharing);
-
-  return (
-    row: number,
-    rowInfo: Row,
-    rowShares: readonly Share[],
-    before: Sharing | undefined,
-  ): Sharing | null => {
-    const { entries, considered } = input.policies[rowInfo.policy]!.plans[rowInfo.region]!;
-    // Whether scores choose the sites, instead of the order of the plan.
-    const scored = isScored(rowInfo.by);
-    // Further POPs to which a few clients are sent on trial (trials.ts).
-    const trials = chooseTrials(input, rows, loads, rowInfo, rowShares);
-    const isPlanned = hasOnlyPlannedSite(rows, entries, rowShares) && trials.length === 0;
-    if (isPlanned && !scored) return null;
-
-    const groupOf = (site: number): number => rows.groupAt[rowInfo.policy]![site]!;
-    // The groups that would get clients if they were up. They affect the TTL.
-    const missed = missedBy(row, rowShares).map(groupOf);
-    // A scored row follows its plan only if the plan also depends on no other group.
-    if (isPlanned && considered.length === 1 && missed.length === 0) return null;
-
-    const left = listLeftOutGroups(round, rowInfo, entries);
-    const instead = scored ? findFamilySubstitutes(input, rows, loads, rowInfo, rowShares) : [];
-    const isUnchanged =
-      before !== undefined &&
-      sameValue(before.missed, missed) &&
-      sameValue([before.left, before.instead, before.trials ?? []], [left, instead, trials]);
-    if (isUnchanged) return before;
-
-    const shares = rowShares.map(({ group, part }) => ({ group: groupOf(group), part }));
-    return intern({ shares, missed, left, instead, scored, ...(trials.length > 0 && { trials }) });
-  };
-}
-
-/**
- * Whether the plan has one site for the families of its first entry, and the shares name only that
- * site.
- */
-function hasOnlyPlannedSite(
-  { sites }: Rows,
-  entries: readonly RegionEntry[],
-  shares: readonly Share[],
-): boolean {
-  const planned = entries.filter(({ families }) => families === entries[0]!.families);
-  const site = sites.ofGroup[planned[0]!.group];
-  return shares.length === 1 && planned.length === 1 && shares[0]!.group === site;
-}
-
-/** The groups of the plan whose sites the policy leaves out. */
-function listLeftOutGroups(
-  { input, rows, loads }: Round,
-  rowInfo: Row,
-  entries: readonly RegionEntry[],
-): readonly number[] {
-  const isLeftOut = createIsLeftOut(input, rows, loads, rowInfo);
-  return entries.flatMap(({ group }) => {
-    const site = rows.sites.ofGroup[group]!;
-    return site >= 0 && isLeftOut(site) ? [group] : [];
-  });
-}
-
-/** A policy whose regions all have their old sharings keeps its old map. */
-function reuseUnchangedPolicies(moved: Balance["moved"], old: Balance): Balance["moved"] {
-  return new Map(
-    [...moved].map(([id, regions]) => {
-      const before = old.moved.get(id);
-      const hasSameSize = before?.size === regions.size;
-      const isUnchanged =
-        hasSameSize && [...regions].every(([region, sharing]) => before.get(region) === sharing);
-      return [id, isUnchanged ? before : regions];
-    }),
-  );
-}
-
-/**
- * For a scored row, finds the groups that serve the address families that none of its shares has.
- * The site with the best score that has a family serves it. If no scored site has it, the ordinary
- * plan decides, without the POPs that are left out.
- */
-function findFamilySubstitutes(
-  input: BalanceInput,
-  rows: Rows,
-  loads: SiteLoads,
-  rowInfo: Row,
-  /** By site. */
-  shares: readonly Share[],
-): readonly RegionEntry[] {
-  const { policies } = input;
-  const strengths = findRowStrengths(input, rowInfo);
-  const { policy, region, structure, by } = rowInfo;
-  const { families } = structure.lines[structure.lineOf[region]!]!;
-  const wantedFamilies =
-    by.families === "together"
-      ? uniteEntryFamilies(policies[policy]!.plans[region]!.entries)
-      : families;
-  const groupOf = (site: number): number => rows.groupAt[policy]![site]!;
-  const lacks = (group: number): number => wantedFamilies & ~strengths[group]!.serves[ways.up]!;
-  if (shares.every(({ group: site }) => lacks(groupOf(site)) === 0)) return [];
-
-  const byGroup = shares.map(({ group, part }) => ({ group: groupOf(group), part }));
-  let missing =
-    wantedFamilies & ~uniteEntryFamilies(sharesToEntries(byGroup, wantedFamilies, strengths));
-  if (missing === 0) return [];
-
-  const isLeftOut = createIsLeftOut(input, rows, loads, rowInfo);
-  const entries: RegionEntry[] = [];
-  for (const { site } of scoreSites(input, rows, loads, rowInfo)) {
-    const group = groupOf(site);
-    const families = strengths[group]!.serves[ways.up]! & missing;
-    if (families === 0 || isLeftOut(site)) continue;
-    entries.push({ group, families, part: PLAN_PART_ALL });
-    missing &= ~families;
-  }
-  if (missing === 0 || rowInfo.skip === 0) return entries;
-
-  const { sites } = rows.sites;
-  const pops = new Set(sites.filter((_, site) => isLeftOut(site)).map(({ pop }) => pop));
-  const left = leaveOutPops(structure, region, pops);
-  const planned = planRegion(structure, region, strengths, 0, null, left).entries;
-  return [...entries, ...restrictToFamilies(planned, missing)];
 }

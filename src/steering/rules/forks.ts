@@ -23,7 +23,8 @@ import { branchId } from "../resource/shares.ts";
 import type { Section } from "./groups.ts";
 import { type Fork, isFork, type Line, listSections, type PolicyStructure } from "./lines.ts";
 import type { RegionBranch, RegionPlan } from "./region-plan.ts";
-import { type Strength, ways } from "./strength.ts";
+import type { Strength } from "./strength.ts";
+import { ways } from "./ways.ts";
 
 type Planner = (region: number) => RegionPlan;
 

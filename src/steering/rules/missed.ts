@@ -29,7 +29,8 @@ import {
 } from "./rows.ts";
 import type { SiteLoads } from "./sites.ts";
 import type { Share } from "./spill.ts";
-import { computeGroupStrength, type EndpointFact, type Strength } from "./strength.ts";
+import { computeGroupStrength, type Strength } from "./strength.ts";
+import type { EndpointFact } from "./ways.ts";
 
 const HEALTHY: EndpointFact = {
   status: "up",

@@ -8,7 +8,8 @@
 import { PLAN_FAMILIES, PLAN_PART_ALL, SPREAD_MAX } from "../../base/layout/limits.ts";
 import type { RegionEntry, RegionPlan } from "./region-plan.ts";
 import type { Share } from "./spill.ts";
-import { type Strength, ways } from "./strength.ts";
+import type { Strength } from "./strength.ts";
+import { ways } from "./ways.ts";
 
 export const ALL_FAMILIES = 2 ** PLAN_FAMILIES - 1;
 

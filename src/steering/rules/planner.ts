@@ -18,7 +18,8 @@ import type { Section } from "./groups.ts";
 import { isSelfContained, type Line, newWalk, nextRank, type PolicyStructure } from "./lines.ts";
 import { planRegion } from "./plans.ts";
 import type { RegionPlan } from "./region-plan.ts";
-import { type Strength, ways } from "./strength.ts";
+import type { Strength } from "./strength.ts";
+import { ways } from "./ways.ts";
 
 export type Planner = (region: number) => RegionPlan;
 

@@ -17,7 +17,8 @@ import { type Candidate, scorers, type Way } from "./score.ts";
 import type { SiteLoads } from "./sites.ts";
 import { measureWay } from "./sites.ts";
 import type { Share } from "./spill.ts";
-import { type Strength, ways } from "./strength.ts";
+import type { Strength } from "./strength.ts";
+import { ways } from "./ways.ts";
 
 /** At most this many of the nearest sites are scored for a region. */
 export const CANDIDATES_MAX = 32;
@@ -144,7 +145,7 @@ function shareByScore(
 ): readonly Share[] {
   const scored = scoreSites(input, rows, loads, row).slice(row.skip);
   const { allocator = "water-fill" } = row.by;
-  // `water-fill` prefers the best site alone. Its overflow is computed later, in balance.ts.
+  // `water-fill` prefers the best site alone. Its overflow is computed later, in fill-sites.ts.
   const allocate = allocators[allocator === "water-fill" ? "top1" : allocator];
   const preferred = allocate(scored);
 

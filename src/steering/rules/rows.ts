@@ -21,7 +21,8 @@ import {
   type SiteLoads,
   type Sites,
 } from "./sites.ts";
-import { type Strength, ways } from "./strength.ts";
+import type { Strength } from "./strength.ts";
+import { ways } from "./ways.ts";
 
 export interface BalanceInput {
   readonly policies: readonly BalancedPolicy[];

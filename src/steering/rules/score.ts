@@ -36,7 +36,7 @@ export interface Candidate {
   readonly weight: number;
 }
 
-/** The path from a region to a POP. It is not the "way" of strength.ts. */
+/** The path from a region to a POP. It is not the "way" of ways.ts. */
 export type Way = Pick<Candidate, "km" | "costKm" | "rttMs" | "probedMs">;
 
 /** The options of the scorer `geo-latency-inverse`. */

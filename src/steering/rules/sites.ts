@@ -21,7 +21,8 @@ import type { Group } from "./groups.ts";
 import { servedFlags } from "./members.ts";
 import { measurePathKm, reachKm } from "./reach.ts";
 import { computeResourceLimits } from "./resources.ts";
-import { type Strength, ways } from "./strength.ts";
+import type { Strength } from "./strength.ts";
+import { ways } from "./ways.ts";
 
 /** What an endpoint has reported. */
 export type EndpointLoad = LoadFact;

@@ -39,7 +39,7 @@ const REST_MAX = 0.5;
  * keep a site full whatever is answered.
  */
 const ASSUMED_MAX = 2;
-/** The time constant of src/steering/health/load.ts. Milliseconds. */
+/** The time constant of src/steering/health/gauge.ts. Milliseconds. */
 const SMOOTHING_MS = 31_000;
 
 /**

@@ -9,8 +9,8 @@ import {
   shapeGroup,
 } from "../../../src/serving/table/groups.ts";
 import { allocateRows, PLAN_ROW_WORDS, type Plans } from "../../../src/serving/table/plans.ts";
+import type { MemberShare } from "../../../src/steering/rules/members.ts";
 import { type GroupMember } from "../../../src/steering/rules/row-values.ts";
-import type { MemberShare } from "../../../src/steering/rules/strength.ts";
 
 export interface PlacedGroup {
   readonly row: number;

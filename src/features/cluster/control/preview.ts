@@ -82,7 +82,7 @@ import {
 } from "../../../state/revision/revision.ts";
 import { createFailedReview } from "../../../state/revision/rollout.ts";
 import { hasRRsetRows } from "../../../state/store/zone-rows.ts";
-import { readPresentHealth } from "../../../steering/planning/lost-addresses.ts";
+import { readPresentHealth } from "../../../steering/planning/answer-sources.ts";
 import {
   apexOf,
   diffZones,

@@ -42,7 +42,7 @@ import {
   subjectText,
 } from "../../../steering/planning/forced.ts";
 import type { ForcedRequest } from "../../../steering/planning/forced-order.ts";
-import { parseSubject } from "../../../steering/planning/forced-order.ts";
+import { parseSubject } from "../../../steering/planning/forced-subjects.ts";
 import type { ForcedPlan, ForcedService } from "../../drain/service.ts";
 
 export interface SharedForcedService {

@@ -9,7 +9,8 @@
  */
 
 import type { CoreView } from "../../../reconciler/core/state.ts";
-import { findLostAddresses, readPresentHealth } from "../../../steering/planning/lost-addresses.ts";
+import { readPresentHealth } from "../../../steering/planning/answer-sources.ts";
+import { findLostAddresses } from "../../../steering/planning/lost-addresses.ts";
 import { applyPeriods } from "../../../steering/resource/periods.ts";
 import type { DesiredState } from "../../../steering/resource/types.ts";
 

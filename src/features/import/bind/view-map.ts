@@ -11,11 +11,11 @@
  * that the database locates.
  */
 import { getOrCompute } from "../../../base/common/remembered.ts";
-import { stepsOfDatabase } from "../../../steering/geo/build.ts";
 import { combineSteps, coverFromSteps, NONE } from "../../../steering/geo/partition.ts";
 import { covers, type Prefix, parsePrefix, printPrefix } from "../../../steering/geo/prefix.ts";
 import { embeddedPrefixes } from "../../../steering/geo/private.ts";
 import { pathOfRecord } from "../../../steering/geo/regions.ts";
+import { stepsOfDatabase } from "../../../steering/geo/stack.ts";
 import { chooseFreeId } from "../../../steering/translate/ids.ts";
 import { prefixOfWords } from "../gdnsd/grain.ts";
 import type { AddressClasses } from "./address-classes.ts";

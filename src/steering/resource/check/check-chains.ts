@@ -3,7 +3,7 @@
  * Validates policies that refer to other policies (`policy:eu`): no cycles, limited depth, one
  * common map, and no option without effect. An *outer* policy refers to an *inner* one.
  *
- * Together with `check-policies.ts`, this ensures that every chain ends with an answer: each list
+ * Together with `check-steers.ts`, this ensures that every chain ends with an answer: each list
  * has an entry, each pool has an endpoint, and each endpoint that may answer for a name, through
  * any number of policies, has records of the requested type.
  */

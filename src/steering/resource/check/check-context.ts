@@ -34,7 +34,7 @@ export interface CheckContext {
   readonly policies: PolicyFinder;
   /**
    * Caches, by policy, its endpoints with their full ids. Null if they cannot be checked; see
-   * `check-policies.ts`.
+   * `check-steers.ts`.
    */
   readonly endpoints: Map<string, readonly (readonly [string, Endpoint])[] | null>;
   /**

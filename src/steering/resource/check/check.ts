@@ -8,36 +8,30 @@
  * checks, even after an error, so one run shows everything.
  */
 
-import { type Fault, fault, type Place } from "../../../base/common/faults.ts";
+import type { Fault } from "../../../base/common/faults.ts";
 import { getOrCompute } from "../../../base/common/remembered.ts";
-import { ENDPOINTS_MAX, POLICY_REGIONS_MAX } from "../../../base/layout/limits.ts";
-import { findChangedPolicies, listOuterPolicies, listReferencedPolicyIds } from "../chain.ts";
+import { findChangedPolicies, listOuterPolicies } from "../chain.ts";
 import { createPolicyFilter, diffPolicies } from "../changes.ts";
 import type { Decoded } from "../decode/decode.ts";
-import type { WrittenSteer } from "../decode/decode-zones.ts";
-import { countPolicyRows } from "../equal-policies.ts";
-import { type Path, type PlaceOf, placeNowhere, valueAt } from "../place.ts";
-import type { SectionName } from "../schema/schema.ts";
-import type { Period, PlainState, Policy, Pool, Pop, Probe } from "../types.ts";
+import type { WrittenSteer } from "../decode/decode-steers.ts";
+import { type PlaceOf, placeNowhere } from "../place.ts";
+import type { PlainState, Policy, Probe } from "../types.ts";
 import type { DiscoverySource } from "../types-sources.ts";
 import { checkChains, checkSkip } from "./check-chains.ts";
 import {
-  addFinding,
   addFindingAtKey,
   type CheckContext,
   checkReference,
   createCheckContext,
-  WORDS,
 } from "./check-context.ts";
 import { checkHosts, hasHosts } from "./check-hosts.ts";
+import { checkLimits } from "./check-limits.ts";
 import { checkMap, checkPop } from "./check-maps.ts";
-import { checkAliases, checkPolicy, checkSteer } from "./check-policies.ts";
-import { checkProbeTls, checkProbeUse, listPoolProbeIds } from "./check-probes.ts";
-
-/** Indices of POPs and maps are 16 bits wide in the table (src/base/layout/table.ts). */
-const INDEX_COUNT_MAX = 65_535;
-/** A configuration gets a warning above this share of a limit. */
-const NEAR_RATIO = 0.9;
+import { checkAliases, checkPolicy } from "./check-policies.ts";
+import { checkPeriod, checkPool } from "./check-pools.ts";
+import { checkProbeTls, checkProbeUse } from "./check-probes.ts";
+import { checkSteer } from "./check-steers.ts";
+import { checkCapacities, checkUnused } from "./check-unused.ts";
 
 /** Returns all faults of a state that has passed the schema. Pure. */
 export function checkState(decoded: Decoded, raw: unknown, placeOf: PlaceOf): readonly Fault[] {
@@ -209,32 +203,6 @@ export function checkRows(
   return context.faults;
 }
 
-/**
- * Checks an `active` period. One that ends before it begins would keep its resource out of service
- * forever. A weekly one needs a time zone, because 18:00 means local time, and the server cannot
- * know which.
- */
-function checkPeriod(active: Period | undefined, path: Path, context: CheckContext): void {
-  if (active?.weekly !== undefined) {
-    const activePath = [...path, "active"];
-    if (valueAt(context.raw, [...activePath, "timeZone"]) === undefined) {
-      const detail = `${path.at(-1)}: weekly needs a timeZone, such as Europe/Berlin or UTC`;
-      addFindingAtKey(context, "CONFIG_KEY_MISSING", [...activePath, "weekly"], detail);
-    }
-  }
-
-  const except = [...path, "active", "except"];
-  if (active?.weekly === undefined && valueAt(context.raw, except) !== undefined) {
-    const detail = `${path.at(-1)}: \`except\` can be used only with \`weekly\`, such as \`weekly: weekdays 18:00-23:00\``;
-    addFindingAtKey(context, "CONFIG_KEY_MISSING", except, detail);
-  }
-
-  const { fromMs = null, untilMs = null } = active ?? {};
-  if (fromMs === null || untilMs === null || fromMs < untilMs) return;
-  const detail = `${path.at(-1)}: until must be later than from`;
-  addFinding(context, "CONFIG_VALUE", [...path, "active", "until"], detail);
-}
-
 function checkProbe(probe: Probe, context: CheckContext): void {
   const totalMs = (probe.retries + 1) * probe.timeoutMs;
   if (totalMs <= probe.intervalMs) return;
@@ -249,195 +217,4 @@ function checkSource({ id, pop, pops }: DiscoverySource, context: CheckContext):
   for (const [label, popId] of Object.entries(pops)) {
     checkReference(context, "pops", popId, ["sources", id, "pops", label]);
   }
-}
-
-function checkPool(pool: Pool, context: CheckContext): void {
-  const path = ["pools", pool.id];
-  checkPeriod(pool.active, path, context);
-  for (const { id, active } of pool.endpoints) {
-    checkPeriod(active, [...path, "endpoints", id], context);
-  }
-
-  if (typeof pool.load === "string") checkReference(context, "loads", pool.load, [...path, "load"]);
-  for (const id of pool.discover ?? [])
-    checkReference(context, "sources", id, [...path, "discover"]);
-
-  const isEmpty = pool.endpoints.length === 0 && pool.discover === undefined;
-  if (isEmpty && !context.decoded.broken.pools.has(pool.id)) {
-    addFindingAtKey(
-      context,
-      "CONFIG_POOL_EMPTY",
-      path,
-      `pool ${pool.id} has neither endpoints nor discover`,
-    );
-  }
-
-  checkAddresses(pool, context);
-  for (const endpoint of pool.endpoints) {
-    const endpointPath = [...path, "endpoints", endpoint.id];
-    checkReference(context, "pops", endpoint.pop, [...endpointPath, "pop"]);
-    // An endpoint with `host` must have no address. Any other needs an address, a target or
-    // records.
-    if (endpoint.host !== undefined) {
-      if (endpoint.v4 === null && endpoint.v6 === null) continue;
-      const detail = `endpoint ${pool.id}/${endpoint.id}: give either host or addresses, not both`;
-      addFindingAtKey(context, "CONFIG_KEYS_EXCLUSIVE", [...endpointPath, "host"], detail);
-    }
-
-    if (endpoint.v4 !== null || endpoint.v6 !== null || endpoint.target !== null) continue;
-    if (endpoint.records !== undefined) continue;
-    const detail = `endpoint ${pool.id}/${endpoint.id} has neither v4, v6, host, target nor records`;
-    addFindingAtKey(context, "CONFIG_ENDPOINT_EMPTY", endpointPath, detail);
-  }
-}
-
-/**
- * Reports only the first duplicate address of a pool, since a generated list may repeat the mistake
- * in every line.
- */
-function checkAddresses({ id, endpoints }: Pool, context: CheckContext): void {
-  const owners = new Map<string, string>();
-  for (const endpoint of endpoints) {
-    for (const family of ["v4", "v6"] as const) {
-      const address = endpoint[family];
-      if (address === null) continue;
-      const other = owners.get(address);
-      owners.set(address, endpoint.id);
-      if (other === undefined) continue;
-      const detail = `endpoints ${other} and ${endpoint.id} of pool ${id} both have ${address}`;
-      addFinding(
-        context,
-        "CONFIG_ADDRESS_TWICE",
-        ["pools", id, "endpoints", endpoint.id, family],
-        detail,
-      );
-      return;
-    }
-  }
-}
-
-function checkLimits(context: CheckContext): void {
-  const { state } = context.decoded;
-  const endpointCount = state.pools.reduce((sum, pool) => sum + pool.endpoints.length, 0);
-  const rows: readonly [SectionName, number, number, string][] = [
-    ["pools", endpointCount, ENDPOINTS_MAX, "endpoints"],
-    ["pops", state.pops.length, INDEX_COUNT_MAX, "POPs"],
-    ["maps", state.maps.length, INDEX_COUNT_MAX, "maps"],
-  ];
-  for (const [section, count, max, noun] of rows) {
-    const place = () => context.placeOf([section], "key");
-    context.faults.push(...findLimitFaults(count, max, NEAR_RATIO, noun, place));
-  }
-}
-
-/**
- * Checks the number of rows in plan memory: each policy takes one for each region of its map. The
- * regions are known only after the maps are compiled, so this is not part of `checkState`.
- */
-export function checkPlanRows(
-  policies: readonly Policy[],
-  regionCounts: ReadonlyMap<string, number>,
-  placeOf: PlaceOf,
-): readonly Fault[] {
-  const count = countPolicyRows(policies, ({ map }) => regionCounts.get(map) ?? 0);
-  const noun = "plan rows (policies times regions of their maps)";
-  const place = () => placeOf(["policies"], "key");
-  return findLimitFaults(count, POLICY_REGIONS_MAX, NEAR_RATIO, noun, place);
-}
-
-function findLimitFaults(
-  count: number,
-  max: number,
-  nearRatio: number,
-  noun: string,
-  place: () => Place,
-): readonly Fault[] {
-  if (count > max)
-    return [fault("CONFIG_LIMIT", place(), `${count} ${noun} exceed the maximum of ${max}`)];
-  if (count <= max * nearRatio) return [];
-  return [
-    fault("CONFIG_LIMIT_NEAR", place(), `${count} ${noun} are close to the maximum of ${max}`),
-  ];
-}
-
-/**
- * Warns of `capacities` for a resource that no entry of `loads` defines, since a misspelt name
- * would limit nothing. Without any `loads`, capacities serve only `what-if`, and are not checked.
- */
-function checkCapacities(context: CheckContext): void {
-  const { state, broken } = context.decoded;
-  if ((state.loads ?? []).length === 0 || broken.loads.size > 0) return;
-
-  const known = new Set(state.loads!.flatMap(({ resources = {} }) => Object.keys(resources)));
-  const check = ({ capacities }: Pick<Pop, "capacities">, ...path: string[]): void => {
-    for (const name in capacities) {
-      if (known.has(name)) continue;
-      const detail = `no entry in loads defines the resource ${name}`;
-      addFindingAtKey(context, "CONFIG_UNUSED", [...path, "capacities", name], detail);
-    }
-  };
-
-  for (const pop of state.pops) check(pop, "pops", pop.id);
-  for (const { id, endpoints } of state.pools) {
-    for (const endpoint of endpoints) check(endpoint, "pools", id, "endpoints", endpoint.id);
-  }
-}
-
-/**
- * Warns of resources that nothing refers to. A section is skipped if a broken resource might refer
- * to it.
- */
-function checkUnused(context: CheckContext, mapsOfAliases: readonly string[]): void {
-  const { state, broken, steers } = context.decoded;
-  const steering = steers.map((steer) => steer.steered.policy);
-  for (const [section, users, usedIds] of listUses(state, steering, mapsOfAliases)) {
-    if (broken[users].size > 0) continue;
-    const used = new Set(usedIds);
-    // The cast is only for the type checker: the rows of all these sections have an id.
-    for (const row of state[section as "pools"] ?? []) {
-      if (used.has(row.id)) continue;
-      addFindingAtKey(
-        context,
-        "CONFIG_UNUSED",
-        [section, row.id],
-        describeUnused(section, row.id, users),
-      );
-    }
-  }
-}
-
-type Users = Pick<PlainState, "pools" | "policies">;
-
-/**
- * Lists for each section the section of its users, and the ids that these refer to. `steering` has
- * the policies of the steered names.
- */
-function listUses(
-  { pools, policies }: Users,
-  steering: Iterable<string>,
-  mapsOfAliases: readonly string[] = [],
-): readonly [SectionName, SectionName, readonly string[]][] {
-  return [
-    ["probes", "pools", pools.flatMap(listPoolProbeIds)],
-    ["loads", "pools", pools.flatMap((pool) => pool.load ?? [])],
-    ["sources", "pools", pools.flatMap((pool) => pool.discover ?? [])],
-    ["maps", "policies", [...policies.map((policy) => policy.map), ...mapsOfAliases]],
-    ["pools", "policies", policies.flatMap((policy) => policy.match.flatMap((row) => row.pools))],
-    ["policies", "zones", [...policies.flatMap(listReferencedPolicyIds), ...steering]],
-  ];
-}
-
-const describeUnused = (section: SectionName, id: string, users: SectionName): string =>
-  `${WORDS[section]} ${id} is not used by any of the ${users}`;
-
-/**
- * Returns the texts of the CONFIG_UNUSED warnings that are false for `state`. A check of the files
- * alone does not see the users that were created through the API.
- */
-export function listRefutedUnused(state: Users, steering: Iterable<string>): ReadonlySet<string> {
-  return new Set(
-    listUses(state, steering).flatMap(([section, users, ids]) =>
-      ids.map((id) => describeUnused(section, id, users)),
-    ),
-  );
 }

@@ -20,9 +20,10 @@ import type {
 } from "../schema/schema-transfer.ts";
 import { pickDnssec } from "../signing.ts";
 import type { CatalogTemplates, MemberTemplate, ProducedCatalog, Zone } from "../types.ts";
+import type { TransferContext } from "./decode-remotes.ts";
 import { canonicalName, compareByCodeUnits } from "./decode-rows.ts";
 import type { DnssecDecoder } from "./decode-signing.ts";
-import { type AccessDefaults, decodeTransfer, type TransferContext } from "./decode-transfer.ts";
+import { type AccessDefaults, decodeTransfer } from "./decode-transfer.ts";
 
 interface Decoders {
   readonly transfer: TransferContext;

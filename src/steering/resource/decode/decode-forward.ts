@@ -8,7 +8,8 @@ import { type Path, valueAt } from "../place.ts";
 import type { ZoneFields } from "../schema/schema.ts";
 import { parseServer, type ServerAddress } from "../server-address.ts";
 import type { AccessRule, Zone, ZoneTransfer } from "../types.ts";
-import { decodeAccessList, type TransferContext } from "./decode-transfer.ts";
+import { decodeAccessList } from "./decode-access.ts";
+import type { TransferContext } from "./decode-remotes.ts";
 
 /**
  * The default for `allowForward`: local clients only. An open forwarder would let attackers send

@@ -1,40 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decodes the zones of the configuration and their steered names. Zones come from two sources: rows
- * of `zones`, and files in zone folders.
+ * Decodes the zones of the configuration. They come from two sources: rows of `zones`, and files in
+ * zone folders.
  *
  * A row may add steering to a zone whose file is in a folder, so a row without a file is not always
  * an error. Two files for one zone are an error: operators should not have to guess which one is
  * used.
  */
+
 import { append } from "../../../base/common/append.ts";
 import { type Fault, fault, type Place } from "../../../base/common/faults.ts";
-import { typeNumber, typeText } from "../../../dns/protocol/iana.ts";
-import {
-  isSubdomain,
-  labelCount,
-  lowerName,
-  nameFromText,
-  nameToText,
-} from "../../../dns/protocol/names.ts";
+import { isSubdomain, lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
 import { listSchemaKeys } from "../issues.ts";
 import { type Path, type PlaceOf, valueAt } from "../place.ts";
-import { steerFields, type ZoneFields, zoneFields } from "../schema/schema.ts";
+import { type ZoneFields, zoneFields } from "../schema/schema.ts";
 import type { ZoneDefaultsFields } from "../schema/schema-transfer.ts";
 import type { Dnssec } from "../signing.ts";
 import { compactNames } from "../steered-names.ts";
 import { hasMistypedKey } from "../suggest.ts";
-import type { SteeredName, Zone, ZoneTransfer } from "../types.ts";
+import type { Zone, ZoneTransfer } from "../types.ts";
+import { keepListsWithRemotes } from "./decode-access.ts";
 import { decodeCatalog } from "./decode-catalog.ts";
 import { decodeForward } from "./decode-forward.ts";
+import type { TransferContext } from "./decode-remotes.ts";
 import { compareByCodeUnits } from "./decode-rows.ts";
 import type { DnssecDecoder } from "./decode-signing.ts";
-import {
-  type AccessDefaults,
-  decodeTransfer,
-  keepListsWithRemotes,
-  type TransferContext,
-} from "./decode-transfer.ts";
+import { decodeSteers, invalidNameFault, type WrittenSteer } from "./decode-steers.ts";
+import { type AccessDefaults, decodeTransfer } from "./decode-transfer.ts";
+import { parseOwner } from "./owners.ts";
 
 /** A zone file in a folder. The apex is a domain name in any case, with or without final dot. */
 export interface FoundZone {
@@ -43,16 +36,6 @@ export interface FoundZone {
   readonly file: string;
   /** The position of the entry of `zoneFolders` that found it. */
   readonly place: Place;
-}
-
-/** A steered name, with the paths of its parts in the configuration. */
-export interface WrittenSteer {
-  readonly zone: string;
-  readonly steered: SteeredName;
-  /** Path of the policy's id. */
-  readonly policyPath: Path;
-  /** Path of the list of types; null if the default types are used. */
-  readonly typesPath: Path | null;
 }
 
 export interface ZoneOptions {
@@ -95,10 +78,6 @@ function missingFileFaults(apex: string, row: unknown, place: Place): readonly F
   if (hasMistypedKey(row, SOURCE_KEYS, ZONE_KEYS)) return [];
   const detail = `${apex} has no file, neither here nor in a zone folder`;
   return [fault("CONFIG_ZONE_NO_FILE", place, detail)];
-}
-
-function invalidNameFault(written: string, place: Place): Fault {
-  return fault("CONFIG_NAME", place, `${JSON.stringify(written)} is not a domain name`);
 }
 
 function twoFilesFault(apex: string, first: string, second: string, place: Place): Fault {
@@ -330,80 +309,6 @@ function indexFolderZones(list: readonly FoundZone[], faults: Fault[]): Map<stri
   return byApex;
 }
 
-/**
- * Parses the owner of a steered name. In the zone example.org, `www.example.org` is taken as
- * absolute although its final dot is missing. The unlikely www.example.org.example.org can be
- * written out in full.
- */
-function parseOwner(written: string, origin: Uint8Array): Uint8Array | null {
-  const absolute = written.endsWith(".") ? null : nameFromText(`${written}.`);
-  const isInZone = absolute !== null && isSubdomain(absolute, origin);
-  // The exception is the apex of a zone with a single label: in the zone `lan`, the name `lan` is
-  // relative.
-  if (isInZone && (absolute.length > origin.length || labelCount(origin) > 1)) return absolute;
-  return nameFromText(written, origin);
-}
-
-/** Returns the canonical owner for a valid key of `steer`. */
-export function steeredOwnerText(written: string, origin: Uint8Array): string {
-  return nameToText(lowerName(parseOwner(written, origin)!));
-}
-
-/**
- * Whether a relative name was probably meant as absolute: its last or second-last label equals that
- * of the zone. Examples in example.org are `www.exmaple.org` and `www.example.com`.
- */
-function looksAbsolute(written: string, apex: string): boolean {
-  const [top, next] = written.toLowerCase().split(".").toReversed();
-  const [apexTop, apexNext] = apex.split(".").slice(0, -1).toReversed();
-  if (next === undefined || apexNext === undefined) return false;
-  return top === apexTop || next === apexNext;
-}
-
-/**
- * Whether the name was read as relative, although it looks like an absolute one without its final
- * dot.
- */
-function lacksDot(written: string, owner: string, apex: string): boolean {
-  return owner === `${written.toLowerCase()}.${apex}` && looksAbsolute(written, apex);
-}
-
-/** Labels in lower case, and without a character that is escaped. */
-const PLAIN_NAME = /^[a-z0-9_*-]{1,63}(?:\.[a-z0-9_*-]{1,63})*\.?$/;
-/**
- * The limit for the characters of a name plus its zone, which ensures that they fit into 255
- * octets.
- */
-const PLAIN_SIZE_MAX = 250;
-
-export interface KeyReader {
-  /** Returns the owner for a key of `steer`; null if it is not a name in the zone. */
-  ownerOf(written: string): string | null;
-  /** Whether the key would get the warning about a missing final dot. */
-  hasWarning(written: string, owner: string): boolean;
-}
-
-/** Reads many keys of `steer` for one zone quickly: plain keys are not converted to wire form. */
-export function createKeyReader(origin: Uint8Array): KeyReader {
-  const apex = nameToText(lowerName(origin));
-  const [end, endWithoutDot] = [`.${apex}`, `.${apex.slice(0, -1)}`];
-  return {
-    ownerOf(written) {
-      const isPlain = written.length + apex.length < PLAIN_SIZE_MAX && PLAIN_NAME.test(written);
-      // The fast cases: absolute and below the apex; the same without its final dot; relative. A
-      // key as long as the apex without its dot might be the apex, and is left to `parseOwner`.
-      if (isPlain && apex !== ".") {
-        if (written.endsWith(end)) return written;
-        if (written.endsWith(endWithoutDot)) return `${written}.`;
-        if (!written.endsWith(".") && written.length !== apex.length - 1) return written + end;
-      }
-      const owner = parseOwner(written, origin);
-      return owner !== null && isSubdomain(owner, origin) ? nameToText(lowerName(owner)) : null;
-    },
-    hasWarning: (written, owner) => written.includes(".") && lacksDot(written, owner, apex),
-  };
-}
-
 /** The map and the regions of an alias are checked later, in check-policies.ts. */
 function decodeAliases(
   origin: Uint8Array,
@@ -435,112 +340,4 @@ function decodeAliases(
     return [[nameToText(lowerName(owner)), { map, regions }] as const];
   });
   return entries.length === 0 ? {} : { aliases: Object.fromEntries(entries) };
-}
-
-/** The default of `types`, read from the schema by parsing a dummy row. */
-const DEFAULT_TYPES: readonly string[] = steerFields.parse({ policy: "-" }).types;
-
-/** Steered names of one zone in order of owner. */
-function decodeSteers(
-  apex: string,
-  origin: Uint8Array,
-  rows: ZoneFields["steer"],
-  path: Path,
-  options: ZoneOptions,
-  faults: Fault[],
-): WrittenSteer[] {
-  const steers: WrittenSteer[] = [];
-  const pathsByOwnerAndType = new Map<string, Path>();
-  for (const entry of listSteerEntries(rows, path)) {
-    const owner = decodeSteeredOwner(entry, apex, origin, options.placeOf, faults);
-    if (owner === null) continue;
-
-    const steer = buildSteer(entry, apex, owner, options.raw);
-    claimTypes(steer.steered, entry.path, pathsByOwnerAndType, options.placeOf, faults);
-    steers.push(steer);
-  }
-  return steers.sort((a, b) => compareByCodeUnits(a.steered.owner, b.steered.owner));
-}
-
-type SteerEntry = ReturnType<typeof listSteerEntries>[number];
-
-/** Lists the rows of `steer`. A name with a list has one entry for each element. */
-function listSteerEntries(rows: ZoneFields["steer"], path: Path) {
-  return Object.entries(rows).flatMap(([written, row]) =>
-    Array.isArray(row)
-      ? row.map((item, i) => ({ written, row: item, path: [...path, written, i] }))
-      : [{ written, row, path: [...path, written] }],
-  );
-}
-
-/** Returns the canonical owner; null if it is not a name in the zone. */
-function decodeSteeredOwner(
-  { written, path }: SteerEntry,
-  apex: string,
-  origin: Uint8Array,
-  placeOf: PlaceOf,
-  faults: Fault[],
-): string | null {
-  const name = parseOwner(written, origin);
-  if (name === null) {
-    faults.push(invalidNameFault(written, placeOf(path, "key")));
-    return null;
-  }
-
-  const owner = nameToText(lowerName(name));
-  if (!isSubdomain(name, origin)) {
-    const detail = `${owner} is not in the zone ${apex}`;
-    faults.push(fault("CONFIG_STEER_OUTSIDE", placeOf(path, "key"), detail));
-    return null;
-  }
-  if (lacksDot(written, owner, apex)) {
-    const detail = `${written} has no final dot, so in the zone ${apex} it means ${owner}`;
-    faults.push(fault("CONFIG_STEER_DOT", placeOf(path, "key"), detail));
-  }
-  return owner;
-}
-
-function buildSteer(
-  { row, path }: SteerEntry,
-  apex: string,
-  owner: string,
-  raw: unknown,
-): WrittenSteer {
-  const isShortForm = typeof row === "string";
-  const fields = isShortForm ? { policy: row, types: DEFAULT_TYPES } : row;
-  const isDefault = isShortForm || valueAt(raw, [...path, "types"]) === undefined;
-  const types = isDefault
-    ? DEFAULT_TYPES
-    : [...new Set(fields.types.map((type) => typeText(typeNumber(type))))].sort(compareByCodeUnits);
-
-  return {
-    zone: apex,
-    steered: { owner, types, policy: fields.policy },
-    policyPath: isShortForm ? path : [...path, "policy"],
-    typesPath: isDefault ? null : [...path, "types"],
-  };
-}
-
-/**
- * Records where each type of the name is steered, and reports those that an earlier entry steers.
- */
-function claimTypes(
-  { owner, types }: SteeredName,
-  path: Path,
-  pathsByOwnerAndType: Map<string, Path>,
-  placeOf: PlaceOf,
-  faults: Fault[],
-): void {
-  for (const type of types) {
-    const key = `${owner} ${type}`;
-    const earlierPath = pathsByOwnerAndType.get(key);
-    if (earlierPath === undefined) {
-      pathsByOwnerAndType.set(key, path);
-      continue;
-    }
-
-    const { line } = placeOf(earlierPath, "key");
-    const detail = `${owner} ${type} is already steered${line > 0 ? ` at line ${line}` : ""}`;
-    faults.push(fault("CONFIG_STEER_TWICE", placeOf(path, "key"), detail));
-  }
 }

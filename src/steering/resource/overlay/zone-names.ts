@@ -29,7 +29,7 @@ import { SortedMap } from "../../../base/common/sorted-map.ts";
 import { apexOf, diffZones, findZoneByApex } from "../changes.ts";
 import { hasSteerPassed, type PassedChecks } from "../check/check.ts";
 import { decodeState } from "../decode/decode.ts";
-import type { WrittenSteer } from "../decode/decode-zones.ts";
+import type { WrittenSteer } from "../decode/decode-steers.ts";
 import { type Path, pathText } from "../place.ts";
 import { isPacked, steeringToRows, toPackedNames } from "../steered-names.ts";
 import type { SteeredName, SteeredNames, Steering, Zone } from "../types.ts";

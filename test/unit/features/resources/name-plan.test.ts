@@ -6,7 +6,7 @@ import {
   buildSteeredNameChanges,
   resolveAddressRequest,
 } from "../../../../src/features/resources/name-plan.ts";
-import { ID_PATTERN } from "../../../../src/steering/resource/decode/decode.ts";
+import { ID_PATTERN } from "../../../../src/steering/resource/decode/sections.ts";
 import { NO_SECTIONS, withValues } from "../../../../src/steering/resource/overlay/view.ts";
 
 const gazetteer = await openGazetteer();

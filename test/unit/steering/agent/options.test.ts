@@ -1,11 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  type AgentOptions,
-  agentRows,
-  parseOptions,
-} from "../../../../src/steering/agent/options.ts";
+import { type AgentOptions, agentRows } from "../../../../src/steering/agent/options.ts";
+import { parseOptions } from "../../../../src/steering/agent/parse-options.ts";
 
 const parse = (text: string) => parseOptions(text, (path) => `/etc/azimuth/${path}`);
 const good = (text: string): AgentOptions => {

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { parseOptions } from "../../../../src/steering/agent/options.ts";
+import { parseOptions } from "../../../../src/steering/agent/parse-options.ts";
 import {
   computeCounterRates,
   computeSamplePauseMs,

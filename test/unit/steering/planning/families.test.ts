@@ -9,7 +9,7 @@ import { encodeStatuses } from "../../../../src/steering/health/beliefs.ts";
 import { type EndpointVerdict, VERDICT_UNPROBED } from "../../../../src/steering/health/verdict.ts";
 import { followOtherFamily } from "../../../../src/steering/planning/families.ts";
 import type { EndpointIndex } from "../../../../src/steering/rules/endpoints.ts";
-import { ways } from "../../../../src/steering/rules/strength.ts";
+import { ways } from "../../../../src/steering/rules/ways.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
 
 const { V4, V6 } = endpointFlags;

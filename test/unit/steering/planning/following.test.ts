@@ -11,7 +11,7 @@ import {
   HEALTH_OLD_MS,
   LOADS_FADE_MS,
   LOADS_FRESH_MS,
-} from "../../../../src/steering/planning/following.ts";
+} from "../../../../src/steering/planning/followed-table.ts";
 import type { Followed, OwnBeliefs } from "../../../../src/steering/planning/state.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
 

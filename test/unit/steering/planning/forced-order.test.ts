@@ -3,16 +3,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ForcedState } from "../../../../src/steering/health/verdict.ts";
 import { buildForcedTable, findForcedState } from "../../../../src/steering/planning/forced.ts";
+import { parseDuration, parseRate } from "../../../../src/steering/planning/forced-durations.ts";
 import {
   decideForced,
   FORCED_MAX,
   type ForcedOrder,
-  findSubject,
   isPlainText,
-  parseDuration,
-  parseRate,
-  parseSubject,
 } from "../../../../src/steering/planning/forced-order.ts";
+import { findSubject, parseSubject } from "../../../../src/steering/planning/forced-subjects.ts";
 import { withStaged } from "../../../../src/steering/resource/staged.ts";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
 import { CONFIG, createFolder, desiredState } from "../../../support/control.ts";

@@ -4,16 +4,13 @@ import { test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import { findPlanLimitFault } from "../../../../src/reconciler/core/plan-limits.ts";
 import { areMapsComplete } from "../../../../src/reconciler/core/steering-waits.ts";
-import {
-  computePopStatus,
-  judgeAll,
-  planAll,
-  replan,
-} from "../../../../src/steering/planning/plan.ts";
+import { judgeAll } from "../../../../src/steering/planning/judge.ts";
+import { planAll, replan } from "../../../../src/steering/planning/plan.ts";
 import {
   listGroupContents,
   listPolicyPlans,
 } from "../../../../src/steering/planning/plan-contents.ts";
+import { computePopStatus } from "../../../../src/steering/planning/transitions.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
 function replanByRow(core, now) {

@@ -12,10 +12,8 @@ import { buildPolicyStructure } from "../../../../src/steering/rules/lines.ts";
 import { createPlanner } from "../../../../src/steering/rules/planner.ts";
 import { planRegion } from "../../../../src/steering/rules/plans.ts";
 import type { RegionPlan } from "../../../../src/steering/rules/region-plan.ts";
-import {
-  computeGroupStrength,
-  type EndpointFact,
-} from "../../../../src/steering/rules/strength.ts";
+import { computeGroupStrength } from "../../../../src/steering/rules/strength.ts";
+import type { EndpointFact } from "../../../../src/steering/rules/ways.ts";
 import "../../../support/seeded.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "./world.ts";
 

@@ -9,10 +9,8 @@ import { buildPolicyStructures } from "../../../../src/steering/rules/compose.ts
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
 import { createGroups } from "../../../../src/steering/rules/groups.ts";
 import { planRegion } from "../../../../src/steering/rules/plans.ts";
-import {
-  computeGroupStrength,
-  type EndpointFact,
-} from "../../../../src/steering/rules/strength.ts";
+import { computeGroupStrength } from "../../../../src/steering/rules/strength.ts";
+import type { EndpointFact } from "../../../../src/steering/rules/ways.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "./world.ts";
 
 const pops = [pop("fra", 50, 8), pop("lhr", 51, 0), pop("iad", 39, -77)];

@@ -12,10 +12,8 @@ import { decideForced } from "../../../../src/steering/planning/forced-order.ts"
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
 import { createGroups, getOrCreateSection } from "../../../../src/steering/rules/groups.ts";
 import { computeSiteLoads, indexSites } from "../../../../src/steering/rules/sites.ts";
-import {
-  computeGroupStrength,
-  type EndpointFact,
-} from "../../../../src/steering/rules/strength.ts";
+import { computeGroupStrength } from "../../../../src/steering/rules/strength.ts";
+import type { EndpointFact } from "../../../../src/steering/rules/ways.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 import { foundOf } from "../../../support/steering/hosts.ts";
 import { DOWN, endpoint, pool, pop, UP } from "./world.ts";

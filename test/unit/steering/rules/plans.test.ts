@@ -15,11 +15,8 @@ import {
 } from "../../../../src/steering/rules/lines.ts";
 import { planRegion } from "../../../../src/steering/rules/plans.ts";
 import type { RegionPlan } from "../../../../src/steering/rules/region-plan.ts";
-import {
-  computeGroupStrength,
-  type EndpointFact,
-  type Strength,
-} from "../../../../src/steering/rules/strength.ts";
+import { computeGroupStrength, type Strength } from "../../../../src/steering/rules/strength.ts";
+import type { EndpointFact } from "../../../../src/steering/rules/ways.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "./world.ts";
 
 const pops = [pop("fra", 50, 8), pop("lhr", 51, 0), pop("iad", 39, -77), pop("syd", -34, 151)];

@@ -7,10 +7,8 @@ import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
 import { createGroups } from "../../../../src/steering/rules/groups.ts";
 import { buildPolicyStructure } from "../../../../src/steering/rules/lines.ts";
 import { createPlanner } from "../../../../src/steering/rules/planner.ts";
-import {
-  computeGroupStrength,
-  type EndpointFact,
-} from "../../../../src/steering/rules/strength.ts";
+import { computeGroupStrength } from "../../../../src/steering/rules/strength.ts";
+import type { EndpointFact } from "../../../../src/steering/rules/ways.ts";
 import { endpoint, policy, pool, pop, region, UP } from "./world.ts";
 
 /** Shares by POP of one region beside `a`, with these measured latencies; at 100 s. */

@@ -5,12 +5,8 @@ import { RAMP_STEPS } from "../../../../src/base/layout/limits.ts";
 import { endpointFlags } from "../../../../src/base/layout/table.ts";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
 import { createGroups, getOrCreateSection } from "../../../../src/steering/rules/groups.ts";
-import {
-  computeGroupStrength,
-  type EndpointFact,
-  type Strength,
-  ways,
-} from "../../../../src/steering/rules/strength.ts";
+import { computeGroupStrength, type Strength } from "../../../../src/steering/rules/strength.ts";
+import { type EndpointFact, ways } from "../../../../src/steering/rules/ways.ts";
 import { DOWN, endpoint, pool, pop, UP } from "./world.ts";
 
 const { V4, V6 } = endpointFlags;

@@ -3,7 +3,7 @@
 
 import type { Region } from "../../../../src/steering/geo/types.ts";
 import type { Endpoint, Policy, Pool, Pop } from "../../../../src/steering/resource/types.ts";
-import type { EndpointFact } from "../../../../src/steering/rules/strength.ts";
+import type { EndpointFact } from "../../../../src/steering/rules/ways.ts";
 
 export const pop = (id: string, latitude = 0, longitude = 0): Pop => ({
   id,

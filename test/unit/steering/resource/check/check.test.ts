@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import test from "node:test";
-import { checkPlanRows, checkState } from "../../../../../src/steering/resource/check/check.ts";
+import { checkState } from "../../../../../src/steering/resource/check/check.ts";
+import { checkPlanRows } from "../../../../../src/steering/resource/check/check-limits.ts";
 import type { Decoded } from "../../../../../src/steering/resource/decode/decode.ts";
 import { placeNowhere } from "../../../../../src/steering/resource/place.ts";
 import { CONFIG, desiredState } from "../../../../support/control.ts";

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Compares the two "sides" of a preview (preview.ts) for one policy: what the clients of each
+ * region get before and after a command.
+ */
+
+import { getOrCompute } from "../../base/common/remembered.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { SHARED_DENIAL } from "../../base/common/scope-text.ts";
+import type { EndpointIndex } from "../rules/endpoints.ts";
+import { createPlanners } from "../rules/planner.ts";
+import type { RegionPlan } from "../rules/region-plan.ts";
+import type { Strength } from "../rules/strength.ts";
+import {
+  createServedFinder,
+  type Loss,
+  listServiceLosses,
+  type Served,
+  serviceLevels,
+} from "./served.ts";
+import type { PolicyRecord } from "./state.ts";
+
+export interface Preview {
+  /** By policy, the largest move first. */
+  readonly moves: readonly {
+    readonly policy: string;
+    readonly regions: readonly string[];
+    /** POPs whose addresses these regions get, sorted; empty if they get none. */
+    readonly from: readonly string[];
+    readonly to: readonly string[];
+    /** The pools of these endpoints, sorted. Only they differ if clients stay at their POPs. */
+    readonly fromPools: readonly string[];
+    readonly toPools: readonly string[];
+  }[];
+  /**
+   * The policies whose clients would get worse endpoints than now: only draining ones, only dead
+   * ones or none, even if only in one address family.
+   */
+  readonly lastLiving: readonly {
+    readonly policy: string;
+    readonly why: string;
+    /** No client gets worse endpoints, but `popsOutMax` forbids the change. */
+    readonly isRule?: true;
+  }[];
+  /** Absent if there are none. */
+  readonly warnings?: readonly string[];
+}
+
+export type PlanFilter = (plan: RegionPlan) => boolean;
+
+/**
+ * By `serviceLevels`: what is left for clients who lose. The words fit both a prediction and a
+ * completed change.
+ */
+const LEFT_WORDS = ["no endpoint", "only endpoints that are down", "only draining endpoints"];
+
+const DRAIN_ADVICE =
+  "To avoid that, use a drain: drained endpoints stay in the answers if no others are left";
+
+/** One side of the comparison: what the clients of each region of a policy get. */
+export type Side = (structure: PolicyRecord["structure"]) => (region: number) => Served;
+
+/** What clients get with these strengths. */
+export function createSide(
+  index: EndpointIndex,
+  strengths: readonly Strength[],
+  now: number,
+): Side {
+  const createPlanner = createPlanners(strengths, now);
+  const findServed = createServedFinder(index, strengths);
+  const byPlan = new WeakMap<RegionPlan, Served>();
+
+  return (structure) => {
+    let planOf: ReturnType<typeof createPlanner> | undefined;
+    const describe = (plan: RegionPlan): Served => findServed(structure, plan);
+    return (region) => {
+      planOf ??= createPlanner(structure);
+      return getOrCompute(byPlan, planOf(region), describe);
+    };
+  };
+}
+
+/**
+ * Compares the sides for one policy. Returns the moves of its regions, and what is left for the
+ * clients who lose.
+ */
+export function compareSides(
+  { structure, plans }: PolicyRecord,
+  sides: readonly Side[],
+  mayDiffer: PlanFilter,
+) {
+  const moves = new Map<string, Omit<Preview["moves"][number], "policy"> & { regions: string[] }>();
+  /** The regions that lose, by the words for what is left to them. */
+  const losersByWords = new Map<string, number[]>();
+  // The keys of `losersByWords` that mean an empty answer.
+  const denials = new Set<string>();
+
+  const [servedBefore, servedAfter] = sides.map((side) => side(structure));
+  // Caches `regionsOf`, by the old and the new result.
+  const regionsByChange = new Map<Served, Map<Served, string[] | null>>();
+  /**
+   * The list of regions of the move between these two results. Null if POPs and pools stay the
+   * same.
+   */
+  const regionsOf = (old: Served, next: Served): string[] | null => {
+    const [from, to, fromPools, toPools] = [old.pops, next.pops, old.pools, next.pools];
+    if (from.join() === to.join() && fromPools.join() === toPools.join()) return null;
+    const key = [from, to, fromPools, toPools].join(">");
+    const move = moves.get(key) ?? { from, to, fromPools, toPools, regions: [] };
+    moves.set(key, move);
+    return move.regions;
+  };
+
+  structure.regions.forEach(({ name }, region) => {
+    if (!mayDiffer(plans[region]!)) return;
+
+    const [old, next] = [servedBefore!(region), servedAfter!(region)];
+    if (sameValue(old, next)) return;
+
+    for (const loss of listServiceLosses(old, next)) {
+      const words = describeRemainder(loss);
+      if (loss.level === serviceLevels.NONE) denials.add(words);
+      const losing = losersByWords.get(words) ?? [];
+      losersByWords.set(words, losing);
+      losing.push(region);
+    }
+
+    const byNext = regionsByChange.get(old) ?? new Map<Served, string[] | null>();
+    regionsByChange.set(old, byNext);
+    if (!byNext.has(next)) byNext.set(next, regionsOf(old, next));
+    byNext.get(next)?.push(name);
+  });
+
+  const sorted = [...moves.values()].sort((a, b) => b.regions.length - a.regions.length);
+  const losses = [...losersByWords].map(([words, losing]) => {
+    const loss = `with this change, ${describeClients(losing, structure)} get ${words}`;
+    // Some clients get an empty answer while others get addresses. A resolver may share the empty
+    // one.
+    const isPartialDenial = denials.has(words) && losing.length < structure.regions.length;
+    return isPartialDenial ? `${loss}. ${SHARED_DENIAL}. ${DRAIN_ADVICE}` : loss;
+  });
+  return { losses, moves: sorted };
+}
+
+function describeRemainder({ level, family }: Loss): string {
+  if (family === null) return LEFT_WORDS[level]!;
+  return level === serviceLevels.NONE
+    ? `no ${family} address`
+    : `${LEFT_WORDS[level]} for ${family}`;
+}
+
+/**
+ * Names the losing clients by their rows of `match`. `default` covers those that no other row has.
+ */
+function describeClients(
+  losing: readonly number[],
+  { policy, regions, lines, lineOf }: PolicyRecord["structure"],
+): string {
+  const rowOf = (region: number): string => lines[lineOf[region]!]!.location;
+  const rows = [...new Set(losing.map(rowOf))];
+
+  // An endpoint may be down for some regions alone.
+  const isPartOfRows =
+    [...regions.keys()].filter((region) => rows.includes(rowOf(region))).length > losing.length;
+  if (isPartOfRows)
+    return `the clients of ${losing.length} region${losing.length === 1 ? "" : "s"}`;
+  if (rows.length === policy.match.length) return "all clients";
+
+  const places = rows.filter((row) => row !== "default").join(", ");
+  const others = rows.includes("default") ? ["all other clients (`match` rule `default`)"] : [];
+  return [...(places === "" ? [] : [`the clients of ${places}`]), ...others].join(" and ");
+}
