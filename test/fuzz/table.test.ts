@@ -14,9 +14,11 @@ import {
   SEGMENT_SIZE,
   ZONE_TALLY,
 } from "../../src/base/layout/gen/table.ts";
+import { liveExtents } from "../../src/serving/table/live-memory.ts";
 import { verifySegment, verifyTable } from "../../src/serving/table/open/open.ts";
 import { type TableViews, viewsOf } from "../../src/serving/table/reader.ts";
-import { allHeaders, liveExtents, restoreImage } from "../../src/serving/table/table-image.ts";
+import { restoreImage } from "../../src/serving/table/restore-image.ts";
+import { allHeaders } from "../../src/serving/table/table-image.ts";
 import { assertBounded } from "../support/fuzz.ts";
 import { soundTable } from "../support/table/broken.ts";
 import { dumpTable } from "../support/table/dump.ts";

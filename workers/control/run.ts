@@ -36,7 +36,8 @@ import type {
   ControlData,
   KnownHealth,
 } from "../../src/runtime/threads/messages.ts";
-import { type ControlHost, openHost } from "./host.ts";
+import type { ControlHost } from "./control-host.ts";
+import { openHost } from "./host.ts";
 import { createLifeSign } from "./life-sign.ts";
 import { createTicks } from "./ticks.ts";
 

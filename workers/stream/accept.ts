@@ -14,12 +14,12 @@ import { TRANSPORT_HTTPS, TRANSPORT_TCP, TRANSPORT_TLS } from "../../src/base/la
 import { writeAddress } from "../../src/base/system/address.ts";
 import { STREAM_ROLES, type StreamRole } from "../../src/runtime/dataplane/stream/native-pump.ts";
 import type { StreamSettings, TlsReport } from "../../src/runtime/dataplane/threads.ts";
-import type { Connection } from "./connections.ts";
 import { type DnsContext, serveFrames } from "./dns.ts";
 import { createHttp1 } from "./http1.ts";
 import { serveHttp2 } from "./http2.ts";
 import { acceptBalancer, consumeProxyHeader } from "./proxy.ts";
 import { createTls, type Tls } from "./tls.ts";
+import type { Connection } from "./tracked-connection.ts";
 
 /** ALPN, in the order of preference (RFC 7858 §3.2, RFC 9103 §8.1). */
 const DOT_PROTOCOLS = ["dot"];

@@ -29,8 +29,9 @@ import type { StreamTime } from "../../src/runtime/dataplane/stream/time.ts";
 import type { TcpLimits } from "../../src/runtime/dataplane/threads.ts";
 import { createFramer, pushChunk } from "../../src/serving/answer/stream.ts";
 import type { StreamAnswerer } from "./answer.ts";
-import type { Connection, Connections } from "./connections.ts";
+import type { Connections } from "./connections.ts";
 import { readClientCertificate } from "./session.ts";
+import type { Connection } from "./tracked-connection.ts";
 
 /** The parts that all connections of a stream thread share. */
 export interface DnsContext {

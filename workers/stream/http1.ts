@@ -9,9 +9,9 @@
 import type { IncomingMessage } from "node:http";
 import { Duplex } from "node:stream";
 import { originForm, readHttpsQueryHead } from "../../src/runtime/dataplane/stream/https-query.ts";
-import type { Connection } from "./connections.ts";
 import type { DnsContext } from "./dns.ts";
 import { awaitRequestBody, respondToHttpsRequest } from "./https-reply.ts";
+import type { Connection } from "./tracked-connection.ts";
 
 const END_OF_HEAD = "\r\n\r\n";
 

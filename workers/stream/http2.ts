@@ -14,10 +14,10 @@ import {
   readHttpsQueryBody,
   readHttpsQueryHead,
 } from "../../src/runtime/dataplane/stream/https-query.ts";
-import type { Connection } from "./connections.ts";
 import { type DnsContext, isFull } from "./dns.ts";
 import { awaitRequestBody, type Reply, replyToSlow, respondToHttpsRequest } from "./https-reply.ts";
 import type { SessionStream } from "./session.ts";
+import type { Connection } from "./tracked-connection.ts";
 
 /** Requests of one connection at a time (RFC 9113 §5.1.2). */
 const STREAMS_MAX = 100;

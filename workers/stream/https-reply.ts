@@ -18,8 +18,8 @@ import {
 } from "../../src/runtime/dataplane/stream/https-query.ts";
 import { TYPE_AXFR, TYPE_IXFR } from "../../src/serving/answer/codes.ts";
 import { computeFreshnessSecs } from "../../src/serving/answer/freshness.ts";
-import type { Connection } from "./connections.ts";
 import type { DnsContext } from "./dns.ts";
+import type { Connection } from "./tracked-connection.ts";
 
 const NOTHING = new Uint8Array(0);
 const UNAVAILABLE: Reply = { status: 503, headers: {}, body: NOTHING };

@@ -35,10 +35,11 @@ import { logLine, writeStderr } from "../../src/runtime/telemetry/stderr.ts";
 import { addCounts, askForTransfer, bootReader, setReaderState } from "../boot.ts";
 import { createAcceptors } from "./accept.ts";
 import { createStreamAnswerer } from "./answer.ts";
-import { type Connection, createConnections } from "./connections.ts";
+import { createConnections } from "./connections.ts";
 import type { DnsContext } from "./dns.ts";
 import { createListeners } from "./listeners.ts";
 import { openPump } from "./native.ts";
+import type { Connection } from "./tracked-connection.ts";
 
 /**
  * The time that clients have to read their last answers at a stop. The main thread waits for 5

@@ -24,10 +24,10 @@ import {
 import { countTurn, type Reader } from "../boot.ts";
 import { type Acceptors, transportOf } from "./accept.ts";
 import type { StreamAnswerer } from "./answer.ts";
-import type { Connection } from "./connections.ts";
 import { type DnsContext, type StreamHandover, serveFrames } from "./dns.ts";
 import { resumeHttp2 } from "./http2.ts";
 import { SessionStream } from "./session.ts";
+import type { Connection } from "./tracked-connection.ts";
 
 const NOTHING = new Uint8Array(0);
 

@@ -31,8 +31,8 @@ import {
 } from "../../src/runtime/dataplane/stream/proxy-header.ts";
 import { contains, type Prefix } from "../../src/steering/geo/prefix.ts";
 import { bindUdpSocket } from "../udp/dgram.ts";
-import type { Connection } from "./connections.ts";
 import type { DnsContext } from "./dns.ts";
+import type { Connection } from "./tracked-connection.ts";
 
 /** The first octet ("P") of a version 1 header, which is allowed only on streams. */
 const PROXY_V1_FIRST_OCTET = 0x50;

@@ -12,8 +12,8 @@ import { TRANSPORT_TLS } from "../../src/base/layout/gen/enums.ts";
 import { isHelloWhole } from "../../src/runtime/dataplane/stream/client-hello.ts";
 import { loadCertificate } from "../../src/runtime/dataplane/stream/native-sessions.ts";
 import { type LoadedTls, loadTls, type TlsFiles, tls } from "../../src/runtime/net/tls-files.ts";
-import type { Connection } from "./connections.ts";
 import type { DnsContext } from "./dns.ts";
+import type { Connection } from "./tracked-connection.ts";
 
 /**
  * The ticket keys encrypt session tickets. So many of their first octets are for Node.js, and the

@@ -43,17 +43,15 @@ import type { TransferContext, WantedChanges } from "../../runtime/threads/trans
 import { readSoaInForce } from "../../runtime/threads/transfer/served-soa.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
 import type { TransferRecord } from "../../serving/transfer/receive.ts";
+import { secondaryDueAt, stepSecondary } from "../../serving/transfer/secondary.ts";
 import {
   busyWith,
-  computeZoneExpiry,
   createSecondary,
   type Secondary,
   type SecondaryData,
   type SecondaryEffect,
-  secondaryDueAt,
-  spreadRefresh,
-  stepSecondary,
-} from "../../serving/transfer/secondary.ts";
+} from "../../serving/transfer/secondary-state.ts";
+import { computeZoneExpiry, spreadRefresh } from "../../serving/transfer/secondary-times.ts";
 import type { SavedZone } from "../../state/files/saved-zone.ts";
 import { apexOf } from "../../steering/resource/changes.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";

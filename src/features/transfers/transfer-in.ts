@@ -45,7 +45,7 @@ import type { TableViews } from "../../serving/table/reader.ts";
 import type { ZoneHeader } from "../../serving/table/table-image.ts";
 import { readZoneRRsets, sourceZone } from "../../serving/table/zone-records.ts";
 import type { Receiver, TransferRecord, TransferStep } from "../../serving/transfer/receive.ts";
-import type { SecondaryReport, SoaTimes } from "../../serving/transfer/secondary.ts";
+import type { SecondaryReport, SoaTimes } from "../../serving/transfer/secondary-state.ts";
 import { editByDiff } from "../../serving/transfer/step-edit.ts";
 import { diffOfSteps, patchRRsets } from "../../serving/transfer/steps.ts";
 import { SIGNER_TYPES } from "../../serving/transfer/update.ts";

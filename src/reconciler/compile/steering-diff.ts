@@ -9,7 +9,7 @@ import { sameValue } from "../../base/common/same-value.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
 import { isSoundKind } from "../../dns/zone/check-steered.ts";
 import { listSteeredTypes } from "../../serving/table/build/zone-nodes.ts";
-import type { SteeringEdit } from "../../serving/table/edit/edit-zone.ts";
+import type { SteeringEdit } from "../../serving/table/edit/edit-owner.ts";
 import {
   diffSteeredNames,
   isPacked,

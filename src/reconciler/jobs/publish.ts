@@ -13,7 +13,7 @@ import { type Publisher, publish } from "../../runtime/dataplane/publisher.ts";
 import { buildSteering } from "../../serving/table/build/build-steering.ts";
 import { digestText } from "../../serving/table/digest.ts";
 import { apexAt } from "../../serving/table/find-zone.ts";
-import { type TableChange } from "../../serving/table/patch.ts";
+import type { TableChange } from "../../serving/table/patch-draft.ts";
 import { currentEpoch } from "../../serving/table/publish.ts";
 import { listUnfitMaps, type UnfitMap } from "../../serving/table/room.ts";
 import {

@@ -25,7 +25,9 @@ import { sha256 } from "../../base/system/digest.ts";
 import { type ArenaUse, arenaUse, createArena, reclaimExtents } from "../../serving/table/arena.ts";
 import type { BuiltSteering } from "../../serving/table/build/build-steering.ts";
 import { sharesRows } from "../../serving/table/image.ts";
-import { applyChange, retireAll, type TableChange } from "../../serving/table/patch.ts";
+import { liveRows } from "../../serving/table/live-memory.ts";
+import { applyChange, retireAll } from "../../serving/table/patch.ts";
+import type { TableChange } from "../../serving/table/patch-draft.ts";
 import {
   createPlans,
   hasBranches,
@@ -41,13 +43,9 @@ import {
   minObserved,
   publishRoot,
 } from "../../serving/table/publish.ts";
+import { restoreImage } from "../../serving/table/restore-image.ts";
 import { isRowIndex, needsRenewal } from "../../serving/table/shared-rows.ts";
-import {
-  createImage,
-  liveRows,
-  restoreImage,
-  type TableImage,
-} from "../../serving/table/table-image.ts";
+import { createImage, type TableImage } from "../../serving/table/table-image.ts";
 import type { PlansChange, PolicyPlans } from "../../steering/planning/effect.ts";
 import type { Memory } from "./memory.ts";
 import {

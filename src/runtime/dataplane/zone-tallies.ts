@@ -14,7 +14,7 @@ import { COUNTER_BLOCK_WORDS } from "../../base/layout/gen/counters.ts";
 import { SEGMENT_SIZE, ZONE_TALLY } from "../../base/layout/gen/table.ts";
 import { ZONE_TALLIES_MAX } from "../../base/layout/limits.ts";
 import { apexAt } from "../../serving/table/find-zone.ts";
-import type { TallySource } from "../../serving/table/patch.ts";
+import type { TallySource } from "../../serving/table/patch-draft.ts";
 import { allHeaders, type TableImage } from "../../serving/table/table-image.ts";
 import { counterBlock, countReaders, type SharedMemory } from "./memory.ts";
 

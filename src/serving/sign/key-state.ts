@@ -4,7 +4,7 @@
  * It is one row of the store, without secrets, and the signing spec (types.ts) is derived from it.
  * It holds the policy too, so a zone stays signed and renewed when its `dnssec` setting is removed.
  *
- * Times are seconds of UNIX time. key-steps.ts has the changes of a state.
+ * Times are seconds of UNIX time. key-steps.ts and key-parent.ts have the changes of a state.
  */
 import type { SigningPolicy } from "../../steering/resource/types.ts";
 import { dnskeyOf, flagsOf } from "./key-records.ts";

@@ -20,7 +20,7 @@ import {
   readDenialEntryRRsets,
 } from "../table/denial-entries.ts";
 import { editShard, writeShard } from "../table/edit/write-nodes.ts";
-import { checkShard } from "../table/open/open-zone.ts";
+import { checkShard } from "../table/open/open-shard.ts";
 import { viewsOf } from "../table/reader.ts";
 import { putWholeRRset } from "../table/rrset.ts";
 import { readNode, readShard, type ShardNode } from "../table/shard-nodes.ts";

@@ -32,10 +32,11 @@ import type { Ref } from "../../base/common/units.ts";
 import { TABLE_FINGERPRINT } from "../../base/layout/gen/enums.ts";
 import { SEGMENT_ALIGN, TABLE_SIZE_MAX } from "../../base/layout/limits.ts";
 import { DIGEST_SIZE, type Digest, equalDigests } from "./digest.ts";
+import { liveEnd } from "./live-memory.ts";
 import { PLAN_ROW_SIZE, PLAN_ROW_WORDS, type RowRun } from "./plans.ts";
 import type { TableViews } from "./reader.ts";
 import { isRowIndex } from "./shared-rows.ts";
-import { liveEnd, type TableImage } from "./table-image.ts";
+import type { TableImage } from "./table-image.ts";
 
 /** Octets of the header: ten words, and the digest. */
 export const IMAGE_HEADER_SIZE = 56;

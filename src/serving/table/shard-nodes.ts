@@ -3,7 +3,7 @@
  * Decodes a zone shard of the table into objects: its nodes with all their records.
  *
  * This is the inverse of build-zone.ts, for edits of a part of a shard. It trusts the segment,
- * which was verified before it was published (open-zone.ts). A shard is a hash table whose slots
+ * which was verified before it was published (open-shard.ts). A shard is a hash table whose slots
  * lead to nodes. A node is one name: a header, an entry for each type, and its labels in front of
  * the apex. An RRset is stored as a "template", in wire form with compressed names (rrset.ts). A
  * type is "steered" if a policy chooses its answer. A "block of variants" has the signatures of all

@@ -3,8 +3,7 @@
  * The control thread's record of the published table, a `TableImage`: its top-level segments, their
  * positions ("refs") and their digests. The top-level segments are the directory, which is the
  * root, the maps, the steering segment, and the shards of the index of zones. The record is not the
- * saved file, which is in image.ts. This file also reads zone headers, and lists the memory that a
- * table occupies.
+ * saved file, which is in image.ts. This file also reads zone headers.
  *
  * It keeps nothing for a single zone: that is read from the table when it is needed. With a million
  * zones, an object for each would be larger than the table, and could differ from it.
@@ -23,22 +22,18 @@ import {
   ZONE_FLAG_SIGNED,
 } from "../../base/layout/gen/enums.ts";
 import * as layout from "../../base/layout/gen/table.ts";
-import { type Arena, createArena, type Extent } from "./arena.ts";
+import type { Arena } from "./arena.ts";
 import type { Nsec3Form, PlacedSegment } from "./build/build-directory.ts";
 import { DIGEST_SIZE, digestText } from "./digest.ts";
 import {
   apexAt,
   findZoneHeader,
-  forEachChild,
-  forEachSlot,
   headerWord,
   listHeadersInShard,
   SIGNING_AT,
   sourceAt,
 } from "./find-zone.ts";
-import { groupRuns, type RowRun } from "./plans.ts";
-import { readText, segmentDigestAt, segmentLength, type TableViews, viewsOf } from "./reader.ts";
-import { findRowsInUse, findSharedRows, isRowIndex } from "./shared-rows.ts";
+import { segmentDigestAt, segmentLength, type TableViews, viewsOf } from "./reader.ts";
 import { decodeFacts, type SignedFacts } from "./signed-facts.ts";
 
 /** A zone as it was found in the table. */
@@ -292,145 +287,4 @@ function digestsAt(views: TableViews, refs: Uint32Array): Uint8Array {
     }
   }
   return new Uint8Array(words.buffer);
-}
-
-/**
- * The record of a table that open.ts has verified; `root` is its Directory. With `poison`, the
- * arena overwrites memory that it frees, so that a late reader is noticed.
- */
-export function restoreImage(
-  memory: Uint8Array,
-  root: Ref,
-  options: { poison?: boolean } = {},
-): TableImage {
-  const views = viewsOf(memory);
-  const directory = placedAt(views, root);
-  const head = root + layout.SEGMENT_SIZE;
-  const word = (field: number): number => views.u32[(head + field) >> 2]!;
-  const list = (field: number, count: number): number[] =>
-    Array.from({ length: count }, (_, i) => views.u32[((root + word(field)) >> 2) + i]!);
-
-  const steeringRef = word(layout.DIRECTORY_STEERING);
-  const steering = steeringRef === 0 ? null : readSteeringEntry(views, steeringRef);
-
-  const depths = new Uint32Array(DEPTHS);
-  const index = list(layout.DIRECTORY_INDEX_SHARDS, 2 ** word(layout.DIRECTORY_INDEX_BITS)).map(
-    (ref) => placedAt(views, ref),
-  );
-  const countDepth = (zone: number): void => {
-    depths[views.u8[zone + layout.SEGMENT_SIZE + layout.ZONE_APEX_LABELS]!]! += 1;
-  };
-  for (const { ref } of index) forEachSlot(views, ref, countDepth);
-
-  // The real arena needs the list of live segments, which is read through the record. So the record
-  // gets an empty arena first.
-  const image: TableImage = {
-    ...createImage(createArena(new Uint8Array(0))),
-    views,
-    zoneCount: word(layout.DIRECTORY_ZONE_COUNT),
-    index,
-    depths,
-    maps: list(layout.DIRECTORY_MAPS, word(layout.DIRECTORY_MAP_COUNT)).map((ref) =>
-      readMapEntry(views, ref),
-    ),
-    steering,
-    planRows: list(layout.DIRECTORY_PLAN_ROWS, word(layout.DIRECTORY_POLICY_COUNT)),
-    revision: word(layout.DIRECTORY_REVISION_LOW) + word(layout.DIRECTORY_REVISION_HIGH) * 2 ** 32,
-    directory,
-  };
-  return { ...image, arena: createArena(memory, { ...options, live: liveExtents(image) }) };
-}
-
-/** The extents of all segments that the root reaches, in ascending order. */
-export function* liveExtents(image: TableImage): Generator<Extent> {
-  const { views } = image;
-  const refs: number[] = listTopLevelExtents(image).map(({ ref }) => ref);
-  for (const { ref } of image.index) forEachSegment(views, ref, (segment) => refs.push(segment));
-  for (const ref of new Uint32Array(refs).sort()) {
-    yield { ref: ref as Ref, size: segmentLength(views, ref) };
-  }
-}
-
-/**
- * For each index shard, the end of the last segment that it reaches. A change makes a new shard, so
- * an entry is never stale.
- */
-const shardEnds = new WeakMap<PlacedSegment, number>();
-
-/**
- * The offset at which the last of `liveExtents` ends. Only the zones of index shards that are new
- * since the last call are read.
- */
-export function liveEnd(image: TableImage): number {
-  const { views } = image;
-  const computeEnd = (shard: PlacedSegment): number => {
-    let last = 0;
-    forEachSegment(views, shard.ref, (ref) => {
-      last = Math.max(last, ref);
-    });
-    const end = last + segmentLength(views, last);
-    shardEnds.set(shard, end);
-    return end;
-  };
-
-  const ends = listTopLevelExtents(image).map(({ ref, size }) => ref + size);
-  const topLevelEnd = Math.max(0, ...ends);
-  return image.index.reduce(
-    (end, shard) => Math.max(end, shardEnds.get(shard) ?? computeEnd(shard)),
-    topLevelEnd,
-  );
-}
-
-function listTopLevelExtents({ maps, directory, steering }: TableImage): Extent[] {
-  return [...maps, directory, steering].filter((segment) => segment !== null);
-}
-
-/** Calls `visit` with the index shard at `shard`, and with all that it reaches. */
-function forEachSegment(views: TableViews, shard: number, visit: (ref: number) => void): void {
-  const visitChild = (word: number): void => visit(views.u32[word]!);
-  visit(shard);
-  forEachSlot(views, shard, (zone) => {
-    visit(zone);
-    forEachChild(views, zone, visitChild);
-  });
-}
-
-/**
- * The rows of plan memory that are in use: the plans that the directory refers to, and the groups
- * of endpoints that these plans name.
- */
-export function liveRows(image: TableImage, plans: Int32Array): RowRun[] {
-  const counts = image.steering?.policyRows ?? [];
-  const runs = image.planRows
-    .map((row, i) => ({ row, count: counts[i] ?? 0 }))
-    .filter((run) => run.count > 0);
-  // A policy has either rows of its own, or an index into one run of rows that all such policies
-  // share (shared-rows.ts).
-  const unshared = runs.filter(({ row }) => !isRowIndex(row));
-  const shared = findSharedRows(plans, runs);
-  if (shared === null) return [...unshared, ...groupRuns(plans, unshared)];
-  return [...unshared, shared, ...groupRuns(plans, [...unshared, findRowsInUse(plans, shared)])];
-}
-
-function readMapEntry(views: TableViews, ref: number): MapEntry {
-  const head = ref + layout.SEGMENT_SIZE;
-  return {
-    ...placedAt(views, ref),
-    id: readText(views, ref + views.u32[(head + layout.MAP_NAME) >> 2]!),
-    regionCount: views.u32[(head + layout.MAP_REGION_COUNT) >> 2]!,
-  };
-}
-
-function readSteeringEntry(views: TableViews, ref: number): SteeringEntry {
-  const head = ref + layout.SEGMENT_SIZE;
-  const count = views.u32[(head + layout.STEERING_POLICY_COUNT) >> 2]!;
-  const policies = ref + views.u32[(head + layout.STEERING_POLICIES) >> 2]!;
-  const policyIndex = new Map<string, number>();
-  const policyRows: number[] = [];
-  for (let i = 0; i < count; i += 1) {
-    const policy = policies + i * layout.POLICY_SIZE;
-    policyIndex.set(readText(views, ref + views.u32[(policy + layout.POLICY_NAME) >> 2]!), i);
-    policyRows.push(views.u32[(policy + layout.POLICY_REGION_COUNT) >> 2]!);
-  }
-  return { ...placedAt(views, ref), policyIndex, policyIds: [...policyIndex.keys()], policyRows };
 }

@@ -10,7 +10,7 @@ import { SEGMENT_KIND_DENIAL, SEGMENT_KIND_ZONE_SHARD } from "../../base/layout/
 import * as layout from "../../base/layout/gen/table.ts";
 import type { BuiltZone } from "./build/build-zone.ts";
 import { DIGEST_SIZE, type Digest, equalDigests, leafDigest } from "./digest.ts";
-import { checkShard } from "./open/open-zone.ts";
+import { checkShard } from "./open/open-shard.ts";
 import { viewsOf } from "./reader.ts";
 import { decodeFacts, encodeFacts } from "./signed-facts.ts";
 import { segmentRefs, sourceOf, type ZoneHeader } from "./table-image.ts";

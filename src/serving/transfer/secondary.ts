@@ -23,169 +23,21 @@
  *   B5  Expired data is replaced by any other version, also by one with an older serial.
  */
 import { serialNewer } from "../../dns/zone/serial.ts";
-
-/** The timers of the SOA, in seconds. */
-export interface SoaTimes {
-  readonly refreshSecs: number;
-  readonly retrySecs: number;
-  readonly expireSecs: number;
-}
-
-/**
- * Bounds for the timers of a SOA. RFC 1912 §2.2 would not go lower; BIND and Knot bound them in the
- * same way.
- */
-const REFRESH_SECS_MIN = 2;
-const REFRESH_SECS_MAX = 2_419_200;
-const RETRY_SECS_MIN = 1;
-const RETRY_SECS_MAX = 1_209_600;
+import type {
+  Moment,
+  RunningTransfer,
+  Secondary,
+  SecondaryEvent,
+  SecondaryStep,
+  SecsLeft,
+} from "./secondary-state.ts";
+import { computeZoneExpiry, refreshAt, retryAt } from "./secondary-times.ts";
 
 /**
  * How long a silent primary delays the query to the next (B3). A healthy one answers sooner, so the
  * order of the primaries normally decides.
  */
 export const PATIENCE_MS = 1000;
-
-export interface Secondary {
-  /** The number of primaries. */
-  readonly primaries: number;
-  /** The serial of our version; null before the first transfer. */
-  readonly serial: number | null;
-  /** The timers of our version's SOA; null without data. */
-  readonly times: SoaTimes | null;
-  /**
-   * When a primary last confirmed our version. Milliseconds of UNIX time, like all times that
-   * follow.
-   */
-  readonly confirmedAt: number | null;
-  /** When our version expires; null without data. */
-  readonly expiresAt: number | null;
-  /** When the next round begins. */
-  readonly nextAt: number;
-  /** The effect `expired` has been given, and no primary has confirmed the zone since. */
-  readonly expired: boolean;
-  /** The primary that last sent or confirmed the zone. Rounds begin with it. */
-  readonly primary: number;
-  /** Primaries that are still to be asked, in this order. */
-  readonly queue: readonly number[];
-  /** Primaries that have not answered the query for the SOA yet. */
-  readonly asking: readonly number[];
-  /** When the next of `queue` is asked, if no answer comes before. */
-  readonly turnAt: number;
-  readonly transfer: RunningTransfer | null;
-  /**
-   * The result of the current or last round. `open`: no primary has confirmed our version yet.
-   * `confirmed`: one has. `behind`: a primary has another version, and its transfer failed.
-   */
-  readonly outcome: "open" | "confirmed" | "behind";
-  /** Rounds since the last confirmation. */
-  readonly rounds: number;
-  /** The whole zone is wanted, whatever its serial. */
-  readonly force: boolean;
-  /**
-   * Our version is unusable (the event `outdated`), so `force` stays set after rounds that fail. An
-   * operator's `force` is given up after one round.
-   */
-  readonly insists: boolean;
-  readonly lastError: string | null;
-}
-
-interface RunningTransfer {
-  readonly primary: number;
-  /** AXFR, not IXFR. */
-  readonly whole: boolean;
-  /** `force` was set when it began. A transfer clears `force`, and sets it again if it fails. */
-  readonly forced: boolean;
-}
-
-/** The version that a secondary has; all null for none. */
-export type SecondaryData = Pick<Secondary, "serial" | "times" | "confirmedAt" | "expiresAt">;
-
-/** The expire time that the server reports (RFC 7314); null if it reports none. */
-export type SecsLeft = number | null;
-
-/** The events of a secondary. */
-export type SecondaryReport =
-  | { readonly kind: "tick" }
-  /** The primary has this serial. */
-  | {
-      readonly kind: "soa";
-      readonly primary: number;
-      readonly serial: number;
-      readonly left?: SecsLeft;
-    }
-  /** The query for the SOA failed. */
-  | { readonly kind: "no-soa"; readonly primary: number; readonly reason: string }
-  /** A version has been received and kept. */
-  | {
-      readonly kind: "received";
-      readonly serial: number;
-      readonly times: SoaTimes;
-      readonly left?: SecsLeft;
-    }
-  /** A transfer found nothing newer. */
-  | { readonly kind: "current"; readonly left?: SecsLeft }
-  /** The transfer failed. */
-  | { readonly kind: "failed"; readonly reason: string }
-  /** A NOTIFY, perhaps with a serial. `primary` is −1 if the sender is not one of our primaries. */
-  | { readonly kind: "notified"; readonly primary: number; readonly serial: number | null }
-  /** The operator requests a refresh; `whole` fetches the zone regardless of its serial. */
-  | { readonly kind: "asked"; readonly whole: boolean }
-  /**
-   * Our copy of the zone was filtered in another way than the configuration now requires, so it
-   * must be fetched whole.
-   */
-  | { readonly kind: "outdated" };
-
-/** An event with the time, in milliseconds of UNIX time, and a random number in [0, 1). */
-export type SecondaryEvent = SecondaryReport & { readonly now: number; readonly chance: number };
-
-export type SecondaryEffect =
-  | { readonly kind: "ask-soa"; readonly primary: number }
-  /** `whole` is an AXFR, else an IXFR from the serial that we have. */
-  | { readonly kind: "transfer"; readonly primary: number; readonly whole: boolean }
-  /** Answer SERVFAIL for the zone; or answer from it again. */
-  | { readonly kind: "expired" }
-  | { readonly kind: "restored" };
-
-export interface SecondaryStep {
-  readonly secondary: Secondary;
-  readonly effects: readonly SecondaryEffect[];
-}
-
-/** Without data, the first retries come quickly: a new server's primary may not know it yet. */
-const EMPTY_RETRY_SECS = 2;
-const EMPTY_RETRY_SECS_MAX = 600;
-
-/** The time and the random number of an event. */
-type Moment = Pick<SecondaryEvent, "now" | "chance">;
-
-/**
- * `kept` is the version that we already have: from before a restart, or from before the primaries
- * were changed.
- */
-export function createSecondary(primaries: number, kept: SecondaryData): Secondary {
-  return {
-    primaries,
-    serial: kept.serial,
-    times: kept.times,
-    confirmedAt: kept.confirmedAt,
-    expiresAt: kept.expiresAt,
-    // The first round is due at once, since the zone may have changed meanwhile.
-    nextAt: 0,
-    expired: false,
-    primary: 0,
-    queue: [],
-    asking: [],
-    turnAt: 0,
-    transfer: null,
-    outcome: "open",
-    rounds: 0,
-    force: false,
-    insists: false,
-    lastError: null,
-  };
-}
 
 export function stepSecondary(state: Secondary, event: SecondaryEvent): SecondaryStep {
   switch (event.kind) {
@@ -195,13 +47,13 @@ export function stepSecondary(state: Secondary, event: SecondaryEvent): Secondar
       return onNotified(state, event);
     case "outdated":
       return beginRound(
-        { ...state, force: true, insists: true },
+        { ...state, wantsWhole: true, insists: true },
         listPrimariesFrom(state, state.primary),
         event,
       );
     case "asked":
       return beginRound(
-        { ...state, force: state.force || event.whole },
+        { ...state, wantsWhole: state.wantsWhole || event.whole },
         listPrimariesFrom(state, state.primary),
         event,
       );
@@ -221,46 +73,9 @@ export function stepSecondary(state: Secondary, event: SecondaryEvent): Secondar
 export function secondaryDueAt(state: Secondary): number | null {
   // While a primary is still to be asked, its turn comes next; otherwise the next round. During a
   // transfer only the expiry matters.
-  const nextQueryAt = findNextPrimary(state) === undefined ? state.nextAt : state.turnAt;
+  const nextQueryAt = findNextPrimary(state) === undefined ? state.nextAt : state.nextPrimaryAt;
   const expiry = state.expired ? null : state.expiresAt;
   return state.transfer === null ? Math.min(nextQueryAt, expiry ?? nextQueryAt) : expiry;
-}
-
-/**
- * Moves the next round to a random earlier time, so that zones that started together are not
- * refreshed together.
- */
-export function spreadRefresh(state: Secondary, { now, chance }: Moment): Secondary {
-  const earliest = Math.min(state.nextAt, now + REFRESH_SECS_MIN * 1000);
-  return { ...state, nextAt: earliest + Math.round((state.nextAt - earliest) * chance) };
-}
-
-/**
- * What a secondary waits for. An SOA query that is still open after another primary has confirmed
- * does not count.
- */
-export function busyWith(state: Secondary): "nothing" | "soa" | "steps" | "whole" {
-  if (state.transfer !== null) return state.transfer.whole ? "whole" : "steps";
-  return state.asking.length > 0 && state.outcome === "open" ? "soa" : "nothing";
-}
-
-/**
- * When a zone expires that a server confirmed at `now`. As in BIND, the expire time is at least
- * refresh plus retry: a shorter one would take the zone down between two checks.
- *
- * `left` is the time until the server's own copy expires. If that is shorter than the SOA's expire
- * time, it counts instead (RFC 7314 §4). But it never moves the expiry below `before`, the one that
- * an unchanged zone already has, since another server may have reported more.
- */
-export function computeZoneExpiry(
-  now: number,
-  times: SoaTimes,
-  left: SecsLeft,
-  before: number | null,
-): number {
-  const fullExpiry = now + Math.max(times.expireSecs * 1000, refreshMs(times) + retryMs(times));
-  if (left === null || left >= times.expireSecs) return fullExpiry;
-  return Math.min(fullExpiry, Math.max(now + left * 1000, before ?? 0));
 }
 
 function withoutEffects(secondary: Secondary): SecondaryStep {
@@ -278,25 +93,25 @@ function withExpiry(step: SecondaryStep, now: number): SecondaryStep {
 /**
  * A tick does nothing during a transfer. If a primary is still to be asked, it asks that one when
  * its turn has come. Otherwise it begins the next round when that is due, with the primaries that
- * have no open query.
+ * have no unanswered query.
  */
 function onTick(state: Secondary, moment: Moment): SecondaryStep {
   if (state.transfer !== null) return withoutEffects(state);
   if (findNextPrimary(state) !== undefined)
-    return moment.now >= state.turnAt ? askNext(state, moment) : withoutEffects(state);
+    return moment.now >= state.nextPrimaryAt ? askNext(state, moment) : withoutEffects(state);
   if (moment.now < state.nextAt) return withoutEffects(state);
 
   const idle = listPrimariesFrom(state, state.primary).filter(
     (primary) => !state.asking.includes(primary),
   );
   if (idle.length === 0) return withoutEffects(state);
-  // `force` carries over into the new round only if our version is unusable, or a query of the
-  // forced round is still open.
-  return beginRound(
-    { ...state, force: state.force && (state.insists || state.asking.length > 0) },
-    idle,
-    moment,
-  );
+  return beginRound({ ...state, wantsWhole: stillWantsWhole(state) }, idle, moment);
+}
+
+/** An operator's request for the whole zone ends with the last answer of its round. */
+function stillWantsWhole({ wantsWhole, insists: isUnusable, asking }: Secondary): boolean {
+  const awaitsAnswers = asking.length > 0;
+  return wantsWhole && (isUnusable || awaitsAnswers);
 }
 
 function onNotified(state: Secondary, event: SecondaryEvent & { kind: "notified" }): SecondaryStep {
@@ -335,12 +150,17 @@ function askNext(state: Secondary, { now }: Moment): SecondaryStep {
 
   // A single primary is asked for the whole zone at once. With several, the SOA is queried first,
   // to find one that answers.
-  const needsWhole = state.serial === null || state.force;
+  const needsWhole = state.serial === null || state.wantsWhole;
   if (needsWhole && state.primaries === 1) return beginTransfer(state, primary, true);
 
   const queue = state.queue.filter((queued) => queued !== primary);
   return {
-    secondary: { ...state, queue, asking: [...state.asking, primary], turnAt: now + PATIENCE_MS },
+    secondary: {
+      ...state,
+      queue,
+      asking: [...state.asking, primary],
+      nextPrimaryAt: now + PATIENCE_MS,
+    },
     effects: [{ kind: "ask-soa", primary }],
   };
 }
@@ -349,7 +169,12 @@ function beginTransfer(state: Secondary, primary: number, whole: boolean): Secon
   // The transfer covers all that this primary has announced so far.
   const queue = state.queue.filter((queued) => queued !== primary);
   return {
-    secondary: { ...state, queue, transfer: { primary, whole, forced: state.force }, force: false },
+    secondary: {
+      ...state,
+      queue,
+      transfer: { primary, whole, wasWholeWanted: state.wantsWhole },
+      wantsWhole: false,
+    },
     effects: [{ kind: "transfer", primary, whole }],
   };
 }
@@ -369,7 +194,7 @@ function onAnswer(
   const { serial } = event;
   // Expired data is replaced by any other version, even an older one (B5).
   const needsWhole =
-    state.serial === null || state.force || (state.expired && serial !== state.serial);
+    state.serial === null || state.wantsWhole || (state.expired && serial !== state.serial);
   if (needsWhole || serialNewer(serial, state.serial!)) {
     if (state.transfer === null) return beginTransfer(state, primary, needsWhole);
     // The running transfer may bring this version, so the primary is asked again after it.
@@ -396,14 +221,17 @@ function onTransferEnd(
   if (event.kind === "current") return onConfirmed(state, primary, event);
   if (event.kind === "received") {
     const { serial, times } = event;
-    // `insists` ends, because the new version is usable. It stays only if `force` was set again
-    // during the transfer.
-    const insists = state.insists && state.force;
+    const wasWantedAgainMeanwhile = state.wantsWhole;
+    const insists = state.insists && wasWantedAgainMeanwhile;
     // The expiry of the old version does not apply to the new one.
     return onConfirmed({ ...state, serial, times, expiresAt: null, insists }, primary, event);
   }
 
-  const failed = { ...state, lastError: event.reason, force: state.force || transfer.forced };
+  const failed = {
+    ...state,
+    lastError: event.reason,
+    wantsWhole: state.wantsWhole || transfer.wasWholeWanted,
+  };
   // A failed IXFR is followed by an AXFR from the same primary (B4).
   if (!transfer.whole) return beginTransfer(failed, primary, true);
   return askNext({ ...failed, outcome: "behind", nextAt: retryAt(state, event) }, event);
@@ -444,41 +272,4 @@ function onUnconfirmed(state: Secondary, reason: string, moment: Moment): Second
   // has set it, so that a slow primary does not delay the next round of the others.
   const nextAt = state.primaries === 1 ? retryAt(state, moment) : state.nextAt;
   return askNext({ ...state, lastError: reason, nextAt }, moment);
-}
-
-/**
- * The next round after a confirmation: after `refresh`, or earlier if the zone would expire before
- * that (B1, B2).
- */
-function refreshAt({ times, expiresAt }: Secondary, moment: Moment): number {
-  if (times === null || expiresAt === null)
-    return timeAfterJittered(REFRESH_SECS_MIN * 1000, moment);
-  const leftMs = expiresAt - moment.now;
-  if (leftMs >= refreshMs(times) + RETRY_SECS_MIN * 1000)
-    return timeAfterJittered(refreshMs(times), moment);
-  // The zone would expire first, so the round comes after half of the time that is left.
-  return timeAfterJittered(Math.max(leftMs / 2, RETRY_SECS_MIN * 1000), moment);
-}
-
-/**
- * The next round after a failure: after `retry`. Without data there is no SOA, so the wait doubles
- * with each round.
- */
-function retryAt({ times, rounds }: Secondary, moment: Moment): number {
-  if (times !== null) return timeAfterJittered(retryMs(times), moment);
-  const secs = EMPTY_RETRY_SECS * 2 ** Math.min(rounds - 1, 16);
-  return timeAfterJittered(Math.min(secs, EMPTY_RETRY_SECS_MAX) * 1000, moment);
-}
-
-/** Up to a tenth earlier, so that zones with equal times drift apart. */
-function timeAfterJittered(ms: number, { now, chance }: Moment): number {
-  return now + Math.round(ms * (1 - chance / 10));
-}
-
-function refreshMs({ refreshSecs }: SoaTimes): number {
-  return Math.min(Math.max(refreshSecs, REFRESH_SECS_MIN), REFRESH_SECS_MAX) * 1000;
-}
-
-function retryMs({ retrySecs }: SoaTimes): number {
-  return Math.min(Math.max(retrySecs, RETRY_SECS_MIN), RETRY_SECS_MAX) * 1000;
 }

@@ -53,26 +53,26 @@ export function* axfrMessages(
   pack: PackShard = packShard,
 ): Generator<Uint8Array> {
   const { views, zone, soa, flattened } = whole;
+  const hasFlattenedInShards = flattened === null;
   yield* packIntoMessages([soa], packer);
   for (const shard of zone.shardRefs) {
     yield* shardMessages(whole, shard, packer, pack);
     // The shard's "overflow" has the records of RRsets that are too large for a template.
     yield* packIntoMessages(recordsOf(readOverflow(views, shard, zone.apex)), packer);
-    // A zone that Azimuth has signed has its flattened RRsets in the shard, beside the signed
-    // variants.
-    if (flattened !== null) continue;
-    for (const node of nodesWithVariants(views, shard, zone.apex)) {
-      yield* packIntoMessages(recordsOf(listFlattenedRRsets(node)), packer);
+    if (hasFlattenedInShards) {
+      for (const node of nodesWithVariants(views, shard, zone.apex)) {
+        yield* packIntoMessages(recordsOf(listFlattenedRRsets(node)), packer);
+      }
     }
   }
-  // Without shards, `readZoneRRsets` reads only the denial segments, which have the NSEC3 records.
-  // They are decoded one by one.
-  yield* packIntoMessages(
-    recordsOf(readZoneRRsets(views, { ...zone, shardRefs: NO_REFS })),
-    packer,
-  );
+  yield* packIntoMessages(recordsOf(readNsec3RRsets(views, zone)), packer);
   yield* packIntoMessages(recordsOf(flattenedRRsets(flattened ?? [])), packer);
   yield* packIntoMessages([soa], packer);
+}
+
+/** Without its shards a zone has only the denial segments, which hold the NSEC3 records. */
+function readNsec3RRsets(views: TableViews, zone: ZonePlace): Iterable<RRset> {
+  return readZoneRRsets(views, { ...zone, shardRefs: NO_REFS });
 }
 
 function* flattenedRRsets(flattened: Flattened): Generator<RRset> {
@@ -84,9 +84,8 @@ function* flattenedRRsets(flattened: Flattened): Generator<RRset> {
 
 /**
  * Packs the templates of one shard. `pack` advances `place` until the shard is done, the message is
- * full, or it meets an SVCB or HTTPS RRset with `auto` address hints. In a zone that Azimuth has
- * signed (`flattened` is null), that RRset is skipped, since its flattened form is sent later.
- * Otherwise its hints are filled in here.
+ * full, or it meets an SVCB or HTTPS RRset with `auto` address hints. That RRset is filled in
+ * here, unless the shard has its flattened form, which is sent later.
  */
 function* shardMessages(
   { views, zone, flattened }: WholeZone,
@@ -94,22 +93,28 @@ function* shardMessages(
   packer: Packer,
   pack: PackShard,
 ): Generator<Uint8Array> {
+  const hasFlattenedInShards = flattened === null;
+  // The packer uses these two arrays for all of its messages.
   const { message, place } = packer.open();
   beginShard(place, shard);
   for (;;) {
     const stop = pack(views, message, place);
     if (stop === PACK_STOP_DONE) return;
-    if (stop === PACK_STOP_FULL) yield packer.next();
-    else if (flattened === null) skipHintedRRset(place);
-    else {
+    if (stop === PACK_STOP_FULL) {
+      yield packer.next();
+      continue;
+    }
+
+    if (!hasFlattenedInShards) {
       const { rrset, labels } = locateStoppingRRset(views, place);
       const template = readRRset(views, rrset, concat([labels, zone.apex]), zone.apex);
       yield* packIntoMessages(
         recordsOf([fillHintsForTransfer(views, zone, template, flattened)]),
         packer,
       );
+      // `pack` writes next, so the packer must forget the owner of its own last record.
       packer.open();
-      skipHintedRRset(place);
     }
+    skipHintedRRset(place);
   }
 }

@@ -10,7 +10,7 @@
 import { rmSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
-import type { SoaTimes } from "../../serving/transfer/secondary.ts";
+import type { SoaTimes } from "../../serving/transfer/secondary-state.ts";
 import {
   defineStateFile,
   logReadProblem,

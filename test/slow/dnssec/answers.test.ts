@@ -18,7 +18,7 @@ import { nameFromText } from "../../../src/dns/protocol/names.ts";
 import { generateKey } from "../../../src/runtime/keys/key-pair.ts";
 import { UDP_SLOT_STRIDE } from "../../../src/serving/answer/kernel.ts";
 import { FLAGS_KSK } from "../../../src/serving/sign/key-records.ts";
-import { checkShard } from "../../../src/serving/table/open/open-zone.ts";
+import { checkShard } from "../../../src/serving/table/open/open-shard.ts";
 import { segmentLength, variantsAt } from "../../../src/serving/table/reader.ts";
 import { fixedKey, SIGNED_AT, type Signing, signWorld } from "../../support/dnssec/signed-world.ts";
 import { validate } from "../../support/dnssec/validate.ts";

@@ -4,6 +4,7 @@
  * keep everything that was ever served for its whole TTL. One tick is one second.
  */
 
+import { type ParentView, withParent } from "../../../src/serving/sign/key-parent.ts";
 import { dnskeyRdata, FLAGS_KSK, FLAGS_ZSK } from "../../../src/serving/sign/key-records.ts";
 import {
   type KeyNeed,
@@ -18,10 +19,8 @@ import {
   applyDnssecSetting,
   awaitsServers,
   beginKeyRollover,
-  type ParentView,
   recordServedByAll,
   recordZoneTtl,
-  withParent,
 } from "../../../src/serving/sign/key-steps.ts";
 import type { KeyUse, PublicKey, SigningSpec } from "../../../src/serving/sign/types.ts";
 import type { SigningPolicy, Zone } from "../../../src/steering/resource/types.ts";

@@ -15,7 +15,7 @@ import { publish, reclaimAll } from "../../../src/runtime/dataplane/publisher.ts
 import { loadXdp, XDP_OUTCOME_WORDS } from "../../../src/runtime/dataplane/xdp/program.ts";
 import { startXdpReader } from "../../../src/runtime/dataplane/xdp/reader.ts";
 import { currentRoot, observedBy } from "../../../src/serving/table/publish.ts";
-import { restoreImage } from "../../../src/serving/table/table-image.ts";
+import { restoreImage } from "../../../src/serving/table/restore-image.ts";
 import { compileText, createWorld } from "../world.ts";
 import { seenMemory } from "./xdp.ts";
 

@@ -2,7 +2,8 @@
 /** A saved table as a server writes it, made in one go: the server copies the memories piece by piece. */
 import type { Digest } from "../../../src/serving/table/digest.ts";
 import { buildImageHeader, outlineImage, planOctets } from "../../../src/serving/table/image.ts";
-import { liveRows, type TableImage } from "../../../src/serving/table/table-image.ts";
+import { liveRows } from "../../../src/serving/table/live-memory.ts";
+import type { TableImage } from "../../../src/serving/table/table-image.ts";
 
 /** What is to be saved. */
 export interface ImageInput {

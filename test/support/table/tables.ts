@@ -14,7 +14,8 @@ import {
   buildSteering,
 } from "../../../src/serving/table/build/build-steering.ts";
 import { type BuiltZone, buildZone } from "../../../src/serving/table/build/build-zone.ts";
-import { applyChange, type TableChange } from "../../../src/serving/table/patch.ts";
+import { applyChange } from "../../../src/serving/table/patch.ts";
+import type { TableChange } from "../../../src/serving/table/patch-draft.ts";
 import { createImage, type TableImage } from "../../../src/serving/table/table-image.ts";
 import type { FoldedMap, Region } from "../../../src/steering/geo/types.ts";
 import type { DesiredState, Endpoint, Policy } from "../../../src/steering/resource/types.ts";

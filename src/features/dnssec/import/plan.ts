@@ -14,6 +14,7 @@ import { nameFromText } from "../../../dns/protocol/names.ts";
 import { SERIAL_STEP_MAX, serialAdd, serialNewer } from "../../../dns/zone/serial.ts";
 import type { KeyPair } from "../../../runtime/keys/key-pair.ts";
 import { NSEC3_PARAMETERS } from "../../../serving/sign/apex.ts";
+import { type ParentView, withParent } from "../../../serving/sign/key-parent.ts";
 import { dnskeyOf, flagsOf } from "../../../serving/sign/key-records.ts";
 import {
   createImportedKeyState,
@@ -21,7 +22,6 @@ import {
   signingSpecFromState,
 } from "../../../serving/sign/key-state.ts";
 import { dateText } from "../../../serving/sign/key-status.ts";
-import { type ParentView, withParent } from "../../../serving/sign/key-steps.ts";
 import { SERIAL_STEP } from "../../../serving/sign/windows.ts";
 import { DEFAULT_SIGNING } from "../../../steering/resource/signing.ts";
 import type { Zone } from "../../../steering/resource/types.ts";

@@ -15,6 +15,7 @@ import { reasonOf } from "../../../base/common/reason.ts";
 import { sameValue } from "../../../base/common/same-value.ts";
 import { isDiskFull } from "../../../cluster/fixed-texts.ts";
 import { createUnsavedKeyError } from "../../../runtime/keys/key-folder.ts";
+import { withParent } from "../../../serving/sign/key-parent.ts";
 import { awaitsParent, computePhaseEnd, findPhaseRow } from "../../../serving/sign/key-phases.ts";
 import { planNextRollover } from "../../../serving/sign/key-rollovers.ts";
 import {
@@ -32,7 +33,6 @@ import {
   recordServedByAll,
   recordZoneTtl,
   rewindKeyState,
-  withParent,
   writtenAt,
 } from "../../../serving/sign/key-steps.ts";
 import { STORE_FILE } from "../../../state/store/database.ts";

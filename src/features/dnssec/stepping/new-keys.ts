@@ -16,6 +16,7 @@ import { Type } from "../../../dns/protocol/iana.ts";
 import { nameFromText } from "../../../dns/protocol/names.ts";
 import { KeyError } from "../../../runtime/keys/key-folder.ts";
 import { generateKeyAsync, type KeyPair } from "../../../runtime/keys/key-pair.ts";
+import { withParent } from "../../../serving/sign/key-parent.ts";
 import {
   dnskeyOf,
   FLAGS_KSK,
@@ -42,7 +43,6 @@ import {
   type Moment,
   raiseStepAbove,
   replaceKeyState,
-  withParent,
 } from "../../../serving/sign/key-steps.ts";
 import type { PublicKey } from "../../../serving/sign/types.ts";
 import { decodeKeyState, unreadableKeyState } from "../../../state/store/key-rows.ts";

@@ -7,6 +7,7 @@
 import { Type } from "../../../dns/protocol/iana.ts";
 import { nameFromText, nameToText, parentName } from "../../../dns/protocol/names.ts";
 import { digest } from "../../../runtime/keys/key-pair.ts";
+import type { ParentView } from "../../../serving/sign/key-parent.ts";
 import {
   type DigestType,
   DNSKEY_HEAD_SIZE,
@@ -16,7 +17,6 @@ import {
   keyOfDnskey,
 } from "../../../serving/sign/key-records.ts";
 import { DS_MISMATCH } from "../../../serving/sign/key-state.ts";
-import type { ParentView } from "../../../serving/sign/key-steps.ts";
 import type { PublicKey } from "../../../serving/sign/types.ts";
 import { parseServer, type ServerAddress } from "../../../steering/resource/server-address.ts";
 import type { SigningPolicy } from "../../../steering/resource/types.ts";

@@ -10,16 +10,18 @@
 import type { Fault } from "../../../base/common/faults.ts";
 import { attempts } from "../../../base/system/attempts.ts";
 import type { KeyPair } from "../../../runtime/keys/key-pair.ts";
+import {
+  applyDsConfirmation,
+  type DsConfirmation,
+  withParent,
+} from "../../../serving/sign/key-parent.ts";
 import { findRolloverRefusal, type Rollover } from "../../../serving/sign/key-rollovers.ts";
 import { isKeyState, type KeyState, signingKeyIds } from "../../../serving/sign/key-state.ts";
 import {
   abortKeyRollover,
-  applyDsConfirmation,
-  type DsConfirmation,
   dropAllZoneKeys,
   recordServedByAll,
   replaceKeyState,
-  withParent,
 } from "../../../serving/sign/key-steps.ts";
 import { decodeKeyState, keyRowWrite } from "../../../state/store/key-rows.ts";
 import { type Outcome, readChangeBase, submitKeyWrites } from "./context.ts";

@@ -39,7 +39,7 @@ import type { ZoneValue } from "../../../dns/zone/value.ts";
 import { keyPrefix, putNameKey } from "../denial-key.ts";
 import type { Digest } from "../digest.ts";
 import { createRRsetSource, putSigned, type RRsetSource } from "../rrset.ts";
-import { zoneFault } from "./build-shard.ts";
+import { zoneFault } from "./shard-octets.ts";
 import {
   align,
   type BuiltSegment,

@@ -49,7 +49,8 @@ import { DIGEST_SIZE, type Digest } from "../digest.ts";
 import { createRRsetSource, putSigned } from "../rrset.ts";
 import type { SignedFacts } from "../signed-facts.ts";
 import { type BuiltDenial, buildDenial, NO_DENIAL } from "./build-denial.ts";
-import { buildRange, type ShardRange, zoneFault } from "./build-shard.ts";
+import { buildRange, type ShardRange } from "./build-shard.ts";
+import { zoneFault } from "./shard-octets.ts";
 import {
   beginSegment,
   createWriter,
@@ -82,7 +83,7 @@ export interface BuiltShards {
   /** DIGEST_SIZE octets per shard, including the shards that were left out. */
   readonly digests: Uint8Array;
   /**
-   * The builder has verified the shards (open-zone.ts). Never true of shards that were read from
+   * The builder has verified the shards (open-shard.ts). Never true of shards that were read from
    * disk.
    */
   readonly verified: boolean;

@@ -23,107 +23,31 @@
  *       It may also change a signed zone, as long as that stays signed and keeps its form of denial
  *       (NSEC or NSEC3).
  */
-import { mixHash, nameHash } from "../../../base/common/hash.ts";
-import {
-  NODE_FLAG_ALIAS,
-  NODE_FLAG_CUT,
-  NODE_FLAG_DNAME,
-  NODE_FLAG_OCCLUDED,
-  ZONE_FLAG_NSEC,
-  ZONE_FLAG_NSEC3,
-} from "../../../base/layout/gen/enums.ts";
-import { rrsetSizeMax, SHARD_OWNERS_MAX } from "../../../base/layout/limits.ts";
+import { ZONE_FLAG_NSEC, ZONE_FLAG_NSEC3 } from "../../../base/layout/gen/enums.ts";
+import { SHARD_OWNERS_MAX } from "../../../base/layout/limits.ts";
 import { Type } from "../../../dns/protocol/iana.ts";
 import { compareNames } from "../../../dns/protocol/names.ts";
-import { equalRdata } from "../../../dns/protocol/rdata.ts";
 import { coveredBy, type RRset } from "../../../dns/zone/records.ts";
 import { type BuiltDenial, NO_DENIAL } from "../build/build-denial.ts";
 import { type BuiltZone, shardOctets, soaFields } from "../build/build-zone.ts";
 import { type BuiltSegment, bitsFor } from "../build/writer.ts";
-import type { SteeredType } from "../build/zone-nodes.ts";
 import { findNsec3ByOwner } from "../denial-entries.ts";
-import { DIGEST_SIZE, type Digest, equalDigests } from "../digest.ts";
-import { checkShard } from "../open/open-zone.ts";
-import { type TableViews, viewsOf } from "../reader.ts";
-import { RR_FIXED_SIZE } from "../rrset.ts";
-import type { ShardNode } from "../shard-nodes.ts";
-import { shardOf } from "../slots.ts";
+import { DIGEST_SIZE, equalDigests } from "../digest.ts";
+import { checkShard } from "../open/open-shard.ts";
+import { viewsOf } from "../reader.ts";
 import { apexKey, type ZoneHeader } from "../table-image.ts";
-import { ownerRRsets, wholeNode } from "../zone-records.ts";
+import { ownerRRsets } from "../zone-records.ts";
 import { editDenial } from "./edit-denial.ts";
-import {
-  type Children,
-  countChildren,
-  type NodeTree,
-  type OwnerRecords,
-  putOwner,
-  steerOwner,
-  updateChildCounts,
-} from "./edit-tree.ts";
-import { editShard, type NodeEdit } from "./write-nodes.ts";
-
-export interface ZoneEditInput {
-  readonly views: TableViews;
-  /** The header of the published zone, which `removed` and `added` refer to. */
-  readonly header: ZoneHeader;
-  /** Ids of the zone's policies, in its own order. */
-  readonly policies: readonly string[];
-  /**
-   * The records to remove and to add, by owner and type. An unchecked edit has only the PLAIN_TYPES
-   * of zone/edit.ts.
-   */
-  readonly removed: readonly RRset[];
-  readonly added: readonly RRset[];
-  /**
-   * Owners that an edit must not touch: the name servers of the zone. They are given by `apexKey`,
-   * which turns any name into a string.
-   */
-  readonly fixed: ReadonlySet<string>;
-  /**
-   * The number of children of each node. It is given only for an edit that was already checked,
-   * which may then change anything (X3). It is updated if the edit succeeds.
-   */
-  readonly children?: Children;
-  /**
-   * Changes of steered types, which are applied after those of the records. They need the numbers
-   * of children too, but these `children` do not make the edit a checked one.
-   */
-  readonly steering?: { readonly edits: readonly SteeringEdit[]; readonly children: Children };
-  readonly digest: Digest;
-}
-
-export interface SteeringEdit {
-  readonly owner: Uint8Array;
-  /**
-   * All steered types that the owner has from now on. They do not conflict with each other. Empty
-   * if it is no longer steered.
-   */
-  readonly types: readonly SteeredType[];
-}
+import { createNodeTree, type Draft, editOwner, type ZoneEditInput } from "./edit-owner.ts";
+import { editRecords, type OwnerEdit } from "./edit-records.ts";
+import { steerOwner, updateChildCounts } from "./edit-tree.ts";
+import { editShard } from "./write-nodes.ts";
 
 /**
  * True for NSEC3 records and their RRSIGs, which are stored in the denial segments and not at
  * nodes. `coveredBy` gives the covered type for RRSIGs, and for other RRsets their own type.
  */
 const isOfNsec3 = (rrset: RRset): boolean => coveredBy(rrset) === Type.NSEC3;
-
-/** A zone while it is edited. */
-interface Draft extends ZoneEditInput {
-  /** The new or removed nodes, by the number of their shard and then by `apexKey` of their name. */
-  readonly edits: Map<number, Map<string, NodeEdit>>;
-  /** The change in the number of each node's children, by apexKey. */
-  readonly moved: Map<string, number>;
-  ownerCount: number;
-  /** The new SOA with its signatures; null if the apex was not edited. */
-  soa: readonly RRset[] | null;
-}
-
-/** The changes at one owner. */
-interface OwnerEdit {
-  readonly owner: Uint8Array;
-  readonly removed: RRset[];
-  readonly added: RRset[];
-}
 
 const SIGNING_TYPES: ReadonlySet<number> = new Set([
   Type.DNSKEY,
@@ -133,14 +57,11 @@ const SIGNING_TYPES: ReadonlySet<number> = new Set([
   Type.NSEC3PARAM,
 ]);
 
-/** The flags of a zone cut, of a DNAME, and of a node below one of them. */
-const OCCLUSION_FLAGS = NODE_FLAG_CUT | NODE_FLAG_DNAME | NODE_FLAG_OCCLUDED;
-
 /** The edited zone, with the octets of the touched shards; null if it must be built as a whole. */
 export function editZone(input: ZoneEditInput): BuiltZone | null {
   const { header } = input;
-  // A zone without a SOA is only a placeholder, and has no records to edit.
-  if (header.negativeSoa.length === 0) return null;
+  const isPlaceholder = header.negativeSoa.length === 0;
+  if (isPlaceholder) return null;
   if (!keepsSigning(input)) return null;
   // The `auto` address hints of SVCB and HTTPS make one owner depend on another, which only the
   // check of the whole zone sees.
@@ -160,8 +81,8 @@ export function editZone(input: ZoneEditInput): BuiltZone | null {
     if (input.fixed.has(apexKey(owner)) || !steerOwner(createNodeTree(draft), owner, types))
       return null;
   }
-  // The new number of nodes must still give the same number of shards.
-  if (bitsFor(draft.ownerCount, SHARD_OWNERS_MAX) !== header.shardBits) return null;
+  const keepsShardCount = bitsFor(draft.ownerCount, SHARD_OWNERS_MAX) === header.shardBits;
+  if (!keepsShardCount) return null;
 
   const written = new Map<number, BuiltSegment>();
   for (const [shard, edits] of draft.edits) {
@@ -272,174 +193,6 @@ function groupByOwner(
   if (children === undefined) return sorted;
   const losing = sorted.filter((edit) => edit.added.length === 0);
   return [...losing.reverse(), ...sorted.filter((edit) => edit.added.length > 0)];
-}
-
-/**
- * The node as the edit has left it so far, or else the published one. Undefined if there is none,
- * or the edit has removed it.
- */
-function findDraftNode(draft: Draft, owner: Uint8Array): ShardNode | undefined {
-  const edit = draft.edits.get(shardOfOwner(draft, owner))?.get(apexKey(owner));
-  return (
-    (edit === undefined ? wholeNode(draft.views, draft.header, owner) : edit.node) ?? undefined
-  );
-}
-
-function setNode(draft: Draft, name: Uint8Array, node: ShardNode | null): void {
-  const shard = shardOfOwner(draft, name);
-  const edits = draft.edits.get(shard) ?? new Map<string, NodeEdit>();
-  draft.edits.set(shard, edits.set(apexKey(name), { name, node }));
-}
-
-function shardOfOwner(draft: Draft, owner: Uint8Array): number {
-  return shardOf(mixHash(nameHash(owner, 0, owner.length)), draft.header.shardBits);
-}
-
-/** Applies the edit of one owner. Returns false if the whole zone must be rebuilt instead. */
-function editOwner(draft: Draft, edit: OwnerEdit): boolean {
-  const { owner } = edit;
-  if (draft.fixed.has(apexKey(owner))) return false;
-
-  const isChecked = draft.children !== undefined;
-  // A checked edit may find no node: `putOwner` creates it below. An unchecked edit can only create
-  // a leaf (`createLeafNode`), and only change a node that passes `isPlainNode`.
-  const node = findDraftNode(draft, owner) ?? (isChecked ? null : createLeafNode(draft, owner));
-  if (!isChecked && (node === null || !isPlainNode(node))) return false;
-
-  const records = editRecords(node ? [...node.rrsets.values(), ...node.signatures] : [], edit);
-  if (records === null) return false;
-  const { rrsets, signatures } = records;
-
-  const isApex = owner.length === draft.header.apex.length;
-  const soa = rrsets.get(Type.SOA);
-  // The apex must have exactly one SOA, and other owners none.
-  if (isApex !== (soa !== undefined) || (soa !== undefined && soa.rdatas.length !== 1)) {
-    return false;
-  }
-  if (isApex) draft.soa = [soa!, ...signatures.filter((rrsigs) => coveredBy(rrsigs) === Type.SOA)];
-
-  if (isChecked) return putOwner(createNodeTree(draft), owner, records);
-  // An unchecked edit must leave some records. Without them the node is removed or becomes an empty
-  // non-terminal. That depends on its children, which are not known here.
-  if (rrsets.size === 0) return false;
-  setNode(draft, owner, { ...node!, rrsets });
-  return true;
-}
-
-/** Whether a node is not steered, has no CNAME, and is neither a cut or a DNAME nor below one. */
-function isPlainNode({ flags, steered }: ShardNode): boolean {
-  return (flags & (OCCLUSION_FLAGS | NODE_FLAG_ALIAS)) === 0 && steered.length === 0;
-}
-
-/** The records of an owner after its edit; null if the edit does not match them. */
-function editRecords(before: readonly RRset[], edit: OwnerEdit): OwnerRecords | null {
-  const rrsets = new Map<number, RRset>();
-  const signatures = new Map<number, RRset>();
-  // The map that an RRset belongs in, and its key there: its type, or for RRSIGs the type that they
-  // cover.
-  const placeOf = (rrset: RRset) =>
-    [rrset.type === Type.RRSIG ? signatures : rrsets, coveredBy(rrset)] as const;
-
-  for (const rrset of before) {
-    const [sets, type] = placeOf(rrset);
-    sets.set(type, rrset);
-  }
-
-  for (const removed of edit.removed) {
-    const [sets, type] = placeOf(removed);
-    const remaining = removeRecords(sets.get(type), removed);
-    if (remaining === null) return null;
-    if (remaining.rdatas.length === 0) sets.delete(type);
-    else sets.set(type, remaining);
-  }
-
-  for (const added of edit.added) {
-    const [sets, type] = placeOf(added);
-    const joined = addRecords(sets.get(type), added);
-    if (joined === null) return null;
-    sets.set(type, joined);
-  }
-
-  // The table has no place for a signature that covers nothing.
-  for (const type of signatures.keys()) if (!rrsets.has(type)) return null;
-  return { rrsets, signatures: [...signatures.values()] };
-}
-
-/** A view of the draft as a tree of nodes, across all shards. */
-function createNodeTree(draft: Draft): NodeTree {
-  const countChildrenOf = (key: string): number => {
-    const { views, header } = draft;
-    const children = draft.children ?? draft.steering!.children;
-    children.counts ??= countChildren(views, header);
-    // The published count, plus the change that this edit has made so far.
-    return (children.counts.get(key) ?? 0) + (draft.moved.get(key) ?? 0);
-  };
-  return {
-    apex: draft.header.apex,
-    get: (owner) => findDraftNode(draft, owner),
-    children: (owner) => countChildrenOf(apexKey(owner)),
-    set(owner, node) {
-      // 1 if the node is new, −1 if it is removed, and 0 if it is replaced.
-      const delta = (node === null ? 0 : 1) - (findDraftNode(draft, owner) === undefined ? 0 : 1);
-      setNode(draft, owner, node);
-      if (delta !== 0) countNode(draft, owner, delta);
-    },
-  };
-}
-
-/** Counts a node that was added (+1) or removed (−1). */
-function countNode(draft: Draft, owner: Uint8Array, delta: number): void {
-  draft.ownerCount += delta;
-  const parent = apexKey(owner.subarray(1 + owner[0]!));
-  draft.moved.set(parent, (draft.moved.get(parent) ?? 0) + delta);
-}
-
-/**
- * Creates the node of a new owner, and counts it. Null if the owner is a wildcard, or if its parent
- * is missing, is a cut or a DNAME, or is below one.
- */
-function createLeafNode(draft: Draft, owner: Uint8Array): ShardNode | null {
-  // A wildcard (the label `*`, 0x2a) would change the flags of its parent.
-  if (owner[0] === 1 && owner[1] === 0x2a) return null;
-  const parent = owner.subarray(1 + owner[0]!);
-  const parentNode = findDraftNode(draft, parent);
-  if (parentNode === undefined || (parentNode.flags & OCCLUSION_FLAGS) !== 0) return null;
-  countNode(draft, owner, 1);
-  return { name: owner, flags: 0, rrsets: new Map(), signatures: [], steered: [] };
-}
-
-/** An RRset less some of its records; null if one of them is not there. */
-function removeRecords(rrset: RRset | undefined, removed: RRset): RRset | null {
-  if (rrset === undefined || rrset.ttl !== removed.ttl) return null;
-  const { type } = rrset;
-  const rdatas = [...rrset.rdatas];
-  for (const rdata of removed.rdatas) {
-    const index = rdatas.findIndex((existing) => equalRdata(type, existing, rdata));
-    if (index < 0) return null;
-    rdatas.splice(index, 1);
-  }
-  return { ...rrset, rdatas };
-}
-
-/**
- * Adds records to an RRset. Null if the result would fail the checks: another TTL, a duplicate, or
- * too large.
- */
-function addRecords(rrset: RRset | undefined, added: RRset): RRset | null {
-  const sizeMax = rrsetSizeMax(added.owner.length);
-  if (rrset === undefined) return sumRecordSizes(added) > sizeMax ? null : added;
-  if (rrset.ttl !== added.ttl) return null;
-
-  const { type } = rrset;
-  const hasDuplicate = added.rdatas.some((rdata) =>
-    rrset.rdatas.some((existing) => equalRdata(type, existing, rdata)),
-  );
-  const joined = { ...rrset, rdatas: [...rrset.rdatas, ...added.rdatas] };
-  return hasDuplicate || sumRecordSizes(joined) > sizeMax ? null : joined;
-}
-
-function sumRecordSizes({ rdatas }: RRset): number {
-  return rdatas.reduce((sum, rdata) => sum + RR_FIXED_SIZE + rdata.length, 0);
 }
 
 /**

@@ -8,7 +8,7 @@
  * its records and writing them again.
  *
  * Invariant
- *   P1  The result has the octets that build-shard.ts writes for the same nodes.
+ *   P1  The result has the octets that shard-octets.ts writes for the same nodes.
  */
 import { mixHash } from "../../../base/common/hash.ts";
 import { RRSET_FLAG_STEERED, SEGMENT_KIND_ZONE_SHARD } from "../../../base/layout/gen/enums.ts";

@@ -14,7 +14,7 @@ import { mixHash } from "../../../base/common/hash.ts";
 import * as enums from "../../../base/layout/gen/enums.ts";
 import * as layout from "../../../base/layout/gen/table.ts";
 import { shardOf } from "../slots.ts";
-import { hashOwner } from "./open-zone.ts";
+import { hashOwner } from "./open-shard.ts";
 import { field, half, makeSegmentFault, octet, type Part, word } from "./part.ts";
 
 const OCCLUSION_FLAGS = enums.NODE_FLAG_CUT | enums.NODE_FLAG_DNAME | enums.NODE_FLAG_OCCLUDED;

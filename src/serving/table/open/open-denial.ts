@@ -14,7 +14,7 @@ import * as layout from "../../../base/layout/gen/table.ts";
 import { DENIAL_KEY_SIZE_MAX, NSEC3_HASH_SIZE } from "../../../base/layout/limits.ts";
 import { Type } from "../../../dns/protocol/iana.ts";
 import { keyPrefix } from "../denial-key.ts";
-import { checkRRset, checkSignatures } from "./open-zone.ts";
+import { checkRRset, checkSignatures } from "./open-rrset.ts";
 import { field, half, holds, makeSegmentFault, type Part, word } from "./part.ts";
 
 const ENTRIES = layout.SEGMENT_SIZE + layout.DENIAL_SIZE;

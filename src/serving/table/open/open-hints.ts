@@ -3,7 +3,7 @@
  * Verifies an SVCB or HTTPS RRset with `auto` hints in the table (layout/table.ts T6). The kernels
  * read its parameters without checking where they end, so each must end within its record.
  *
- * The general checks of the RRset and of its target names (open-zone.ts) were done before.
+ * The general checks of the RRset and of its target names (open-rrset.ts) were done before.
  */
 import type { Fault } from "../../../base/common/faults.ts";
 import * as layout from "../../../base/layout/gen/table.ts";

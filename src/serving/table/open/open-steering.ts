@@ -17,7 +17,7 @@ import {
 } from "../../../base/layout/limits.ts";
 import { textBefore } from "../reader.ts";
 import { isDegrees } from "./open-map.ts";
-import { checkRRset } from "./open-zone.ts";
+import { checkRRset } from "./open-rrset.ts";
 import {
   field,
   half,

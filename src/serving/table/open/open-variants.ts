@@ -11,7 +11,7 @@
  *   pilots     One number for each bucket of the perfect hash, which steers its variants to free
  *              entries.
  *   entries    For each variant its hash, and its signature by each key: `stride` octets in all.
- *   NODATA     Only for a steered type: the NSEC or NSEC3 that denies it. open-zone.ts verifies it.
+ *   NODATA     Only for a steered type: the NSEC or NSEC3 that denies it. open-shard.ts verifies it.
  *   flattened  Optional: the static RRset that transfers send instead.
  *
  * `part` is the shard. `octet`, `half` and `word` read 8, 16 and 32 bits of it, and `holds` checks

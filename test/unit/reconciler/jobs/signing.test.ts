@@ -5,7 +5,7 @@ import { setImmediate } from "node:timers/promises";
 import { Piscina } from "piscina";
 import { fault } from "../../../../src/base/common/faults.ts";
 import { computePolicyVersion } from "../../../../src/serving/sign/variants.ts";
-import { liveExtents } from "../../../../src/serving/table/table-image.ts";
+import { liveExtents } from "../../../../src/serving/table/live-memory.ts";
 import { until, zoneText } from "../../../support/daemon.ts";
 import {
   APEX,

@@ -3,6 +3,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nameFromText } from "../../../../src/dns/protocol/names.ts";
+import {
+  applyDsConfirmation,
+  type ParentView,
+  withParent,
+} from "../../../../src/serving/sign/key-parent.ts";
 import { computePhaseEnd } from "../../../../src/serving/sign/key-phases.ts";
 import {
   findRolloverRefusal,
@@ -20,11 +25,8 @@ import {
   abortKeyRollover,
   advanceKeyPhase,
   applyDnssecSetting,
-  applyDsConfirmation,
   listKeysForProviders,
-  type ParentView,
   replaceKeyState,
-  withParent,
 } from "../../../../src/serving/sign/key-steps.ts";
 import { serialOffsetAt } from "../../../../src/serving/sign/windows.ts";
 import type { SigningPolicy } from "../../../../src/steering/resource/types.ts";

@@ -6,7 +6,7 @@ import { Type, typeText } from "../../../../src/dns/protocol/iana.ts";
 import { isMessage, readMessage } from "../../../../src/dns/protocol/message.ts";
 import { nameToText } from "../../../../src/dns/protocol/names.ts";
 import { rdataToText } from "../../../../src/dns/protocol/rdata.ts";
-import type { SignInput } from "../../../../src/serving/sign/zone.ts";
+import type { SignInput } from "../../../../src/serving/sign/start.ts";
 import { isWholeInTable } from "../../../../src/serving/table/flattened.ts";
 import { zoneSoa } from "../../../../src/serving/table/zone-records.ts";
 import {

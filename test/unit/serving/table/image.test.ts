@@ -12,7 +12,7 @@ import {
 } from "../../../../src/serving/table/image.ts";
 import { createPlans, PLAN_ROW_SIZE, setPlan } from "../../../../src/serving/table/plans.ts";
 import { tableViews } from "../../../../src/serving/table/reader.ts";
-import { restoreImage } from "../../../../src/serving/table/table-image.ts";
+import { restoreImage } from "../../../../src/serving/table/restore-image.ts";
 import { soundTable } from "../../../support/table/broken.ts";
 import { dumpTable } from "../../../support/table/dump.ts";
 import { imageParts } from "../../../support/table/image-parts.ts";

@@ -15,11 +15,8 @@ import { EARLIER_LAYOUTS, migrateTable } from "../../../../src/serving/table/mig
 import { verifyImage } from "../../../../src/serving/table/open/open-image.ts";
 import { PLAN_ROW_WORDS, readPlan } from "../../../../src/serving/table/plans.ts";
 import { tableViews } from "../../../../src/serving/table/reader.ts";
-import {
-  allHeaders,
-  readZoneHeader,
-  restoreImage,
-} from "../../../../src/serving/table/table-image.ts";
+import { restoreImage } from "../../../../src/serving/table/restore-image.ts";
+import { allHeaders, readZoneHeader } from "../../../../src/serving/table/table-image.ts";
 
 const RELEASED = join(import.meta.dirname, "../../../golden/released/1.bin");
 

@@ -4,12 +4,12 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { packZones } from "../../../../src/reconciler/compile/pack-zones.ts";
 import { arenaUse, reclaimExtents } from "../../../../src/serving/table/arena.ts";
+import { liveExtents } from "../../../../src/serving/table/live-memory.ts";
 import { verifyTable } from "../../../../src/serving/table/open/open.ts";
 import { PackedZone, shardDigestsOf } from "../../../../src/serving/table/packed-zone.ts";
 import { applyChange, retireAll } from "../../../../src/serving/table/patch.ts";
 import { OFFLINE } from "../../../../src/serving/table/publish.ts";
 import { viewsOf } from "../../../../src/serving/table/reader.ts";
-import { liveExtents } from "../../../../src/serving/table/table-image.ts";
 import { createFolder } from "../../../support/control.ts";
 import {
   apexText,

@@ -10,16 +10,13 @@ import {
   reclaimExtents,
 } from "../../../../src/serving/table/arena.ts";
 import { type BuiltZone, buildEmptyZone } from "../../../../src/serving/table/build/build-zone.ts";
+import { liveEnd, liveExtents } from "../../../../src/serving/table/live-memory.ts";
 import { verifyTable } from "../../../../src/serving/table/open/open.ts";
-import { applyChange, retireAll, type TableChange } from "../../../../src/serving/table/patch.ts";
+import { applyChange, retireAll } from "../../../../src/serving/table/patch.ts";
+import type { TableChange } from "../../../../src/serving/table/patch-draft.ts";
 import { OFFLINE } from "../../../../src/serving/table/publish.ts";
-import {
-  createImage,
-  findZone,
-  liveEnd,
-  liveExtents,
-  restoreImage,
-} from "../../../../src/serving/table/table-image.ts";
+import { restoreImage } from "../../../../src/serving/table/restore-image.ts";
+import { createImage, findZone } from "../../../../src/serving/table/table-image.ts";
 import { rounds } from "../../../support/long.ts";
 import { dumpTable } from "../../../support/table/dump.ts";
 import {

@@ -3,14 +3,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Ref } from "../../../../src/base/common/units.ts";
 import { arenaUse } from "../../../../src/serving/table/arena.ts";
+import { liveExtents, liveRows } from "../../../../src/serving/table/live-memory.ts";
+import { restoreImage } from "../../../../src/serving/table/restore-image.ts";
 import {
   apexKey,
   createImage,
   findZone,
-  liveExtents,
-  liveRows,
   readZoneHeader,
-  restoreImage,
 } from "../../../../src/serving/table/table-image.ts";
 import { soundTable } from "../../../support/table/broken.ts";
 import { apexText, applied, builtZone, name, newImage } from "../../../support/table/tables.ts";

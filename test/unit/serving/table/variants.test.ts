@@ -7,7 +7,7 @@ import { indexZone } from "../../../../src/dns/zone/owner-index.ts";
 import { buildShard } from "../../../../src/serving/table/build/build-shard.ts";
 import { gatherNodes, NO_POLICY } from "../../../../src/serving/table/build/zone-nodes.ts";
 import { spliceShard } from "../../../../src/serving/table/edit/splice-shard.ts";
-import { checkShard } from "../../../../src/serving/table/open/open-zone.ts";
+import { checkShard } from "../../../../src/serving/table/open/open-shard.ts";
 import { viewsOf } from "../../../../src/serving/table/reader.ts";
 import { readShard, readShardNode } from "../../../../src/serving/table/shard-nodes.ts";
 import {

@@ -3,17 +3,21 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import {
-  computeZoneExpiry,
-  createSecondary,
   PATIENCE_MS,
+  secondaryDueAt,
+  stepSecondary,
+} from "../../../../src/serving/transfer/secondary.ts";
+import {
+  createSecondary,
   type Secondary,
   type SecondaryEffect,
   type SecondaryReport,
   type SoaTimes,
-  secondaryDueAt,
+} from "../../../../src/serving/transfer/secondary-state.ts";
+import {
+  computeZoneExpiry,
   spreadRefresh,
-  stepSecondary,
-} from "../../../../src/serving/transfer/secondary.ts";
+} from "../../../../src/serving/transfer/secondary-times.ts";
 
 const TIMES: SoaTimes = { refreshSecs: 3600, retrySecs: 600, expireSecs: 86_400 };
 const HOUR = 3_600_000;
@@ -207,7 +211,7 @@ test("an operator can request a refresh or a full transfer", () => {
   assert.equal(w.say(2, { kind: "asked", whole: true }), "", "busy: afterwards");
   assert.equal(w.say(2, soa(5)), "axfr@0");
   assert.equal(w.say(3, received(5)), "");
-  assert.equal(w.state.force, false);
+  assert.equal(w.state.wantsWhole, false);
 });
 
 test("the timers of a SOA are clamped to bounds", () => {

@@ -21,9 +21,9 @@ import { viewTableMemories } from "../../../../../src/runtime/dataplane/saved/sa
 import { SAVED_TABLE_NAME } from "../../../../../src/runtime/dataplane/saved/saved-name.ts";
 import { createTableFile } from "../../../../../src/runtime/dataplane/saved/table-file.ts";
 import { buildSteering } from "../../../../../src/serving/table/build/build-steering.ts";
+import { liveExtents } from "../../../../../src/serving/table/live-memory.ts";
 import { PLAN_ROW_SIZE } from "../../../../../src/serving/table/plans.ts";
 import { currentRoot } from "../../../../../src/serving/table/publish.ts";
-import { liveExtents } from "../../../../../src/serving/table/table-image.ts";
 import {
   CONFIG,
   createFolder,

@@ -5,11 +5,8 @@ import { ZONE_FLAG_NSEC, ZONE_FLAG_NSEC3 } from "../../../../../src/base/layout/
 import { DENIAL_ENTRY_COUNT, SEGMENT_SIZE } from "../../../../../src/base/layout/gen/table.ts";
 import { digestText } from "../../../../../src/serving/table/digest.ts";
 import { verifyTable } from "../../../../../src/serving/table/open/open.ts";
-import {
-  findZone,
-  readZoneHeader,
-  restoreImage,
-} from "../../../../../src/serving/table/table-image.ts";
+import { restoreImage } from "../../../../../src/serving/table/restore-image.ts";
+import { findZone, readZoneHeader } from "../../../../../src/serving/table/table-image.ts";
 import { signUnsoundly } from "../../../../support/dnssec/unsound-sign.ts";
 import {
   apexText,

@@ -10,7 +10,7 @@ import {
   buildZone,
   shardOctets,
 } from "../../../../../src/serving/table/build/build-zone.ts";
-import { checkShard } from "../../../../../src/serving/table/open/open-zone.ts";
+import { checkShard } from "../../../../../src/serving/table/open/open-shard.ts";
 import { viewsOf } from "../../../../../src/serving/table/reader.ts";
 import { shardOf } from "../../../../../src/serving/table/slots.ts";
 import { collidingLabels } from "../../../../support/table/collisions.ts";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as at from "../../../../../src/base/layout/gen/table.ts";
+import { liveExtents } from "../../../../../src/serving/table/live-memory.ts";
 import { verifySegment, verifyTable } from "../../../../../src/serving/table/open/open.ts";
-import { liveExtents } from "../../../../../src/serving/table/table-image.ts";
 import { brokenTable, soundTable } from "../../../../support/table/broken.ts";
 import { brokenRows } from "../../../../support/table/broken-rows.ts";
 import { applied, builtMap, digest, newImage } from "../../../../support/table/tables.ts";

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Creates and connects the parts of the transfer thread (run.ts).
+ */
+import type { MessagePort } from "node:worker_threads";
+import { openPassedUpdates } from "../../src/cluster/follow/passed-updates.ts";
+import { openLine } from "../../src/cluster/signed/line.ts";
+import { createClusterBackend } from "../../src/cluster/store-backend.ts";
+import { counterBlock, mapMemory } from "../../src/runtime/dataplane/memory.ts";
+import { COPY_LINE, type CopyQuestion } from "../../src/runtime/dataplane/transfer-link.ts";
+import { createLog } from "../../src/runtime/telemetry/log.ts";
+import type { TransferData } from "../../src/runtime/threads/messages.ts";
+import type { TransferContext } from "../../src/runtime/threads/transfer/context.ts";
+import type { Questions } from "../../src/runtime/threads/transfer/questions.ts";
+import { createQuestions } from "../../src/runtime/threads/transfer/questions.ts";
+import type { Readers } from "../../src/runtime/threads/transfer/readers.ts";
+import { createReaders } from "../../src/runtime/threads/transfer/readers.ts";
+import type { SlowHandler } from "../../src/runtime/threads/transfer/slow-jobs.ts";
+import {
+  createLocalBackend,
+  createStoreLog,
+} from "../../src/runtime/threads/transfer/store-log.ts";
+import { createTableWatch } from "../../src/runtime/threads/transfer/table-watch.ts";
+import { createWantedState, type WantedState } from "../../src/runtime/threads/transfer/wanted.ts";
+import { createWork, type Work } from "../../src/runtime/threads/transfer/work.ts";
+import { openStoreReader } from "../../src/state/store/reader.ts";
+import { createHandlers, type Handlers } from "./handlers.ts";
+
+export interface Thread extends Handlers {
+  readonly context: TransferContext;
+  /** The zones and keys that the control thread has configured. */
+  readonly state: WantedState;
+  /** Counts the running requests, so that a stop can wait for them. */
+  readonly work: Work;
+  /** This thread's pending requests to the control thread. */
+  readonly questions: Questions;
+  /**
+   * The channels from the "readers": the threads that answer queries, and pass requests on to this
+   * one.
+   */
+  readonly readers: Readers;
+  /** Null while there is no control thread. */
+  readonly link: { control: MessagePort | null };
+  /** Requests wait for the first configuration, because no key and no zone is known before it. */
+  readonly configured: PromiseWithResolvers<void>;
+}
+
+export function createThread(data: TransferData): Thread {
+  const memory = mapMemory(data.memory);
+  const log = createLog({ thread: "transfer", level: data.logLevel });
+  const counters = counterBlock(data.memory, data.reader);
+  const state = createWantedState();
+  const link: Thread["link"] = { control: null };
+  const questions = createQuestions(() => link.control);
+
+  // These callbacks run only once the thread is complete, so they may use parts that come later.
+  const backend = data.hasCluster
+    ? createClusterBackend(data.stateFolder)
+    : createLocalBackend(data.stateFolder, () => context.report({ kind: "store-changed" }));
+  const clusterCalls = openClusterChannels(
+    data,
+    (job) => handle(job),
+    async (question) => handlers.secondaries.readCopy(question),
+  );
+
+  const context: TransferContext = {
+    ...clusterCalls,
+    memory,
+    log,
+    store: openStoreReader(data.stateFolder),
+    storeLog: createStoreLog(data.name, backend),
+    watch: createTableWatch(memory.control, data.reader),
+    stateFolder: data.stateFolder,
+    udpSizeMax: data.udpSizeMax,
+    listen: data.listen ?? [],
+    ...state.lookups,
+    count: (counter, by = 1) => {
+      counters[counter] = counters[counter]! + by;
+    },
+    ...questions.asked,
+    report: (report) => link.control?.postMessage(report),
+  };
+
+  const work = createWork();
+  const handlers = createHandlers(context, counters, state, work);
+  const configured = Promise.withResolvers<void>();
+  const handle: SlowHandler = async (job) => {
+    await configured.promise;
+    if (!state.isConfigured()) throw new Error("no configuration yet");
+    if (!job.isGone()) await handlers.handleRequest(job);
+  };
+  const readers = createReaders(handle, log);
+  return { ...handlers, context, state, work, questions, readers, link, configured };
+}
+
+/**
+ * Opens two channels to the cluster thread. One passes an UPDATE from a follower to the cluster.
+ * The other reads another server's copy of a secondary zone.
+ */
+function openClusterChannels(
+  data: TransferData,
+  handle: SlowHandler,
+  readCopy: (question: CopyQuestion) => Promise<ReturnType<Handlers["secondaries"]["readCopy"]>>,
+): Pick<TransferContext, "askCopy" | "passUpdate"> {
+  if (!data.hasCluster) return {};
+
+  const passUpdate = openPassedUpdates(data.stateFolder, handle);
+  const askCopy = openLine(data.stateFolder, readCopy, COPY_LINE).ask;
+  return data.isFollower ? { askCopy, passUpdate } : { askCopy };
+}
