@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands that show a running server as a whole: status, transitions, audit. */
 
-import { formatForcedStates } from "../../features/drain/text.ts";
+import { formatForcedStates } from "../../features/drain/forced-text.ts";
 import { must } from "../../runtime/terminal/checks.ts";
 import { type Call, type Commands, type Verb, withServer } from "../../runtime/terminal/command.ts";
 import { ask, type ServerContext } from "../../runtime/terminal/request.ts";

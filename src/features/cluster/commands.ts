@@ -4,7 +4,7 @@
  * `rollback`, `rollout`, `revision`, `history`, `diff` and `fleet`. A revision is one numbered
  * version of the shared configuration and its zone files. It is "in force" when all clients get it.
  * A rollout gives it to a growing share of the clients first, while guards (checks of probes,
- * errors and load) watch for harm. The handlers are in run.ts and run-rollout.ts.
+ * errors and load) watch for harm. The handlers are in run.ts, run-fleet.ts and run-rollout.ts.
  */
 
 import { isStagedId } from "../../base/common/staged-id.ts";
@@ -23,18 +23,17 @@ import type { StagesRequest } from "../../state/revision/documents.ts";
 import { checkRolloutStages, STAGE_SECS_MAX, STAGES_WANTED } from "../../state/revision/rollout.ts";
 import { parseDuration } from "../../steering/planning/forced-durations.ts";
 import { parseSubject } from "../../steering/planning/forced-subjects.ts";
+import type { ChangeOptions } from "./propose.ts";
 import {
-  type ChangeOptions,
   runApply,
-  runClusterStatus,
   runDiff,
   runHistory,
   runMarkdownPreview,
-  runMembership,
   runRevision,
   runRollback,
 } from "./run.ts";
 import { type ClusterActions, ownActions } from "./run-context.ts";
+import { runClusterStatus, runMembership } from "./run-fleet.ts";
 import { runRollout, runRolloutMove } from "./run-rollout.ts";
 
 const yes: OptionRow = { flags: "-y, --yes", doc: "Do not ask for confirmation." };

@@ -49,6 +49,7 @@ export const noMajority = one(
   "No majority of the servers can be reached, see `detail`.",
   503,
 );
+export const refused = one("Problem", "The request was refused, see `detail`.", 422);
 
 /**
  * Asks the cluster thread, and passes its answer to `reply`. A refusal becomes a problem with the

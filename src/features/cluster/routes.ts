@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The HTTP routes of a cluster: its servers, the revisions of the configuration that they share,
- * and staged rollouts. Most handlers pass a question on to the cluster thread.
+ * and staged rollouts (rollout-routes.ts). Most handlers pass a question on to the cluster thread.
  *
  * A revision names its files by digest. Files that the servers do not have yet are sent first, in
  * parts, since a request is small and a zone may be large. The number of the latest revision is its
@@ -10,24 +10,10 @@
  */
 
 import * as z from "zod";
-import { deferStrictObject } from "../../base/common/deferred-object.ts";
-import { pageQuery } from "../../runtime/http/paging.ts";
 import { fieldReply, jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
 import { list, noQuery, one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
-import { CHANGE_SIZE_MAX } from "../../state/revision/changes.ts";
-import type {
-  FilePart,
-  MoveRequest,
-  PreviewDocument,
-  RevisionFiles,
-} from "../../state/revision/documents.ts";
-import { isSafeRelativePath, SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
-import {
-  checkRolloutStages,
-  createFailedReview,
-  STAGE_SECS_MAX,
-  STAGES_WANTED,
-} from "../../state/revision/rollout.ts";
+import type { FilePart, PreviewDocument, RevisionFiles } from "../../state/revision/documents.ts";
+import { createFailedReview } from "../../state/revision/rollout.ts";
 import { idField } from "../../steering/resource/fields.ts";
 import { buildFleetPage } from "./fleet-page.ts";
 import { historyRoutes } from "./history-routes.ts";
@@ -38,12 +24,22 @@ import {
   noCluster,
   noMajority,
   parseBaseRevision,
-  reason,
+  refused,
   replyFromCluster,
   replyWithBreakages,
   replyWithChangeResult,
 } from "./replies.ts";
 import { listReviewWarnings } from "./review-lines.ts";
+import { stagedRoutes } from "./rollout-routes.ts";
+import {
+  digest,
+  fleetQuery,
+  offsetQuery,
+  partBody,
+  previewBody,
+  revisionBody,
+  serverBody,
+} from "./route-shapes.ts";
 import { type ClusterAccess, service } from "./service.ts";
 
 /**
@@ -53,184 +49,8 @@ import { type ClusterAccess, service } from "./service.ts";
  */
 const route = routeOf(service);
 
-const digest = z.string().regex(/^[0-9a-f]{64}$/, "is not a SHA-256 digest in hexadecimal");
-
-const filePath = z
-  .string()
-  .min(1)
-  .max(4096)
-  .refine(
-    isSafeRelativePath,
-    "must be relative, without `.`, `..`, empty parts or control characters",
-  );
-
-const serverBody = deferStrictObject(() => ({
-  address: z
-    .string()
-    // The longest host name with its final dot (254), a colon and a port.
-    .max(260)
-    .default("")
-    .describe(
-      "Address or host name, with the port, where the others reach it. Default: its previous address.",
-    ),
-  author,
-}));
-
-const stagedBody = deferStrictObject(() => ({
-  stages: z
-    .array(z.int().min(1).max(100))
-    .refine((stages) => checkRolloutStages(stages) === "", STAGES_WANTED)
-    .optional()
-    .describe("Percentages of the clients in ascending order, such as `[5, 30, 100]`."),
-  stageSecs: z.int().min(1).max(STAGE_SECS_MAX).optional().describe("Seconds for each stage."),
-  force: z.boolean().optional().describe("Proceed even if steered names lose addresses."),
-})).describe(
-  "Roll the revision out in stages. Defaults come from `node.cluster.rollout` of the server.",
-);
-
-const SEEN_REVISION_DOC =
-  "The revision that you have seen. If another one is being rolled out now, nothing changes, and the status is 422.";
-
-const fleetQuery = deferStrictObject(() => ({
-  find: z
-    .string()
-    .max(255)
-    .default("")
-    .describe("Only followers with this in their name, or in that of the server that they follow."),
-  limit: pageQuery.shape.limit.describe(
-    "Maximum number of followers, those that need attention first.",
-  ),
-  cursor: pageQuery.shape.cursor.describe(
-    "Where to continue: `followers.next` of the previous reply.",
-  ),
-}));
-
-const moveBody = deferStrictObject(() => ({
-  author,
-  reason,
-  percent: z
-    .int()
-    .min(1)
-    .max(100)
-    .optional()
-    .describe("Percentage of the clients. Without it, the next stage."),
-  after: z
-    .int()
-    .min(1)
-    .max(99)
-    .optional()
-    .describe(
-      "Percentage of the clients that you have seen. If the rollout is at another stage by now, nothing changes, and the status is 422.",
-    ),
-  revision: z.int().min(1).optional().describe(SEEN_REVISION_DOC),
-  force: z
-    .boolean()
-    .optional()
-    .describe("Give the revision to all clients even if its review lists `refusals`."),
-}));
-
-const revisionBody = deferStrictObject(() => ({
-  author,
-  reason,
-  staged: stagedBody.optional(),
-  files: z
-    .array(z.strictObject({ path: filePath, digest }))
-    .min(1)
-    .refine(
-      (files) => files.some(({ path }) => path === SHARED_CONFIG_NAME),
-      `must have ${SHARED_CONFIG_NAME}`,
-    )
-    .describe("All files of the revision, `azimuth.yaml` among them."),
-  force: z.boolean().optional().describe("Proceed even if the files break changes by API."),
-}));
-
-const previewBody = deferStrictObject(() => ({
-  files: z
-    .array(z.strictObject({ path: filePath, digest }))
-    .describe("Files that are new or changed. Those of the revision in force need not be named."),
-  removed: z.array(z.string().max(4096)).default([]).describe("Paths of files to remove."),
-}));
-
-const partBody = deferStrictObject(() => ({
-  size: z.int().min(0).max(CHANGE_SIZE_MAX).describe("Bytes of the whole file."),
-  offset: z.int().min(0).describe("Bytes before this part; the parts are sent in order."),
-  data: z.base64("is not base64").describe("The part in base64."),
-}));
-
-const offsetQuery = z.strictObject({
-  offset: z.coerce.number().int().min(0).default(0).describe("Bytes before the part."),
-});
-
-const refused = one("Problem", "The request was refused, see `detail`.", 422);
 const serverParam = { server: "Name of the server." };
 const fileParam = { digest: "SHA-256 of the file, in hexadecimal." };
-
-const stagedRoutes: readonly RouteRow[] = [
-  route({
-    id: "getRollout",
-    needsMember: true,
-    method: "GET",
-    role: "read",
-    path: "/api/v1/rollout",
-    doc: "The revision that is rolled out in stages, or else the last one that was.",
-    query: noQuery,
-    replies: [one("Rollout", "The rollout; revision 0 if there was none."), noCluster],
-    handle: (cluster) => replyFromCluster(cluster, { kind: "rollout" }, jsonReply),
-  }),
-  route({
-    id: "promoteRollout",
-    needsMember: true,
-    method: "POST",
-    role: "admin",
-    path: "/api/v1/rollout",
-    doc: "Gives the revision to more clients. At 100 percent it is in force.",
-    query: noQuery,
-    body: moveBody,
-    replies: [
-      one("Rollout", "A majority of the servers has accepted the change."),
-      noCluster,
-      refused,
-    ],
-    handle: (cluster, _, { caller }, { percent = null, ...fields }) =>
-      moveRollout(cluster, caller, { percent, ...fields }),
-  }),
-  route({
-    id: "previewPromotion",
-    needsMember: true,
-    method: "POST",
-    role: "admin",
-    path: "/api/v1/rollout/preview",
-    doc: "What the revision would do if all clients got it now. Changes nothing.",
-    query: noQuery,
-    replies: [one("PromotionPreview", "The review; empty without a rollout."), noCluster],
-    /**
-     * The answer is not used. Asking first gives the usual problem if there is no working cluster.
-     */
-    handle: (cluster) =>
-      replyFromCluster(cluster, { kind: "rollout" }, async () =>
-        jsonReply(await cluster.reviewPromotion()),
-      ),
-  }),
-  route({
-    id: "abortRollout",
-    needsMember: true,
-    method: "DELETE",
-    role: "admin",
-    path: "/api/v1/rollout",
-    doc: "Withdraws the revision: all clients get the one in force.",
-    query: deferStrictObject(() => ({
-      author,
-      reason,
-      revision: z.coerce.number().int().min(1).optional().describe(SEEN_REVISION_DOC),
-    })),
-    replies: [
-      one("Rollout", "A majority of the servers has accepted the change."),
-      noCluster,
-      refused,
-    ],
-    handle: (cluster, query, { caller }) => moveRollout(cluster, caller, { percent: 0, ...query }),
-  }),
-];
 
 export const routes: readonly RouteRow[] = [
   route({
@@ -427,11 +247,6 @@ function changeServer(
     return fieldReply("server", `${JSON.stringify(name)} is not a server name.`);
   }
   return replyFromCluster(cluster, { kind: "server", name, ...request }, doneReply, 422);
-}
-
-function moveRollout(cluster: ClusterAccess, caller: string, request: MoveRequest): Promise<Reply> {
-  const author = formatAuthor(request.author, caller);
-  return replyFromCluster(cluster, { kind: "move", ...request, author }, jsonReply, 422);
 }
 
 function replyWithFiles({ revision, files }: RevisionFiles): Reply {

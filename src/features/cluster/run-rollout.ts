@@ -8,8 +8,8 @@ import { printable } from "../../runtime/terminal/table.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import type { MoveRequest } from "../../state/revision/documents.ts";
 import { formatRollout } from "./rollout-text.ts";
-import { isStagePending, waitForRolloutStage, waitUntilRevisionServed } from "./run.ts";
 import { askClusterOrExit, type ClusterContext, catchCommandEnd } from "./run-context.ts";
+import { isStagePending, waitForRolloutStage, waitUntilRevisionServed } from "./wait-served.ts";
 
 export function runRollout(context: ClusterContext): Promise<number> {
   return catchCommandEnd(async () => {

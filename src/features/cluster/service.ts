@@ -30,7 +30,7 @@ import { service as drainService } from "../drain/service.ts";
 import { service as strategyService } from "../strategies/service.ts";
 import { createClusterService } from "./control/cluster.ts";
 import { createFirstStoreWait } from "./control/first-rows.ts";
-import type { Previewer } from "./control/preview.ts";
+import type { Previewer } from "./control/preview-states.ts";
 import { createRevisions, type Revisions } from "./control/revisions.ts";
 import { createStagedRevision } from "./control/staged-revision.ts";
 import { createExportRepair } from "./export-repair/control.ts";

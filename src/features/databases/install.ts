@@ -16,7 +16,6 @@
  *       to each server of a cluster, and a server may have received it from a peer by then.
  *   G4  No message contains a part of a URL or of a secret.
  */
-import { createHash } from "node:crypto";
 import {
   closeSync,
   existsSync,
@@ -27,32 +26,16 @@ import {
   statSync,
 } from "node:fs";
 import { dirname } from "node:path";
-import { hasError, severityOf } from "../../base/common/faults.ts";
 import { reasonOf } from "../../base/common/reason.ts";
-import { textOf } from "../../base/common/text.ts";
-import { FILE_SIZE_MAX, readRegular } from "../../base/system/file.ts";
-import {
-  chooseBuiltinDatabase,
-  findPackagedDatabase,
-} from "../../reconciler/compile/builtin-map.ts";
-import { findListProblem } from "../../reconciler/compile/lists.ts";
-import { GEOFEED } from "../../reconciler/compile/map.ts";
-import { whatIf } from "../../reconciler/what-if/what-if.ts";
-import { createTlsContextCache } from "../../runtime/net/authorities.ts";
-import {
-  type Downloaded,
-  type DownloadRequest,
-  download,
-  type Version,
-} from "../../runtime/net/download.ts";
-import { readToken } from "../../runtime/net/token-file.ts";
+import { readRegular } from "../../base/system/file.ts";
+import type { Version } from "../../runtime/net/download.ts";
 import type { DatabaseConfig } from "../../state/config/node/databases.ts";
-import type { DatabaseOutcome, WhatIfReport } from "../../state/documents/databases.ts";
+import type { DatabaseOutcome } from "../../state/documents/databases.ts";
 import { beginFile, syncFolder } from "../../state/files/write-file.ts";
 import { findStateCode } from "../../steering/geo/states.ts";
-import { readDatabaseBuildTime } from "../../steering/mmdb/build-time.ts";
-import { readMmdb, walkMmdb } from "../../steering/mmdb/mmdb.ts";
+import { walkMmdb } from "../../steering/mmdb/mmdb.ts";
 import { extractDatabase } from "./archive.ts";
+import { compareWithVersionInUse, validateVersion } from "./compare-versions.ts";
 import { condense } from "./condense.ts";
 import {
   type DatabaseNote,
@@ -67,6 +50,7 @@ import {
   writeNote,
 } from "./files.ts";
 import type { TakeOrder } from "./thread.ts";
+import { downloadIfNew, sha256Of } from "./vendor-download.ts";
 
 export interface DatabaseRequest {
   readonly action: "update" | "put" | "rollback";
@@ -76,23 +60,6 @@ export interface DatabaseRequest {
   readonly force: boolean;
   readonly dryRun: boolean;
 }
-
-/**
- * Timeout of a download. The largest databases have a gigabyte or two, which takes minutes on a
- * slow line.
- */
-const DOWNLOAD_MS = 1_800_000;
-/**
- * `{month}` in a URL lags by this time, since a vendor publishes the file of a month during its
- * first days.
- */
-const PUBLISHED_MS = 5 * 86_400_000;
-const CHECKSUM_MS = 30_000;
-const CHECKSUM_SIZE_MAX = 64 * 1024;
-/**
- * It is no reason for refusal if a POP with less than this fraction of the clients loses them all.
- */
-const POP_PART_MIN = 0.001;
 
 const REPLACED: DatabaseOutcome = {
   result: "failed",
@@ -224,57 +191,6 @@ export function installClusterVersion(
 }
 
 /**
- * Downloads the vendor's version, unless its checksum or its HTTP validators show that it was seen
- * before.
- */
-async function downloadIfNew(
-  database: DatabaseConfig,
-  readLastNote: () => DatabaseNote,
-): Promise<Downloaded> {
-  const { checksumUrl, secretFile, user, ca } = database;
-  const secret = secretFile === "" ? "" : readToken(secretFile);
-  if (secret instanceof Error) return { kind: "failed", reason: `secretFile: ${secret.message}` };
-
-  const month = new Date(Date.now() - PUBLISHED_MS).toISOString().slice(0, 7);
-  const getSecureContext = createTlsContextCache();
-  const buildRequest = (url: string, sizeMax: number, timeoutMs: number): DownloadRequest => ({
-    url: url.replaceAll("{secret}", encodeURIComponent(secret)).replaceAll("{month}", month),
-    credentials: user === "" ? "" : `${user}:${secret}`,
-    secureContext: () => getSecureContext(ca),
-    sizeMax,
-    timeoutMs,
-  });
-
-  let vendorChecksum = "";
-  if (checksumUrl !== "") {
-    const checksumReply = await download(buildRequest(checksumUrl, CHECKSUM_SIZE_MAX, CHECKSUM_MS));
-    const text =
-      checksumReply.kind === "document" ? Buffer.from(checksumReply.octets).toString("latin1") : "";
-    if (checksumReply.kind === "failed")
-      return { ...checksumReply, reason: `checksum: ${checksumReply.reason}` };
-    // The first run of exactly 64 hexadecimal digits is the SHA-256.
-    vendorChecksum = /(?<![\da-f])[\da-f]{64}(?![\da-f])/i.exec(text)?.[0].toLowerCase() ?? "";
-    if (vendorChecksum === "")
-      return { kind: "failed", reason: "checksum: the document has no SHA-256" };
-    if (vendorChecksum === readLastNote().seen) return { kind: "unchanged" };
-  }
-
-  // The HTTP validators are sent only if no checksum has shown that the version is new.
-  const knownVersion = vendorChecksum === "" ? readLastNote().version : undefined;
-  const downloaded = await download({
-    ...buildRequest(database.url, FILE_SIZE_MAX, DOWNLOAD_MS),
-    known: knownVersion,
-  });
-  if (downloaded.kind !== "document") return downloaded;
-
-  const sum = sha256Of(downloaded.octets);
-  if (vendorChecksum !== "" && sum !== vendorChecksum) {
-    return { kind: "failed", reason: "the download does not have the checksum of its vendor" };
-  }
-  return sum === readLastNote().seen ? { kind: "unchanged" } : downloaded;
-}
-
-/**
  * Unpacks a version, compares it with the one in use, and installs or refuses it. `version` holds
  * the HTTP validators of a download, and is null if an operator supplied the file.
  */
@@ -353,30 +269,6 @@ function hasOctets(file: string, octets: Uint8Array): boolean {
   return typeof content !== "string" && Buffer.compare(content, octets) === 0;
 }
 
-/**
- * Checks that `candidate` is a usable version of the database `file`. Returns the error, or whether
- * it has IPv6 networks.
- */
-function validateVersion(
-  file: string,
-  candidate: string,
-): { readonly error: string } | { readonly hasV6: boolean } {
-  if (isFeed(file)) {
-    const octets = readRegular(candidate, GEOFEED.sizeMax);
-    const text = typeof octets === "string" ? "" : textOf(octets);
-    const error =
-      typeof octets === "string"
-        ? octets
-        : findListProblem(text, GEOFEED.read(text), GEOFEED, file);
-    return error === null ? { hasV6: true } : { error: `it is not a usable geofeed: ${error}` };
-  }
-
-  const { value, faults } = readMmdb(candidate);
-  return value === null || hasError(faults)
-    ? { error: faults[0]!.detail }
-    : { hasV6: value.v6High.length > 0 };
-}
-
 /** Reduces a city database to the built-in form. A string is the error. */
 function condenseToBuiltin(octets: Uint8Array): Uint8Array | string {
   const { value, faults } = walkMmdb(octets, "");
@@ -386,76 +278,6 @@ function condenseToBuiltin(octets: Uint8Array): Uint8Array | string {
     findStateCode(country, subdivision),
   );
   return hasStates ? condense(value, value) : "the database has no states or provinces";
-}
-
-interface Comparison {
-  /** Null for the first version. */
-  readonly report?: WhatIfReport | null;
-  /** Describes which clients move. */
-  readonly moves?: string;
-  /** Why the version must be refused; null if it is acceptable. */
-  readonly refusal?: string | null;
-}
-
-/** `isReadable` is false if the version is damaged, and true if only the comparison failed. */
-type Incomparable = Comparison & { readonly error: string; readonly isReadable: boolean };
-
-/**
- * Finds out what a new version would change for clients. It gives a `refusal` if more than the
- * fraction `movedMax` of a name's clients would move, a POP would lose all its clients, or IPv6
- * networks would vanish.
- */
-async function compareWithVersionInUse(
-  { file, movedMax, isBuiltin }: DatabaseConfig,
-  config: string,
-  candidate: string,
-): Promise<Comparison | Incomparable> {
-  const validity = validateVersion(file, candidate);
-  if ("error" in validity) return { ...validity, isReadable: false };
-
-  const inUse = isBuiltin ? chooseBuiltinDatabase({ listFolder: dirname(file) }) : file;
-  if (
-    isBuiltin &&
-    readDatabaseBuildTime(candidate)! <= readDatabaseBuildTime(findPackagedDatabase())!
-  )
-    return { report: null, moves: "the built-in database is at least as recent, and stays in use" };
-  if (!existsSync(inUse)) return { report: null, moves: "it is the first version" };
-
-  // Both sides have the same configuration, and differ only in the database.
-  const sameConfig = {
-    before: config,
-    after: config,
-    queries: null,
-    load: null,
-    down: [],
-    atMs: null,
-  };
-  const report = await whatIf({ ...sameConfig, databases: new Map([[file, candidate]]) });
-  if ("error" in report) {
-    const firstError = report.faults?.find((fault) => severityOf(fault) === "error")?.detail;
-    const reason = firstError === undefined ? report.error : `${report.error}: ${firstError}`;
-    return { error: `it cannot be compared: ${reason}`, isReadable: true };
-  }
-
-  // A case is a group of steered names. `moved` is the fraction of its clients that move.
-  const [mostMoved] = report.cases.toSorted((a, b) => b.moved - a.moved);
-  // A sum of fractions may slightly exceed 1.
-  const movedFraction = Math.min(1, mostMoved?.moved ?? 0);
-  const clients = `${(100 * movedFraction).toFixed(1)} % of the clients of ${mostMoved?.names[0]}`;
-
-  const losses = report.cases.flatMap(({ names, pops }) =>
-    pops
-      .filter(({ before, after }) => before >= POP_PART_MIN && after === 0)
-      .map(({ pop }) => `POP ${pop} would lose all clients of ${names[0]}`),
-  );
-  // The comparison covers only IPv4 clients.
-  if (!validity.hasV6 && (readMmdb(inUse).value?.v6High.length ?? 0) > 0) {
-    losses.push("it has no IPv6 networks, but the version in use has some");
-  }
-
-  const reasons = movedFraction > movedMax ? [`${clients} would move`, ...losses] : losses;
-  const moves = movedFraction === 0 ? "no client moves" : `${clients} move`;
-  return { report, moves, refusal: reasons.length === 0 ? null : reasons.join("; ") };
 }
 
 function reportFailure(
@@ -474,8 +296,4 @@ function tryWriteNote({ file }: DatabaseConfig, newNote: DatabaseNote): void {
   } catch {
     // The same problem also prevents writing the database, and is reported there.
   }
-}
-
-function sha256Of(octets: Uint8Array): string {
-  return createHash("sha256").update(octets).digest("hex");
 }

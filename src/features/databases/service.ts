@@ -46,7 +46,8 @@ import {
   readDatabaseStatus,
   readNote,
 } from "./files.ts";
-import { type ClusterPlace, createSharing, type Sharing } from "./sharing.ts";
+import { createSharing, type Sharing } from "./sharing.ts";
+import type { ClusterPlace } from "./sync-database.ts";
 import { type DatabaseOrder, type DatabaseThread, startDatabaseThread } from "./thread.ts";
 
 const RETRY_MS = 300_000;

@@ -24,9 +24,10 @@ import {
 import type { EndpointStatus } from "../../state/documents/documents.ts";
 import { type ForcedSubject, subjectText } from "../../steering/planning/forced.ts";
 import { parseRate, RATE_WORDS } from "../../steering/planning/forced-durations.ts";
-import type { ForcedAction } from "../../steering/planning/forced-order.ts";
+import { type ForcedAction } from "../../steering/planning/forced-order.ts";
 import { findSubject, isSubjectOrAddress } from "../../steering/planning/forced-subjects.ts";
-import { formatEndpointList, formatEndpointSummary, formatForcedResult } from "./text.ts";
+import { formatForcedResult } from "./forced-text.ts";
+import { formatEndpointList, formatEndpointSummary } from "./text.ts";
 
 const group: GroupRow = {
   name: "force",

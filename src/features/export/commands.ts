@@ -23,7 +23,7 @@ import { printRefusal, request, type ServerContext } from "../../runtime/termina
 import { printable } from "../../runtime/terminal/table.ts";
 import { color, config, exitCodes, json, remote } from "../../runtime/terminal/verb-rows.ts";
 import { isUsedStateFolder } from "../../state/config/checkout.ts";
-import type { ExportReport } from "./export.ts";
+import type { ExportReport } from "./read-export.ts";
 
 /** The operations that use files. Each is imported on first use. */
 const exportActions = {

@@ -5,8 +5,8 @@ import { textOf } from "../../base/common/text.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
 import { exportShape } from "./document.ts";
-import type { ExportReport } from "./export.ts";
 import { writeCheckout } from "./folder.ts";
+import type { ExportReport } from "./read-export.ts";
 
 export function saveDownload(document: unknown, folder: string): ExportReport | Refusal {
   const { data } = exportShape.safeParse(document);

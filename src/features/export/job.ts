@@ -7,7 +7,8 @@ import { reasonOf } from "../../base/common/reason.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
 import { EXPORT_SIZE_MAX, type ExportDocument } from "./document.ts";
-import { readExport, retryUntilMerged } from "./export.ts";
+import { retryUntilMerged } from "./export.ts";
+import { readExport } from "./read-export.ts";
 
 /** The characters in one piece of the reply. */
 const PIECE_SIZE = 256 * 1024;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Puts the changes that were made by API into the sections of an exported azimuth.yaml: zones,
- * steering resources and TSIG keys. It works on the parsed YAML, and export.ts turns the result
- * into text.
+ * steering resources and TSIG keys. It works on the parsed YAML, and read-export.ts turns the
+ * result into text.
  */
 
 import { nameFromText } from "../../dns/protocol/names.ts";

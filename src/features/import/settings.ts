@@ -9,7 +9,8 @@
 import { LIMIT_ALLOW_MAX } from "../../base/layout/limits.ts";
 import { OFF } from "../../state/config/node/schema-edns.ts";
 import { nodeFields } from "../../state/config/schema.ts";
-import { type Draft, note, type Place, toNetworkText } from "./draft.ts";
+import { type Draft, note, type Place } from "./draft.ts";
+import { toNetworkText } from "./draft-access.ts";
 
 /** A setting of the other server. */
 export interface Origin {

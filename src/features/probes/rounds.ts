@@ -32,7 +32,6 @@ import { isOutside } from "../../base/common/probe.ts";
 import {
   type AttemptMark,
   beginAttempt,
-  countsAgainst,
   endAttempt,
   listCutFamilies,
   newWays,
@@ -58,6 +57,7 @@ import type {
 } from "../../steering/health/types.ts";
 import type { ProbeResult } from "../../steering/plugins/probe.ts";
 import { type Controls, createControls } from "./controls.ts";
+import { buildOutcome } from "./round-outcome.ts";
 
 /** What the control thread sends. */
 export type ProberCommand =
@@ -283,56 +283,6 @@ function queueResult(
   else state.obstacles.set(target.key, obstacle);
   const isCutOff = failedWithControls || controls?.reaches(target.family) === false;
   state.outcomes.push(buildOutcome(ways, mark, result, isCutOff, at));
-}
-
-/**
- * Turns the last result of a round into its outcome. `isCutOff` means that this server cannot reach
- * its control targets.
- */
-function buildOutcome(
-  ways: Ways,
-  mark: AttemptMark,
-  result: ProbeResult,
-  isCutOff: boolean,
-  at: number,
-): Outcome {
-  const { target } = mark;
-  const { passed, rttMs, certificate, noVerdict } = result;
-  const { key } = target;
-
-  // An abstained outcome counts neither for nor against the target. With `holds`, the target keeps
-  // its last status until the prober can judge again, instead of letting it expire.
-  if (result.blocked || isCutOff) {
-    const cutOff =
-      "result ignored, because this server cannot reach its control targets (node.controls)";
-    const reason = result.blocked ? result.reason : cutOff;
-    return {
-      key,
-      passed,
-      rttMs,
-      at,
-      reason,
-      abstained: true,
-      holds: true,
-      ...(result.blocked && { blocked: true }),
-    };
-  }
-
-  // Decides whether an unreachable target is itself at fault, or this machine's network is. It is a
-  // function because `countsAgainst` uses up evidence, and may be called only once in a round.
-  const countsAgainstTarget = () =>
-    target.probe.observe
-      ? !listCutFamilies(ways).includes(target.family)
-      : countsAgainst(ways, mark, at);
-  const isOwnNetworkDown = !result.abstained && result.noWayOut && !countsAgainstTarget();
-  const reason = isOwnNetworkDown
-    ? `the network of the prober is down: ${result.reason}`
-    : result.reason;
-  const abstained = result.abstained || isOwnNetworkDown;
-
-  const outcome = { key, passed, rttMs, at, reason, abstained, certificate };
-  // `noVerdict`: a probe whose verdict comes from outside has none.
-  return noVerdict ? { ...outcome, noVerdict } : outcome;
 }
 
 function countAttempt(state: State, { abstained, passed }: ProbeResult): void {

@@ -6,9 +6,8 @@ import { deferStrictObject } from "../../base/common/deferred-object.ts";
 import { refuseMissingResource } from "../../reconciler/resources/edit.ts";
 import { type Readable, readResource } from "../../reconciler/resources/read.ts";
 import type { Resources } from "../../reconciler/resources/service.ts";
-import { type ResourceChange } from "../../reconciler/resources/types.ts";
 import { pageQuery } from "../../runtime/http/paging.ts";
-import { fieldReply, jsonReply, type Reply } from "../../runtime/http/problem.ts";
+import { jsonReply, type Reply } from "../../runtime/http/problem.ts";
 import {
   CHANGED,
   list,
@@ -24,15 +23,13 @@ import {
   kindField,
   resourceShape,
   resultShape,
-  writtenField,
 } from "../../state/documents/schema-resources.ts";
 import {
   NAMES_PATH,
   nameRequestShape,
   nameResultShape,
 } from "../../state/documents/schema-steered-name.ts";
-import { type ResourceKey, resourceKinds } from "../../steering/resource/overlay/keys.ts";
-import { BUILTIN_MAP, isMapping } from "../../steering/resource/written.ts";
+import { resourceKinds } from "../../steering/resource/overlay/keys.ts";
 import { buildResourceListReply, resourceToDocument } from "./list.ts";
 import type { MachineTask } from "./machine-change.ts";
 import {
@@ -41,13 +38,19 @@ import {
   machineResultShape,
   replacementShape,
 } from "./machine-documents.ts";
+import { refusalReply } from "./replies.ts";
 import {
-  buildResourceResult,
-  findChange,
-  findSteeredNameKey,
-  refusalReply,
-  resourcesUnknownReply,
-} from "./replies.ts";
+  applyChanges,
+  type ChangeDocument,
+  changeQuery,
+  changeShape,
+  flag,
+  type KindAndId,
+  parseResourceKey,
+  set,
+  value,
+  withServed,
+} from "./requested-changes.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);
@@ -71,16 +74,6 @@ const CHANGE_REPLIES = [
   one("Problem", "The result would not be valid, or names would lose addresses.", 422),
   one("Problem", "The change cannot be stored, or a server does not serve it.", 503),
 ];
-
-const flag = z.enum(["true", "false"]).default("false");
-const changeQuery = deferStrictObject(() => ({
-  dryRun: flag.describe("Change nothing, only return which clients would move."),
-  force: flag.describe("Make the change even if names lose their addresses."),
-  replace: flag.describe("Delete the records that conflict with a steered name."),
-  prune: flag.describe(
-    "Also delete the policies, pools, probes and POPs that nothing uses afterwards.",
-  ),
-}));
 /**
  * The query of the routes that make several changes in one step: those for steered names and for
  * machines.
@@ -90,24 +83,6 @@ const listQuery = pageQuery.extend({
   kind: kindField.optional(),
   changed: flag.describe("Only resources that differ from the files, deleted ones too."),
 });
-
-const value = writtenField("The resource as in azimuth.yaml.");
-const set = writtenField("Fields to change, as a JSON merge patch: null removes a field.");
-
-const changeShape = deferStrictObject(() => ({
-  kind: kindField,
-  id: z.string().max(1024).describe(ID_DOC),
-  value: value.optional(),
-  set: set.optional(),
-  delete: z.boolean().optional().describe("Deletes it."),
-  reset: z
-    .boolean()
-    .optional()
-    .describe("Discards its changes by API, so that the files apply again."),
-  ifMatch: z.string().max(1024).optional().describe("Works like the header If-Match."),
-  ifNoneMatch: z.enum(["*"]).optional().describe("`*`: it must not exist yet."),
-}));
-type ChangeDocument = z.infer<typeof changeShape>;
 
 /**
  * The two kinds of path to a resource. The slash in an endpoint's id would have to be escaped, so
@@ -333,43 +308,11 @@ function listResourceRoutes({
   ];
 }
 
-interface KindAndId {
-  readonly kind: string;
-  readonly id: string;
-}
-
 /** The path of an endpoint has no `kind` and `id`, but `pool` and `endpoint`. */
 function readKindAndId({
   params: { kind = "endpoints", id, pool, endpoint },
 }: RouteRequest): KindAndId {
   return { kind, id: id ?? `${pool}/${endpoint}` };
-}
-
-function withServed<T>(resources: Resources, reply: (served: Readable) => T): T | Reply {
-  const served = resources.served();
-  return served === null ? resourcesUnknownReply() : reply(served);
-}
-
-/**
- * Converts a kind and an id to the key of a resource, or to an error reply. `prefix` precedes the
- * field names in that reply.
- */
-function parseResourceKey(
-  served: Readable,
-  { kind: text, id }: KindAndId,
-  prefix = "",
-): ResourceKey | Reply {
-  const kind = resourceKinds.find((known) => known === text);
-  if (kind === undefined) {
-    return fieldReply(`${prefix}kind`, `The kind must be one of ${resourceKinds.join(", ")}.`);
-  }
-
-  if (kind === "names") return findSteeredNameKey(served, id, `${prefix}id`);
-  if (kind !== "endpoints") return { kind, parent: "", id };
-
-  const [, parent, endpointId] = /^([^/\s]+)\/([^/]+)$/.exec(id) ?? [];
-  if (parent !== undefined) return { kind, parent, id: endpointId! };
-  return fieldReply(`${prefix}id`, "An endpoint is named with its pool, such as edge/fra1.");
 }
 
 function readReply(served: Readable, named: KindAndId): Reply {
@@ -381,81 +324,4 @@ function readReply(served: Readable, named: KindAndId): Reply {
   if (resource.value === null && !resource.problem)
     return refusalReply(refuseMissingResource(served, key));
   return { ...jsonReply(resourceToDocument(resource)), headers: { etag: resource.etag } };
-}
-
-function parseChange(
-  served: Readable,
-  document: ChangeDocument,
-  prefix: string,
-): ResourceChange | Reply {
-  const key = parseResourceKey(served, document, prefix);
-  if ("status" in key) return key;
-
-  const { value = null, set, ifMatch, ifNoneMatch } = document;
-  const operations = [value !== null, set !== undefined, document.delete, document.reset].filter(
-    Boolean,
-  );
-  if (operations.length !== 1) {
-    const detail = "Give one of value, set, delete and reset.";
-    return fieldReply(`${prefix}value`, prefix === "" ? "The body needs a value." : detail);
-  }
-
-  const change = { ...key, ifMatch, ifNoneMatch };
-  // For `delete` the value is null, which deletes the resource.
-  if (set === undefined) return document.reset ? { ...change, reset: true } : { ...change, value };
-  return isMapping(set) ? { ...change, set } : fieldReply(`${prefix}set`, "set must be a mapping.");
-}
-
-/** Makes the requested changes together, or their dry run, and builds the reply. */
-function applyChanges(
-  resources: Resources,
-  documents: readonly ChangeDocument[],
-  query: z.infer<typeof changeQuery>,
-  { role, caller, user }: RouteRequest,
-  prefixOf: (index: number) => string,
-): Reply | Promise<Reply> {
-  return withServed(resources, async (served) => {
-    const changes: ResourceChange[] = [];
-    for (const [i, document] of documents.entries()) {
-      const change = parseChange(served, document, prefixOf(i));
-      if ("status" in change) return change;
-      changes.push(change);
-    }
-
-    const method = query.dryRun === "true" ? resources.dryRun : resources.change;
-    const options = {
-      role,
-      author: { by: nameAuthor({ caller, user }) },
-      force: query.force === "true",
-      replacesRecords: query.replace === "true",
-      prunes: query.prune === "true",
-    };
-    const allChanges = [...changes, ...addDefaultMap(served, changes)];
-    const outcome = await method(allChanges, options);
-    if ("refusal" in outcome) return refusalReply(outcome);
-
-    const baseResult = buildResourceResult(outcome);
-    if ("status" in baseResult) return baseResult;
-
-    // Resources that were pruned follow the requested ones in the outcome. If there is one, the
-    // reply also names the stored change that has deleted it.
-    const pruned = baseResult.dryRun ? undefined : outcome.resources[allChanges.length];
-    const result = { ...baseResult, ...(pruned && findChange(resources.store.reader, pruned)) };
-    const [first] = outcome.resources;
-    // An ETag is sent only for a single real change whose resource still exists.
-    const hasTag = !result.dryRun && changes.length === 1 && first!.value !== null;
-    return hasTag ? { ...jsonReply(result), headers: { etag: first!.etag } } : jsonReply(result);
-  });
-}
-
-/**
- * Adds the built-in map if the server has no map and a new policy names none. It suits nearly all
- * users.
- */
-function addDefaultMap({ view }: Readable, changes: readonly ResourceChange[]): ResourceChange[] {
-  const lacksMap = ({ kind, value }: ResourceChange): boolean =>
-    kind === "policies" && isMapping(value) && !("map" in value);
-  const hasMap = view.sections.maps.size > 0 || changes.some(({ kind }) => kind === "maps");
-  if (hasMap || !changes.some(lacksMap)) return [];
-  return [{ kind: "maps", parent: "", ...BUILTIN_MAP, ifNoneMatch: "*" }];
 }

@@ -18,8 +18,6 @@
  *       because several secondaries may share an address.
  */
 
-import { addressFromText } from "../../base/common/address.ts";
-import { lookUp, withEntries } from "../../base/common/packed-map.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import {
   COUNTER_TRANSFER_ABORTED,
@@ -33,31 +31,18 @@ import {
 import { TRANSPORT_TLS, TRANSPORT_UDP } from "../../base/layout/gen/enums.ts";
 import { findRefusal } from "../../base/system/budget/room.ts";
 import { EdnsOption, Rcode, Type } from "../../dns/protocol/iana.ts";
-import type { Message, ResourceRecord } from "../../dns/protocol/message.ts";
-import { equalName, lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { lowerName, nameToText } from "../../dns/protocol/names.ts";
 import { get32 } from "../../dns/protocol/sink.ts";
-import type { RRset } from "../../dns/zone/records.ts";
 import { serialNewer, soaSerial } from "../../dns/zone/serial.ts";
 import { loadNativePacker } from "../../runtime/dataplane/native-packer.ts";
-import type {
-  AliasRecords,
-  SentTransfer,
-  WantedZone,
-} from "../../runtime/dataplane/transfer-link.ts";
+import type { SentTransfer, WantedZone } from "../../runtime/dataplane/transfer-link.ts";
 import { formatSenderAddress, mayAsk } from "../../runtime/threads/transfer/asker.ts";
 import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
 import type { Asked, Handler } from "../../runtime/threads/transfer/requests.ts";
-import {
-  readSoaInForce,
-  rrsetToTransferRecord,
-} from "../../runtime/threads/transfer/served-soa.ts";
-import { listAliasOwners, readPolicyIdsIfAlias } from "../../serving/table/alias-nodes.ts";
-import { hasOwnSignatures, isWholeInTable } from "../../serving/table/flattened.ts";
-import type { ZoneCopy } from "../../serving/table/zone-copy.ts";
-import { servedZone, zoneNode, zoneSoa } from "../../serving/table/zone-records.ts";
+import { readSoaInForce } from "../../runtime/threads/transfer/served-soa.ts";
+import { readPolicyIdsIfAlias } from "../../serving/table/alias-nodes.ts";
+import { servedZone } from "../../serving/table/zone-records.ts";
 import { condenseSteps } from "../../serving/transfer/difference.ts";
-import type { Flattened } from "../../serving/transfer/hints.ts";
-import { entriesFrom } from "../../serving/transfer/journal.ts";
 import {
   composeTransferOpt,
   ixfrRecords,
@@ -65,8 +50,14 @@ import {
 } from "../../serving/transfer/outgoing.ts";
 import { createPacker, type Packer } from "../../serving/transfer/pack.ts";
 import { packShard } from "../../serving/transfer/pack-shard.ts";
-import type { TransferRecord, TransferStep } from "../../serving/transfer/receive.ts";
-import { axfrMessages, type WholeZone } from "../../serving/transfer/wire.ts";
+import type { TransferRecord } from "../../serving/transfer/receive.ts";
+import { axfrMessages } from "../../serving/transfer/wire.ts";
+import {
+  assembleWholeZone,
+  readClientSerial,
+  readJournalSteps,
+  withAliasAddresses,
+} from "./out-content.ts";
 import { createPlaces } from "./places.ts";
 import type { SentLog } from "./sent-log.ts";
 import { createCopies } from "./zone-copies.ts";
@@ -360,79 +351,4 @@ function recordResult(
 function classifyRefusal(rcode: number, extendedError: number): SentTransfer["result"] {
   if (extendedError === EDE_NOT_READY) return rcode === Rcode.SERVFAIL ? "no-data" : "busy";
   return extendedError === EDE_PROHIBITED ? "not-allowed" : "steered";
-}
-
-/**
- * Collects the content of an AXFR. Steered names are sent flattened, that is, as fixed records.
- * Returns null for a zone signed here whose flattened RRsets are not signed yet, because its NSEC
- * or NSEC3 chain would claim that they exist.
- */
-function assembleWholeZone({ views, zone }: ZoneCopy, flatten: () => Flattened): WholeZone | null {
-  const soa = rrsetToTransferRecord(zoneSoa(views, zone));
-  if (!hasOwnSignatures(zone)) return { views, zone, soa, flattened: flatten() };
-  return isWholeInTable(zone) ? { views, zone, soa, flattened: null } : null;
-}
-
-/**
- * Adds the addresses of ALIAS targets to the flattened records. A target without addresses does not
- * stop the transfer. If its owner would then have no record at all, a secondary would deny the
- * name, so the ALIAS record itself is sent. `ids` are the ids of the zone's policies.
- */
-function withAliasAddresses(
-  { copy, ids }: { readonly copy: ZoneCopy; readonly ids: readonly string[] | undefined },
-  flattened: Flattened,
-  records: AliasRecords | undefined,
-): Flattened {
-  if (ids === undefined) return flattened;
-
-  const added = new Map<string, readonly Omit<RRset, "owner">[]>();
-  const unresolvedOwners = new Set<string>();
-  for (const { owner, type, policy } of listAliasOwners(copy.views, copy.zone, ids)) {
-    const resolved = records?.get(policy);
-    if (resolved === undefined) {
-      unresolvedOwners.add(owner);
-      continue;
-    }
-    const rdatas = resolved.addresses.map((address) => addressFromText(address)!);
-    const others = added.get(owner) ?? lookUp(flattened, owner) ?? [];
-    added.set(owner, [...others, { type, ttl: resolved.ttl, rdatas }]);
-  }
-
-  for (const owner of unresolvedOwners) {
-    if (added.has(owner) || lookUp(flattened, owner)?.length) continue;
-    const { rrsets } = zoneNode(copy.views, { ...copy.zone, aliases: ids }, nameFromText(owner)!)!;
-    // Its only RRset is the ALIAS.
-    if (rrsets.size === 1) added.set(owner, [...rrsets.values()]);
-  }
-  return withEntries(flattened, added);
-}
-
-/**
- * Returns the serial in the authority section of an IXFR request (RFC 1995 §3), or null if that is
- * malformed.
- */
-function readClientSerial({ questions, authorities }: Message): number | null {
-  const [soa, ...more] = authorities as readonly ResourceRecord[];
-  if (soa === undefined || more.length > 0 || soa.type !== Type.SOA) return null;
-  // The smallest SOA RDATA has 22 octets: two root names and five 32-bit numbers.
-  if (!equalName(soa.owner, questions[0]!.name) || soa.rdata.length < 22) return null;
-  return soaSerial(soa.rdata);
-}
-
-/**
- * Reads the steps from `serial` to the current version. Returns null if the journal lacks any of
- * them.
- */
-function readJournalSteps(
-  versions: ZoneVersions,
-  apex: string,
-  serial: number,
-  soa: TransferRecord,
-): TransferStep[] | null {
-  const journal = versions.journalOf(apex);
-  const entries = journal === null ? null : entriesFrom(journal.entries, serial);
-  if (journal === null || entries === null || entries.length === 0) return null;
-  // A version that was published a moment ago may not be in the journal yet.
-  if (entries.at(-1)!.to !== soaSerial(soa.rdata)) return null;
-  return journal.read(entries);
 }

@@ -13,43 +13,26 @@
 
 import { resolve } from "node:path";
 import * as z from "zod";
-import { isHidden } from "../../base/common/alias-id.ts";
 import { hasError } from "../../base/common/faults.ts";
-import { stripProvider } from "../../base/common/provider-region.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { typeNumber, typeText } from "../../dns/protocol/iana.ts";
 import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { pickLookupWarnings } from "../../reconciler/desired/stored-lookups.ts";
 import { type AskedName, findSteered } from "../../reconciler/what-if/asked-names.ts";
-import {
-  computeEndpointLoads,
-  computePopFullness,
-  computeResourceMix,
-  type Mix,
-} from "../../reconciler/what-if/fullness.ts";
-import { createSampler, type SampleClient } from "../../reconciler/what-if/samples.ts";
+import { computeResourceMix } from "../../reconciler/what-if/fullness.ts";
 import { type Trial, tryConfig, usesServerLocation } from "../../reconciler/what-if/trial.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { type Distrust, findCheckoutBounds } from "../../state/config/bounds.ts";
 import { isAtOrBelow, refuseFile } from "../../state/config/file-bounds.ts";
 import { readConfig } from "../../state/config/read-text.ts";
 import { parseYaml } from "../../state/config/yaml.ts";
-import { keyHigh, parseAddress, parsePrefix, v4Octets } from "../../steering/geo/prefix.ts";
-import { collectPolicyReach } from "../../steering/resource/chain.ts";
-import { findResource } from "../../steering/resource/changes.ts";
 import { momentField, nameField, recordTypeField } from "../../steering/resource/fields.ts";
 import { checkWithSchema } from "../../steering/resource/issues.ts";
 import { parseMoment } from "../../steering/resource/moment.ts";
 import { resourceName } from "../../steering/resource/schema/schema-load.ts";
-import { suggestionText } from "../../steering/resource/suggest.ts";
-import type { SteeredName } from "../../steering/resource/types.ts";
 import { writtenId } from "../../steering/rules/endpoints.ts";
-
-/** One expectation; `why` is null if it holds. */
-export interface TestResult {
-  readonly what: string;
-  readonly why: string | null;
-}
+import { SITE_CLIENT, sampleClientAddresses, suggestRegion } from "./sample-clients.ts";
+import { checkSurvival, type TestResult } from "./survival.ts";
 
 export interface TestReport {
   /** Warnings about what cannot be known without a server, such as the results of lookups. */
@@ -87,9 +70,6 @@ const fileShape = z
   });
 
 type Expectation = z.infer<typeof expectation>;
-
-/** The number of sample clients from which the distribution of load is estimated. */
-const SAMPLES = 5000;
 
 export async function testConfig(
   config: string,
@@ -217,190 +197,4 @@ function describeExpectation({ name, client, down, from, at }: Expectation): str
   const whileDown = down.length === 0 ? "" : ` while ${down.join(", ")} ${verb} down`;
   const when = at === undefined ? "" : ` at ${at}`;
   return `${name} for ${client}${when}${whileDown}: from ${from.join(" or ")}`;
-}
-
-/**
- * The client `site` or `site/PLACE`: a resolver without a client subnet that queries this server,
- * or the server at that place.
- */
-const SITE_CLIENT = /^site(?:\/(.+))?$/;
-
-/** How many clients of a network or region are tested. */
-const CLIENTS_MAX = 64;
-
-/**
- * Returns the addresses to test for `client`: one address, or samples from all over a network or a
- * region such as EU/DE.
- */
-function sampleClientAddresses(
-  trial: Trial,
-  { policy }: SteeredName,
-  client: string,
-): readonly Uint8Array[] {
-  const address = parseAddress(client);
-  if (address !== null) return [address.octets];
-
-  const prefix = parsePrefix(client);
-  if (typeof prefix !== "string") {
-    // An IPv6 network, or one smaller than a /24, is tested by its first address. `keyHigh` gives
-    // an IPv4 address as a number.
-    if (prefix.family === 6 || prefix.length > 24) return [prefix.octets];
-    return spreadAddresses([[keyHigh(prefix.octets), 2 ** (32 - prefix.length)]]);
-  }
-
-  const networks = trial.networks(policy);
-  if (networks === null) return [];
-  // An exact match comes first, since ids of networks may differ only in case.
-  const exact = networks.regions.indexOf(client);
-  const lower = client.toLowerCase();
-  const region =
-    exact >= 0 ? exact : networks.regions.findIndex((name) => name.toLowerCase() === lower);
-
-  // In a map with `isRouted`, a country also includes its states.
-  const { policies, maps } = trial.compiled.core.desired;
-  const isRouted = findResource(maps, findResource(policies, policy)?.map ?? "")?.isRouted;
-  // A region is selected if it is the named one, the part of it that belongs to one provider, or in
-  // a routed map a region within it.
-  const isSelected = networks.regions.map(
-    (name, i) =>
-      i === region ||
-      stripProvider(name) === networks.regions[region] ||
-      (isRouted && name.toLowerCase().startsWith(`${lower}/`)),
-  );
-
-  // A leaf has the prefix length in bits 16 to 23, and the index of the region below.
-  const ranges: [number, number][] = [];
-  networks.leaves.forEach((leaf, i) => {
-    const size = 2 ** (32 - ((leaf >>> 16) & 0xff));
-    if (isSelected[leaf & 0xffff]) ranges.push([networks.starts[i]!, size]);
-  });
-  return ranges.length === 0 ? [] : spreadAddresses(ranges);
-}
-
-/**
- * Suggests a region for a country without its continent, or for a mistyped id. Country codes are
- * too short to guess typos.
- */
-function suggestRegion(client: string, regions: readonly string[]): string {
-  const end = `/${client.toLowerCase()}`;
-  const whole = regions.find((region) => region.toLowerCase().endsWith(end));
-  if (whole !== undefined) return `; did you mean ${whole}?`;
-  const ids = regions.filter((region) => /^(?:net|asn)\//.test(region));
-  return suggestionText(client, ids);
-}
-
-/** Picks evenly spaced addresses from networks, each given by its start and size. */
-function spreadAddresses(networks: readonly (readonly [number, number])[]): readonly Uint8Array[] {
-  const total = networks.reduce((sum, [, size]) => sum + size, 0);
-  const step = total / CLIENTS_MAX;
-  const addresses: Uint8Array[] = [];
-  // The networks are laid end to end, and cut into CLIENTS_MAX equal parts. The middle of each part
-  // is picked. `passed` counts the addresses of the networks before this one.
-  let passed = 0;
-  for (const [start, size] of networks) {
-    while ((addresses.length + 0.5) * step < passed + size) {
-      const offset = Math.floor((addresses.length + 0.5) * step - passed);
-      addresses.push(v4Octets(start + offset));
-    }
-    passed += size;
-  }
-  return addresses;
-}
-
-/**
- * Checks `survive`: takes out each POP or endpoint in turn, and tests that all clients are still
- * served and no POP is overloaded.
- */
-async function checkSurvival(
-  trial: Trial,
-  what: "pop" | "endpoint",
-  load: number | null,
-  mix: Mix,
-): Promise<TestResult[]> {
-  const index = trial.compiled.core.endpoints;
-  // Left out are the hidden endpoints of ALIAS records, those with weight 0, and the single
-  // addresses of a host name, which have a `parent`.
-  const inUse = index.endpoints
-    .filter(({ id }) => !isHidden(id))
-    .filter(({ endpoint, parent }) => endpoint.weight > 0 && parent === undefined);
-  const subjects =
-    what === "pop" ? inUse.map(({ pop }) => `pop:${pop.id}`) : inUse.map(({ id }) => id);
-
-  // One name represents each policy. If the policy's answer depends on the name, `among` lists all
-  // its names with the same types.
-  const policies = Map.groupBy(trial.names, ({ policy }) => policy);
-  const names = [...policies.values()].map((namesOfPolicy): AskedName => {
-    const name = namesOfPolicy[0]!;
-    const alike = namesOfPolicy.filter(({ types }) => types.join() === name.types.join());
-    return trial.isByName(name.policy) ? { ...name, among: alike.map(({ owner }) => owner) } : name;
-  });
-  const sample = createSampler(SAMPLES);
-  const samples = names.map((name) => {
-    return { name, clients: sample([trial.networks(name.policy)!]) };
-  });
-
-  const baselineRefusal = await trial.setScene([]);
-  if (baselineRefusal !== null)
-    return [{ what: `without each ${what}`, why: baselineRefusal.refusal }];
-  const normalLoads = load === null ? undefined : computeEndpointLoads(trial, samples, load);
-
-  const policiesById = new Map(
-    trial.compiled.core.desired.policies.map((policy) => [policy.id, policy]),
-  );
-  /**
-   * Whether the policy skips the best POPs, as for a secondary name. It has no answer while only
-   * one POP works.
-   */
-  const skipsBestPops = ({ policy }: SteeredName): boolean =>
-    [...collectPolicyReach(policiesById.get(policy)!, policiesById).policies].some(
-      ({ skip = 0 }) => skip > 0,
-    );
-  /** For each name, the record types that are answered while everything is up. */
-  const answeredTypes = samples.map(({ name, clients }) => {
-    // One client is enough here. `part` is a client's share of the load.
-    const first = clients.filter(({ part }) => part > 0).slice(0, 1);
-    const types = skipsBestPops(name) ? [] : name.types;
-    return types.filter((type) => !isLost(trial, name, first, type));
-  });
-
-  const checkWithout = async (subject: string): Promise<TestResult> => {
-    const full = load === null ? "" : " and no POP is too full";
-    const what = `without ${subject.replace(/^pop:/, "")} everybody is served${full}`;
-    const refused = await trial.setScene([subject], normalLoads, mix);
-    if (refused !== null) return { what, why: refused.refusal };
-
-    const lost = samples.flatMap(({ name, clients }, i) =>
-      answeredTypes[i]!.flatMap((type) =>
-        isLost(trial, name, clients, type) ? [`${name.owner} ${type}`] : [],
-      ),
-    );
-    if (lost.length > 0) return { what, why: `${lost.join(", ")}: no healthy endpoint is left` };
-
-    // Above 1.005 the fullness rounds to more than 100 %.
-    const overloaded = [
-      ...(load === null
-        ? []
-        : computePopFullness(trial, computeEndpointLoads(trial, samples, load), mix)),
-    ].flatMap(([pop, part]) => (part > 1.005 ? [`${pop} at ${Math.round(100 * part)} %`] : []));
-    return { what, why: overloaded.length === 0 ? null : overloaded.join(", ") };
-  };
-
-  const results: TestResult[] = [];
-  for (const subject of new Set(subjects)) results.push(await checkWithout(subject));
-  return results;
-}
-
-/** Whether some of these clients get no endpoint that works. */
-function isLost(
-  trial: Trial,
-  name: SteeredName,
-  clients: readonly SampleClient[],
-  type: string,
-): boolean {
-  return clients.some(({ address, part }) => {
-    const selection = trial.select(name, address, type);
-    return (
-      part > 0 && (selection === null || selection.endpoints.length === 0 || selection.allDown)
-    );
-  });
 }

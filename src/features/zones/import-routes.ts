@@ -18,7 +18,8 @@ import {
   routeOf,
 } from "../../runtime/http/route.ts";
 import { NAMESERVERS_MAX } from "../../steering/resource/schema/schema-template.ts";
-import { changeRouteFields, makeChangeReply, OUTCOME_STATUSES } from "./records/record-routes.ts";
+import { makeChangeReply, OUTCOME_STATUSES } from "./records/record-changes.ts";
+import { changeRouteFields } from "./records/record-routes.ts";
 import { domainName } from "./records/record-sets.ts";
 import {
   type changeQuery,

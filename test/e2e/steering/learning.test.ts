@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { composeQuery } from "../../../src/dns/protocol/compose.ts";
 import { createLearningReporter } from "../../../src/features/latency/learning.ts";
-import { createLatencyService } from "../../../src/features/latency/service.ts";
+import { createLatencyService } from "../../../src/features/latency/measurements.ts";
 import { compileAll } from "../../../src/reconciler/offline/compiled.ts";
 import { createLog } from "../../../src/runtime/telemetry/log.ts";
 import { explain } from "../../../src/serving/answer/explain.ts";

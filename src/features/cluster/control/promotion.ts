@@ -14,7 +14,8 @@ import type { Revision, TreeChanges } from "../../../state/revision/revision.ts"
 import { createFailedReview, isRunning } from "../../../state/revision/rollout.ts";
 import { listReviewWarnings } from "../review-lines.ts";
 import type { TwoTrees } from "../revision-jobs.ts";
-import { type Previewer, previewRevisionChanges } from "./preview.ts";
+import { previewRevisionChanges } from "./preview.ts";
+import type { Previewer } from "./preview-states.ts";
 
 /**
  * Returns the warnings, and the reasons to refuse the promotion. Both are empty without a rollout.

@@ -10,7 +10,8 @@
  */
 import { type Prefix, parsePrefix } from "../../../steering/geo/prefix.ts";
 import { subtractPrefixes } from "../../../steering/geo/subtract.ts";
-import { createDraft, type Draft, note, toNetworkText } from "../draft.ts";
+import { createDraft, type Draft, note } from "../draft.ts";
+import { toNetworkText } from "../draft-access.ts";
 import { EVERYBODY } from "../everybody.ts";
 import { type BindLists, type Blackhole, flattenAccessList, mayExpandList } from "./lists.ts";
 import { blockOf, type Statement, splitNegation, wordOf } from "./text.ts";

@@ -5,7 +5,9 @@
  */
 import { covers, type Prefix, parsePrefix, printPrefix } from "../../../steering/geo/prefix.ts";
 import { parseServer, printServer } from "../../../steering/resource/server-address.ts";
-import { type Draft, note, noteZoneLeftOut, putZone, toNetworkText } from "../draft.ts";
+import { type Draft, note, noteZoneLeftOut } from "../draft.ts";
+import { toNetworkText } from "../draft-access.ts";
+import { putZone } from "../draft-zones.ts";
 import { isNo } from "./clients.ts";
 import { convertAccessStatement, isOpen, type ListContext } from "./lists.ts";
 import { blockOf, findStatement, findWordAfter, keyword, type Statement, wordOf } from "./text.ts";

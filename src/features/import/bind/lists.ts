@@ -9,18 +9,10 @@
 import { append } from "../../../base/common/append.ts";
 import { type Prefix, parsePrefix, printPrefix } from "../../../steering/geo/prefix.ts";
 import { subtractPrefixes } from "../../../steering/geo/subtract.ts";
-import {
-  buildAccessRule,
-  createDraft,
-  type Draft,
-  type DraftAccess,
-  INCLUDE_DEPTH_MAX,
-  note,
-  type Place,
-  requireCertificate,
-  toNetworkText,
-} from "../draft.ts";
+import { createDraft, type Draft, type DraftAccess, note, type Place } from "../draft.ts";
+import { buildAccessRule, requireCertificate, toNetworkText } from "../draft-access.ts";
 import { coversEverybody } from "../everybody.ts";
+import { INCLUDE_DEPTH_MAX } from "../includes.ts";
 import { noteMissingClientCa } from "../tls.ts";
 import {
   blockOf,

@@ -7,7 +7,8 @@
  * accepted from any server at that address.
  */
 import { contains, covers, parseAddress, parsePrefix } from "../../../steering/geo/prefix.ts";
-import { addRemoteAddress, chooseSourceAddress, type Draft, note } from "../draft.ts";
+import { type Draft, note } from "../draft.ts";
+import { addRemoteAddress, chooseSourceAddress } from "../draft-remotes.ts";
 import { isNo } from "./clients.ts";
 import type { ListContext } from "./lists.ts";
 import { mayExpandList } from "./lists.ts";

@@ -7,14 +7,8 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { append } from "../../../base/common/append.ts";
-import {
-  folderOf,
-  ImportError,
-  listIncludedFiles,
-  type Place,
-  type ReadText,
-  readIncluded,
-} from "../draft.ts";
+import { ImportError, type Place, type ReadText } from "../draft.ts";
+import { folderOf, listIncludedFiles, readIncluded } from "../includes.ts";
 
 /** A word, or a block in braces. */
 export type Part = string | readonly Statement[];

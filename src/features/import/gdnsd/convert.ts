@@ -10,10 +10,9 @@
  */
 import { join, resolve } from "node:path";
 import type { SteeredName } from "../../../steering/translate/form.ts";
+import { buildImport } from "../build-import.ts";
 import {
-  buildImport,
   type Draft,
-  folderOf,
   ImportError,
   type Imported,
   normalizeImportedName,
@@ -21,6 +20,7 @@ import {
   type Place,
   type ReadText,
 } from "../draft.ts";
+import { folderOf } from "../includes.ts";
 import { HARMLESS, type HeldNotes, holdNotes } from "./effects.ts";
 import { convertGdnsdMap, type GdnsdMap, type MapSource, type ReadDatabase } from "./maps.ts";
 import { fillOptions, type GdnsdOptions } from "./options.ts";

@@ -8,15 +8,8 @@
  * functions that expect one of the three types throw an ImportError, which names the line.
  */
 import { globSync } from "node:fs";
-import {
-  folderOf,
-  ImportError,
-  isFolder,
-  listIncludedFiles,
-  type Place,
-  type ReadText,
-  readIncluded,
-} from "../draft.ts";
+import { ImportError, type Place, type ReadText } from "../draft.ts";
+import { folderOf, isFolder, listIncludedFiles, readIncluded } from "../includes.ts";
 
 export interface Text {
   readonly kind: "text";

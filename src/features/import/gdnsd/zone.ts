@@ -23,7 +23,8 @@ import {
   TOKEN_QUOTED,
   type Tokeniser,
 } from "../../../dns/protocol/tokens.ts";
-import { folderOf, ImportError, type Place, type ReadText, readIncluded } from "../draft.ts";
+import { ImportError, type Place, type ReadText } from "../draft.ts";
+import { folderOf, readIncluded } from "../includes.ts";
 
 /** A record that a plugin answers. */
 export interface DynamicRecord {

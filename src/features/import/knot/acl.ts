@@ -8,15 +8,10 @@
  * leaving out only that rule would allow the clients that it excludes. An allow rule is left out if
  * it has a condition that is unknown or has no equivalent here. Updates are in update.ts.
  */
-import {
-  addRemoteServer,
-  buildAccessRule,
-  chooseSourceAddress,
-  type Draft,
-  type DraftAccess,
-  note,
-  requireCertificate,
-} from "../draft.ts";
+
+import { type Draft, type DraftAccess, note } from "../draft.ts";
+import { buildAccessRule, requireCertificate } from "../draft-access.ts";
+import { addRemoteServer, chooseSourceAddress } from "../draft-remotes.ts";
 import { noteMissingClientCa } from "../tls.ts";
 import { type Block, type Item, isOn, readLastValue } from "./text.ts";
 import type { KnotTls } from "./tls.ts";

@@ -19,13 +19,12 @@ import { chooseFreeId } from "../../../steering/translate/ids.ts";
 import {
   type Draft,
   type DraftZone,
-  folderOf,
   ImportError,
   normalizeImportedName,
   note,
   type ReadText,
-  readIncluded,
 } from "../draft.ts";
+import { folderOf, readIncluded } from "../includes.ts";
 import { parseImportedDuration, TIME_UNITS } from "../signing.ts";
 import { writeSteering } from "../steering/write.ts";
 import { type OwnRecords, suffixesOf } from "../zone-records.ts";

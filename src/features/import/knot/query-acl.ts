@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Converts `mod-queryacl` to `allowQuery`. */
-import { buildAccessRule, type Draft, type DraftZone } from "../draft.ts";
+
+import type { Draft, DraftZone } from "../draft.ts";
+import { buildAccessRule } from "../draft-access.ts";
 import { listKnotValues } from "./acl.ts";
 import type { Block } from "./text.ts";
 

@@ -8,15 +8,8 @@
  */
 import { posix } from "node:path";
 import { append } from "../../../base/common/append.ts";
-import {
-  folderOf,
-  ImportError,
-  isFolder,
-  listIncludedFiles,
-  type Place,
-  type ReadText,
-  readIncluded,
-} from "../draft.ts";
+import { ImportError, type Place, type ReadText } from "../draft.ts";
+import { folderOf, isFolder, listIncludedFiles, readIncluded } from "../includes.ts";
 
 /** A key with its values. If the key is repeated, the values are joined. */
 export interface Item {

@@ -3,7 +3,8 @@
  * Converts two settings of a zone or template in a knot.conf: the forwarding of updates, and
  * ZONEMD.
  */
-import { type Draft, type DraftZone, note, omitEmptyZoneLists } from "../draft.ts";
+import { type Draft, type DraftZone, note } from "../draft.ts";
+import { omitEmptyZoneLists } from "../draft-zones.ts";
 import { convertKnotAccess, convertKnotServers, type KnotNames } from "./acl.ts";
 import { type Item, isOn, readLastValue } from "./text.ts";
 

@@ -5,7 +5,8 @@
  */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { type Draft, note, type Place, type ReadText, readIncluded } from "../draft.ts";
+import { type Draft, note, type Place, type ReadText } from "../draft.ts";
+import { readIncluded } from "../includes.ts";
 import type { Attribute } from "./settings.ts";
 
 /** The default paths: that of Debian, and that of NSD's own build. */

@@ -4,15 +4,10 @@
  * signing. They come from the zone's metadata and from pdns.conf.
  */
 import { parseServer } from "../../../steering/resource/server-address.ts";
-import {
-  addRemoteAddress,
-  buildAccessRule,
-  type Draft,
-  type DraftZone,
-  note,
-  omitEmptyZoneLists,
-  type Place,
-} from "../draft.ts";
+import { type Draft, type DraftZone, note, type Place } from "../draft.ts";
+import { buildAccessRule } from "../draft-access.ts";
+import { addRemoteAddress } from "../draft-remotes.ts";
+import { omitEmptyZoneLists } from "../draft-zones.ts";
 import { coversEverybody } from "../everybody.ts";
 import { convertSignedZone, type FormerSigner } from "../signing.ts";
 

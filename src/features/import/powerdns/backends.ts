@@ -22,8 +22,8 @@ import {
   normalizeImportedName,
   note,
   noteZoneLeftOut,
-  putZone,
 } from "../draft.ts";
+import { putZone } from "../draft-zones.ts";
 import { readText } from "../read.ts";
 import { convertSignedZone } from "../signing.ts";
 import {
@@ -38,9 +38,9 @@ import {
   type ZoneSource,
 } from "./access.ts";
 import { listPdnsFiles } from "./conf.ts";
+import { type Converter, toSteerField } from "./converter.ts";
 import { convertGeoDomain, readGeoDomains } from "./geoip.ts";
 import { convertLuaNames } from "./lua/names.ts";
-import { type Converter, toSteerField } from "./names.ts";
 import { addCopy, addZoneFile, readZoneText, type WrittenRecord } from "./zone-text.ts";
 
 export interface Backend {

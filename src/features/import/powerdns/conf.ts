@@ -6,7 +6,8 @@
 import { readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { reasonOf } from "../../../base/common/reason.ts";
-import { type Draft, folderOf, ImportError, note, type Place, readIncluded } from "../draft.ts";
+import { type Draft, ImportError, note, type Place } from "../draft.ts";
+import { folderOf, readIncluded } from "../includes.ts";
 import { readText } from "../read.ts";
 import type { Settings } from "./access.ts";
 

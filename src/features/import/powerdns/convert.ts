@@ -11,20 +11,20 @@
  */
 import { lowerName, nameFromText } from "../../../dns/protocol/names.ts";
 import { parseServer, printServer } from "../../../steering/resource/server-address.ts";
+import { draftToYaml } from "../build-import.ts";
 import {
   addKey,
   createDraft,
   type Draft,
-  draftToYaml,
-  folderOf,
   ImportError,
   type Imported,
   normalizeImportedName,
   note,
   noteZoneLeftOut,
   type Place,
-  putZone,
 } from "../draft.ts";
+import { putZone } from "../draft-zones.ts";
+import { folderOf } from "../includes.ts";
 import {
   convertPdnsPrimaries,
   convertPdnsZoneRules,
@@ -48,7 +48,7 @@ import {
   type ZoneEntry,
 } from "./client.ts";
 import { readSettings } from "./conf.ts";
-import { type Converter, createConverter, toSteerField } from "./names.ts";
+import { type Converter, createConverter, toSteerField } from "./converter.ts";
 import { convertRecords } from "./zone-file.ts";
 import { addZoneFile } from "./zone-text.ts";
 

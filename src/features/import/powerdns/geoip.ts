@@ -7,25 +7,15 @@
 import { resolve } from "node:path";
 import { parseDocument } from "yaml";
 import * as z from "zod";
-import {
-  ImportError,
-  normalizeImportedName,
-  noteZoneLeftOut,
-  type Place,
-  readIncluded,
-} from "../draft.ts";
+import { ImportError, normalizeImportedName, noteZoneLeftOut, type Place } from "../draft.ts";
+import { readIncluded } from "../includes.ts";
 import { readText } from "../read.ts";
 import { writeSteering } from "../steering/write.ts";
 import { type Client, parsePdnsNetmask, Unconvertible } from "./clients.ts";
 import { listPdnsFiles } from "./conf.ts";
+import { type Converter, notePdnsName, readPdnsNegativeTtl, type SourceZone } from "./converter.ts";
 import { createCountryNamer } from "./geography.ts";
-import {
-  type Converter,
-  convertName,
-  notePdnsName,
-  readPdnsNegativeTtl,
-  type SourceZone,
-} from "./names.ts";
+import { convertName } from "./names.ts";
 import { expandPlaceholders, type Mapping } from "./placeholders.ts";
 import { parseLuaRecord, type SourceRecord } from "./record.ts";
 import { toAbsolutePdnsName } from "./zone-text.ts";

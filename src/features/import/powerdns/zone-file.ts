@@ -30,8 +30,8 @@ import { SharedMaps } from "../../../steering/translate/octodns/shared-maps.ts";
 import { type Draft, type Effect, normalizeImportedName, note } from "../draft.ts";
 import type { ZoneSource } from "./access.ts";
 import type { ZoneData } from "./client.ts";
+import type { Converter } from "./converter.ts";
 import { convertLuaNames } from "./lua/names.ts";
-import type { Converter } from "./names.ts";
 import { toAbsolutePdnsName } from "./zone-text.ts";
 
 /**

@@ -20,15 +20,8 @@ import {
   type TokenList,
 } from "../../../dns/protocol/tokens.ts";
 import { nameToPowerDnsId } from "../../../runtime/powerdns/fields.ts";
-import {
-  type Draft,
-  folderOf,
-  ImportError,
-  normalizeImportedName,
-  note,
-  type Place,
-  readIncluded,
-} from "../draft.ts";
+import { type Draft, ImportError, normalizeImportedName, note, type Place } from "../draft.ts";
+import { folderOf, readIncluded } from "../includes.ts";
 import { readOctets } from "../read.ts";
 
 export interface WrittenRecord {

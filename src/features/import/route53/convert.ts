@@ -22,8 +22,8 @@ import {
   type SteeredName,
   type Tier,
 } from "../../../steering/translate/form.ts";
+import { buildImport } from "../build-import.ts";
 import {
-  buildImport,
   type Draft,
   ImportError,
   type Imported,

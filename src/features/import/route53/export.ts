@@ -8,7 +8,8 @@ import { basename, join } from "node:path";
 import * as z from "zod";
 import { parseJson, parseWithShape, Unreadable } from "../../../dns/formats/records.ts";
 import { type Route53Set, readRoute53Sets } from "../../../dns/formats/route53.ts";
-import { ImportError, isFolder, type ReadText } from "../draft.ts";
+import { ImportError, type ReadText } from "../draft.ts";
+import { isFolder } from "../includes.ts";
 
 const configShape = z.object({
   Type: z.string(),

@@ -8,18 +8,14 @@
  * records.
  */
 
-import { Class, isMetaType, Rcode, rcodeText, Type, typeText } from "../../../dns/protocol/iana.ts";
+import { Class, Rcode, Type } from "../../../dns/protocol/iana.ts";
 import type { ResourceRecord } from "../../../dns/protocol/message.ts";
-import { equalName, lowerName, nameToText, parentName } from "../../../dns/protocol/names.ts";
+import { equalName, lowerName } from "../../../dns/protocol/names.ts";
 import { equalRdata } from "../../../dns/protocol/rdata.ts";
-import { isSteeredAway } from "../../../dns/zone/exclusion.ts";
-import { type RRset, rrsetKey } from "../../../dns/zone/records.ts";
+import type { RRset } from "../../../dns/zone/records.ts";
 import { serialNewer, soaSerial, soaWithSerial } from "../../../dns/zone/serial.ts";
 import { NEEDS_FORCE } from "../../../reconciler/review/records.ts";
-import type { ZoneChange } from "../../../runtime/dataplane/transfer-link.ts";
-import { evaluateUpdate, SIGNER_TYPES, type UpdateView } from "../../../serving/transfer/update.ts";
-import type { ChangeResult } from "../../../state/documents/documents.ts";
-import { rrsetText } from "../../../state/merge/records/judge.ts";
+import { evaluateUpdate, type UpdateView } from "../../../serving/transfer/update.ts";
 import { nextCount } from "../../../state/store/transaction.ts";
 import { baseOf } from "../../../state/store/zone-rows.ts";
 import {
@@ -27,34 +23,22 @@ import {
   createSteering,
   hideForeignZones,
   type PendingChange,
-  type Steering,
   withDiff,
   withoutSerial,
   withoutSteeredRows,
 } from "./pending-change.ts";
-import { listNewFindings, NO_HARMS, type ReviewedResult, reviewHarms } from "./review.ts";
+import { type Applied, type ChangeRequest, explainRcode, refuseChange } from "./request.ts";
+import {
+  checkConditions,
+  checkNothingIgnored,
+  checkSets,
+  checkSteeredNames,
+  checkZoneCuts,
+  whyReadOnly,
+} from "./request-checks.ts";
+import { listNewFindings, NO_HARMS, reviewHarms } from "./review.ts";
 import type { StoredZone } from "./stored-zone.ts";
 import { findZoneError } from "./zone-errors.ts";
-
-export interface ChangeRequest extends Omit<ZoneChange, "by"> {
-  /** The conditions of an UPDATE (RFC 2136 §2.4). */
-  readonly prerequisites: readonly ResourceRecord[];
-  /** Refuses the change for a record that an UPDATE would ignore, such as an address beside a CNAME. */
-  readonly isStrict: boolean;
-  /** The requester, for the log. */
-  readonly by: Readonly<Record<string, string | null>>;
-  /** Returns why the requester may not make this change, or null if it may. */
-  readonly guard?: (view: UpdateView) => string | null;
-  /** Whether the DS goes with the last NS of this delegation. If not given, it stays. */
-  readonly mayDeleteDs?: (owner: Uint8Array) => boolean;
-}
-
-/** The result of a request, also of a refused one. */
-export interface Applied extends ReviewedResult {
-  readonly rcode: number;
-  /** The zone has changed, and so has its serial. False in a dry run. */
-  readonly isChange: boolean;
-}
 
 /** Applies the change to `stored`, unless it is refused or a dry run. */
 export function evaluateChange(
@@ -161,126 +145,6 @@ function reviewAndApply(
   return { ...success, serial: soaSerial(soa.rdatas[0]!), isChange: !request.dryRun };
 }
 
-/** Refuses a request that expects another serial, or another version of an RRset. */
-function checkConditions(view: UpdateView, serial: number, request: ChangeRequest): Applied | null {
-  if (request.serial !== null && request.serial !== serial) {
-    return refuseChange(
-      Rcode.NXRRSET,
-      `the zone has the serial ${serial}, but the request expects ${request.serial}: read the records again`,
-      "conflict",
-    );
-  }
-
-  // The tag of an RRset is the digest of its TTL and records (`baseOf`).
-  const changed = request.expected?.find(
-    ({ owner, type, tag }) => baseOf(view.rrset(owner, type)) !== tag,
-  );
-  if (changed === undefined) return null;
-
-  const reason = `${rrsetText(changed)} has changed since you read it`;
-  return { ...refuseChange(Rcode.NXRRSET, reason, "conflict"), about: aboutSet(changed, "ifTag") };
-}
-
-/** Refuses an RRset that is given twice, or that exists although the request may only create sets. */
-function checkSets(
-  view: UpdateView,
-  sets: readonly RRset[],
-  { onlyNew }: ChangeRequest,
-): Applied | null {
-  const duplicate = findDuplicate(sets);
-  if (duplicate !== null)
-    return refuseChange(Rcode.REFUSED, `${rrsetText(duplicate)} is given twice`);
-
-  const existing = onlyNew && sets.find(({ owner, type }) => view.rrset(lowerName(owner), type));
-  return existing
-    ? refuseChange(Rcode.YXRRSET, `${rrsetText(existing)} exists already`, "conflict")
-    : null;
-}
-
-export const refuseChange = (
-  rcode: number,
-  reason: string,
-  outcome: ChangeResult["outcome"] = "refused",
-): Applied => ({ rcode, outcome, serial: 0, reason, isChange: false });
-
-/** The part of a request that a refusal is about: a field and, if known, the RRset. */
-type About = NonNullable<ChangeResult["about"]>;
-type SetKey = NonNullable<About["set"]>;
-
-function aboutSet({ owner, type }: SetKey, field: About["field"]): About {
-  return { field, set: { owner: lowerName(owner), type } };
-}
-
-function refuseSet(set: SetKey, field: About["field"], reason: string): Applied {
-  return { ...refuseChange(Rcode.REFUSED, reason), about: aboutSet(set, field) };
-}
-
-/** Turns an RCODE of `evaluateUpdate` into a refusal that names the wrong field. */
-function explainRcode(rcode: number, records: readonly ResourceRecord[]): Applied {
-  const refusal = refuseChange(rcode, RCODE_REASONS[rcode] ?? rcodeText(rcode));
-  const ofForbiddenType = records.find(
-    ({ type, class: cls }) => cls === Class.IN && (SIGNER_TYPES.has(type) || isMetaType(type)),
-  );
-  if (ofForbiddenType !== undefined)
-    return { ...refusal, about: aboutSet(ofForbiddenType, "type") };
-  return { ...refusal, about: { field: rcode === Rcode.FORMERR ? "data" : "name" } };
-}
-
-/** The RCODEs of `evaluateUpdate` in words, for clients of the API. */
-const RCODE_REASONS: Readonly<Record<number, string>> = {
-  [Rcode.NOTZONE]: "a name is not in the zone",
-  [Rcode.FORMERR]: "the data of a record is not valid for its type",
-  [Rcode.REFUSED]:
-    "either the change adds RRSIG, NSEC, NSEC3 or NSEC3PARAM, which cannot be changed, or a DNAME would hide records",
-};
-
-/** Returns why the records of this zone cannot be changed, or null if they can. */
-function whyReadOnly(
-  { isSigned, zone }: ChangeContext,
-  { sets, records, pin }: ChangeRequest,
-): string | null {
-  if (zone.transfer.isProduced)
-    return "the zone is a catalog, which is generated from the list of zones";
-
-  // DNSKEY records alone do not count as signed: an update may have added them, and the next may
-  // remove them. A `pin` without records only writes the present serial to the store, so the
-  // signatures stay valid.
-  const isOnlyPin = pin && sets.length + records.length === 0;
-  if (isSigned && !isOnlyPin)
-    return "the zone is signed elsewhere, and the change would invalidate its signatures";
-  return null;
-}
-
-/** Refuses to add or remove records of a name and type that a policy answers. */
-function checkSteeredNames(
-  { sets, records }: ChangeRequest,
-  before: Steering,
-  after: Steering,
-): Applied | null {
-  if (after.names.length === 0) return null;
-
-  const blockedChange = [...sets, ...records].find((change) => {
-    const owner = lowerName(change.owner);
-    const [typesBefore, typesAfter] = [before.typesOf(owner), after.typesOf(owner)];
-    // Only a single record has a `class`. A whole RRset adds records unless it is empty.
-    const isAdded = "class" in change ? change.class === Class.IN : change.rdatas.length > 0;
-    if (isAdded) return isSteeredAway(typesAfter, change.type);
-
-    // A removal is allowed in the same change in which a policy takes the place of the records.
-    const isRemoved = (type: number): boolean => change.type === Type.ANY || change.type === type;
-    return typesAfter.some((type) => typesBefore.includes(type) && isRemoved(type));
-  });
-  if (blockedChange === undefined) return null;
-
-  const name = nameToText(blockedChange.owner);
-  const types = after.typesOf(lowerName(blockedChange.owner)).map(typeText).join(", ");
-  return refuseSet(
-    blockedChange,
-    "name",
-    `${name} is answered by a policy (${types}), so these records cannot be changed: see \`azimuth steer\``,
-  );
-}
-
 /**
  * Whether the result depends on the zone's present serial: the request expects a serial, asks for a
  * higher one, or contains a SOA.
@@ -328,16 +192,6 @@ function withRequiredSoa(
   return [...others, { ...soa, rdatas: [soaWithSerial(soa.rdatas[0]!, nextCount(floor))] }];
 }
 
-function findDuplicate(sets: readonly RRset[]): RRset | null {
-  const seen = new Set<string>();
-  for (const set of sets) {
-    const key = rrsetKey({ owner: lowerName(set.owner), type: set.type });
-    if (seen.has(key)) return set;
-    seen.add(key);
-  }
-  return null;
-}
-
 /**
  * Expresses whole RRsets as the update section of an UPDATE (RFC 2136 §2.5). Deleted sets come first, because
  * a CNAME may take their place. Within a set, additions come before removals, so that the apex keeps an NS.
@@ -359,73 +213,4 @@ function toUpdateSection(view: UpdateView, sets: readonly RRset[]): readonly Res
     ];
   });
   return [...deletions, ...replacements];
-}
-
-/** Refuses a change if the rules of an UPDATE have silently ignored one of its records (RFC 2136 §3.4.2). */
-function checkNothingIgnored(
-  after: UpdateView,
-  records: readonly ResourceRecord[],
-): Applied | null {
-  for (const { owner, type, class: cls, rdata } of records) {
-    const set = { owner, type };
-    const rdatas = after.rrset(lowerName(owner), type)?.rdatas ?? [];
-    const isPresent = rdatas.some((other) => equalRdata(type, other, rdata));
-
-    if (cls !== Class.IN) {
-      const isRemoved = cls === Class.ANY ? rdatas.length === 0 : !isPresent;
-      if (isRemoved) continue;
-      return refuseSet(
-        set,
-        "name",
-        `${rrsetText(set)} cannot be removed: a zone needs its SOA and at least one NS record at the apex`,
-      );
-    }
-
-    if (isPresent) continue;
-    if (type === Type.SOA) {
-      const reason = "the new SOA needs a newer serial, and is allowed at the apex only";
-      return refuseSet(set, "data", reason);
-    }
-    const reason = `${rrsetText(set)} cannot be added beside a CNAME, nor a CNAME beside other records`;
-    return refuseSet(set, "name", reason);
-  }
-  return null;
-}
-
-/**
- * Refuses the first set that no query would get. At and below a zone cut, a zone serves only the delegation
- * and the addresses of name servers (RFC 1034 §4.2.1).
- */
-function checkZoneCuts(
-  after: UpdateView,
-  sets: readonly RRset[],
-  isZone: (name: Uint8Array) => boolean,
-): Applied | null {
-  for (const set of sets.filter(({ rdatas }) => rdatas.length > 0)) {
-    const { owner, type } = set;
-    const isAddress = type === Type.A || type === Type.AAAA;
-    const isDelegation = type === Type.NS || type === Type.DS;
-
-    // Walk from the owner up to the name just below the apex. Each of these names may be a zone
-    // cut. `isZone` is true for a child zone that this server also serves.
-    for (let cut = owner; cut.length > after.apex.length; cut = parentName(cut)!) {
-      // NS and DS records belong to the parent side of their own cut.
-      if (cut === owner && isDelegation) continue;
-
-      const servers = after.rrset(cut, Type.NS)?.rdatas ?? [];
-      if (isZone(cut)) {
-        const isGlue = isAddress && servers.some((server) => equalName(lowerName(server), owner));
-        if (isGlue) continue;
-        const reason = `${rrsetText(set)} belongs in the child zone ${nameToText(cut)}, which this server also serves: add it there`;
-        return refuseSet(set, "name", reason);
-      }
-
-      // Any address may be glue, for another delegation too.
-      if (servers.length > 0 && !isAddress) {
-        const reason = `${rrsetText(set)} would not be served: ${nameToText(cut)} is delegated`;
-        return refuseSet(set, "name", reason);
-      }
-    }
-  }
-  return null;
 }

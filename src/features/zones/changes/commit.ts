@@ -33,8 +33,8 @@ import type { StoredChange, Unserved } from "../../../state/store/progress.ts";
 import type { Result } from "../../../state/store/transaction.ts";
 import { zoneScope } from "../../../state/store/zone-rows.ts";
 import { isPrimary, isSecondary } from "../../../steering/resource/roles.ts";
-import { type Applied, type ChangeRequest, refuseChange } from "./change.ts";
 import { type Prepared, type PreparedChanges, prepareTransaction } from "./prepare.ts";
+import { type Applied, type ChangeRequest, refuseChange } from "./request.ts";
 
 export interface Commits {
   /** Resolves when the change is served, or refused. Never rejects. */

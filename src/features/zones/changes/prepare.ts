@@ -51,7 +51,8 @@ import {
   type ZoneHead,
   zoneScope,
 } from "../../../state/store/zone-rows.ts";
-import { type Applied, type ChangeRequest, evaluateChange, refuseChange } from "./change.ts";
+import { evaluateChange } from "./change.ts";
+import { type Applied, type ChangeRequest, refuseChange } from "./request.ts";
 import { openStoredZone, type StoredZone, TableBehind } from "./stored-zone.ts";
 
 export type Prepared =

@@ -24,9 +24,9 @@ import type { TransferContext } from "../../../runtime/threads/transfer/context.
 import type { Asked, Handler } from "../../../runtime/threads/transfer/requests.ts";
 import { servedZone } from "../../../serving/table/zone-records.ts";
 import type { ChangeResult } from "../../../state/documents/documents.ts";
-import type { ChangeRequest } from "./change.ts";
 import { type Commits, createCommits } from "./commit.ts";
 import { flushZone } from "./flush.ts";
+import type { ChangeRequest } from "./request.ts";
 import { auditUpdate, createUpdateGuard } from "./update-rights.ts";
 
 /** Extended error "Prohibited" (RFC 8914 §4.19). */

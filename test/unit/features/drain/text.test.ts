@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { formatEndpointTable } from "../../../../src/features/drain/endpoint-table.ts";
 import {
   describeForcedOrigin,
-  formatEndpointList,
-  formatEndpointSummary,
-  formatEndpointTable,
   formatForcedResult,
   formatForcedStates,
   formatTimeLeft,
-} from "../../../../src/features/drain/text.ts";
+} from "../../../../src/features/drain/forced-text.ts";
+import { formatEndpointList, formatEndpointSummary } from "../../../../src/features/drain/text.ts";
 import type { EndpointStatus } from "../../../../src/state/documents/documents.ts";
 import { drained, view } from "../../app/api/sample.ts";
 

@@ -3,15 +3,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parse } from "yaml";
-import {
-  addKey,
-  addRemoteAddress,
-  buildAccessRule,
-  createDraft,
-  draftToYaml,
-  findDraftKeyId,
-  listIncludedFiles,
-} from "../../../../src/features/import/draft.ts";
+import { draftToYaml } from "../../../../src/features/import/build-import.ts";
+import { addKey, createDraft, findDraftKeyId } from "../../../../src/features/import/draft.ts";
+import { buildAccessRule } from "../../../../src/features/import/draft-access.ts";
+import { addRemoteAddress } from "../../../../src/features/import/draft-remotes.ts";
+import { listIncludedFiles } from "../../../../src/features/import/includes.ts";
 
 const at = { file: "/x", line: 1 };
 

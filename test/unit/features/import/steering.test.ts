@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parse } from "yaml";
-import { createDraft, draftToYaml } from "../../../../src/features/import/draft.ts";
+import { draftToYaml } from "../../../../src/features/import/build-import.ts";
+import { createDraft } from "../../../../src/features/import/draft.ts";
 import { writeSteering } from "../../../../src/features/import/steering/write.ts";
 import {
   type RecordSet,

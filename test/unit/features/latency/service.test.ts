@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createLatencyService } from "../../../../src/features/latency/service.ts";
+import { createLatencyService } from "../../../../src/features/latency/measurements.ts";
 import { compileAll } from "../../../../src/reconciler/offline/compiled.ts";
 import { createLog } from "../../../../src/runtime/telemetry/log.ts";
 import { countryMmdb, createSite, zoneText } from "../../../support/daemon.ts";

@@ -3,7 +3,8 @@
 import type { Place } from "../../draft.ts";
 import { writeSteering } from "../../steering/write.ts";
 import { runsLua, type ZoneSource } from "../access.ts";
-import { type Converter, convertName, readPdnsNegativeTtl } from "../names.ts";
+import { type Converter, readPdnsNegativeTtl } from "../converter.ts";
+import { convertName } from "../names.ts";
 import { parseLuaRecord, type SourceRecord } from "../record.ts";
 
 export interface ZoneRecord {

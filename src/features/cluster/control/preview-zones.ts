@@ -1,0 +1,228 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reviews the zones of a proposed revision (preview.ts): those with another file or other settings,
+ * and those that are removed. Only the zone files that change are read, in a separate thread.
+ */
+import { addChainEnds, createZonesAfterChange } from "../../../reconciler/compile/next-zone.ts";
+import {
+  createEmptyRevisionZones,
+  type NextSignedZone,
+  type NextZone,
+  type RevisionZones,
+  type RevisionZonesJob,
+} from "../../../reconciler/compile/revision-zones.ts";
+import { childZones } from "../../../reconciler/live-review/signing.ts";
+import { reviewInThread } from "../../../reconciler/live-review/thread.ts";
+import { readServedNames } from "../../../reconciler/review/served-names.ts";
+import {
+  isSigned,
+  listSignedZonesToCheck,
+  withChildren,
+} from "../../../reconciler/review/signed-zones.ts";
+import { warnOfIneffectiveSettings } from "../../../reconciler/review/zone-settings.ts";
+import {
+  listZonesWithUnknownRecords,
+  reviewZones,
+  warnOfRemovedCatalogs,
+  warnOfRemovedZones,
+} from "../../../reconciler/review/zones.ts";
+import type { Host, NextRevision } from "../../../reconciler/service-host/service.ts";
+import { currentRoot } from "../../../serving/table/publish.ts";
+import { createRevisionBounds } from "../../../state/config/bounds.ts";
+import { settleHome } from "../../../state/merge/settings/exported-zones.ts";
+import { zoneOfFiles } from "../../../state/merge/settings/home.ts";
+import type { ClusterDocument } from "../../../state/revision/documents.ts";
+import type { TreeChanges } from "../../../state/revision/revision.ts";
+import {
+  apexOf,
+  diffZones,
+  findEnclosingZone,
+  findZoneByApex,
+} from "../../../steering/resource/changes.ts";
+import { verifiesZonemd } from "../../../steering/resource/roles.ts";
+import { sameNames } from "../../../steering/resource/steered-names.ts";
+import type { DesiredState } from "../../../steering/resource/types.ts";
+import { type ChangedZone, listReconfiguredZones } from "./changed-zones.ts";
+import type { Comparison, Previewer, States, WithApi } from "./preview-states.ts";
+
+type ZoneFilesJob = Omit<RevisionZonesJob, "stateFolder" | "served" | "bounds">;
+
+/** Lists what the thread must read and check for the review of the zone files. */
+export function buildZoneFilesJob(
+  host: Host,
+  changes: TreeChanges,
+  comparison: Comparison,
+): ZoneFilesJob {
+  const { next, withApi, steering, before, after } = comparison;
+  const { changed, zoneDifferences, lostAliases, owners, resteered } = comparison;
+  const zonesToRead = [
+    ...keepServedZones(changed, before, after),
+    ...listReconfiguredZones(host, changed, next, after),
+  ];
+  const allOwners = [...owners, ...lostAliases.owners];
+
+  return {
+    changes,
+    zones: listNextZones(host, zonesToRead, [withApi ?? before, after], steering, allOwners),
+    owners,
+    steering: new Map(resteered.map(({ apex, steered }) => [apex, { steered }])),
+    unknown: listZonesWithUnknownRecords(before, zoneDifferences),
+    signed: listSignedZones(host, changed, after, next?.paths),
+  };
+}
+
+/**
+ * Keeps those of the `changed` zones that affect what is served. A zone that belongs to the API
+ * after the revision is dropped, because its file is not served. The exception is a zone that only
+ * now returns to the API: it was exported into the files, and this revision lacks it. It is kept,
+ * with the path "" for no file.
+ */
+function keepServedZones(
+  changed: readonly ChangedZone[],
+  before: DesiredState,
+  after: DesiredState,
+): ChangedZone[] {
+  return changed.flatMap((change) => {
+    const oldZone = findZoneByApex(before, change.apex);
+    const newZone = findZoneByApex(after, change.apex);
+    if (!newZone?.isFromApi) return change;
+
+    const returnsToApi = newZone.isFromStore && oldZone && !oldZone.isFromApi;
+    return returnsToApi ? { ...change, path: "" } : [];
+  });
+}
+
+/**
+ * Describes each changed zone for the thread that reads it, except those that lose their file (path
+ * null). Both states are those after the revision: `nextFiles` has the zones of the files, and
+ * `after` all that are served. `steering[1]` adds the steered names of the API. `owners` are the
+ * names whose record types the thread must return.
+ */
+function listNextZones(
+  { loop }: Host,
+  changed: readonly ChangedZone[],
+  [nextFiles, after]: readonly [files: DesiredState, all: DesiredState],
+  steering: States | null,
+  owners: readonly string[],
+): NextZone[] {
+  const ownersByApex = Map.groupBy(owners, (owner) => findEnclosingZone(nextFiles, owner)?.apex);
+  return changed.flatMap(({ apex, path, keepsFile = false }) => {
+    const zone = (steering && findZoneByApex(steering[1], apex)) ?? findZoneByApex(nextFiles, apex);
+    if (path === null || zone === undefined) return [];
+
+    const { steered, aliases } = zone;
+    return {
+      apex,
+      path,
+      keepsFile,
+      strict: (findZoneByApex(nextFiles, apex) ?? zone).strict,
+      verifiesZonemd: verifiesZonemd(findZoneByApex(nextFiles, apex) ?? zone),
+      children: childZones(after, apex).map(apexOf),
+      steered,
+      ...(aliases && { aliases }),
+      files: loop.filesRead.zones.get(apex) ?? [],
+      owners: ownersByApex.get(apex) ?? [],
+    };
+  });
+}
+
+/**
+ * Lists the signed zones that get another file, other settings or other child zones. `paths` has
+ * the new paths of zone files by apex. Without a new configuration, it has only those of `changed`.
+ */
+function listSignedZones(
+  host: Host,
+  changed: readonly ChangedZone[],
+  after: DesiredState,
+  paths: ReadonlyMap<string, string | null> = new Map(
+    changed.map(({ apex, path }) => [apex, path]),
+  ),
+): NextSignedZone[] {
+  const before = host.loop.core.desired;
+  const apexes = new Set([
+    ...changed.map(({ apex }) => apex),
+    ...listSignedZonesToCheck(before, after, diffZones(before, after)),
+  ]);
+
+  const zones = Array.from(apexes, (apex) => findZoneByApex(after, apex)).filter(isSigned);
+  return zones.map((zone) => {
+    const oldZone = findZoneByApex(before, zone.apex);
+    // `resteered` is the file in force if the zone's steered names change, and otherwise null.
+    return {
+      ...withChildren(after, zone, childZones),
+      path: paths.get(zone.apex) ?? "",
+      resteered: oldZone && !sameNames(oldZone.steered, zone.steered) ? oldZone.file : null,
+    };
+  });
+}
+
+/** Starts a thread only if there is a zone to read. Otherwise the served table has all that is needed. */
+export async function reviewZoneFiles(host: Host, job: ZoneFilesJob): Promise<RevisionZones> {
+  if (job.zones.length + job.signed.length > 0) {
+    const bounds = createRevisionBounds(host.configuration.state.loaded);
+    return reviewInThread(host, "revisionZones", { ...job, bounds });
+  }
+
+  const findings = createEmptyRevisionZones();
+  const served = { views: host.memory.table, root: currentRoot(host.memory.control) };
+  addChainEnds(findings.ends, job.owners, createZonesAfterChange({ ...job, served }));
+  return findings;
+}
+
+/**
+ * Reviews the zones that are removed or get other settings. `state` is the new configuration, and
+ * `steering` the same with the steered names of the API. In the result, `idle` has the warnings of
+ * settings without an effect.
+ */
+export async function reviewZoneList(
+  host: Previewer,
+  { state }: NextRevision,
+  withApi: WithApi,
+  steering: DesiredState,
+): Promise<{ readonly harms: readonly string[]; readonly idle: readonly string[] }> {
+  const { loaded } = host.configuration.state;
+
+  // `ended` lists the zones that are lost because they leave the files. A zone without a row in the
+  // store is always lost. One with a row is not, if the API has deleted it already (`zoneOfFiles`
+  // finds none), or if it returns to the API (its row, updated for the new files by `settleHome`,
+  // has settings).
+  const ended = diffZones(loaded.state, state).removed.filter((apex) => {
+    const row = host.storedZones.rowOf(apex);
+    if (!row) return true;
+    return zoneOfFiles(loaded.state, apex, row) && settleHome(state, apex, row).settings === null;
+  });
+
+  const before = host.configuration.desired();
+  const served = readServedNames(host.memory);
+  const put = diffZones(before, withApi.state).put.map((zone) => ({
+    ...zone,
+    steered: (findZoneByApex(steering, zone.apex) ?? zone).steered,
+  }));
+  const removed = [...new Set([...ended, ...withApi.ended])].sort();
+  const harmsHere = [
+    ...reviewZones(before, { removed, put }, served),
+    ...warnOfRemovedCatalogs(
+      before,
+      { removed, put },
+      (catalog) => host.catalogs.statusOf(catalog)?.members ?? 0,
+    ),
+  ];
+
+  // Before the first revision each server has its own files, and the revision replaces those of all
+  // servers. So another server loses each of its `ownZones` that the new files lack. The zones that
+  // this server has too are covered above.
+  const fleet = loaded.revision === undefined ? await host.ask({ kind: "fleet" }) : null;
+  const members = fleet?.kind === "answer" ? (fleet.value as ClusterDocument).members : [];
+  const isLostElsewhere = (apex: string) =>
+    !findZoneByApex(state, apex) && !findZoneByApex(loaded.state, apex);
+  const harmsElsewhere = members.flatMap(({ name, report }) =>
+    warnOfRemovedZones(report?.ownZones?.filter(isLostElsewhere) ?? []).map(
+      (line) => `${line} by ${name}`,
+    ),
+  );
+
+  return {
+    harms: [...harmsHere, ...harmsElsewhere],
+    idle: warnOfIneffectiveSettings(before, put, served),
+  };
+}

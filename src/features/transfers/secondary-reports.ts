@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reports the versions and the status of secondary zones, and their NOTIFY messages, to the control
+ * thread.
+ */
+import { nameFromText } from "../../dns/protocol/names.ts";
+import { soaSerial } from "../../dns/zone/serial.ts";
+import type { SecondaryStatus } from "../../runtime/dataplane/transfer-link.ts";
+import { readSoaInForce } from "../../runtime/threads/transfer/served-soa.ts";
+import { sourceZone } from "../../serving/table/zone-records.ts";
+import { busyWith } from "../../serving/transfer/secondary-state.ts";
+import type { State, ZoneEntry } from "./secondary-state.ts";
+import { readClockOffsetMs } from "./secondary-timers.ts";
+
+/**
+ * Reports the saved version again if the table has another serial. The control thread learns of an
+ * appended difference only by a report. That report is lost if this thread ends, and during an
+ * upgrade the old server may append after the new one has compiled the file.
+ */
+export async function reportIfTableDiffers(state: State, entry: ZoneEntry): Promise<void> {
+  const { apex } = entry.zone;
+  const differs = (): boolean => {
+    const soa = readSoaInForce(state.context, nameFromText(apex)!, sourceZone);
+    return soa !== null && soaSerial(soa.rdata) !== entry.machine.serial;
+  };
+
+  if (!differs()) return;
+  await state.context.isServed(apex);
+  if (state.zones.get(apex) === entry && differs()) reportVersion(state, apex);
+}
+
+/**
+ * Asks the control thread to compile the current version. A version that is not on disk is sent
+ * along.
+ */
+export function reportVersion({ context, kept }: State, apex: string): void {
+  const unsaved = kept.unsavedText(apex);
+  const report = { kind: "zone-written", apex } as const;
+  context.report(unsaved === null ? report : { ...report, unsaved });
+}
+
+export function reportNotified({ context, notified }: State): void {
+  if (notified.size > 0) context.report({ kind: "notified", zones: [...notified] });
+  notified.clear();
+}
+
+/** Sends the status of the zones in `changed`, and empties it. */
+export function reportStatus({ context, zones, changed }: State): void {
+  if (changed.size === 0) return;
+  const list = [...changed].flatMap((apex) => zones.get(apex) ?? []).map(buildStatus);
+  const removed = [...changed].filter((apex) => !zones.has(apex));
+  changed.clear();
+  context.report({ kind: "secondaries", list, removed });
+}
+
+/** Whether the zone has no version, and the last request to each primary has failed. */
+export function isUnavailable({ machine, failing, primaries }: ZoneEntry): boolean {
+  return machine.serial === null && failing.length === primaries.length;
+}
+
+function buildStatus(entry: ZoneEntry): SecondaryStatus {
+  const { zone, primaries, machine } = entry;
+  const { serial, expired, lastError, confirmedAt, nextAt, expiresAt } = machine;
+  const offsetMs = readClockOffsetMs();
+  // A time of 0 means "at once", and stays 0.
+  const toUnixTime = (steadyMs: number): number => (steadyMs === 0 ? 0 : steadyMs + offsetMs);
+
+  return {
+    apex: zone.apex,
+    serial,
+    busy: busyWith(machine),
+    expired,
+    lastError,
+    ...(isUnavailable(entry) && entry.copy !== "due" && { isUnavailable: true }),
+    nextAt: toUnixTime(nextAt),
+    primary: primaries[machine.transfer?.primary ?? machine.primary]!.id,
+    confirmedAt: confirmedAt === null ? null : toUnixTime(confirmedAt),
+    expiresAt: expiresAt === null ? null : toUnixTime(expiresAt),
+  };
+}
