@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { POLICY_TALLIES_AT } from "../../src/base/layout/gen/counters.ts";
 import { composeQuery } from "../../src/dns/protocol/compose.ts";
-import { sumAnswersByPolicyAndPop } from "../../src/runtime/dataplane/tallies.ts";
+import { sumAnswersByPolicyAndPop } from "../../src/runtime/dataplane/tally-sums.ts";
 import { sharesRows } from "../../src/serving/table/image.ts";
 import { askXdp, compareXdpCounters, openXdpWorld, xdpReason } from "../support/kernel/xdp.ts";
 import { nativeForTests } from "../support/native.ts";

@@ -20,7 +20,7 @@ import {
   UDP_PLAIN_SIZE_MAX,
   UDP_SIZE_MAX,
 } from "../../src/base/layout/limits.ts";
-import type { NativeAddon } from "../../src/runtime/dataplane/native.ts";
+import type { NativeAddon } from "../../src/runtime/dataplane/native-addon.ts";
 import { UDP_SLOT_STRIDE } from "../../src/serving/answer/kernel.ts";
 import type { TableViews } from "../../src/serving/table/reader.ts";
 import { bend, createGrammar, writeRequest } from "../support/kernel/grammar.ts";

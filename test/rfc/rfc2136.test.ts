@@ -15,7 +15,7 @@ import { signRequest, type TsigKey } from "../../src/dns/protocol/tsig.ts";
 import { rrsetToLines } from "../../src/dns/zone/master.ts";
 import { type Publication, publish } from "../../src/runtime/dataplane/publisher.ts";
 import { SAVED_TABLE_NAME } from "../../src/runtime/dataplane/saved/saved-name.ts";
-import type { WantedZone } from "../../src/runtime/dataplane/transfer-link.ts";
+import type { WantedZone } from "../../src/runtime/dataplane/transfer-wanted.ts";
 import { tsigCrypto } from "../../src/runtime/net/tsig.ts";
 import { openStoreReader } from "../../src/state/store/reader.ts";
 import { readRRsetRows, zoneScope } from "../../src/state/store/zone-rows.ts";

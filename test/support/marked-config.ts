@@ -10,7 +10,8 @@
 import assert from "node:assert/strict";
 import type { FaultKey } from "../../src/base/common/faults.ts";
 import type { Result } from "../../src/base/common/result.ts";
-import { type Loaded, type LoadOptions, loadConfigText } from "../../src/state/config/load.ts";
+import { type Loaded, loadConfigText } from "../../src/state/config/load.ts";
+import type { LoadOptions } from "../../src/state/config/load-sections.ts";
 
 export const FILE = "/etc/azimuth/azimuth.yaml";
 

@@ -4,7 +4,8 @@ import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { isUpToDate } from "../../scripts/native/build.ts";
-import { loadNative, type NativeAddon } from "../../src/runtime/dataplane/native.ts";
+import { loadNative } from "../../src/runtime/dataplane/native.ts";
+import type { NativeAddon } from "../../src/runtime/dataplane/native-addon.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const SCRIPT = join(ROOT, "scripts/build-native.ts");

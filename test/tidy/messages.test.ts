@@ -10,7 +10,7 @@ import { codeOf, read, sources } from "./tree.ts";
 /** Files that may do so, and why. */
 const EXCEPTIONS: Readonly<Record<string, string>> = {
   "src/base/common/reason.ts": "rmSync gives no code for a read-only file system",
-  "src/cluster/etcd/client.ts": "etcd gives one code to several errors",
+  "src/cluster/etcd/gateway.ts": "etcd gives one code to several errors",
   "src/cluster/etcd/state.ts": "etcd gives one code to several errors",
   "src/cluster/fixed-texts.ts": "released servers send these texts without a code",
   "src/state/config/yaml-tree.ts": "the YAML library gives one code to several errors",

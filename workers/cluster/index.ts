@@ -13,7 +13,11 @@ import { runRaft } from "../../src/cluster/raft/run.ts";
 import { trimMemory } from "../../src/runtime/dataplane/spare-memory.ts";
 import { guardThread } from "../../src/runtime/telemetry/guard.ts";
 import { createLog } from "../../src/runtime/telemetry/log.ts";
-import type { RaftCommand, RaftData, RaftReport } from "../../src/runtime/threads/messages.ts";
+import type {
+  RaftCommand,
+  RaftData,
+  RaftReport,
+} from "../../src/runtime/threads/cluster-messages.ts";
 
 guardThread("raft");
 

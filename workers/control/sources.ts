@@ -38,7 +38,7 @@ import { apexAt } from "../../src/serving/table/find-zone.ts";
 import { currentRoot } from "../../src/serving/table/publish.ts";
 import { allHeaders, findHeaderRef } from "../../src/serving/table/table-image.ts";
 import { decodeAccess } from "../../src/serving/table/zone-access.ts";
-import { SAVED_ZONES_FOLDER } from "../../src/state/config/load.ts";
+import { SAVED_ZONES_FOLDER } from "../../src/state/config/load-sections.ts";
 import type { ReloadResult } from "../../src/state/documents/documents.ts";
 import { listOrders } from "../../src/steering/rules/orders.ts";
 import type { Basics, ControlHost, WithSources } from "./control-host.ts";

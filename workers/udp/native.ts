@@ -20,14 +20,13 @@
 import { getSystemErrorName } from "node:util";
 import { VERDICT_SLOW } from "../../src/base/layout/gen/enums.ts";
 import { PACKET_SLOT_SIZE, PACKET_SLOT_VERDICT } from "../../src/base/layout/gen/slab.ts";
-import {
-  type AnswerSlots,
-  loadNative,
-  type NativeAddon,
-  type NativePump,
-  type NativePumpOptions,
-  openNativePump,
-} from "../../src/runtime/dataplane/native.ts";
+import { loadNative } from "../../src/runtime/dataplane/native.ts";
+import type {
+  AnswerSlots,
+  NativeAddon,
+  NativePumpOptions,
+} from "../../src/runtime/dataplane/native-addon.ts";
+import { type NativePump, openNativePump } from "../../src/runtime/dataplane/native-pump.ts";
 import {
   createDatagramAsker,
   readSlowQuestion,

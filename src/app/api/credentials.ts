@@ -29,7 +29,7 @@ import { type ClusterConfig, findOwnAddress } from "../../state/config/node/clus
 import type { ApiCertificate } from "../../state/documents/documents.ts";
 import { writePieces } from "../../state/files/write-file.ts";
 import { type AccessRules, type Caller, DEFAULT_RULES } from "./access.ts";
-import type { Access } from "./app.ts";
+import type { Access } from "./app-options.ts";
 import { findSessionCaller } from "./session-cookie.ts";
 import { findSignInUrl } from "./sign-in.ts";
 

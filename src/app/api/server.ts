@@ -20,7 +20,8 @@ import { explainListenFailure, reasonOf, TRANSIENT_RETRY_MS } from "../../base/c
 import { freeSocketPath } from "../../runtime/http/socket.ts";
 import type { ControlView } from "../../runtime/http/view.ts";
 import type { AuditDocument } from "../../state/documents/documents.ts";
-import { type Access, type AppOptions, createApp } from "./app.ts";
+import { createApp } from "./app.ts";
+import type { Access, AppOptions } from "./app-options.ts";
 import type { ApiLog } from "./carry-out.ts";
 import type { Refusal } from "./gate.ts";
 import { isLoopbackAddress } from "./guard.ts";

@@ -26,7 +26,7 @@ import type { NodeConfig } from "../../state/config/node.ts";
 import type { AuditDocument, Status } from "../../state/documents/documents.ts";
 import { symptomsFromWarnings } from "../../state/documents/symptom.ts";
 import type { LoadReading } from "../../steering/health/types.ts";
-import type { AppOptions } from "./app.ts";
+import type { AppOptions } from "./app-options.ts";
 import { createAuditQueue } from "./audit-queue.ts";
 import type { ApiCredentials } from "./credentials.ts";
 import type { Refusal } from "./gate.ts";

@@ -7,7 +7,7 @@
  * this process, and the threads that answer wait meanwhile. With the addon there is no such delay.
  */
 import { getSystemErrorMessage } from "node:util";
-import type { NativeAddon } from "../../runtime/dataplane/native.ts";
+import type { NativeAddon } from "../../runtime/dataplane/native-addon.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 

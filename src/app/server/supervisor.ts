@@ -33,7 +33,7 @@ import { isFirstStart } from "../../reconciler/reload/first-start.ts";
 import type { Memory } from "../../runtime/dataplane/memory.ts";
 import { loadCurrentNative } from "../../runtime/dataplane/native-sources.ts";
 import { sweepSaved } from "../../runtime/dataplane/saved/saved.ts";
-import { needsTransfer } from "../../runtime/dataplane/transfer-link.ts";
+import { needsTransfer } from "../../runtime/dataplane/transfer-wanted.ts";
 import { BUCKET_SWEEP_MS, sweepBuckets } from "../../serving/answer/limit.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
 import { checkpointStore } from "../../state/store/database.ts";

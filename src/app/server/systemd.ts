@@ -10,7 +10,8 @@
 
 import type { BoundAddress } from "../../base/system/address.ts";
 import { composeQuery } from "../../dns/protocol/compose.ts";
-import { loadNative, type NativeAddon } from "../../runtime/dataplane/native.ts";
+import { loadNative } from "../../runtime/dataplane/native.ts";
+import type { NativeAddon } from "../../runtime/dataplane/native-addon.ts";
 import { askUdp } from "../../runtime/net/ask-udp.ts";
 import type { UpgradeStatus } from "../../state/documents/documents.ts";
 import { createNotifier, type Environment } from "./notify.ts";

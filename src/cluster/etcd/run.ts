@@ -10,7 +10,7 @@
  * "vantage" is the probe results of one server. A "trouble" is a text for the operator; "" for none.
  */
 
-import type { RaftData } from "../../runtime/threads/messages.ts";
+import type { RaftData } from "../../runtime/threads/cluster-messages.ts";
 import type { EtcdCluster } from "../../state/config/node/cluster.ts";
 import { currentRevisionNumber } from "../../state/revision/changes.ts";
 import type { ClusterDocument, ServerOptions } from "../../state/revision/documents.ts";
@@ -21,18 +21,12 @@ import { asBulkPort, createEtcdSigners } from "../signed/etcd.ts";
 import { createEtcdReplica, type EtcdReplica } from "../store/etcd-replica.ts";
 import { describeStoreStatus } from "../store/replica.ts";
 import { createEtcdSurveys } from "../survey/etcd.ts";
+import { type Backend, createServices, type Post, type ThreadContext } from "../thread/backend.ts";
 import type { ChangeService } from "../thread/changes.ts";
 import { type ClusterClock, createClusterClock } from "../thread/clock.ts";
 import type { Figures } from "../thread/figures.ts";
 import { createNotifier, createTurns } from "../thread/notifier.ts";
-import {
-  type Backend,
-  createServices,
-  type OnCommand,
-  type Post,
-  runBackend,
-  type ThreadContext,
-} from "../thread/run.ts";
+import { type OnCommand, runBackend } from "../thread/run.ts";
 import {
   applyServedReport,
   describeDiskRefusal,
@@ -48,7 +42,8 @@ import type { Store } from "../thread/store.ts";
 import { createVantageBoard, type VantageBoard } from "../thread/vantages.ts";
 import { createEtcdClient, type EtcdClient } from "./client.ts";
 import { type EtcdSession, openEtcdSession } from "./session.ts";
-import { createEtcdState, describeRemoval, type EtcdState, isRemoved } from "./state.ts";
+import { createEtcdState, type EtcdState } from "./state.ts";
+import { describeRemoval, isRemoved } from "./state-copy.ts";
 
 /** How often this server checks whether its status has changed and must be published. */
 const POLL_MS = 500;

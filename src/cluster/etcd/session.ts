@@ -25,7 +25,8 @@ import { decode, encode } from "@msgpack/msgpack";
 import type { LoadNote } from "../load/notes.ts";
 import type { ServerStatus } from "../thread/status.ts";
 import type { EtcdClient, EtcdEvent, EtcdKey } from "./client.ts";
-import { type EtcdState, stateKey } from "./state.ts";
+import type { EtcdState } from "./state.ts";
+import { stateKey } from "./state-copy.ts";
 
 /** A server that has not renewed its lease for this long counts as down. */
 const LEASE_S = 10;

@@ -7,8 +7,9 @@
 import type { SavedCluster } from "../../state/revision/changes.ts";
 import type { FileDigest } from "../../state/revision/revision.ts";
 import { fetchFile } from "../raft/install.ts";
+import { forEachInBatches } from "../thread/batches.ts";
 import { digestOf } from "../thread/files.ts";
-import { forEachInBatches, type Store } from "../thread/store.ts";
+import type { Store } from "../thread/store.ts";
 import type { PieceQuestion } from "./frames.ts";
 
 /** How many files are requested in parallel. */

@@ -20,7 +20,7 @@
 import { decode } from "@msgpack/msgpack";
 import { reasonOf } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
-import type { FollowedReport, LoadNews } from "../../runtime/threads/messages.ts";
+import type { FollowedReport, LoadNews } from "../../runtime/threads/cluster-messages.ts";
 import { currentRevisionNumber } from "../../state/revision/changes.ts";
 import { compareGenerations, generationText } from "../../state/revision/generation.ts";
 import { IS_OLDER } from "../fixed-texts.ts";

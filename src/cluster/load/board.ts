@@ -15,7 +15,7 @@
  *       would displace an estimator that has better data.
  *   E3  If two servers estimate, the later term wins, and then the first name.
  */
-import type { LoadNews, LoadUpdate } from "../../runtime/threads/messages.ts";
+import type { LoadNews, LoadUpdate } from "../../runtime/threads/cluster-messages.ts";
 import {
   createCollector,
   type LoadNote,

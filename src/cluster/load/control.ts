@@ -8,7 +8,7 @@ import { deflateRawSync, inflateRawSync } from "node:zlib";
 import { reasonOf } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
-import type { LoadNews, LoadUpdate, PushedLoad } from "../../runtime/threads/messages.ts";
+import type { LoadNews, LoadUpdate, PushedLoad } from "../../runtime/threads/cluster-messages.ts";
 import type { LoadReading } from "../../steering/health/types.ts";
 import { buildSharedEstimate, listLocalAnswerCounts } from "../../steering/planning/estimate.ts";
 import { sharedEstimateSchema } from "../../steering/planning/estimate-check.ts";

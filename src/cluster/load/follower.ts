@@ -3,7 +3,7 @@
  * Sends a follower's load notes (notes.ts) to the server that it follows. A relay adds the answer
  * counts and pushed loads of its own followers to its own.
  */
-import type { LoadUpdate } from "../../runtime/threads/messages.ts";
+import type { LoadUpdate } from "../../runtime/threads/cluster-messages.ts";
 import { createCollector, type LoadNote, readNote, sumAnswers, writeNote } from "./notes.ts";
 
 export interface LoadRelay {

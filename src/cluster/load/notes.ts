@@ -5,7 +5,11 @@
  * at each hop, so a note has the same size however many followers are behind its sender.
  */
 
-import type { LoadUpdate, LocatedReport, PushedLoad } from "../../runtime/threads/messages.ts";
+import type {
+  LoadUpdate,
+  LocatedReport,
+  PushedLoad,
+} from "../../runtime/threads/cluster-messages.ts";
 import type { LoadFigures } from "../../steering/health/types.ts";
 import type { GatheredAnswers } from "../../steering/planning/state.ts";
 

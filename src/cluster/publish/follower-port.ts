@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Opens the TLS port that followers connect to, on a relay or on a server whose cluster uses etcd.
- * A Raft server accepts followers on its cluster port instead (../raft/peers.ts).
+ * A Raft server accepts followers on its cluster port instead (../raft/listener.ts).
  */
 import type { SecureContext } from "node:tls";
 import { createTlsContextCache } from "../../runtime/net/authorities.ts";
 import type { ListenAddress } from "../../state/config/listen.ts";
 import type { WithRoster } from "../identity/roster.ts";
-import { listenToPeers } from "../raft/peers.ts";
+import { listenToPeers } from "../raft/listener.ts";
 import type { FollowerBoard } from "./followers.ts";
 
 export interface ServerFiles {

@@ -6,7 +6,7 @@
  * subscriber.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { RaftReport } from "../../runtime/threads/messages.ts";
+import type { RaftReport } from "../../runtime/threads/cluster-messages.ts";
 import type { EtcdCluster } from "../../state/config/node/cluster.ts";
 import { leads } from "../../state/raft/raft.ts";
 import type { Raft } from "../../state/raft/state.ts";
@@ -20,7 +20,8 @@ import type { Peers } from "../raft/peers.ts";
 import type { ClusterClock } from "../thread/clock.ts";
 import type { Store } from "../thread/store.ts";
 import { createIdentity, listenToFollowers, type OtherServers } from "./follower-port.ts";
-import { type FollowerBoard, type FollowerLists, followerDocument } from "./followers.ts";
+import { followerDocument } from "./follower-statuses.ts";
+import type { FollowerBoard, FollowerLists } from "./followers.ts";
 import {
   createStatePublisher,
   type StatePublisher,

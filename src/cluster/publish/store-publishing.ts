@@ -16,14 +16,10 @@ import type { AskBulk } from "../thread/bulk.ts";
 import type { Store } from "../thread/store.ts";
 import type { Absences } from "./absences.ts";
 import { createDepartures } from "./departures.ts";
+import type { BoardOptions } from "./follower-connection.ts";
 import type { ServerFiles } from "./follower-port.ts";
 import { type FollowersProgress, NO_FOLLOWERS } from "./follower-progress.ts";
-import {
-  type BoardOptions,
-  createFollowerBoard,
-  type FollowerBoard,
-  type FollowerLists,
-} from "./followers.ts";
+import { createFollowerBoard, type FollowerBoard, type FollowerLists } from "./followers.ts";
 import { paceWork } from "./paced.ts";
 import { createSigner } from "./signatures.ts";
 import { createStoreFeed, type StoreFeed, type StoreSource } from "./store-feed.ts";

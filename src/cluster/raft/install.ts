@@ -7,8 +7,9 @@
 import { CHANGE_SIZE_MAX, type SavedCluster } from "../../state/revision/changes.ts";
 import type { FileDigest } from "../../state/revision/revision.ts";
 import type { PieceQuestion } from "../follow/frames.ts";
+import { forEachInBatches } from "../thread/batches.ts";
 import { hasDigest, type Piece } from "../thread/files.ts";
-import { forEachInBatches, type Store } from "../thread/store.ts";
+import type { Store } from "../thread/store.ts";
 
 /** Octets in one piece of a file. */
 export const PIECE_SIZE = 256 * 1024;

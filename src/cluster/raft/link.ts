@@ -2,7 +2,7 @@
 /**
  * The outgoing TLS connection from this server to another one of a Raft cluster. It carries Raft
  * messages and requests, asks for the other server's status every second, and reconnects whenever
- * it ends. peers.ts handles the incoming connections.
+ * it ends. listener.ts handles the incoming connections.
  */
 import { connect, type SecureContext, type TLSSocket } from "node:tls";
 import { encodeFrame, receiveFrames, sendFrame } from "../../runtime/net/frames.ts";

@@ -6,7 +6,7 @@
  * requests the pieces that it lacks. The messages are the same on all kinds of connections.
  */
 import type { Fault } from "../../base/common/faults.ts";
-import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
+import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import type { Outline } from "../../serving/table/zone-pieces.ts";
 
 /** A position in the list of changes that one run of a control thread has numbered. */

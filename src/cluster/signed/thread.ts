@@ -6,7 +6,7 @@
  */
 
 import { decode } from "@msgpack/msgpack";
-import type { RaftData } from "../../runtime/threads/messages.ts";
+import type { RaftData } from "../../runtime/threads/cluster-messages.ts";
 import type { FollowCluster } from "../../state/config/node/follow.ts";
 import { isUnknownQuestion } from "../fixed-texts.ts";
 import type { Signed } from "../follow/frames.ts";

@@ -16,7 +16,7 @@ import { decode, encode } from "@msgpack/msgpack";
 import { reasonOf } from "../../base/common/reason.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import type { EtcdClient, EtcdEvent } from "../etcd/client.ts";
-import { stateKey } from "../etcd/state.ts";
+import { stateKey } from "../etcd/state-copy.ts";
 import { describeDiskError, isDiskError } from "../thread/disk.ts";
 import { createTurns } from "../thread/notifier.ts";
 import type { Served } from "../thread/status.ts";

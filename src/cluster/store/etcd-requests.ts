@@ -18,7 +18,8 @@ import {
   type SavedCluster,
 } from "../../state/revision/changes.ts";
 import type { Result } from "../../state/store/transaction.ts";
-import { type EtcdComparison, EtcdError } from "../etcd/client.ts";
+import type { EtcdComparison } from "../etcd/client.ts";
+import { EtcdError } from "../etcd/gateway.ts";
 import { PIECE_SIZE } from "./batch.ts";
 import type { EtcdApplier } from "./etcd-applier.ts";
 import { type Content, type LogEntry, positionAfter, putPieces, type Tip } from "./etcd-keys.ts";

@@ -12,7 +12,7 @@ import { existsSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs
 import { join } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
-import type { RaftData, StoreChanged } from "../../runtime/threads/messages.ts";
+import type { RaftData, StoreChanged } from "../../runtime/threads/cluster-messages.ts";
 import {
   type CopyTarget,
   copyStore,

@@ -6,7 +6,7 @@
  * server whose disk accepts no entries.
  */
 
-import type { RaftReport } from "../../runtime/threads/messages.ts";
+import type { RaftReport } from "../../runtime/threads/cluster-messages.ts";
 import type { Raft } from "../../state/raft/state.ts";
 import type { Entry, Message } from "../../state/raft/types.ts";
 import type { SavedCluster } from "../../state/revision/changes.ts";

@@ -14,7 +14,7 @@
  */
 
 import type { Log } from "../../runtime/telemetry/log.ts";
-import type { RaftReport } from "../../runtime/threads/messages.ts";
+import type { RaftReport } from "../../runtime/threads/cluster-messages.ts";
 import type { Peers } from "../raft/peers.ts";
 import type { ClusterView } from "./status.ts";
 

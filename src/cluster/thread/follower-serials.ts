@@ -4,7 +4,7 @@
  * can raise its serials above them (src/features/takeover).
  */
 
-import type { FollowerSerials } from "../../runtime/threads/messages.ts";
+import type { FollowerSerials } from "../../runtime/threads/cluster-messages.ts";
 import type { FollowerStatus } from "../../state/revision/followers.ts";
 
 const EVERY_MS = 1000;

@@ -6,7 +6,11 @@
  * latest state. `store` holds the revisions; "rows" are the changes made at run time.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { RaftReport, RevisionLoaded, StagedRevision } from "../../runtime/threads/messages.ts";
+import type {
+  RaftReport,
+  RevisionLoaded,
+  StagedRevision,
+} from "../../runtime/threads/cluster-messages.ts";
 import {
   currentRevisionNumber,
   type Outcome,

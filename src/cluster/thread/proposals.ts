@@ -5,7 +5,10 @@
  * clients (serials.ts and promotion.ts in src/features/cluster/control).
  */
 import { randomUUID } from "node:crypto";
-import type { PromotionProposed, RevisionProposed } from "../../runtime/threads/messages.ts";
+import type {
+  PromotionProposed,
+  RevisionProposed,
+} from "../../runtime/threads/cluster-messages.ts";
 import { currentRevisionNumber } from "../../state/revision/changes.ts";
 import type { ChangeRequest, PromotionDocument } from "../../state/revision/documents.ts";
 import { diffTrees, type FileDigest, SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";

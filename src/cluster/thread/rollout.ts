@@ -7,35 +7,24 @@
  * With Raft, the leader decides. With etcd, the first live server by name does. Two that decide at
  * the same time do no harm (O2 of src/state/revision/rollout.ts).
  */
-import { listText } from "../../base/common/list-text.ts";
-import type { Log } from "../../runtime/telemetry/log.ts";
-import type { ClusterReport, RolloutMoved } from "../../runtime/threads/messages.ts";
+import type { ClusterReport } from "../../runtime/threads/cluster-messages.ts";
 import { type ClusterState, type RolledOut, stagedRevision } from "../../state/revision/changes.ts";
-import type {
-  MoveRequest,
-  PromotionDocument,
-  RolloutDocument,
-} from "../../state/revision/documents.ts";
-import type { Revision } from "../../state/revision/revision.ts";
-import {
-  describeRolloutState,
-  isRunning,
-  nextStage,
-  type Rollout,
-  type RolloutMove,
-} from "../../state/revision/rollout.ts";
+import type { MoveRequest, RolloutDocument } from "../../state/revision/documents.ts";
+import type { Rollout } from "../../state/revision/rollout.ts";
 import type { StageFigures } from "../../state/revision/rollout-guard.ts";
 import {
-  computeStageLeftMs,
   decideStage,
-  evaluateStageGuards,
-  listLateWithdrawals,
-  listRolloutObstacles,
   type StageServer,
   type StageStatus,
   type StageWatch,
 } from "../../state/revision/rollout-progress.ts";
-import type { ServerStatus } from "./status.ts";
+import { describeRollout } from "./rollout-document.ts";
+import {
+  type MoveDecision,
+  moveByOperator,
+  moveByServer,
+  type RolloutOptions,
+} from "./rollout-moves.ts";
 
 /**
  * The most time that one poll adds to a stage, so that time in which the machine slept does not
@@ -44,8 +33,6 @@ import type { ServerStatus } from "./status.ts";
 const ELAPSED_MS_MAX = 2000;
 /** The pause before a failed move is retried. */
 const RETRY_MS = 5000;
-/** The most refusals of a review that are quoted in a reason. */
-const REFUSALS_MAX = 3;
 
 export interface RolloutService {
   /** The state of the rollout on this server, for its status; null without a rollout. */
@@ -68,28 +55,6 @@ export interface RolloutService {
   move(request: MoveRequest): Promise<RolloutDocument>;
   /** How many revisions were withdrawn since the start of this thread. */
   withdrawn(): number;
-}
-
-export interface RolloutOptions {
-  readonly name: string;
-  readonly state: Pick<ClusterState, "revisions">;
-  readonly log: Log;
-  /** Milliseconds, of a monotonic clock. */
-  readonly now: () => number;
-  /** The status of each other reachable server, by name. */
-  readonly statuses: () => ReadonlyMap<string, ServerStatus>;
-  /** Whether this server is to decide now. */
-  readonly decides: () => boolean;
-  /**
-   * Resolves when this server has applied everything that was committed before; rejects if that
-   * cannot be confirmed.
-   */
-  readonly confirmed: () => Promise<unknown>;
-  /** Resolves when the move is committed; with false if another move came first. */
-  readonly submit: (move: RolloutMove) => Promise<boolean>;
-  /** Checks whether giving the staged revision to all clients would do harm. */
-  readonly review: () => Promise<PromotionDocument>;
-  readonly notify: (moved: RolloutMoved) => void;
 }
 
 export function createRolloutService(options: RolloutOptions): RolloutService {
@@ -170,90 +135,6 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
     },
     withdrawn: announcer.withdrawn,
   };
-}
-
-type MoveDecision = Pick<RolloutMove, "percent" | "reason">;
-
-const NO_FINDINGS: PromotionDocument = { warnings: [], refusals: [] };
-
-const describeRefusals = (refusals: readonly string[]): string =>
-  `it would do harm: ${listText(refusals, REFUSALS_MAX, "; ")}`;
-
-/**
- * Carries out a move that this server has decided. A promotion to 100 % is reviewed first, and
- * becomes a withdrawal if the review refuses it. `readLatestDecision` is checked again afterwards,
- * since a guard may begin to fail during a review.
- */
-async function moveByServer(
-  { review, submit, log }: RolloutOptions,
-  { number, rollout }: RolledOut,
-  decided: MoveDecision,
-  readLatestDecision: () => MoveDecision | null,
-): Promise<void> {
-  const { warnings, refusals } = decided.percent === 100 ? await review() : NO_FINDINGS;
-  if (readLatestDecision()?.percent !== decided.percent) return;
-
-  const move = refusals.length > 0 ? { percent: 0, reason: describeRefusals(refusals) } : decided;
-  // An empty author means that no operator has made the move.
-  const origin = { author: "", atMs: Date.now() };
-  const isMade = await submit({ revision: number, step: rollout.step, ...move, ...origin });
-  if (isMade && warnings.length > 0)
-    log.warn({ warnings }, `the review of revision ${number} has warnings`);
-}
-
-/** Carries out a move that an operator has requested, and returns the warnings of its review. */
-async function moveByOperator(
-  { state, confirmed, review, submit }: RolloutOptions,
-  request: MoveRequest,
-): Promise<readonly string[]> {
-  await confirmed();
-  const revision = stagedRevision(state);
-  if (revision === null) {
-    throw new Error(`no revision is being rolled out${describeLastRollout(state.revisions, ": ")}`);
-  }
-
-  const { number, rollout } = revision;
-  const percent = resolvePercent(revision, request);
-  const { warnings, refusals } = percent === 100 ? await review() : NO_FINDINGS;
-  if (refusals.length > 0 && !request.force) {
-    throw new Error(
-      `revision ${number} stays at ${rollout.percent} % unless you use --force (API: "force": true), because ${describeRefusals(refusals)}`,
-    );
-  }
-
-  const origin = { author: request.author, reason: request.reason, atMs: Date.now() };
-  if (await submit({ revision: number, step: rollout.step, percent, ...origin })) return warnings;
-  throw new Error(
-    `nothing was changed, because another change came first${describeLastRollout(state.revisions, ": ")}`,
-  );
-}
-
-/**
- * Returns the percentage that the request asks for. Throws if the request does not fit the current
- * stage.
- */
-function resolvePercent(
-  { number, rollout }: RolledOut,
-  { percent, after, revision }: MoveRequest,
-): number {
-  const { percent: current } = rollout;
-  // `revision` and `after` are what the operator expects: the number of the revision, and its
-  // current percentage. Each may be null, because the encoding turns undefined into null.
-  if ((revision ?? number) !== number) {
-    throw new Error(`revision ${number} is being rolled out, not ${revision}: nothing was changed`);
-  }
-  if ((after ?? current) !== current) {
-    throw new Error(
-      `${describeRolloutState(number, current)}, not ${after} %: nothing was changed`,
-    );
-  }
-
-  // Without a percentage the next stage begins. 0 withdraws the revision.
-  const wanted = percent ?? nextStage(rollout) ?? 100;
-  if (wanted === 0 || (wanted > current && wanted <= 100)) return wanted;
-  throw new Error(
-    `${current} % of the clients have revision ${number} already: give a higher percentage`,
-  );
 }
 
 /**
@@ -379,76 +260,3 @@ function createMoveAnnouncer(
 function describeMoveReason({ movedBy, why }: Rollout): string {
   return [movedBy === "" ? "" : `by ${movedBy}`, why].filter((part) => part !== "").join(": ");
 }
-
-/** Describes where the last rollout stands, after `prefix`; "" if there was none. */
-function describeLastRollout(revisions: readonly Revision[], prefix: string): string {
-  const last = revisions.findLast(({ rollout }) => rollout !== undefined);
-  return last?.rollout === undefined
-    ? ""
-    : `${prefix}${describeRolloutState(last.number, last.rollout.percent)}`;
-}
-
-/** Describes the latest rollout for operators, whether it is running or has ended. */
-function describeRollout(
-  revisions: readonly Revision[],
-  servers: readonly StageServer[],
-  trouble = "",
-): RolloutDocument {
-  const latest = revisions.findLast(({ rollout }) => rollout !== undefined);
-  if (latest?.rollout === undefined) return NO_ROLLOUT;
-
-  const { number, rollout } = latest;
-  const isInProgress = isRunning(rollout);
-  const next = isInProgress ? nextStage(rollout) : null;
-  const serving = servers.find(({ stage }) => stage?.revision === number && !stage.isRefused);
-  const policies = serving?.stage?.policies;
-
-  return {
-    revision: number,
-    author: latest.author,
-    reason: latest.reason,
-    at: iso(latest.atMs),
-    percent: rollout.percent,
-    since: iso(rollout.movedAtMs),
-    movedBy: rollout.movedBy,
-    why: rollout.why,
-    stages: rollout.stages,
-    stageSecs: rollout.stageMs / 1000,
-    next:
-      next === null
-        ? null
-        : { percent: next, inSecs: Math.ceil(computeStageLeftMs(number, rollout, servers) / 1000) },
-    ...(isInProgress && policies && { policies }),
-    obstacles: isInProgress
-      ? [...(trouble === "" ? [] : [trouble]), ...listRolloutObstacles(number, rollout, servers)]
-      : listLateWithdrawals(number, rollout, servers),
-    servers: isInProgress
-      ? servers.map(({ name, stage }) => {
-          const hasRevision = stage?.revision === number;
-          return {
-            name,
-            percent: hasRevision ? stage.percent : 0,
-            guards: hasRevision ? evaluateStageGuards(stage, rollout) : [],
-          };
-        })
-      : [],
-  };
-}
-
-const NO_ROLLOUT: RolloutDocument = {
-  revision: 0,
-  author: "",
-  reason: "",
-  at: null,
-  percent: 0,
-  since: null,
-  movedBy: "",
-  why: "",
-  stages: [],
-  stageSecs: 0,
-  next: null,
-  obstacles: [],
-  servers: [],
-};
-
-const iso = (ms: number): string => new Date(ms).toISOString();

@@ -5,7 +5,7 @@
  * explain why the cluster accepts no changes.
  */
 
-import type { ClusterReport } from "../../runtime/threads/messages.ts";
+import type { ClusterReport } from "../../runtime/threads/cluster-messages.ts";
 import { type ListenAddress, listenText } from "../../state/config/listen.ts";
 import { currentMembersOf, termAt } from "../../state/raft/log.ts";
 import { serverOf } from "../../state/raft/members.ts";

@@ -3,7 +3,7 @@
  * Field codecs: how the parts of RDATA are read from tokens, measured on the wire, and printed.
  *
  * The RDATA of some sixty types consists of some twenty kinds of field. There are three functions
- * per kind, and a row of kinds per type (`rdata.ts`). So no type needs a parser of its own, and
+ * per kind, and a row of kinds per type (`rdata-rows.ts`). So no type needs a parser of its own, and
  * everything that can be read can be printed. This file has the common kinds; `fields-code.ts`,
  * `fields-dnssec.ts`, `fields-place.ts`, `fields-rare.ts` and `svcb.ts` have the rest. A token is
  * one word or quoted string of the text. The sink is the output buffer: `sink.at` is its end, and

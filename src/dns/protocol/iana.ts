@@ -3,7 +3,7 @@
  * The numbers assigned by IANA: RR types, classes, opcodes, rcodes, EDNS options, extended errors.
  *
  * The rows are `as const`, so that each number is written only once. They have names and numbers
- * only: `rdata.ts` has the RDATA of each type.
+ * only: `rdata-rows.ts` has the RDATA of each type.
  *
  * IANA registries "Domain Name System (DNS) Parameters"; RFC 3597 §5 for TYPEnnn and CLASSnnn;
  * RFC 6895 §3.1 for the kinds of types.

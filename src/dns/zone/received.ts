@@ -10,8 +10,8 @@
  */
 import { Class } from "../protocol/iana.ts";
 import { isSubdomainAt } from "../protocol/names.ts";
+import type { Checkpoint } from "./checkpoints.ts";
 import { PIECE_SIZE } from "./chunks.ts";
-import type { Checkpoint } from "./edit.ts";
 import { packZone, type RRset, recordOwner, recordTtl } from "./records.ts";
 import {
   RECORD_FILE_RDATA_SIZE,

@@ -6,7 +6,7 @@
  */
 
 import type { Loop } from "../../reconciler/jobs/loop.ts";
-import type { LocatedReport } from "../../runtime/threads/messages.ts";
+import type { LocatedReport } from "../../runtime/threads/cluster-messages.ts";
 import { Comparisons, type WantedTrials } from "../../steering/learn/comparisons.ts";
 import { isSelected, type Selection } from "../../steering/learn/forgetting.ts";
 import { findLatencySource } from "../../steering/planning/client-latency.ts";

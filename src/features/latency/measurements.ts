@@ -9,7 +9,7 @@ import { addressText } from "../../base/common/address.ts";
 import { hashText } from "../../base/common/hash.ts";
 import type { Loop } from "../../reconciler/jobs/loop.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
-import type { LocatedReport } from "../../runtime/threads/messages.ts";
+import type { LocatedReport } from "../../runtime/threads/cluster-messages.ts";
 import { resolveServerPlace } from "../../state/config/site.ts";
 import { logReadProblem } from "../../state/files/state-file.ts";
 import { scheduleWrites } from "../../state/files/write-schedule.ts";

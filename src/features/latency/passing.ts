@@ -7,7 +7,7 @@
 
 import type { Loop } from "../../reconciler/jobs/loop.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
-import type { LocatedReport } from "../../runtime/threads/messages.ts";
+import type { LocatedReport } from "../../runtime/threads/cluster-messages.ts";
 import { TAGS } from "./users.ts";
 
 /** The longest latency that is accepted. Anything longer does not measure the network. */

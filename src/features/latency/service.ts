@@ -10,7 +10,7 @@ import { impactService } from "../../reconciler/impact/service.ts";
 import { createLeaseHost } from "../../reconciler/service-host/leases.ts";
 import { defineService, type Service } from "../../reconciler/service-host/service.ts";
 import { healthRole } from "../../runtime/failover/cluster-health.ts";
-import type { LocatedReport } from "../../runtime/threads/messages.ts";
+import type { LocatedReport } from "../../runtime/threads/cluster-messages.ts";
 import type { RelearnRequest } from "../../state/documents/schema-learning.ts";
 import { symptomsFromWarnings } from "../../state/documents/symptom.ts";
 import { chooseBrowserTargets } from "../../steering/planning/browser-targets.ts";

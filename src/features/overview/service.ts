@@ -14,7 +14,7 @@ import {
   readersEnd,
   sumAnswerTimes,
 } from "../../runtime/dataplane/reader-counts.ts";
-import { totalsByPop, watchTallies } from "../../runtime/dataplane/tallies.ts";
+import { totalsByPop, watchTallies } from "../../runtime/dataplane/tally-sums.ts";
 import { breakdownKey } from "../../runtime/telemetry/breakdown.ts";
 import { createOverview } from "./overview.ts";
 import {

@@ -26,7 +26,7 @@ import { monotonicMs } from "../../base/system/clock.ts";
 import { Rcode, Type } from "../../dns/protocol/iana.ts";
 import type { Message } from "../../dns/protocol/message.ts";
 import { labelCount, lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
-import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import type { Upstream, UpstreamQuery } from "../../runtime/net/upstream.ts";
 import { firstAnswer } from "../../runtime/net/upstream.ts";
 import { mayAsk, parseAccessRules } from "../../runtime/threads/transfer/asker.ts";

@@ -6,7 +6,7 @@
 
 import { createFilter } from "../../base/common/sorted-list.ts";
 import { monotonicMs } from "../../base/system/clock.ts";
-import type { TransferWanted, WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import type { TransferWanted, WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import { createUpstream, type Upstream } from "../../runtime/net/upstream.ts";
 import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
 import { apexOf } from "../../steering/resource/changes.ts";

@@ -9,7 +9,7 @@ import { COUNTER_DROPPED_LATE } from "../../base/layout/gen/counters.ts";
 import type { Loop } from "../../reconciler/jobs/loop.ts";
 import { defineService, type Service } from "../../reconciler/service-host/service.ts";
 import { counterBlock } from "../../runtime/dataplane/memory.ts";
-import { answersByCell, answersByPart, watchTallies } from "../../runtime/dataplane/tallies.ts";
+import { answersByCell, answersByPart, watchTallies } from "../../runtime/dataplane/tally-sums.ts";
 import type { MetricName } from "../../runtime/telemetry/metric-rows/index.ts";
 import { type Family, family } from "../../runtime/telemetry/metrics.ts";
 import type { ControlData } from "../../runtime/threads/messages.ts";

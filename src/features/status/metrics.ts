@@ -14,11 +14,8 @@ import { countZonesByState } from "../../reconciler/service-host/zone-counts.ts"
 import { counterBlock, type Memory } from "../../runtime/dataplane/memory.ts";
 import { tableUse } from "../../runtime/dataplane/publisher.ts";
 import { listCountingReaders, readersEnd } from "../../runtime/dataplane/reader-counts.ts";
-import {
-  answersByPart,
-  sumAnswersByPolicyAndPop,
-  type Tallies,
-} from "../../runtime/dataplane/tallies.ts";
+import type { Tallies } from "../../runtime/dataplane/tallies.ts";
+import { answersByPart, sumAnswersByPolicyAndPop } from "../../runtime/dataplane/tally-sums.ts";
 import type { ThreadReport, XdpStatus } from "../../runtime/dataplane/threads.ts";
 import { answersByZone } from "../../runtime/dataplane/zone-tallies.ts";
 import {

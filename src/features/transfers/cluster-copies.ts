@@ -13,7 +13,8 @@
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { decode, encode } from "@msgpack/msgpack";
 import { FILE_SIZE_MAX } from "../../base/system/file.ts";
-import type { CopyQuestion, WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import type { CopyQuestion } from "../../runtime/dataplane/transfer-link.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
 import type { SavedZone } from "../../state/files/saved-zone.ts";
 import { checkReceived } from "./received.ts";

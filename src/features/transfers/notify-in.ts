@@ -12,7 +12,7 @@ import { Rcode, Type } from "../../dns/protocol/iana.ts";
 import type { Message } from "../../dns/protocol/message.ts";
 import { lowerName, nameToText } from "../../dns/protocol/names.ts";
 import { soaSerial } from "../../dns/zone/serial.ts";
-import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import {
   formatSenderAddress,
   identifyRequestSender,

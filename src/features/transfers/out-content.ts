@@ -10,7 +10,7 @@ import type { Message, ResourceRecord } from "../../dns/protocol/message.ts";
 import { equalName, nameFromText } from "../../dns/protocol/names.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import { soaSerial } from "../../dns/zone/serial.ts";
-import type { AliasRecords } from "../../runtime/dataplane/transfer-link.ts";
+import type { AliasRecords } from "../../runtime/dataplane/transfer-wanted.ts";
 import { rrsetToTransferRecord } from "../../runtime/threads/transfer/served-soa.ts";
 import { listAliasOwners } from "../../serving/table/alias-nodes.ts";
 import { hasOwnSignatures, isWholeInTable } from "../../serving/table/flattened.ts";

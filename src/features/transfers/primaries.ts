@@ -4,7 +4,7 @@
  * primary of its own, because the addresses may be different machines with different versions of
  * the zone.
  */
-import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
 import type { ServerAddress } from "../../steering/resource/server-address.ts";
 

@@ -13,7 +13,8 @@ import { COUNTER_RECEIVED_UNSOUND } from "../../base/layout/gen/counters.ts";
 import type { ReceivedValue } from "../../dns/zone/received.ts";
 import { hasNoFinding } from "../../reconciler/compile/secondary-zone.ts";
 import { compileZone } from "../../reconciler/compile/zone.ts";
-import type { ReceivedText, WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import type { ReceivedText } from "../../runtime/dataplane/transfer-link.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
 import { verifiesZonemd } from "../../steering/resource/roles.ts";
 

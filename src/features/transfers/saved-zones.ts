@@ -14,7 +14,7 @@ import { existsSync } from "node:fs";
 import { reasonOf } from "../../base/common/reason.ts";
 import { sizeOf } from "../../base/system/file.ts";
 import type { Difference } from "../../dns/zone/appended.ts";
-import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import {
   type AppendableFile,

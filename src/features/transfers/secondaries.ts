@@ -26,11 +26,8 @@
  *       (cluster-copies.ts). A copy and a transfer write the same file, so they never run together.
  */
 
-import type {
-  CopyQuestion,
-  NotifiedZones,
-  WantedZone,
-} from "../../runtime/dataplane/transfer-link.ts";
+import type { CopyQuestion, NotifiedZones } from "../../runtime/dataplane/transfer-link.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import type { TransferContext, WantedChanges } from "../../runtime/threads/transfer/context.ts";
 import { createSecondary } from "../../serving/transfer/secondary-state.ts";
 import { apexOf } from "../../steering/resource/changes.ts";

@@ -4,7 +4,7 @@
  * secondaries.ts.
  */
 import type { TsigKey } from "../../dns/protocol/tsig.ts";
-import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
 import type { Secondary } from "../../serving/transfer/secondary-state.ts";
 import type { Agenda } from "./agenda.ts";

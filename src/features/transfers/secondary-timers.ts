@@ -4,7 +4,7 @@
  * stored in UNIX time. The invariants are listed in secondaries.ts.
  */
 import { nameFromText } from "../../dns/protocol/names.ts";
-import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import { readSoaInForce } from "../../runtime/threads/transfer/served-soa.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
 import { type Secondary, type SecondaryData } from "../../serving/transfer/secondary-state.ts";

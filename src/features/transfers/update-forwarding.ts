@@ -17,7 +17,7 @@ import { Opcode, Rcode } from "../../dns/protocol/iana.ts";
 import { isMessage, type Message, readMessage } from "../../dns/protocol/message.ts";
 import { lowerName, nameToText } from "../../dns/protocol/names.ts";
 import { get16 } from "../../dns/protocol/sink.ts";
-import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import { exchange } from "../../runtime/net/exchange.ts";
 import {
   describeClient,

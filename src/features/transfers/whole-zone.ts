@@ -23,7 +23,7 @@ import {
 import { HELPER_SIZE_MIN } from "../../reconciler/compile/pool.ts";
 import { readNativeRun } from "../../runtime/dataplane/native-runs.ts";
 import { currentAddon } from "../../runtime/dataplane/native-sources.ts";
-import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
 import type { TransferRecord } from "../../serving/transfer/receive.ts";
 import type { ZoneDraft } from "./zone-draft.ts";

@@ -26,7 +26,8 @@ import { ZONE_SERIAL } from "../../base/layout/gen/table.ts";
 import { sha256 } from "../../base/system/digest.ts";
 import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { serialNewer } from "../../dns/zone/serial.ts";
-import { JOURNAL_FOLDER, type WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import { JOURNAL_FOLDER } from "../../runtime/dataplane/transfer-link.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import type { TransferContext, WantedChanges } from "../../runtime/threads/transfer/context.ts";
 import {
   findZoneHeader,

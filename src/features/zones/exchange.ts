@@ -7,7 +7,8 @@
 
 import { rcodeText } from "../../dns/protocol/iana.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
-import { needsTransfer, type ZoneExchange } from "../../runtime/dataplane/transfer-link.ts";
+import type { ZoneExchange } from "../../runtime/dataplane/transfer-link.ts";
+import { needsTransfer } from "../../runtime/dataplane/transfer-wanted.ts";
 import { remoteFromAddressId } from "../../steering/resource/address-remote.ts";
 import { findResource } from "../../steering/resource/changes.ts";
 import { printServer } from "../../steering/resource/server-address.ts";

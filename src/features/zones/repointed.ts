@@ -8,7 +8,7 @@
 import type { Repointed } from "../../base/common/chain-end.ts";
 import { reviewRepointed } from "../../reconciler/review/addresses.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
-import type { ZoneChange } from "../../runtime/dataplane/transfer-link.ts";
+import type { ZoneChange } from "../../runtime/dataplane/zone-change.ts";
 import { readPresentHealth } from "../../steering/planning/answer-sources.ts";
 import { findZoneByApex, withZones } from "../../steering/resource/changes.ts";
 import type { ReviewedResult } from "./changes/review.ts";

@@ -13,7 +13,8 @@ import { listChangedTypes } from "../../reconciler/live-review/rollout.ts";
 import { listAliasTargets } from "../../reconciler/review/aliases.ts";
 import { concernsSigning } from "../../reconciler/review/signed-zones.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
-import type { SecondaryStatus, ZoneChange } from "../../runtime/dataplane/transfer-link.ts";
+import type { SecondaryStatus } from "../../runtime/dataplane/transfer-link.ts";
+import type { ZoneChange } from "../../runtime/dataplane/zone-change.ts";
 import { createReadTest } from "../../runtime/http/rights.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import type {

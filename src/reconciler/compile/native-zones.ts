@@ -5,7 +5,7 @@
  *
  * Its twin in C++ is native/src/addon/zone_handle.hh.
  */
-import type { NativeAddon } from "../../runtime/dataplane/native.ts";
+import type { NativeAddon } from "../../runtime/dataplane/native-addon.ts";
 import { currentAddon } from "../../runtime/dataplane/native-sources.ts";
 import { reserve, type Writer } from "../../serving/table/build/writer.ts";
 

@@ -18,8 +18,8 @@ import { refusesZone } from "../../dns/zone/strict.ts";
 import { openSource, type Source } from "../../serving/sign/source.ts";
 import { type FileBounds } from "../../state/config/file-bounds.ts";
 import { describeOverride, judgeRows, rrsetText } from "../../state/merge/records/judge.ts";
-import { isOverride } from "../../state/merge/records/judge-rrset.ts";
 import { readZonePast } from "../../state/merge/records/past.ts";
+import { isOverride } from "../../state/merge/records/verdict.ts";
 import type { FileDigest, TreeChanges } from "../../state/revision/revision.ts";
 import { openStoreReader, type StoreReader } from "../../state/store/reader.ts";
 import {

@@ -15,7 +15,7 @@ import { diffOfPairs } from "../../dns/zone/diff.ts";
 import { isSteeredAway } from "../../dns/zone/exclusion.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import { serialNewer, soaWithSerial } from "../../dns/zone/serial.ts";
-import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
+import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import type { Children } from "../../serving/table/edit/edit-tree.ts";
 import { editZone, verifyEditedShards } from "../../serving/table/edit/edit-zone.ts";

@@ -11,7 +11,7 @@ import { statSync } from "node:fs";
 import { fault } from "../../base/common/faults.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { SEGMENT_ALIGN } from "../../base/layout/limits.ts";
-import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import { createWriter, skip, type Writer } from "../../serving/table/build/writer.ts";
 import { PackedZone } from "../../serving/table/packed-zone.ts";
 import { viewsOf } from "../../serving/table/reader.ts";

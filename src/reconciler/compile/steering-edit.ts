@@ -10,7 +10,7 @@
  */
 
 import { sha256 } from "../../base/system/digest.ts";
-import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
+import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import type { Children } from "../../serving/table/edit/edit-tree.ts";
 import { editZone } from "../../serving/table/edit/edit-zone.ts";
 import type { Zone } from "../../steering/resource/types.ts";

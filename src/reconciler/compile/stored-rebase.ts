@@ -11,7 +11,7 @@
 
 import type { FaultKey } from "../../base/common/faults.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
-import type { Rebase } from "../../runtime/dataplane/transfer-link.ts";
+import type { Rebase } from "../../runtime/dataplane/zone-change.ts";
 import { staleExportText } from "../../state/merge/records/export-line.ts";
 import {
   describeOverride,
@@ -19,7 +19,6 @@ import {
   listFileRRsetsAt,
   type ScannedFile,
 } from "../../state/merge/records/judge.ts";
-import { isChange, isOverride, type Verdict } from "../../state/merge/records/judge-rrset.ts";
 import {
   type ChangedFile,
   decodeTaken,
@@ -32,6 +31,7 @@ import {
   type ZonePast,
 } from "../../state/merge/records/past.ts";
 import { createLongGoneTest } from "../../state/merge/records/seen.ts";
+import { isChange, isOverride, type Verdict } from "../../state/merge/records/verdict.ts";
 import { createPacker } from "../../state/store/packed-puts.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import type { Put } from "../../state/store/transaction.ts";

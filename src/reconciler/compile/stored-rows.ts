@@ -20,7 +20,7 @@ import { type Fault, fault } from "../../base/common/faults.ts";
 import { isSteeredAway } from "../../dns/zone/exclusion.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import { createSteeredTypes, type Steered } from "../../dns/zone/steered.ts";
-import type { Rebase, ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
+import type { Rebase, ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import { isChallengeName } from "../../state/merge/records/export-line.ts";
 import {
   computeServedSerial,

@@ -9,7 +9,7 @@
  */
 
 import { Type } from "../../dns/protocol/iana.ts";
-import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
+import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import { decodeFile, FILE_KEY, NO_FILE, zoneScope } from "../../state/store/zone-rows.ts";
 import { getSharedStoreReader, type StoreJob } from "./stored-rows.ts";
 import { QUICK_SIZE_MAX } from "./zone-job.ts";

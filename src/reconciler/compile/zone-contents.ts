@@ -13,7 +13,7 @@ import { valueSize } from "../../dns/zone/records.ts";
 import type { SteeredIndex } from "../../dns/zone/steered.ts";
 import { measureScanned } from "../../dns/zone/volume.ts";
 import { verifyZonemd } from "../../dns/zone/zonemd.ts";
-import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
+import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import { readZoneExportLine } from "../../state/merge/records/export-line.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
 import { NO_FILE } from "../../state/store/zone-rows.ts";

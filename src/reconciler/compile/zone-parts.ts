@@ -18,14 +18,8 @@
 import type { Fault } from "../../base/common/faults.ts";
 import { sha256 } from "../../base/system/digest.ts";
 import { checkFittedZone } from "../../dns/zone/check.ts";
-import {
-  type ChunkMemory,
-  type ChunkOptions,
-  type ChunkScan,
-  measureChunkMemory,
-  scanChunk,
-  type ZoneChunk,
-} from "../../dns/zone/chunks.ts";
+import { type ChunkMemory, type ChunkScan, scanChunk } from "../../dns/zone/chunks.ts";
+import { type ChunkOptions, measureChunkMemory, type ZoneChunk } from "../../dns/zone/cut-zone.ts";
 import {
   indexData,
   openIndex,

@@ -17,13 +17,8 @@
  */
 
 import { sha256 } from "../../base/system/digest.ts";
-import {
-  type Checkpoint,
-  type EqualOctets,
-  listAddressedServers,
-  readEdit,
-  type ZoneText,
-} from "../../dns/zone/edit.ts";
+import { type Checkpoint, type EqualOctets, type ZoneText } from "../../dns/zone/checkpoints.ts";
+import { listAddressedServers, readEdit } from "../../dns/zone/edit.ts";
 import type { ZoneIndex } from "../../dns/zone/owner-index.ts";
 import type { ZoneValue } from "../../dns/zone/value.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";

@@ -14,13 +14,7 @@ import { sameValue } from "../../base/common/same-value.ts";
 import { withChanges } from "../../base/common/sorted-list.ts";
 import { isSameExport } from "../../state/config/export-mark.ts";
 import { listKeysInExport, readSettingsAtExport } from "../../state/merge/after-export.ts";
-import {
-  ignoredZoneText,
-  listOverriddenSettings,
-  listSettingsLostByAdoption,
-  listSettingsLostToExport,
-  settleHome,
-} from "../../state/merge/settings/exported-zones.ts";
+import { settleHome } from "../../state/merge/settings/exported-zones.ts";
 import {
   FIELDS,
   type Field,
@@ -34,6 +28,12 @@ import {
   isDeleted,
   zoneOfFiles,
 } from "../../state/merge/settings/home.ts";
+import {
+  ignoredZoneText,
+  listOverriddenSettings,
+  listSettingsLostByAdoption,
+  listSettingsLostToExport,
+} from "../../state/merge/settings/lost-settings.ts";
 import type { Write } from "../../state/store/transaction.ts";
 import { apexOf, findZoneByApex } from "../../steering/resource/changes.ts";
 import { lostToRolloutText } from "../../steering/resource/staged.ts";

@@ -15,20 +15,21 @@ import {
   type SortedList,
 } from "../../base/common/sorted-list.ts";
 import type { ReceivedValue } from "../../dns/zone/received.ts";
+import type {
+  NotifiedZones,
+  ReceivedText,
+  StoreCall,
+  StoreReturns,
+  TransferAction,
+  TransferOrder,
+  TransferReport,
+} from "../../runtime/dataplane/transfer-link.ts";
 import {
-  type NotifiedZones,
   needsTransfer,
-  type ReceivedText,
-  type StoreCall,
-  type StoreReturns,
-  type TransferAction,
-  type TransferOrder,
-  type TransferReport,
   type TransferWanted,
   type WantedZone,
-  type ZoneBasis,
-  type ZoneChange,
-} from "../../runtime/dataplane/transfer-link.ts";
+} from "../../runtime/dataplane/transfer-wanted.ts";
+import type { ZoneBasis, ZoneChange } from "../../runtime/dataplane/zone-change.ts";
 import { createPending } from "../../runtime/net/pending.ts";
 import type { ChangeResult } from "../../state/documents/documents.ts";
 import type { Progress } from "../../state/store/progress.ts";

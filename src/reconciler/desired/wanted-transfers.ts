@@ -17,7 +17,7 @@ import type {
   TransferWanted,
   WantedKey,
   WantedZone,
-} from "../../runtime/dataplane/transfer-link.ts";
+} from "../../runtime/dataplane/transfer-wanted.ts";
 import type { Flattened } from "../../serving/transfer/hints.ts";
 import { apexOf, diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";

@@ -4,7 +4,7 @@
  * that the zone was made from. There is one basis for the served version, and one for the version
  * that waits for publication.
  */
-import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
+import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import type { Children } from "../../serving/table/edit/edit-tree.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
 import type { CoreView } from "../core/state.ts";

@@ -16,7 +16,7 @@ import { reasonOf } from "../../base/common/reason.ts";
 import { findLowerBound, type SortedList } from "../../base/common/sorted-list.ts";
 import { SEGMENT_DIGEST } from "../../base/layout/gen/table.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
-import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
+import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import {
   findHeaderRef,

@@ -4,7 +4,7 @@
  * build, edit, sign and receive zones to the context that they share (parts.ts).
  */
 
-import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
+import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import { type Failover, type FailoverOptions } from "../../runtime/failover/link.ts";
 import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
 import type { KnownZone } from "../../state/files/known-zones.ts";

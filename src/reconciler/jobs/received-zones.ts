@@ -6,7 +6,7 @@
  */
 import { type Fault, severityOf } from "../../base/common/faults.ts";
 import { sameValue } from "../../base/common/same-value.ts";
-import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
+import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import { builtZoneFromTable } from "../../serving/table/kept-zone.ts";
 import type { Lag } from "../../state/store/progress.ts";

@@ -5,7 +5,7 @@
  * before it is served, so no later start uses the same serial for other records.
  */
 
-import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
+import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import { defineStateFile, parseRows } from "../../state/files/state-file.ts";
 import type { SerialFloor } from "../compile/stored-rows.ts";
 

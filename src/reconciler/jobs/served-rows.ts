@@ -9,7 +9,7 @@
  */
 
 import { remembered } from "../../base/common/remembered.ts";
-import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
+import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import { measureRoom } from "../../serving/table/room.ts";
 import type { Lag } from "../../state/store/progress.ts";
 import { NO_FILE, zoneScope } from "../../state/store/zone-rows.ts";

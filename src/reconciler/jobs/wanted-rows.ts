@@ -8,7 +8,7 @@
  * replaces the whole store by a copy.
  */
 
-import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
+import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import type { Row } from "../../state/store/transaction.ts";
 import {
   apexOfRow,

@@ -23,11 +23,11 @@ import { type LoadedText, loadEdit } from "../../state/config/edit.ts";
 import {
   computeConfigDigest,
   type Loaded,
-  type LoadOptions,
   loadConfig,
   loadConfigText,
   readConfigFile,
 } from "../../state/config/load.ts";
+import type { LoadOptions } from "../../state/config/load-sections.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
 import { createSharedPlaceFinder } from "../../state/config/shared.ts";
 import { parseConfig } from "../../state/config/steer-cut.ts";

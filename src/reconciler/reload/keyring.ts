@@ -18,7 +18,7 @@ import { type Fault, fault } from "../../base/common/faults.ts";
 import { textOf } from "../../base/common/text.ts";
 import { COOKIE_SECRETS_MAX } from "../../base/layout/limits.ts";
 import { readRegular } from "../../base/system/file.ts";
-import type { WantedKey } from "../../runtime/dataplane/transfer-link.ts";
+import type { WantedKey } from "../../runtime/dataplane/transfer-wanted.ts";
 import { readSecret } from "../../runtime/keys/seal.ts";
 import { readClientSecret, readToken } from "../../runtime/net/token-file.ts";
 import type { WebhookConfig } from "../../state/config/node/telemetry.ts";

@@ -17,7 +17,8 @@ import {
 import { observeSettings } from "../../serving/answer/settings.ts";
 import { refuseSlow } from "../../serving/answer/slow.ts";
 import type { TableViews } from "../../serving/table/reader.ts";
-import { loadNative, type NativeKernelHandle } from "./native.ts";
+import { loadNative } from "./native.ts";
+import type { NativeKernelHandle } from "./native-addon.ts";
 import { createNativeKernel } from "./native-kernel.ts";
 
 export interface Answerer {

@@ -8,7 +8,8 @@
 import { getSystemErrorName } from "node:util";
 import { writeAddress } from "../../base/system/address.ts";
 import type { IcmpSocket, OpenIcmp } from "../../steering/plugins/probe.ts";
-import { type LoadedNative, loadNative, type NativeIcmpHandle } from "./native.ts";
+import { type LoadedNative, loadNative } from "./native.ts";
+import type { NativeIcmpHandle } from "./native-addon.ts";
 
 /**
  * Size of the receive buffer in octets: room for the longest IPv4 header and the reply to a probe.

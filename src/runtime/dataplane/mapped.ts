@@ -25,7 +25,7 @@ import { LIMIT_MEMORY_WORDS } from "../../serving/answer/limit.ts";
 import { CONTROL_MEMORY_SIZE } from "../../serving/table/publish.ts";
 import type { SharedMemory } from "./memory.ts";
 import { type MemoryMaps } from "./memory.ts";
-import type { NativeAddon } from "./native.ts";
+import type { NativeAddon } from "./native-addon.ts";
 import { OVERLOAD_MEMORY_SIZE } from "./overload.ts";
 
 /**

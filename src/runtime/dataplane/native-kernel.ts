@@ -23,7 +23,7 @@ import { PLAN_ROWS_MAX, SEGMENT_ALIGN, UDP_PLAIN_SIZE_MAX } from "../../base/lay
 import { LIMIT_MEMORY_WORDS } from "../../serving/answer/limit.ts";
 import { type KernelMemory, type KernelOptions, STAGES } from "../../serving/answer/scratch.ts";
 import { PLAN_ROW_WORDS } from "../../serving/table/plans.ts";
-import type { NativeAddon, NativeKernelHandle } from "./native.ts";
+import type { NativeAddon, NativeKernelHandle } from "./native-addon.ts";
 
 /** A kernel in C++. It belongs to the thread that made it. */
 export interface NativeKernel {

@@ -11,7 +11,7 @@ import { reserve } from "../../dns/protocol/sink.ts";
 import { PIECE_SIZE } from "../../dns/zone/chunks.ts";
 import type { LineWriter } from "../../dns/zone/line-writer.ts";
 import { type Collector, markRecord } from "../../dns/zone/received.ts";
-import type { NativeAddon } from "./native.ts";
+import type { NativeAddon } from "./native-addon.ts";
 
 /** Indices into `place`, the positions that the addon reads and updates (`Place` in C++). */
 const [MESSAGE_AT, RECORDS_LEFT, TEXT_SIZE, TEXT_STOP, OCTETS_SIZE, RECORD_COUNT] = [

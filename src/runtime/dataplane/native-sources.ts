@@ -10,7 +10,8 @@
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
-import { type LoadedNative, loadNative, type NativeAddon, refuseAddon } from "./native.ts";
+import { type LoadedNative, loadNative, refuseAddon } from "./native.ts";
+import type { NativeAddon } from "./native-addon.ts";
 
 /** A file next to the addon that records the inputs of the last build. */
 export const STAMP_NAME = ".inputs.json";

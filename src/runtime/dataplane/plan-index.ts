@@ -10,7 +10,7 @@ import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import type { RowContent } from "../../steering/planning/effect.ts";
 import { isSameRow } from "../../steering/planning/plan-contents.ts";
 import type { PlanRule } from "../../steering/rules/row-values.ts";
-import { regionTally, type TallyShape } from "./tallies.ts";
+import { regionTally, type TallyShape } from "./tally-layout.ts";
 
 interface PolicyWithRule {
   /** The settings that are stored in each row of the policy, beside the row's own content. */

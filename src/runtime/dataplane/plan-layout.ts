@@ -32,16 +32,14 @@ import { isFixed } from "../../steering/rules/bundles.ts";
 import { type PlanRule } from "../../steering/rules/row-values.ts";
 import { countSharedRows, type SharingPolicy } from "./plan-index.ts";
 import { noteRows, type Unsaved } from "./saved/unsaved.ts";
+import { allocateTallyRun, releaseTallies, type Tallies } from "./tallies.ts";
 import {
-  allocateTallyRun,
   findPolicyTally,
   findTallyShape,
-  releaseTallies,
   type TalliedPolicy,
-  type Tallies,
   type TallyRun,
   type TallyShape,
-} from "./tallies.ts";
+} from "./tally-layout.ts";
 
 /** Holds only plain values, so that it can be sent to the thread that writes the plans. */
 export interface PlanLayout {

@@ -36,7 +36,7 @@ import {
 } from "./plan-index.ts";
 import { countGroupRows, type PlanLayout, type PolicyRows } from "./plan-layout.ts";
 import { noteRows, type Unsaved } from "./saved/unsaved.ts";
-import { regionTally } from "./tallies.ts";
+import { regionTally } from "./tally-layout.ts";
 
 export interface PlanWriter {
   readonly plans: Pick<Plans, "words">;

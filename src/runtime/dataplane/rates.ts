@@ -7,7 +7,10 @@
  * the previous counts are reused. Rates are computed only on request, as the difference between the
  * counters and the oldest snapshot.
  */
-import { answersByRun, countSteeredAnswers, type Tallies, type TallyRun } from "./tallies.ts";
+
+import type { Tallies } from "./tallies.ts";
+import type { TallyRun } from "./tally-layout.ts";
+import { answersByRun, countSteeredAnswers } from "./tally-sums.ts";
 
 export interface PolicyRates {
   /** Number of the policy's regions. */

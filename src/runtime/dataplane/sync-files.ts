@@ -11,7 +11,7 @@
 import { fsync } from "node:fs";
 import { constants } from "node:os";
 import { getSystemErrorName, promisify } from "node:util";
-import type { NativeAddon } from "./native.ts";
+import type { NativeAddon } from "./native-addon.ts";
 import { currentAddon } from "./native-sources.ts";
 
 /** Fewer files do not justify waiting for the data of other programs. */

@@ -10,39 +10,26 @@
  * Later orders `wanted-zones` carry only the zones that differ.
  *
  * Most servers transfer nothing, and a thread takes 15 MiB. So the thread is started only if the
- * configuration needs it (`needsTransfer`), or by the first request that the table alone cannot
- * answer.
+ * configuration needs it (`needsTransfer` of transfer-wanted.ts), or by the first request that the
+ * table alone cannot answer.
  */
 
 import type { AliasEffects } from "../../base/common/alias-id.ts";
 import type { Repointed } from "../../base/common/chain-end.ts";
 import type { Fault } from "../../base/common/faults.ts";
 import type { SentPages } from "../../base/common/packed-map.ts";
-import type { ListChanges, SortedList } from "../../base/common/sorted-list.ts";
-import type { ResourceRecord } from "../../dns/protocol/message.ts";
-import type { TsigAlgorithm } from "../../dns/protocol/tsig.ts";
+import type { ListChanges } from "../../base/common/sorted-list.ts";
 import type { ReceivedValue } from "../../dns/zone/received.ts";
-import type { RRset } from "../../dns/zone/records.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
-import type { Room } from "../../serving/table/room.ts";
 import type { ZoneHeader } from "../../serving/table/table-image.ts";
-import type { Flattened } from "../../serving/transfer/hints.ts";
 import type { NotifyTask } from "../../serving/transfer/notify.ts";
 import type { ChangeResult } from "../../state/documents/documents.ts";
 import type { UpstreamStatus } from "../../state/documents/upstreams.ts";
-import type { Author } from "../../state/store/history-rows.ts";
-import type { FoundJournal } from "../../state/store/journal-rows.ts";
 import type { Progress, StoredChange, Unserved } from "../../state/store/progress.ts";
 import type { Result, Transaction } from "../../state/store/transaction.ts";
-import type {
-  Forwarding,
-  Remote,
-  Rights,
-  SteeredNames,
-  Steering,
-  Zone,
-  ZoneTransfer,
-} from "../../steering/resource/types.ts";
+import type { Remote, Steering } from "../../steering/resource/types.ts";
+import type { AliasRecords, TransferWanted, WantedZone } from "./transfer-wanted.ts";
+import type { ZoneBasis, ZoneChange } from "./zone-change.ts";
 
 /** In the state folder: journals of zones that are transferred. */
 export const JOURNAL_FOLDER = "journal";
@@ -63,16 +50,6 @@ export interface CopyQuestion {
   readonly fileId?: string;
   /** A voter that lacks the file must not ask other voters for it. */
   readonly isLast?: true;
-}
-
-/** Whether one of these zones is sent, received, announced, updated, forwarded or queried with a key. */
-export function needsTransfer(zones: readonly Pick<Zone, "transfer" | "forward">[]): boolean {
-  return zones.some(({ transfer, forward }) => {
-    const { allowTransfer, allowUpdate, notify, notifyNs, primaries } = transfer;
-    const entryCount = allowTransfer.length + allowUpdate.length + notify.length + primaries.length;
-    const hasQueryKey = transfer.allowQuery?.some(({ key }) => key !== null) === true;
-    return hasQueryKey || forward !== undefined || notifyNs !== undefined || entryCount > 0;
-  });
 }
 
 /** Control → transfer. */
@@ -135,50 +112,6 @@ export interface StoreReturns {
   readonly confirm: undefined;
   readonly submit: Result;
   readonly served: readonly Unserved[];
-}
-
-/** A change of records requested through the API. It is applied atomically. */
-export interface ZoneChange {
-  /** The serial that the zone must have; null for any. */
-  readonly serial: number | null;
-  /** The new content of these RRsets. One without records is deleted. */
-  readonly sets: readonly RRset[];
-  /** None of the sets may exist yet. */
-  readonly onlyNew?: boolean;
-  /** Preconditions: each of these sets must currently have this tag (`baseOf`). */
-  readonly expected?: readonly (Pick<RRset, "owner" | "type"> & { readonly tag: string })[];
-  /** Single records, as in the update section of an UPDATE (RFC 2136 §2.5). */
-  readonly records: readonly ResourceRecord[];
-  /** The client, for the log. */
-  readonly by: string;
-  /** A set that no query would get, as below a delegation, is stored with a warning. */
-  readonly allowsHidden?: boolean;
-  /** Set for a change by a person or a client, which is reviewed and can be undone. */
-  readonly author?: Author;
-  /** The caller's rights. Checks and review ignore the zones that it may not read. */
-  readonly rights?: Rights | undefined;
-  /** Refuse the change if the review finds it harmful. */
-  readonly refusesHarm?: boolean;
-  /**
-   * An earlier attempt was refused because it points names elsewhere (see the report `repointed`).
-   * The control thread has since checked those names, and found them harmless.
-   */
-  readonly allowsRepointed?: boolean;
-  /** Check the change without applying it. */
-  readonly dryRun?: boolean;
-  /** Other rows of the store, written in the same transaction, also if no record changes. */
-  readonly also?: Transaction;
-  /** The steered names of the zone once `also` is made, if that changes them. */
-  readonly steered?: SteeredNames;
-  /** A SOA in `sets` need not have a newer serial: it gets the next one. */
-  readonly anySerial?: boolean;
-  /**
-   * Write the serial in force to the store even without a change, so that any later file gets a
-   * newer one.
-   */
-  readonly pin?: true;
-  /** Raise the serial above this one, even without a change. */
-  readonly serialAbove?: number;
 }
 
 /** What an operator may ask of the transfers of one zone. */
@@ -317,63 +250,6 @@ export interface ReceivedEdit {
 /** The master file of a received zone: its path, or its octets if it could not be written. */
 export type ReceivedText = string | Uint8Array;
 
-/**
- * What a version of a zone was made from: its file, and the changes on top of it, which are rows of
- * the store. Earlier releases kept such changes in a journal file instead.
- */
-export interface ZoneBasis {
-  /**
-   * Digest of its file, as the store has it; null if a journal of an earlier release is on top of
-   * it.
-   */
-  readonly file: string | null;
-  /** The version of the store that had last changed the zone; 0 for none. */
-  readonly version: number;
-  /**
-   * How often all rows of that store were replaced by a copy. Versions before and after a reset are
-   * not comparable.
-   */
-  readonly resets: number;
-  /** The serial that the store has for the zone, or null if it has no rows of the zone. */
-  readonly counter: number | null;
-  /** The serial of this version of the zone. */
-  readonly serial: number;
-  /** A journal of an earlier release that has not been moved away. */
-  readonly journal?: FoundJournal;
-  /** Set if the zone's rows in the store were written for another file, or for another serial. */
-  readonly rebase?: Rebase;
-  /**
-   * In a cluster: the revision of the configuration in force. This field and those below it are
-   * filled in only in a reply to the transfer thread.
-   */
-  readonly revision?: number | undefined;
-  /** Digest of another file of the zone that is being rolled out. */
-  readonly staged?: string | undefined;
-  /** The file has changed since, and was refused. */
-  readonly isStale?: boolean;
-  /** Why later rows of the store are not served. */
-  readonly trouble?: string | undefined;
-  /** The total and the free octets of table memory. */
-  readonly room?: Room;
-}
-
-/** What has to be written so that the rows of a zone belong to its changed file. */
-export interface Rebase {
-  /** The serial as it is written in the file. */
-  readonly fileSerial: number;
-  /** Keys of the stored RRsets that the file overrides. */
-  readonly dropped: readonly string[] | "all";
-  /** Other rows of the zone to write (src/state/store/packed-puts.ts). Not given by version 0.3.0. */
-  readonly puts?: readonly string[];
-  /** `puts` includes RRsets. */
-  readonly isMerged?: boolean;
-  /**
-   * The rebase is large. In a cluster only the server that has claimed it submits it to the store,
-   * and it is not offered to other servers along with a signed zone.
-   */
-  readonly isLarge?: boolean;
-}
-
 /** The status of one secondary zone. Times are Unix time in milliseconds. */
 export interface SecondaryStatus {
   readonly apex: string;
@@ -391,59 +267,4 @@ export interface SecondaryStatus {
   readonly lastError: string | null;
   /** There is no local copy, and every source has failed. */
   readonly isUnavailable?: boolean;
-}
-
-/** The configuration of the transfer thread. */
-export interface TransferWanted {
-  readonly keys: readonly WantedKey[];
-  /** Keys whose file yields no secret on this server. */
-  readonly absentKeys?: readonly Pick<WantedKey, "id" | "name">[];
-  readonly remotes: readonly Remote[];
-  /** `node.resolvers`; not given: those of the system. */
-  readonly resolvers?: readonly string[];
-  /** All zones, by apex. */
-  readonly zones: SortedList<WantedZone>;
-  /** Omitted if there are none. */
-  readonly aliases?: AliasRecords | undefined;
-}
-
-/**
- * The addresses that transfers send in place of ALIAS records, by the hidden policy that resolves
- * each. Those without addresses are left out.
- */
-export type AliasRecords = ReadonlyMap<
-  string,
-  { readonly ttl: number; readonly addresses: readonly string[] }
->;
-
-/** A key with its secret. */
-export interface WantedKey {
-  readonly id: string;
-  /** Absolute, lower case, text. */
-  readonly name: string;
-  readonly algorithm: TsigAlgorithm;
-  readonly secret: Uint8Array;
-  readonly rights?: Rights | undefined;
-}
-
-export interface WantedZone {
-  /** Absolute, lower case, text. */
-  readonly apex: string;
-  /** The zone's file. For a secondary, this holds the received copy. */
-  readonly file: string;
-  readonly transfer: ZoneTransfer;
-  /** Whether some of its names are steered. */
-  readonly steered: boolean;
-  /** Those names; left out for none. */
-  readonly steeredNames?: SteeredNames;
-  /** Warnings also cause the zone to be refused. */
-  readonly strict?: boolean;
-  /** Signatures and denials from its primaries are left out. */
-  readonly dropsSignatures?: true;
-  /** The zone has no file, and is kept only in the store. */
-  readonly isFromStore?: true;
-  /** The servers that queries for the zone are forwarded to. */
-  readonly forward?: Forwarding;
-  /** The records that transfers send for steered names; empty unless the zone sets `flatten`. */
-  readonly flattened: Flattened;
 }

@@ -21,7 +21,8 @@ import type { SteeringEvent } from "../../steering/planning/event.ts";
 import { believedTracks } from "../../steering/planning/judge.ts";
 import { listProbeLatencies } from "../../steering/planning/probe-latencies.ts";
 import type { SteeringCore } from "../../steering/planning/state.ts";
-import type { BeliefsReport, ClusterHealth, ClusterReport } from "../threads/messages.ts";
+import type { BeliefsReport, ClusterReport } from "../threads/cluster-messages.ts";
+import type { ClusterHealth } from "../threads/messages.ts";
 
 export type Membership = Pick<NodeConfig, "name" | "cluster">;
 

@@ -8,7 +8,7 @@
  */
 import { sign } from "node:crypto";
 import type { Messages } from "../../serving/sign/types.ts";
-import type { NativeAddon } from "../dataplane/native.ts";
+import type { NativeAddon } from "../dataplane/native-addon.ts";
 import { currentAddon } from "../dataplane/native-sources.ts";
 import { privateKeyObject } from "./key-pair.ts";
 

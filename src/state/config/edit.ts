@@ -39,7 +39,8 @@ import {
 } from "./edited-rows.ts";
 import { isSameExport, readExportMark } from "./export-mark.ts";
 import { expandFolders, updateZoneFileList, zoneOfFile } from "./folders.ts";
-import { type Loaded, SAVED_ZONES_FOLDER } from "./load.ts";
+import type { Loaded } from "./load.ts";
+import { SAVED_ZONES_FOLDER } from "./load-sections.ts";
 import { signingOf } from "./node/section.ts";
 import { octetsDigest } from "./text-digest.ts";
 import { parseYaml } from "./yaml.ts";

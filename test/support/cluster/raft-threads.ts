@@ -14,7 +14,7 @@ import type {
   RaftCommand,
   RaftData,
   RaftReport,
-} from "../../../src/runtime/threads/messages.ts";
+} from "../../../src/runtime/threads/cluster-messages.ts";
 import type { EtcdConfig, RaftCluster } from "../../../src/state/config/node/cluster.ts";
 import type { FollowCluster } from "../../../src/state/config/node/follow.ts";
 import type { ClusterAnswers, ClusterQuestion } from "../../../src/state/revision/documents.ts";

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { VERDICT_SLOW } from "../../../src/base/layout/gen/enums.ts";
 import * as slot from "../../../src/base/layout/gen/slab.ts";
 import { UDP_SIZE_MAX } from "../../../src/base/layout/limits.ts";
-import type { NativeAddon } from "../../../src/runtime/dataplane/native.ts";
+import type { NativeAddon } from "../../../src/runtime/dataplane/native-addon.ts";
 import { UDP_SLOT_STRIDE } from "../../../src/serving/answer/kernel.ts";
 import { refuseSlow } from "../../../src/serving/answer/slow.ts";
 import type { TableViews } from "../../../src/serving/table/reader.ts";

@@ -9,7 +9,8 @@ import { join } from "node:path";
 import { buildTargets } from "../../../scripts/native/cmake.ts";
 import { POLICY_TALLIES_AT } from "../../../src/base/layout/gen/counters.ts";
 import * as slot from "../../../src/base/layout/gen/slab.ts";
-import { loadNative, type NativeAddon } from "../../../src/runtime/dataplane/native.ts";
+import { loadNative } from "../../../src/runtime/dataplane/native.ts";
+import type { NativeAddon } from "../../../src/runtime/dataplane/native-addon.ts";
 import {
   createNativeKernel,
   type NativeKernel,

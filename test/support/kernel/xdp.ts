@@ -16,7 +16,7 @@ import {
   type Memory,
   type MemoryMaps,
 } from "../../../src/runtime/dataplane/memory.ts";
-import type { NativeAddon } from "../../../src/runtime/dataplane/native.ts";
+import type { NativeAddon } from "../../../src/runtime/dataplane/native-addon.ts";
 import {
   createNativeKernel,
   type NativeKernel,

@@ -28,9 +28,8 @@ import type { SlowAsk, SlowReply } from "../../../src/runtime/dataplane/slow.ts"
 import type {
   TransferOrder,
   TransferReport,
-  TransferWanted,
-  WantedZone,
 } from "../../../src/runtime/dataplane/transfer-link.ts";
+import type { TransferWanted, WantedZone } from "../../../src/runtime/dataplane/transfer-wanted.ts";
 import type { TransferData } from "../../../src/runtime/threads/messages.ts";
 import type { BuiltZone } from "../../../src/serving/table/build/build-zone.ts";
 import type { ZoneTransfer } from "../../../src/steering/resource/types.ts";

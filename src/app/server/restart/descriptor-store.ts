@@ -15,7 +15,7 @@
  */
 import { closeSync, fstatSync, readFileSync, readSync, writeFileSync } from "node:fs";
 import { reasonOf } from "../../../base/common/reason.ts";
-import type { NativeAddon } from "../../../runtime/dataplane/native.ts";
+import type { NativeAddon } from "../../../runtime/dataplane/native-addon.ts";
 import type { OpenSocket, XdpLink } from "../../../runtime/dataplane/threads.ts";
 import { createNotifier, type Environment } from "../notify.ts";
 

@@ -12,14 +12,14 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import { sizeHeap } from "../../../base/system/heap.ts";
-import type { Entries } from "../../../runtime/threads/entries.ts";
 import type {
   ClusterReport,
-  ControlCommand,
   RaftCommand,
   RaftData,
   RaftReport,
-} from "../../../runtime/threads/messages.ts";
+} from "../../../runtime/threads/cluster-messages.ts";
+import type { Entries } from "../../../runtime/threads/entries.ts";
+import type { ControlCommand } from "../../../runtime/threads/messages.ts";
 import type {
   SupervisedThread,
   SupervisedThreads,

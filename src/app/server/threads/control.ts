@@ -19,9 +19,9 @@ import {
   startWithLowerPriority,
 } from "../../../base/system/priority.ts";
 import type { Log } from "../../../runtime/telemetry/log.ts";
+import type { ClusterReport } from "../../../runtime/threads/cluster-messages.ts";
 import { type Entries, isAlive } from "../../../runtime/threads/entries.ts";
 import type {
-  ClusterReport,
   ControlCommand,
   ControlData,
   ControlReport,

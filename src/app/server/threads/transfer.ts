@@ -7,7 +7,7 @@
  * The ends are passed on only when both threads run, so a channel always has a thread at the other
  * end. When a thread ends, its ports close, which the other thread notices.
  *
- * The thread starts only when it is needed (src/runtime/dataplane/transfer-link.ts): after `begin`,
+ * The thread starts only when it is needed (src/runtime/dataplane/transfer-wanted.ts): after `begin`,
  * and once `need` was called, in either order.
  */
 import { readdirSync } from "node:fs";

@@ -4,7 +4,7 @@
  * and uses them (src/runtime/dataplane/xdp/links.ts).
  */
 import { closeSync } from "node:fs";
-import type { NativeAddon } from "../../../runtime/dataplane/native.ts";
+import type { NativeAddon } from "../../../runtime/dataplane/native-addon.ts";
 import type { XdpLink } from "../../../runtime/dataplane/threads.ts";
 
 export interface XdpLinks {

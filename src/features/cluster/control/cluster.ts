@@ -33,10 +33,10 @@ import { type Family, single } from "../../../runtime/telemetry/metrics.ts";
 import type { TransitionInput, TransitionRing } from "../../../runtime/telemetry/transitions.ts";
 import type {
   ClusterReport,
-  ControlCommand,
   RolloutMoved,
   StagedRevision,
-} from "../../../runtime/threads/messages.ts";
+} from "../../../runtime/threads/cluster-messages.ts";
+import type { ControlCommand } from "../../../runtime/threads/messages.ts";
 import type { NodeConfig } from "../../../state/config/node.ts";
 import type { ForcedReply } from "../../../state/documents/documents.ts";
 import type { ClusterQuestion, ClusterReply } from "../../../state/revision/documents.ts";

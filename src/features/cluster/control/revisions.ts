@@ -27,7 +27,7 @@ import type { Loop } from "../../../reconciler/jobs/loop.ts";
 import type { ConfigurationState } from "../../../reconciler/reload/config-state.ts";
 import type { CertificateWatch } from "../../../reconciler/reload/expiries.ts";
 import { healthRole } from "../../../runtime/failover/cluster-health.ts";
-import type { ClusterReport, RevisionLoaded } from "../../../runtime/threads/messages.ts";
+import type { ClusterReport, RevisionLoaded } from "../../../runtime/threads/cluster-messages.ts";
 import { listSharedCredentialFiles } from "../../../state/config/credential-files.ts";
 import type { ServerReport } from "../../../state/revision/served.ts";
 import { listLocalForced } from "../../../steering/planning/forced.ts";

@@ -22,7 +22,7 @@ import { recordRdata, recordType } from "../../../dns/zone/records.ts";
 import { createScanner } from "../../../dns/zone/scan.ts";
 import { serialNewer, soaSerial } from "../../../dns/zone/serial.ts";
 import type { Host } from "../../../reconciler/service-host/service.ts";
-import type { RevisionProposed } from "../../../runtime/threads/messages.ts";
+import type { RevisionProposed } from "../../../runtime/threads/cluster-messages.ts";
 import { SHARED_CONFIG_NAME } from "../../../state/revision/revision.ts";
 import { readZoneHead, zoneScope } from "../../../state/store/zone-rows.ts";
 import {

@@ -16,7 +16,8 @@ import { faultLine } from "../../../reconciler/desired/unserved-text.ts";
 import { listCredentialFaults } from "../../../reconciler/reload/certificates.ts";
 import type { Host } from "../../../reconciler/service-host/service.ts";
 import { createNodeSecretTest, nodeSecretFault } from "../../../state/config/bounds.ts";
-import { checkResolverLearning, listMapFiles } from "../../../state/config/load.ts";
+import { listMapFiles } from "../../../state/config/load.ts";
+import { checkResolverLearning } from "../../../state/config/load-sections.ts";
 import { applyServerLocation } from "../../../state/config/site.ts";
 import {
   isSafeRelativePath,

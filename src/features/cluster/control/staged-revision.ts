@@ -25,7 +25,7 @@ import type { CoreView } from "../../../reconciler/core/state.ts";
 import { faultLine } from "../../../reconciler/desired/unserved-text.ts";
 import { waitUntil } from "../../../reconciler/service-host/settled.ts";
 import type { Log } from "../../../runtime/telemetry/log.ts";
-import type { ClusterReport, StagedRevision } from "../../../runtime/threads/messages.ts";
+import type { ClusterReport, StagedRevision } from "../../../runtime/threads/cluster-messages.ts";
 import { loadConfig } from "../../../state/config/load.ts";
 import { writePieces } from "../../../state/files/write-file.ts";
 import { STAGE_FILE } from "../../../state/revision/revision.ts";

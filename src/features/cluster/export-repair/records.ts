@@ -22,7 +22,6 @@ import {
   rrsetText,
   type ScannedFile,
 } from "../../../state/merge/records/judge.ts";
-import { isChange } from "../../../state/merge/records/judge-rrset.ts";
 import {
   decodeTaken,
   encodeTaken,
@@ -33,6 +32,7 @@ import {
   readZonePast,
 } from "../../../state/merge/records/past.ts";
 import type { Taken } from "../../../state/merge/records/seen.ts";
+import { isChange } from "../../../state/merge/records/verdict.ts";
 import type { AddDoubt } from "../../../state/store/doubt-rows.ts";
 import type { StoreReader } from "../../../state/store/reader.ts";
 import type { Put } from "../../../state/store/transaction.ts";

@@ -26,7 +26,7 @@ import { orderChange, withWork } from "../../../base/system/budget/work.ts";
 import { Class, Rcode } from "../../../dns/protocol/iana.ts";
 import { type ResourceRecord } from "../../../dns/protocol/message.ts";
 import { measureVolume } from "../../../dns/zone/volume.ts";
-import type { WantedZone } from "../../../runtime/dataplane/transfer-link.ts";
+import type { WantedZone } from "../../../runtime/dataplane/transfer-wanted.ts";
 import type { TransferContext } from "../../../runtime/threads/transfer/context.ts";
 import { TooLarge } from "../../../runtime/threads/transfer/store-log.ts";
 import type { StoredChange, Unserved } from "../../../state/store/progress.ts";

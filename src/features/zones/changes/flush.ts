@@ -20,7 +20,7 @@ import { nameFromText } from "../../../dns/protocol/names.ts";
 import { generateMasterFile } from "../../../dns/zone/master.ts";
 import { readFileStamp } from "../../../reconciler/compile/stamps.ts";
 import { digestOfFiles } from "../../../reconciler/compile/zone-digest.ts";
-import type { WantedZone } from "../../../runtime/dataplane/transfer-link.ts";
+import type { WantedZone } from "../../../runtime/dataplane/transfer-wanted.ts";
 import type { TransferContext } from "../../../runtime/threads/transfer/context.ts";
 import { readZoneRRsets, sourceZone, zoneSoa } from "../../../serving/table/zone-records.ts";
 import { beginFile } from "../../../state/files/write-file.ts";

@@ -11,7 +11,7 @@ import type { SteeredOwner } from "../../../dns/zone/value.ts";
 import { steeredKind, steeredOwner } from "../../../reconciler/compile/steered-owners.ts";
 import { type Children, filterChildren } from "../../../reconciler/review/children.ts";
 import { filterZones, type Zones } from "../../../reconciler/review/pointers.ts";
-import type { WantedZone } from "../../../runtime/dataplane/transfer-link.ts";
+import type { WantedZone } from "../../../runtime/dataplane/transfer-wanted.ts";
 import type { Log } from "../../../runtime/telemetry/log.ts";
 import { type UpdateView } from "../../../serving/transfer/update.ts";
 import { baseOf } from "../../../state/store/zone-rows.ts";

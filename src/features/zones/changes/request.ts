@@ -3,7 +3,7 @@
 import { Class, isMetaType, Rcode, rcodeText } from "../../../dns/protocol/iana.ts";
 import type { ResourceRecord } from "../../../dns/protocol/message.ts";
 import { lowerName } from "../../../dns/protocol/names.ts";
-import type { ZoneChange } from "../../../runtime/dataplane/transfer-link.ts";
+import type { ZoneChange } from "../../../runtime/dataplane/zone-change.ts";
 import { SIGNER_TYPES, type UpdateView } from "../../../serving/transfer/update.ts";
 import type { ChangeResult } from "../../../state/documents/documents.ts";
 import type { ReviewedResult } from "./review.ts";

@@ -14,7 +14,7 @@ import { isSubdomain } from "../../../dns/protocol/names.ts";
 import type { ZoneDiff } from "../../../dns/zone/diff.ts";
 import type { RRset } from "../../../dns/zone/records.ts";
 import { soaSerial, soaWithSerial } from "../../../dns/zone/serial.ts";
-import type { ZoneBasis } from "../../../runtime/dataplane/transfer-link.ts";
+import type { ZoneBasis } from "../../../runtime/dataplane/zone-change.ts";
 import type { TableViews } from "../../../serving/table/reader.ts";
 import { readNames } from "../../../serving/table/shard-nodes.ts";
 import type { ZoneHeader } from "../../../serving/table/table-image.ts";

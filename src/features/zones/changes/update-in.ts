@@ -14,7 +14,7 @@ import { lowerName, nameToText } from "../../../dns/protocol/names.ts";
 import { soaSerial, soaWithSerial } from "../../../dns/zone/serial.ts";
 import { listAliasTargets } from "../../../reconciler/review/aliases.ts";
 import { concernsSigning } from "../../../reconciler/review/signed-zones.ts";
-import type { ZoneChange } from "../../../runtime/dataplane/transfer-link.ts";
+import type { ZoneChange } from "../../../runtime/dataplane/zone-change.ts";
 import {
   formatSenderAddress,
   identifyRequestSender,

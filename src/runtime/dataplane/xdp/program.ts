@@ -12,7 +12,7 @@ import { POLICY_TALLIES_AT } from "../../../base/layout/gen/counters.ts";
 import { UDP_PLAIN_SIZE_MAX } from "../../../base/layout/limits.ts";
 import { XDP_TABLE_MIB } from "../../../state/config/node/section.ts";
 import type { MemoryMaps } from "../memory.ts";
-import type { NativeAddon } from "../native.ts";
+import type { NativeAddon } from "../native-addon.ts";
 import type { AskNetlink } from "./netlink.ts";
 
 /** Words of outcome counters for each interface. */

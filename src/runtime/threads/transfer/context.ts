@@ -10,12 +10,8 @@ import type { ListenAddress } from "../../../state/config/listen.ts";
 import type { StoreReader } from "../../../state/store/reader.ts";
 import type { Remote } from "../../../steering/resource/types.ts";
 import type { Memory } from "../../dataplane/memory.ts";
-import type {
-  CopyQuestion,
-  TransferReport,
-  TransferWanted,
-  WantedZone,
-} from "../../dataplane/transfer-link.ts";
+import type { CopyQuestion, TransferReport } from "../../dataplane/transfer-link.ts";
+import type { TransferWanted, WantedZone } from "../../dataplane/transfer-wanted.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { Asked } from "./questions.ts";
 import type { StoreLog } from "./store-log.ts";

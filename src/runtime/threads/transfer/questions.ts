@@ -6,12 +6,8 @@
 import type { MessagePort } from "node:worker_threads";
 import type { Fault } from "../../../base/common/faults.ts";
 import type { ReceivedValue } from "../../../dns/zone/received.ts";
-import type {
-  ReceivedText,
-  TransferOrder,
-  TransferReport,
-  ZoneBasis,
-} from "../../dataplane/transfer-link.ts";
+import type { ReceivedText, TransferOrder, TransferReport } from "../../dataplane/transfer-link.ts";
+import type { ZoneBasis } from "../../dataplane/zone-change.ts";
 import { createPending } from "../../net/pending.ts";
 
 /** Each resolves with null if there is no control thread, or it ends before it answers. */

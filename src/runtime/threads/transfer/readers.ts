@@ -10,7 +10,7 @@ import { Rcode } from "../../../dns/protocol/iana.ts";
 import { parsePrefix } from "../../../steering/geo/prefix.ts";
 import type { AccessRule } from "../../../steering/resource/types.ts";
 import type { SlowSecondaries } from "../../dataplane/slow.ts";
-import type { WantedZone } from "../../dataplane/transfer-link.ts";
+import type { WantedZone } from "../../dataplane/transfer-wanted.ts";
 import type { Log } from "../../telemetry/log.ts";
 import { buildBareReply } from "./requests.ts";
 import { dropJob, type SlowHandler, serveReader } from "./slow-jobs.ts";

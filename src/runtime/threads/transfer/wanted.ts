@@ -11,7 +11,8 @@ import { remoteFromAddressId } from "../../../steering/resource/address-remote.t
 import { apexOf } from "../../../steering/resource/changes.ts";
 import { toPackedNames } from "../../../steering/resource/steered-names.ts";
 import type { Remote } from "../../../steering/resource/types.ts";
-import type { TransferOrder, TransferWanted, WantedZone } from "../../dataplane/transfer-link.ts";
+import type { TransferOrder } from "../../dataplane/transfer-link.ts";
+import type { TransferWanted, WantedZone } from "../../dataplane/transfer-wanted.ts";
 import type { TransferContext, WantedChanges } from "./context.ts";
 
 type WantedOrder = Extract<TransferOrder, { readonly kind: "wanted" | "wanted-zones" }>;

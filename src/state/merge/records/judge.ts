@@ -26,15 +26,10 @@ import { serialNewer, soaSerial } from "../../../dns/zone/serial.ts";
 import type { ZoneValue } from "../../../dns/zone/value.ts";
 import { nextCount } from "../../store/transaction.ts";
 import { baseOf, type RRsetRow, rowKey, type ZoneHead } from "../../store/zone-rows.ts";
-import {
-  isChange,
-  judgeRRset,
-  type MergeContext,
-  type Verdict,
-  withoutAhead,
-} from "./judge-rrset.ts";
+import { judgeRRset } from "./judge-rrset.ts";
 import { groupRowsByOwner, type OwnerRows } from "./owners.ts";
 import { decodeTaken, NO_PAST } from "./past.ts";
+import { isChange, type MergeContext, type Verdict, withoutAhead } from "./verdict.ts";
 
 /** A parsed zone file: its records, and their index by owner. */
 export interface ScannedFile {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import { CONNECTIONS_MAX } from "../../../../src/app/api/app.ts";
+import { CONNECTIONS_MAX } from "../../../../src/app/api/app-options.ts";
 import { startApi } from "../../../../src/app/api/server.ts";
 import { ask, logOf, view } from "./sample.ts";
 

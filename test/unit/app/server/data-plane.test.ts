@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { chooseDataPlane } from "../../../../src/app/server/data-plane.ts";
-import type { LoadedNative, NativeAddon } from "../../../../src/runtime/dataplane/native.ts";
+import type { LoadedNative } from "../../../../src/runtime/dataplane/native.ts";
+import type { NativeAddon } from "../../../../src/runtime/dataplane/native-addon.ts";
 
 const udp = {
   bufferKiB: 4096,

@@ -11,7 +11,7 @@ import {
 } from "../../../../src/cluster/follow/receiver.ts";
 import { openSavedState } from "../../../../src/cluster/follow/saved.ts";
 import { openStore } from "../../../../src/cluster/thread/store.ts";
-import type { FollowedReport } from "../../../../src/runtime/threads/messages.ts";
+import type { FollowedReport } from "../../../../src/runtime/threads/cluster-messages.ts";
 import { NOTHING_SAVED } from "../../../../src/state/revision/changes.ts";
 import { createFolder } from "../../../support/control.ts";
 

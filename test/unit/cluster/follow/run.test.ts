@@ -6,7 +6,7 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { createClusterBackend } from "../../../../src/cluster/store-backend.ts";
-import type { RaftReport } from "../../../../src/runtime/threads/messages.ts";
+import type { RaftReport } from "../../../../src/runtime/threads/cluster-messages.ts";
 import type { ChangeRequest } from "../../../../src/state/revision/documents.ts";
 import type { Progress } from "../../../../src/state/store/progress.ts";
 import { openStoreReader } from "../../../../src/state/store/reader.ts";

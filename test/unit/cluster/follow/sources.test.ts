@@ -4,7 +4,7 @@ import { type TestContext, test } from "node:test";
 import type { Signed } from "../../../../src/cluster/follow/frames.ts";
 import { openSources } from "../../../../src/cluster/follow/sources.ts";
 import { createFollowerBoard } from "../../../../src/cluster/publish/followers.ts";
-import { listenToPeers } from "../../../../src/cluster/raft/peers.ts";
+import { listenToPeers } from "../../../../src/cluster/raft/listener.ts";
 import { createTlsContextCache } from "../../../../src/runtime/net/authorities.ts";
 import type { NamedAddress } from "../../../../src/state/config/listen.ts";
 import { newAuthority, skipTls } from "../../../support/certificates.ts";

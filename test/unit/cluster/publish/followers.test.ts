@@ -3,10 +3,8 @@ import assert from "node:assert/strict";
 import { Duplex } from "node:stream";
 import { test } from "node:test";
 import type { PublisherFrame, Signed } from "../../../../src/cluster/follow/frames.ts";
-import {
-  createFollowerBoard,
-  followerDocument,
-} from "../../../../src/cluster/publish/followers.ts";
+import { followerDocument } from "../../../../src/cluster/publish/follower-statuses.ts";
+import { createFollowerBoard } from "../../../../src/cluster/publish/followers.ts";
 import { receiveFrames } from "../../../../src/runtime/net/frames.ts";
 import { until } from "../../../support/daemon.ts";
 

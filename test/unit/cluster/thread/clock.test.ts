@@ -7,7 +7,7 @@ import {
   findMajorityClock,
 } from "../../../../src/cluster/thread/clock.ts";
 import { createLog } from "../../../../src/runtime/telemetry/log.ts";
-import type { RaftReport } from "../../../../src/runtime/threads/messages.ts";
+import type { RaftReport } from "../../../../src/runtime/threads/cluster-messages.ts";
 
 test("the clock of the majority is used, and none while there is no clear majority", () => {
   assert.equal(findMajorityClock([-720_000, 10, 20]), 10);

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { createRolloutService } from "../../../../src/cluster/thread/rollout.ts";
 import { isStagePending } from "../../../../src/features/cluster/wait-served.ts";
 import { createLog } from "../../../../src/runtime/telemetry/log.ts";
-import type { RolloutMoved } from "../../../../src/runtime/threads/messages.ts";
+import type { RolloutMoved } from "../../../../src/runtime/threads/cluster-messages.ts";
 import type { Revision } from "../../../../src/state/revision/revision.ts";
 import {
   beginRollout,

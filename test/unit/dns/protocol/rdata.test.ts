@@ -8,13 +8,13 @@ import { nameFromText } from "../../../../src/dns/protocol/names.ts";
 import {
   canonicalRdata,
   genericText,
-  RDATA_ROWS,
   rdataNames,
   rdataRow,
   rdataTarget,
   rdataToText,
   validRdata,
 } from "../../../../src/dns/protocol/rdata.ts";
+import { RDATA_ROWS } from "../../../../src/dns/protocol/rdata-rows.ts";
 import { rdataFromText } from "../../../../src/dns/protocol/rdata-text.ts";
 import { rounds } from "../../../support/long.ts";
 

@@ -4,12 +4,11 @@ import { test } from "node:test";
 import fc from "fast-check";
 import {
   type ChunkMemory,
-  cutZone,
   type JoinedChunks,
   joinChunks,
-  measureChunkMemory,
   scanChunk,
 } from "../../../../src/dns/zone/chunks.ts";
+import { cutZone, measureChunkMemory } from "../../../../src/dns/zone/cut-zone.ts";
 import { indexZone } from "../../../../src/dns/zone/owner-index.ts";
 import {
   recordLine,

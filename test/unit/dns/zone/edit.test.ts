@@ -3,12 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { nameToText } from "../../../../src/dns/protocol/names.ts";
-import {
-  type Checkpoint,
-  type EqualOctets,
-  listAddressedServers,
-  readEdit,
-} from "../../../../src/dns/zone/edit.ts";
+import type { Checkpoint, EqualOctets } from "../../../../src/dns/zone/checkpoints.ts";
+import { listAddressedServers, readEdit } from "../../../../src/dns/zone/edit.ts";
 import { indexZone } from "../../../../src/dns/zone/owner-index.ts";
 import {
   type RRset,

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { test } from "node:test";
 import { DEFAULT_RULES } from "../../../../src/app/api/access.ts";
-import type { Access } from "../../../../src/app/api/app.ts";
+import type { Access } from "../../../../src/app/api/app-options.ts";
 import { startApi } from "../../../../src/app/api/server.ts";
 import type { ClusterAccess } from "../../../../src/features/cluster/service.ts";
 import { makeSelfSigned } from "../../../../src/runtime/net/self-signed.ts";

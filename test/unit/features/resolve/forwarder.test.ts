@@ -9,7 +9,7 @@ import { createForwarder } from "../../../../src/features/resolve/forwarder.ts";
 import type {
   TransferWanted,
   WantedZone,
-} from "../../../../src/runtime/dataplane/transfer-link.ts";
+} from "../../../../src/runtime/dataplane/transfer-wanted.ts";
 import type { TransferContext } from "../../../../src/runtime/threads/transfer/context.ts";
 import { type Asked, composeRefusal } from "../../../../src/runtime/threads/transfer/requests.ts";
 import { answer } from "../../../../src/serving/answer/answer.ts";

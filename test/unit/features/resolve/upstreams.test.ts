@@ -4,10 +4,8 @@ import { test } from "node:test";
 import { Class, Type } from "../../../../src/dns/protocol/iana.ts";
 import { nameFromText } from "../../../../src/dns/protocol/names.ts";
 import { createUpstreams } from "../../../../src/features/resolve/upstreams.ts";
-import type {
-  TransferReport,
-  TransferWanted,
-} from "../../../../src/runtime/dataplane/transfer-link.ts";
+import type { TransferReport } from "../../../../src/runtime/dataplane/transfer-link.ts";
+import type { TransferWanted } from "../../../../src/runtime/dataplane/transfer-wanted.ts";
 import { firstAnswer } from "../../../../src/runtime/net/upstream.ts";
 import type { Log } from "../../../../src/runtime/telemetry/log.ts";
 import type { UpstreamStatus } from "../../../../src/state/documents/upstreams.ts";

@@ -5,7 +5,7 @@ import { COUNTER_DROPPED_LATE, COUNTER_STEERED } from "../../../../src/base/layo
 import { createAnswerCounter } from "../../../../src/features/shares/service.ts";
 import { compileAll } from "../../../../src/reconciler/offline/compiled.ts";
 import { counterBlock } from "../../../../src/runtime/dataplane/memory.ts";
-import { findPolicyTally } from "../../../../src/runtime/dataplane/tallies.ts";
+import { findPolicyTally } from "../../../../src/runtime/dataplane/tally-layout.ts";
 import { SHARE_STEP_MS } from "../../../../src/steering/planning/shares.ts";
 import { listWantedStrategies } from "../../../../src/steering/planning/strategies.ts";
 import { TRIAL_CONFIG, trialFolder } from "../../../support/steering/trial.ts";

@@ -11,7 +11,7 @@ import { Opcode, Type } from "../../../../src/dns/protocol/iana.ts";
 import { nameToText } from "../../../../src/dns/protocol/names.ts";
 import { createSecondaries } from "../../../../src/features/transfers/secondaries.ts";
 import { compileZone } from "../../../../src/reconciler/compile/zone.ts";
-import type { WantedZone } from "../../../../src/runtime/dataplane/transfer-link.ts";
+import type { WantedZone } from "../../../../src/runtime/dataplane/transfer-wanted.ts";
 import { createQuestions } from "../../../../src/runtime/threads/transfer/questions.ts";
 import { peekSavedZone, writeSavedZone } from "../../../../src/state/files/saved-zone.ts";
 import type { Remote } from "../../../../src/steering/resource/types.ts";

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { cutZone, joinChunks } from "../../../../src/dns/zone/chunks.ts";
+import { joinChunks } from "../../../../src/dns/zone/chunks.ts";
+import { cutZone } from "../../../../src/dns/zone/cut-zone.ts";
 import { indexZone } from "../../../../src/dns/zone/owner-index.ts";
 import {
   allocateChunkMemory,

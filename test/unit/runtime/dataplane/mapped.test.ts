@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { Worker } from "node:worker_threads";
 import { createBpfMemory } from "../../../../src/runtime/dataplane/mapped.ts";
 import { countPlanMemoryRows, createMemory } from "../../../../src/runtime/dataplane/memory.ts";
-import type { NativeAddon } from "../../../../src/runtime/dataplane/native.ts";
+import type { NativeAddon } from "../../../../src/runtime/dataplane/native-addon.ts";
 import { closeMaps, seenMemory, xdpReason } from "../../../support/kernel/xdp.ts";
 import { nativeForTests } from "../../../support/native.ts";
 

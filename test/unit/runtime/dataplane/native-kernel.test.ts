@@ -12,7 +12,7 @@ import * as slot from "../../../../src/base/layout/gen/slab.ts";
 import { UDP_PLAIN_SIZE_MAX } from "../../../../src/base/layout/limits.ts";
 import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
 import { isMessage, readMessage } from "../../../../src/dns/protocol/message.ts";
-import type { NativeAddon } from "../../../../src/runtime/dataplane/native.ts";
+import type { NativeAddon } from "../../../../src/runtime/dataplane/native-addon.ts";
 import { createNativeKernel } from "../../../../src/runtime/dataplane/native-kernel.ts";
 import type { KernelMemory } from "../../../../src/serving/answer/scratch.ts";
 import { PLAN_ROW_WORDS } from "../../../../src/serving/table/plans.ts";

@@ -21,11 +21,13 @@ import type { ListenAddress } from "../../../../src/base/system/address.ts";
 import {
   findAddon,
   loadNative,
-  type NativeAddon,
-  type NativePumpMemory,
-  openNativePump,
   PLATFORM_PACKAGE,
 } from "../../../../src/runtime/dataplane/native.ts";
+import type { NativeAddon } from "../../../../src/runtime/dataplane/native-addon.ts";
+import {
+  type NativePumpMemory,
+  openNativePump,
+} from "../../../../src/runtime/dataplane/native-pump.ts";
 import { OVERLOAD_MEMORY_SIZE } from "../../../../src/runtime/dataplane/overload.ts";
 import { UDP_SLOT_STRIDE } from "../../../../src/serving/answer/kernel.ts";
 import {

@@ -8,10 +8,9 @@ import { createRates } from "../../../../src/runtime/dataplane/rates.ts";
 import {
   allocateTallyRun,
   createTallies,
-  findPolicyTally,
-  regionTally,
   replaceTallies,
 } from "../../../../src/runtime/dataplane/tallies.ts";
+import { findPolicyTally, regionTally } from "../../../../src/runtime/dataplane/tally-layout.ts";
 
 test("rates cover the last half minute, at the first reading and across a change", () => {
   const { shared } = createMemory(1);

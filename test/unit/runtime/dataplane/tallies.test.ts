@@ -8,18 +8,19 @@ import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
 import { counterBlock, createMemory } from "../../../../src/runtime/dataplane/memory.ts";
 import {
   allocateTallyRun,
-  answersByPart,
   createTallies,
-  findPolicyTally,
   reclaimTallies,
-  regionTally,
   releaseTallies,
   replaceTallies,
-  sumAnswersByPolicyAndPop,
   type Tallies,
+} from "../../../../src/runtime/dataplane/tallies.ts";
+import { findPolicyTally, regionTally } from "../../../../src/runtime/dataplane/tally-layout.ts";
+import {
+  answersByPart,
+  sumAnswersByPolicyAndPop,
   totalsByPop,
   watchTallies,
-} from "../../../../src/runtime/dataplane/tallies.ts";
+} from "../../../../src/runtime/dataplane/tally-sums.ts";
 import { createWorld, replyOf, setFacts } from "../../../support/world.ts";
 
 const ZONE = "@ 300 SOA ns1 h 1 7200 1800 259200 120\n@ 300 NS ns1\nns1 300 A 192.0.2.53\n";

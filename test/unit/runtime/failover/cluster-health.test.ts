@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import { createBeliefReporter } from "../../../../src/runtime/failover/cluster-health.ts";
-import type { ClusterReport } from "../../../../src/runtime/threads/messages.ts";
+import type { ClusterReport } from "../../../../src/runtime/threads/cluster-messages.ts";
 
 test("a cluster member reports its measured latencies, and a follower does not", () => {
   const core = createCore();

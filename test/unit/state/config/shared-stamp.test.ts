@@ -4,7 +4,7 @@ import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { createConfigReader } from "../../../../src/reconciler/reload/config-reader.ts";
-import type { LoadOptions } from "../../../../src/state/config/load.ts";
+import type { LoadOptions } from "../../../../src/state/config/load-sections.ts";
 import { octetsDigest } from "../../../../src/state/config/text-digest.ts";
 import {
   formatRevisionStamp,

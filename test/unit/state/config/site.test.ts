@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type LoadOptions, loadConfigText } from "../../../../src/state/config/load.ts";
+import { loadConfigText } from "../../../../src/state/config/load.ts";
+import type { LoadOptions } from "../../../../src/state/config/load-sections.ts";
 
 const SHARED = `
 pops:

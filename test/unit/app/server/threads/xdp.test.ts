@@ -9,7 +9,7 @@ import {
 } from "../../../../../src/app/server/threads/xdp.ts";
 import { createXdpLinks } from "../../../../../src/app/server/threads/xdp-links.ts";
 import { createMemory } from "../../../../../src/runtime/dataplane/memory.ts";
-import type { NativeAddon } from "../../../../../src/runtime/dataplane/native.ts";
+import type { NativeAddon } from "../../../../../src/runtime/dataplane/native-addon.ts";
 import type { XdpStatus } from "../../../../../src/runtime/dataplane/threads.ts";
 import { createLog } from "../../../../../src/runtime/telemetry/log.ts";
 import { createSupervisedThreads } from "../../../../../src/runtime/threads/supervised-threads.ts";

@@ -9,7 +9,7 @@ import {
   createHealthReporter,
   eventFromClusterHealth,
 } from "../../../../../src/runtime/failover/cluster-health.ts";
-import type { ClusterReport } from "../../../../../src/runtime/threads/messages.ts";
+import type { ClusterReport } from "../../../../../src/runtime/threads/cluster-messages.ts";
 import type { FollowCluster } from "../../../../../src/state/config/node/follow.ts";
 import { findTargetList } from "../../../../../src/steering/health/agree.ts";
 import { createFolder, desiredState, drive } from "../../../../support/control.ts";

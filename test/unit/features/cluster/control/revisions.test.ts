@@ -11,7 +11,7 @@ import { createServingView } from "../../../../../src/reconciler/core/serving.ts
 import type { ZoneRecord } from "../../../../../src/reconciler/core/state.ts";
 import { putZone } from "../../../../../src/reconciler/core/zone-table.ts";
 import { reloadAll } from "../../../../../src/reconciler/service-host/settled.ts";
-import type { ClusterReport } from "../../../../../src/runtime/threads/messages.ts";
+import type { ClusterReport } from "../../../../../src/runtime/threads/cluster-messages.ts";
 import { createArena } from "../../../../../src/serving/table/arena.ts";
 import { createImage } from "../../../../../src/serving/table/table-image.ts";
 import { NOTHING_DESIRED } from "../../../../../src/steering/planning/state.ts";

@@ -7,11 +7,8 @@ import { MessageChannel, Worker } from "node:worker_threads";
 import { addressFromText } from "../../../../../src/base/common/address.ts";
 import { createIsolatedKernel } from "../../../../../src/reconciler/service-host/explainer.ts";
 import { createMemory } from "../../../../../src/runtime/dataplane/memory.ts";
-import type {
-  ControlData,
-  ControlReport,
-  StagedRevision,
-} from "../../../../../src/runtime/threads/messages.ts";
+import type { StagedRevision } from "../../../../../src/runtime/threads/cluster-messages.ts";
+import type { ControlData, ControlReport } from "../../../../../src/runtime/threads/messages.ts";
 import { createSelector } from "../../../../../src/serving/answer/select.ts";
 import { currentRoot } from "../../../../../src/serving/table/publish.ts";
 import { loadConfig } from "../../../../../src/state/config/load.ts";

@@ -7,7 +7,7 @@ import {
   describeOverride,
   judgeRows,
 } from "../../../../../src/state/merge/records/judge.ts";
-import { isOverride } from "../../../../../src/state/merge/records/judge-rrset.ts";
+import { isOverride } from "../../../../../src/state/merge/records/verdict.ts";
 import { baseOf, type RRsetRow } from "../../../../../src/state/store/zone-rows.ts";
 import { zoneValue } from "../../../../support/table/tables.ts";
 

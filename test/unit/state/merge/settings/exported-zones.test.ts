@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { propertiesShape } from "../../../../../src/features/zones/schemas.ts";
 import {
-  listOverriddenSettings,
   settleHome,
   withChangesAfterExport,
 } from "../../../../../src/state/merge/settings/exported-zones.ts";
@@ -17,6 +16,7 @@ import {
   type ZoneHome,
   zoneOfFiles,
 } from "../../../../../src/state/merge/settings/home.ts";
+import { listOverriddenSettings } from "../../../../../src/state/merge/settings/lost-settings.ts";
 import { decodeApiZoneSettings } from "../../../../../src/steering/resource/zone-settings.ts";
 import { loadFiles } from "../../../steering/resource/overlay/support.ts";
 

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Writes the replies of the API, including those to requests that fastify or Node has refused. An
+ * error is a problem document (H1 of app.ts).
+ */
+
+import type { Socket } from "node:net";
+import type { FastifyReply } from "fastify";
+import { toPowerDnsError } from "../../features/powerdns/rows.ts";
+import { problemReply, type Reply, rawReply } from "../../runtime/http/problem.ts";
+import type { RouteRow } from "../../runtime/http/route.ts";
+import { jsonMaxOf } from "./app-options.ts";
+import { bodyTooLarge, NO_BODY } from "./gate.ts";
+import { isExemptFromTimeout } from "./large-bodies.ts";
+import { sendPieces } from "./pieces.ts";
+
+/**
+ * Writes a reply directly, bypassing fastify, which would look for schemas and hooks although there
+ * are none. `onBroken` gets the failure of a streamed reply that has begun.
+ */
+export function send(
+  reply: FastifyReply,
+  outcome: Reply,
+  onBroken?: (error: unknown) => void,
+): FastifyReply {
+  const { raw } = reply.hijack();
+  if (raw.headersSent || raw.destroyed) {
+    // The reply will not be sent, so what it holds is freed.
+    outcome.release?.();
+    return reply;
+  }
+
+  // This changes only errors below the paths of PowerDNS. A reply with `pieces` is streamed.
+  const { status, media, body, headers, pieces } = toPowerDnsError(reply.request.url, outcome);
+  // Fastify also sets this header when it stops reading a body.
+  const closing = reply.hasHeader("connection") ? { connection: "close" } : {};
+  const common = {
+    "cache-control": "no-store",
+    "x-content-type-options": "nosniff",
+    ...headers,
+    ...closing,
+  };
+
+  if (pieces !== undefined) {
+    sendPieces(raw, status, { "content-type": media, ...common }, pieces)
+      .catch(onBroken)
+      .finally(outcome.release);
+    return reply;
+  }
+
+  const size = Buffer.byteLength(body);
+  const content = status === 204 ? {} : { "content-type": media, "content-length": size };
+  raw.writeHead(status, { ...content, ...common });
+  // For ASCII text both encodings give the same octets, and latin1 is quicker.
+  raw.end(body, size === body.length ? "latin1" : "utf8");
+  return reply;
+}
+
+/**
+ * Returns the reply for a request that fastify itself refused, such as for its body; null if the
+ * error is the server's own failure.
+ */
+export function errorToRefusal(error: unknown, row: Partial<RouteRow>): Reply | null {
+  const { statusCode, message } = error as { statusCode?: number; message?: string };
+  if (statusCode === undefined || statusCode < 400 || statusCode >= 500) return null;
+  if (statusCode !== 415 && statusCode !== 413) {
+    return problemReply(statusCode, message ?? "The request is not valid.");
+  }
+
+  if (!row.body) return problemReply(statusCode, NO_BODY);
+  return statusCode === 413
+    ? bodyTooLarge(jsonMaxOf(row))
+    : problemReply(415, "The body must be JSON, with Content-Type: application/json.");
+}
+
+/**
+ * Answers data that is not valid HTTP. There is no request object, so the reply is written directly
+ * to the socket.
+ */
+export function answerGarbage(error: Error & { code?: string }, socket: Socket): void {
+  // A large body that waits for memory, or a file, is not bound by the usual time limit.
+  if (error.code === "ERR_HTTP_REQUEST_TIMEOUT" && isExemptFromTimeout(socket)) return;
+  if (error.code === "ECONNRESET" || !socket.writable) {
+    socket.destroy();
+    return;
+  }
+  const status = CLIENT_ERRORS[error.code ?? ""] ?? 400;
+  socket.end(rawReply(status, "The request is not valid HTTP."));
+}
+
+const CLIENT_ERRORS: Readonly<Record<string, number>> = {
+  HPE_HEADER_OVERFLOW: 431,
+  ERR_HTTP_REQUEST_TIMEOUT: 408,
+};
