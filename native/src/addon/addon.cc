@@ -2,7 +2,7 @@
 //
 // The entry point of the addon: it registers every function and class that JavaScript can call. The
 // wrappers only convert arguments and results. Arguments are checked in
-// src/runtime/dataplane/native.ts, which can explain a wrong one, and are trusted here.
+// src/runtime/dataplane, which can explain a wrong one, and are trusted here.
 //
 // There is no process-wide state. Every worker thread loads the addon separately, and its objects
 // are destroyed with the thread's environment.

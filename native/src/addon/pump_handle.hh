@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The JavaScript class `Pump`, which wraps the loop that receives and answers UDP queries
-// (src/udp/pump.hh). Arguments are checked in src/runtime/dataplane/native.ts and trusted here.
+// (src/udp/pump.hh). Arguments are checked in src/runtime/dataplane/native-pump.ts and
+// trusted here.
 #pragma once
 #include <napi.h>
 

@@ -3,7 +3,7 @@
 // Verifies a block of variants: the precomputed signatures for each answer that a steered RRset, or
 // one with address hints, can give. The block is a header, the signing keys, the pilots of a
 // perfect hash, the entries and, if steered, a NODATA proof. Twins:
-// src/serving/table/open/open-variants.ts, and checkNodata in open-zone.ts.
+// src/serving/table/open/open-variants.ts, and checkNodata in open-shard.ts.
 #include "src/image/image_part.hh"
 #include "src/variant_key.hh"
 

@@ -3,7 +3,7 @@
 // Verifies one zone of the table: its header, shards (hash tables of nodes), nodes and RRsets. An
 // RRset is stored as a template in wire format. Its fix-ups list the compression pointers that the
 // kernel patches when it copies the template into a response. Twins:
-// src/serving/table/open/open-zone.ts and part.ts.
+// src/serving/table/open/open-zone.ts, open-shard.ts, open-rrset.ts and part.ts.
 #include <algorithm>
 #include <array>
 

@@ -25,7 +25,7 @@ constexpr uint32_t highest_ttl = 0x7fff'ffff;
 enum class LastField : uint8_t { ipv4, ipv6, name, strings };
 
 // The RDATA of each supported type is `numbers` 16-bit numbers and one last field, as in RDATA_ROWS
-// of src/dns/protocol/rdata.ts.
+// of src/dns/protocol/rdata-rows.ts.
 struct TypeRow {
   uint32_t type;
   std::string_view text;

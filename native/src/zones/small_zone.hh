@@ -29,7 +29,7 @@ namespace azimuth::small {
 
 using Octets = std::span<const uint8_t>;
 
-// QUICK_SIZE_MAX of src/reconciler/compile/zone.ts.
+// QUICK_SIZE_MAX of src/reconciler/compile/zone-job.ts.
 constexpr size_t text_size_max = 64 * 1024;
 // The most octets that a zone may take, in the table and in the reference while it is read.
 constexpr size_t zone_size_max = 256 * 1024;
@@ -61,7 +61,7 @@ enum class Field : uint8_t {
   params
 };
 
-// Describes one record type, like RDATA_ROWS of src/dns/protocol/rdata.ts.
+// Describes one record type, like RDATA_ROWS of src/dns/protocol/rdata-rows.ts.
 struct TypeRow {
   std::string_view mnemonic;
   uint16_t type = 0;
