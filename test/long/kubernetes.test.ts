@@ -10,7 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, type TestContext, test } from "node:test";
 import { parse, stringify } from "yaml";
-import { until } from "../support/daemon.ts";
+import { until, untilPasses } from "../support/daemon.ts";
 import { Kubernetes, NODES, PATIENCE_MS, whyNoNodes } from "../support/kubernetes/cluster.ts";
 import { buildImage } from "../support/kubernetes/images.ts";
 import { MACHINE_SETTINGS } from "../support/kubernetes/node.ts";
@@ -74,6 +74,13 @@ async function open(t: TestContext, archives: readonly string[]) {
     listServers,
     startProgram,
     write: (name: string, text: string) => writeFileSync(join(kubernetes.folder, name), text),
+    /** Tries again, because the voters may be electing a leader after a pod was replaced. */
+    setRecord: (pod: string, record: string) =>
+      untilPasses(
+        "the cluster takes changes",
+        () => run(`kubectl exec ${pod} -- azimuth record set example.org ${record}`),
+        PATIENCE_MS,
+      ),
     /** The different answers of all servers. */
     async digAll(question: string): Promise<string[]> {
       const addresses = (await listServers("status.podIP")).split(" ");
@@ -148,7 +155,7 @@ test(`a cluster of ${EARLIER} is upgraded, scaled and restored`, { skip }, async
     await run(`${UPGRADE} --timeout 10m`);
     assert.doesNotMatch(await listServers("spec.containers[0].image"), new RegExp(EARLIER));
     assert.deepEqual(await digAll("example.org DNSKEY"), [keys]);
-    await run("kubectl exec azimuth-0 -- azimuth record add example.org added A 192.0.2.99");
+    await site.setRecord("azimuth-0", "added A 192.0.2.99");
   });
 
   await t.test("a wrong configuration replaces no pod", async () => {
@@ -200,7 +207,7 @@ test(`a cluster of ${EARLIER} is upgraded, scaled and restored`, { skip }, async
     }
     assert.deepEqual(await digAll("example.org DNSKEY"), [keys]);
     assert.deepEqual(await digAll("added.example.org"), ["192.0.2.99"]);
-    await run("kubectl exec azimuth-2 -- azimuth record add example.org later A 192.0.2.98");
+    await site.setRecord("azimuth-2", "later A 192.0.2.98");
     assert.deepEqual(await digAll("later.example.org"), ["192.0.2.98"]);
     const { members } = JSON.parse(
       await run("kubectl exec azimuth-1 -- azimuth fleet --json || true"),
