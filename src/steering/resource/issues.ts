@@ -99,7 +99,8 @@ function parse<S extends z.ZodType>(
   raw: unknown,
 ): { readonly result: z.ZodSafeParseResult<z.output<S>>; readonly read: unknown } {
   parseCount += 1;
-  const result = schema.safeParse(raw, { jitless: parseCount < COMPILE_AFTER });
+  const options = { jitless: parseCount < COMPILE_AFTER };
+  const result = schema.safeParse(raw, options);
 
   // The first parse shows where a list was expected. Single values there are wrapped, and the copy
   // is parsed again.
@@ -117,7 +118,7 @@ function parse<S extends z.ZodType>(
     const key = path.at(-1)!;
     parent[key] = [parent[key]];
   }
-  return { result: schema.safeParse(read), read };
+  return { result: schema.safeParse(read, options), read };
 }
 
 /**
