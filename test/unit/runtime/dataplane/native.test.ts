@@ -318,7 +318,8 @@ test("an address in use is named, and the addresses bound before it are released
 /** A thread that sleeps for an hour in native code, and listens to its parent between turns. */
 const SLEEPER = `
 const { parentPort, workerData } = require("node:worker_threads");
-import(workerData.module).then(({ loadNative, openNativePump }) => {
+const load = (file) => import(workerData.folder + file);
+Promise.all(["native.ts", "native-pump.ts"].map(load)).then(([{ loadNative }, { openNativePump }]) => {
   const { memory, listen } = workerData;
   const pump = openNativePump(loadNative().addon, memory, listen, 0, 1);
   parentPort.on("message", (text) => {
@@ -333,9 +334,9 @@ import(workerData.module).then(({ loadNative, openNativePump }) => {
 test("an idle thread receives messages at once, and can be stopped and terminated", {
   skip,
 }, async () => {
-  const module = new URL("../../../../src/runtime/dataplane/native.ts", import.meta.url).href;
+  const folder = new URL("../../../../src/runtime/dataplane/", import.meta.url).href;
   const start = (...listen: readonly ListenAddress[]) =>
-    new Worker(SLEEPER, { eval: true, workerData: { module, memory: memories(), listen } });
+    new Worker(SLEEPER, { eval: true, workerData: { folder, memory: memories(), listen } });
   for (const listen of [[loopback(4)], [loopback(4), loopback(6)]]) {
     const worker = start(...listen);
     await once(worker, "message");
