@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The JavaScript class `Kernel`, which wraps the native kernel (the code that answers queries).
-// Arguments are checked in src/runtime/dataplane/native.ts and trusted here.
+// Arguments are checked in src/runtime/dataplane/native-kernel.ts and trusted here.
 #pragma once
 #include <napi.h>
 

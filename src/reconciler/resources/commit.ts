@@ -95,8 +95,8 @@ function listUnservedForRepeat(
 
 /**
  * Raises the serial of each zone whose secondaries get steered names as plain records, since they
- * transfer only for a newer serial. It runs once all servers have the new steering, so that none
- * sends the old records with the new serial.
+ * transfer only for a newer serial. It runs after the wait for the rollout, so that no server that
+ * has taken the change sends the old records with the new serial.
  */
 export async function raiseSerials(
   { loop, transfer }: Host,

@@ -35,7 +35,7 @@ export interface PoolsAndPolicies extends Pick<DesiredState, "pools" | "policies
  * c with two answers give a, b, c, ab, ac and bc.
  */
 export interface Clique {
-  /** Distinct and sorted. */
+  /** Sorted. Only the units of whole pools can repeat. */
   readonly units: readonly string[];
   readonly answers: number;
 }
