@@ -12,6 +12,19 @@
 //   branch    a policy to which another policy gives a share of its clients
 //   trial     a group at another POP that gets one small bucket of the clients
 //
+// A row is a `Plan` followed by entries of one word each (src/base/layout/plan.ts). The fields of
+// these words are, from the lowest bit on and with their widths in bits:
+//
+//   settings      picker 8, answers 8, all-down rule 4, withheld kinds 4, regular entries 8
+//   state         PlanState 8, staged share 8, staged policy 16
+//   group entry   the group's row 22, kinds served 3, the part of its weight that counts 7
+//   trial entry   a group entry with a bucket in place of the part; it follows the regular entries
+//   branch entry  weight 13, kinds served 3, policy 16; a row with branches has no other entries
+//
+// `picked.policy` is the policy of the name, or its staged version. It gives the map, the flags and
+// the client's hash, also after a branch. `picked.branch` is the policy that owns the current row,
+// which gives the TTL, the picker and the groups. The two are equal until a branch is taken.
+//
 // Whenever a hash of the client subnet decides something, the ECS scope is lengthened to the hashed
 // bits. `client.scope_base` is added to them: the offset of an IPv4 address embedded in IPv6, or 0.
 //
@@ -31,8 +44,7 @@ constexpr uint32_t kind_other = 2;
 // Makes the selection of clients for a staged change independent of their choice of endpoints.
 constexpr uint32_t stage_salt = 0x57a6ed00;
 
-// The same for the choice of a branch. The fields of a branch entry are those of
-// src/base/layout/plan.ts.
+// The same for the choice of a branch. The other constants describe a branch entry.
 constexpr uint32_t branch_salt = 0x6272616e;
 constexpr uint32_t branch_families_shift = 13;
 constexpr uint32_t branch_policy_shift = 16;
@@ -106,9 +118,9 @@ bool enter_row(Kernel& k, uint32_t policy_index) noexcept {
   const Ref rows = k.root + k.table.segment<Directory>(k.root).plan_rows;
   picked.branch = policy_index;
   picked.row = k.table.word(rows, policy_index) + picked.region;
-  // `picked.row` is now either the row itself, or plan_index_base plus the offset of a word in plan
-  // memory that holds the row. In the first case the unsigned difference wraps around, and the test
-  // fails.
+  // Policies that share equal rows (shared-rows.ts) each have an index: a row number per region.
+  // A value from plan_index_base on is the place of that number in plan memory. A lower value is
+  // the row itself; its unsigned difference is huge, so one comparison tests both bounds.
   if (picked.row - plan_index_base < k.plans.size())
     picked.row = k.plans.word(picked.row - plan_index_base);
   picked.plan_at = size_t{picked.row} * Plans::row_words;
@@ -143,15 +155,13 @@ RowLookup take_stage(Kernel& k, Ref steering, uint32_t stage, RowLookup row_look
   return row_lookup;
 }
 
-// The row's settings: picker | answers << 8 | all-down rule << 16 | a "withheld" bit for each kind
-// << plan_withheld_shift | number of regular entries << 24.
 uint32_t settings_of(const Kernel& k) noexcept {
   return k.plans.word(k.picked.plan_at + offsetof(Plan, settings) / 4);
 }
 
 // Whether a branch entry serves at least one kind.
-bool serves_any(uint32_t entry) noexcept {
-  return (entry >> branch_families_shift & ((1u << plan_families) - 1)) != 0;
+bool serves_any(uint32_t branch_entry) noexcept {
+  return (branch_entry >> branch_families_shift & ((1u << plan_families) - 1)) != 0;
 }
 
 // Selects a branch by weighted rendezvous and moves to its row. Returns false if the row has no
@@ -165,36 +175,34 @@ bool take_branch(Kernel& k, Ref steering, uint32_t settings, bool tailored) noex
   const bool is_sticky = (settings & 0xff) == static_cast<uint32_t>(Picker::Shares);
   const uint32_t key = is_sticky ? client_key(k.client, bits, policy.hash_seed) : k.slot->random;
 
-  // An entry is: weight | a bit for each kind that it serves << branch_families_shift | policy <<
-  // branch_policy_shift. The top octet of `settings` is the number of entries. Candidates are the
-  // entries that serve the queried kind, and `choices` counts them. `best` is the best candidate so
-  // far, or a fallback while there is none.
-  uint32_t best = 0;
-  uint64_t best_cost = 0;
-  uint32_t choices = 0;
+  // A candidate is a branch that serves the queried kind. `chosen` is the entry to follow if the
+  // loop ended now: the cheapest candidate, or a fallback while `candidates` is 0.
+  uint32_t chosen = 0;
+  uint64_t chosen_cost = 0;
+  uint32_t candidates = 0;
   for (uint32_t i = 0; i < std::min(settings >> 24, plan_entries_max); i += 1) {
-    const uint32_t entry = k.plans.word(picked.plan_at + sizeof(Plan) / 4 + i);
-    if (entry >> branch_policy_shift >= policies) continue;
+    const uint32_t branch_entry = k.plans.word(picked.plan_at + sizeof(Plan) / 4 + i);
+    if (branch_entry >> branch_policy_shift >= policies) continue;
     // The fallback is the first entry that serves any kind.
-    if (!serves_any(best) && entry != 0) best = entry;
-    if ((entry >> (branch_families_shift + picked.kind) & 1) == 0) continue;
-    const Policy& branch = policy_at(k.table, steering, entry >> branch_policy_shift);
+    if (!serves_any(chosen) && branch_entry != 0) chosen = branch_entry;
+    if ((branch_entry >> (branch_families_shift + picked.kind) & 1) == 0) continue;
+    const Policy& branch = policy_at(k.table, steering, branch_entry >> branch_policy_shift);
     const uint64_t cost = cost_of(branch.hash_seed, key ^ branch_salt);
-    choices += 1;
-    // The first candidate always replaces the fallback. A later one must have a lower cost per
-    // weight. The two fractions are compared without a division.
-    const bool is_worse =
-        cost * (best & branch_weight_max) >= best_cost * (entry & branch_weight_max);
-    if (choices > 1 && is_worse) continue;
-    best = entry;
-    best_cost = cost;
+    candidates += 1;
+    // The lowest cost per weight wins. The two fractions are compared without a division.
+    const bool loses_to_chosen =
+        cost * (chosen & branch_weight_max) >= chosen_cost * (branch_entry & branch_weight_max);
+    // The first candidate has no rival yet, so its comparison is ignored.
+    if (candidates > 1 && loses_to_chosen) continue;
+    chosen = branch_entry;
+    chosen_cost = cost;
   }
 
-  if (best == 0) return false;
-  if (tailored && is_sticky && choices > 1) {
+  if (chosen == 0) return false;
+  if (tailored && is_sticky && candidates > 1) {
     picked.scope = std::max(picked.scope, bits + k.client.scope_base);
   }
-  return enter_row(k, best >> branch_policy_shift);
+  return enter_row(k, chosen >> branch_policy_shift);
 }
 
 // Whether the plan has no group for any type.
@@ -206,10 +214,8 @@ bool is_empty(const Kernel& k) noexcept {
   return entry_bits == 0;
 }
 
-// Copies the plan entries of the groups that serve `picked.kind` into `k.groups`. Returns their
-// number. Such an entry is: the group's row | a bit for each kind that it serves << plan_row_bits |
-// the fraction of its weight that counts << part_shift. Entries 0 to 2 are the first group of each
-// kind, or 0. Further groups follow, up to entry `count`.
+// Copies the group entries that serve `picked.kind` into `k.groups`, and returns their number.
+// Entries 0 to 2 are the first group of each kind, or 0. Further ones follow, up to entry `count`.
 uint32_t find_groups(Kernel& k, uint32_t count) noexcept {
   Picked& picked = k.picked;
   const size_t entries = picked.plan_at + sizeof(Plan) / 4;
@@ -220,9 +226,9 @@ uint32_t find_groups(Kernel& k, uint32_t count) noexcept {
   k.groups[0] = first;
   picked.groups = 1;
   for (uint32_t i = plan_families; i < std::min(count, plan_entries_max); i += 1) {
-    const uint32_t entry = k.plans.word(entries + i);
-    if ((entry >> (plan_row_bits + picked.kind) & 1) == 0) continue;
-    k.groups[picked.groups] = entry;
+    const uint32_t group_entry = k.plans.word(entries + i);
+    if ((group_entry >> (plan_row_bits + picked.kind) & 1) == 0) continue;
+    k.groups[picked.groups] = group_entry;
     picked.groups += 1;
   }
   return picked.groups;
@@ -236,18 +242,16 @@ constexpr uint32_t bucket_shift = plan_row_bits + plan_families;
 void take_trial(Kernel& k, uint32_t first, uint32_t bits, bool tailored) noexcept {
   Picked& picked = k.picked;
   for (uint32_t i = first; i < std::min(first + trials_max, plan_entries_max); i += 1) {
-    const uint32_t entry = k.plans.word(picked.plan_at + sizeof(Plan) / 4 + i);
+    const uint32_t trial = k.plans.word(picked.plan_at + sizeof(Plan) / 4 + i);
     // The trials end at the first entry that does not serve this kind.
-    if ((entry >> (plan_row_bits + picked.kind) & 1) == 0) return;
+    if ((trial >> (plan_row_bits + picked.kind) & 1) == 0) return;
 
     if (tailored) picked.scope = std::max(picked.scope, bits + k.client.scope_base);
-    // Clients are hashed into buckets, numbered from 1. The top bits of a trial's entry hold its
-    // bucket.
-    if (1 + (client_key(k.client, bits, trial_salt) >> 8) % trial_buckets != entry >> bucket_shift)
+    // Clients are hashed into buckets, numbered from 1. The top bits of `trial` hold its bucket.
+    if (1 + (client_key(k.client, bits, trial_salt) >> 8) % trial_buckets != trial >> bucket_shift)
       continue;
-    // In a regular entry the same bits are the part of the group's weight that counts: here all of
-    // it.
-    k.groups[0] = entry | plan_part_all << bucket_shift;
+    // This makes it a group entry, in which all of the group's weight counts.
+    k.groups[0] = trial | plan_part_all << bucket_shift;
     picked.groups = 1;
   }
 }
@@ -296,14 +300,15 @@ bool is_bundled(const Kernel& k, const Policy& policy, uint32_t type) noexcept {
 
 // Counts the answer for its policy and the POP of its first endpoint.
 void count_pop(Kernel& k) noexcept {
-  // The low bits of `tally` are the index of the first POP's counter, or 0 for none. If policies
-  // share the row, the high bits are the distance between the counters of one and the next.
+  // A policy has one counter for each POP, from `first_counter` on (0: none). A shared row serves
+  // many policies, so there the high bits of `tally` are a stride: the counters of policy n begin
+  // at first_counter + n * stride. In other rows the stride is 0.
   const uint32_t tally = k.plans.word(k.picked.plan_at + offsetof(Plan, tally) / 4);
-  const uint32_t word = tally & ((1u << tally_word_bits) - 1);
-  const size_t branch_counters = word + size_t{tally >> tally_word_bits} * k.picked.branch;
+  const uint32_t first_counter = tally & ((1u << tally_word_bits) - 1);
+  const size_t branch_counters = first_counter + size_t{tally >> tally_word_bits} * k.picked.branch;
   const size_t counter = branch_counters + k.table.at<Endpoint>(k.picked.endpoints[0]).pop;
   // A saved table may come from a process with a different number of counters.
-  if (word >= policy_tallies_at && counter < k.counters.size()) k.counters[counter] += 1;
+  if (first_counter >= policy_tallies_at && counter < k.counters.size()) k.counters[counter] += 1;
 }
 
 // Picks endpoints into `k.picked`. `local_policy` is the number of the policy within the zone.
@@ -315,6 +320,7 @@ Pick pick(Kernel& k, uint32_t local_policy, uint32_t type, bool is_single) noexc
   const Ref steering = directory.steering;
   const auto& head = table.segment<Steering>(steering);
 
+  // The same policy by its number in the whole table. A stage replaces only `picked.policy`.
   const uint32_t name_policy =
       table.word(k.found.zone + table.segment<Zone>(k.found.zone).policies, local_policy);
   picked.policy = name_policy;

@@ -64,13 +64,13 @@ function listNamesLosingWildcard(before: DesiredState, after: DesiredState): Set
   for (const zone of diffZones(before, after).put) {
     const old = findZoneByApex(before, zone.apex);
     for (const [owner] of diffSteeredNames(old?.steered ?? [], zone.steered)) {
-      const isNew = (name: string): boolean =>
+      const shouldVisit = (name: string): boolean =>
         name.length > zone.apex.length &&
         !names.has(name) &&
         listSteeredTypesAt(old, name).length === 0;
       // Climbs from each changed owner towards the apex, up to a name that was steered before or is
       // already listed. Service names such as `_acme-challenge` are left out.
-      for (let name = owner; isNew(name); name = parentOf(name))
+      for (let name = owner; shouldVisit(name); name = parentOf(name))
         if (!name.startsWith("_") && !listSteeredTypesAt(zone, name).some(givesAddress))
           names.add(name);
     }
@@ -80,8 +80,11 @@ function listNamesLosingWildcard(before: DesiredState, after: DesiredState): Set
 
 /**
  * Returns a line for each loss of addresses. Where records are unknown, nothing counts as lost.
- * `nowMs` is UNIX time. `isPlainOnly` leaves out the losses that show only when CNAME and ALIAS
- * records are followed.
+ * `nowMs` is UNIX time.
+ *
+ * `isPlainOnly` leaves out the losses that show only at the end of a chain, such as that of a name
+ * which becomes a CNAME to a name without addresses. The preview of a cluster uses it, because it
+ * refuses a staged revision only for the plain losses (preview-losses.ts).
  */
 export function reviewAddresses(
   before: Answering,
@@ -98,8 +101,8 @@ export function reviewAddresses(
   ): Version => ({
     state: applyPeriods(state, nowMs).state,
     /**
-     * Returns what answers a name that this version does not steer: the id of a policy at the end
-     * of its chain, or whether it has addresses.
+     * Returns what answers a name that this version does not steer: the id of the policy at the end
+     * of its chain, true for address records, or false for no address.
      */
     answerOf(owner, family) {
       if (recordTypes(owner) === null) return answerIfUnknown;
@@ -109,7 +112,8 @@ export function reviewAddresses(
       );
       // This guess uses only the name's own types. The end of its chain, if known, overrules it.
       const seemsAnswered = types.some((type) => type === Type[family] || isPointer(type));
-      // With `isPlainOnly`, a guess that reports no loss is final.
+      // With `isPlainOnly`, the guesses "had no address" (before) and "has one" (after) are final.
+      // So the end of a chain can dismiss a loss, but cannot add one.
       if (isPlainOnly && seemsAnswered === answerIfUnknown) return answerIfUnknown;
       return findAnswerAtEnd(state, endOf?.(owner), family) ?? seemsAnswered;
     },
@@ -118,19 +122,22 @@ export function reviewAddresses(
 
   const isEmpty = (name: string): boolean =>
     [before, after].every(({ recordTypes }) => recordTypes(name)?.length === 0);
-  // The names without records that begin to exist, and so lose the answer of a wildcard.
-  const emptied = new Set(
+  // The names that have no records in either version, but begin to exist and so no longer match a
+  // wildcard. Only `endOf` shows whether they matched one before: a name with records below it has
+  // existed already.
+  const unmatched = new Set(
     isPlainOnly || !before.endOf
       ? []
       : listNamesLosingWildcard(before.state, after.state).values().filter(isEmpty),
   );
 
-  // After the change, a name counts as answered if unknown records of a primary may return. An
-  // emptied name has no answer. For all others `next` decides.
+  // Wraps `next.answerOf` with two exceptions. A name of a secondary zone that stops being steered
+  // counts as answered (true), because the primary may have records for it that steering has
+  // hidden. A name in `unmatched` has no answer (false).
   const answerOf: Version["answerOf"] = (owner, family) =>
     mayUncoverRecords(before.state, after.state, owner) ||
-    (!emptied.has(owner) && next.answerOf(owner, family));
-  return findLostAddresses(old, { ...next, answerOf }, health, emptied).map(({ text }) => text);
+    (!unmatched.has(owner) && next.answerOf(owner, family));
+  return findLostAddresses(old, { ...next, answerOf }, health, unmatched).map(({ text }) => text);
 }
 
 /**

@@ -81,6 +81,11 @@ export class RecordReview {
 
   /** By the text of the harm. */
   readonly #harms = new Map<string, NameTally>();
+  /**
+   * The facts from which aliases.ts finds ALIAS records that lose their addresses. `ended` has the
+   * names that stop giving addresses. `targets` has the new target of each changed ALIAS, by owner,
+   * or null if the ALIAS is removed or its target is known to be missing.
+   */
   readonly #aliases = createAliasEffects();
   /** By the two ends of their chains. */
   readonly #repointed = new Map<string, Repointed>();
@@ -117,9 +122,9 @@ export class RecordReview {
     types: readonly number[],
     remaining: readonly number[],
   ): void {
-    // For a name that a child zone answers, only the records of the delegation count.
+    // A child zone answers for its own names, so there only the types of a delegation count: NS,
+    // DS, NSEC and RRSIG. `isAnswer` is true for all other types.
     const removed = this.#children.has(owner) ? types.filter((type) => !isAnswer(type)) : types;
-    // Null notes that the ALIAS has no new target to look up.
     if (removed.includes(Type.ALIAS)) this.#aliases.targets.set(nameToText(owner), null);
     if (removed.some(givesAddress) && this.#hasNoAddress(owner, remaining))
       this.#aliases.ended.add(nameToText(owner));
@@ -132,6 +137,8 @@ export class RecordReview {
 
   /** Notes that a name which had an address has become a CNAME or ALIAS with a new target. */
   noteNewTarget(owner: Uint8Array, type: number, target: Uint8Array): void {
+    // `isAliasTarget` tests that the RDATA is a domain name. That of a CNAME always is, but the
+    // private type number of ALIAS may carry other data.
     if (this.#children.has(owner) || !isAliasTarget(target)) return;
 
     const isDangling = this.#isDangling(target);
@@ -152,11 +159,13 @@ export class RecordReview {
     const after = this.#after(this.#apex)!(owner);
     if (this.#children.has(owner)) return;
 
-    // Other losses are reported elsewhere: `noteRemovedTypes` reports records that end without a
-    // replacement, and `noteNewTarget` a missing target, which is why that case is silent here.
     const hadAddress = listTypes(before).some(givesAddress);
-    const wasSteeredOrStillAnswers = [...before.steered, ...listTypes(after)].some(givesAddress);
-    if (hadAddress && wasSteeredOrStillAnswers) {
+    // A name that still has an address type may now lead elsewhere. A name whose addresses were
+    // steered may lose them without losing a record. In the remaining case its address records are
+    // removed without a replacement, which `noteRemovedTypes` reports.
+    const needsComparison = [...before.steered, ...listTypes(after)].some(givesAddress);
+    if (hadAddress && needsComparison) {
+      // The loss of a service name is no harm, and `noteNewTarget` reports a missing target.
       const isSilent =
         isServiceName(owner) || (after.target !== null && this.#isDangling(after.target));
       this.#compareEnds(owner, isSilent);
@@ -202,23 +211,24 @@ export class RecordReview {
    * effect on ALIAS records.
    */
   #compareEnds(owner: Uint8Array, isSilent: boolean): void {
-    const before = findChainEnd(owner, this.#before);
-    if ("unknown" in before || isDeadEnd(before)) return;
+    const oldEnd = findChainEnd(owner, this.#before);
+    if ("unknown" in oldEnd || isDeadEnd(oldEnd)) return;
 
-    const after = findChainEnd(owner, this.#after);
-    if (isDeadEnd(after)) this.#aliases.ended.add(nameToText(owner));
+    const newEnd = findChainEnd(owner, this.#after);
+    if (isDeadEnd(newEnd)) this.#aliases.ended.add(nameToText(owner));
     if (isSilent) return;
 
-    // The records do not show what a policy or an unknown zone answers, so the caller has to judge these.
-    if ("unknown" in after || before.steered || after.steered) {
-      const ends = [before, after] as const;
+    // In the end of a chain, `steered` is the last name, present only if a policy answers for it.
+    // Records do not show what a policy or an unknown zone answers, so the caller judges these.
+    if ("unknown" in newEnd || oldEnd.steered || newEnd.steered) {
+      const ends = [oldEnd, newEnd] as const;
       const key = JSON.stringify(ends);
       this.#repointed.set(key, { ends, ...addName(this.#repointed.get(key), owner) });
       return;
     }
 
-    for (const family of before.types)
-      if (!after.types.includes(family)) this.#addHarm(owner, describeLostFamily(family));
+    for (const family of oldEnd.types)
+      if (!newEnd.types.includes(family)) this.#addHarm(owner, describeLostFamily(family));
   }
 
   /**

@@ -67,7 +67,8 @@ export function isDrawn(k: Kernel, picker: number): boolean {
     slotBits |= size >>> 16;
     members += size & 0xffff;
   }
-  // Rendezvous goes on comparing up to a higher limit, because the switch moves most clients.
+  // Drawing gives most clients another endpoint than comparing does. The rendezvous picker should
+  // keep clients on their endpoints, so it draws only above the higher limit COMPARED_MAX.
   return slotBits !== 0 && (picker !== PICKER_RENDEZVOUS || members > COMPARED_MAX);
 }
 
@@ -100,8 +101,8 @@ export function pickGroup(k: Kernel, key: number): void {
 }
 
 /**
- * Returns the group's own seed, which it has if its members change often, or else that of its first
- * member.
+ * Returns the seed by which a group is hashed: its own, or else that of its first member. A group
+ * with discovered endpoints has its own, because a change of its first member would move clients.
  */
 function seedOf(plans: Int32Array, group: number): number {
   const weightsAt = group + GROUP_WEIGHTS;
@@ -114,16 +115,17 @@ function seedOf(plans: Int32Array, group: number): number {
 }
 
 /**
- * Draws `answers` endpoints from `k.groups[0]`. If `dead` is 1, members that are down count as
- * working.
+ * Draws endpoints from `k.groups[0]` until `k.picked` has `answers` of them. `endpointsAt` is the
+ * byte offset of the array of all endpoints in the table, and `key` is the client's hash or a
+ * random number. If `admitsDown` is 1, members that are down count as working.
  */
 export function draw(
   k: Kernel,
   picker: number,
   answers: number,
-  endpoints: number,
+  endpointsAt: number,
   key: number,
-  dead: number,
+  admitsDown: number,
 ): void {
   const { plans, picked, cursors } = k;
   const group = (k.groups[0]! & ROW_MASK) * PLAN_ROW_WORDS;
@@ -131,8 +133,10 @@ export function draw(
   const bits = plans[group]! >>> 16;
   const first = group + FIRST_MEMBER;
   const slots = first + (plans[group]! & 0xffff) * MEMBER_WORDS;
-  // The bit of a member's `share` word for the queried family: "answers it now", or "has it".
-  const eligibleBit = (dead === 0 ? ANSWERS_SHIFT : OWN_SHIFT) + picked.kind;
+  // A member's `share` word has two sets of bits, each with one bit per `picked.kind`. Those at
+  // ANSWERS_SHIFT show what it answers now, given its health. Those at OWN_SHIFT, which is higher,
+  // show what it has data for, even while it is down. `eligibleBit` is the position to test.
+  const eligibleBit = (admitsDown === 0 ? ANSWERS_SHIFT : OWN_SHIFT) + picked.kind;
   const isRoundRobin = picker === PICKER_WRR;
   let step = isRoundRobin ? nextStep(k) : 0;
 
@@ -147,31 +151,32 @@ export function draw(
     if (memberNumber !== 0 && ((plans[member + SHARE]! >>> eligibleBit) & 1) !== 0) {
       // The next 15 bits of `point` decide whether the member accepts this draw.
       const accepted =
-        dead !== 0 || (point << bits) >>> 17 < (plans[member + ACCEPT]! & ACCEPT_MASK);
-      if (accepted && (picked.count === 0 || !isTaken(k, endpoints, member))) {
-        takeMember(k, endpoints, member);
+        admitsDown !== 0 || (point << bits) >>> 17 < (plans[member + ACCEPT]! & ACCEPT_MASK);
+      if (accepted && (picked.count === 0 || !isTaken(k, endpointsAt, member))) {
+        takeMember(k, endpointsAt, member);
       }
     }
 
     if (isRoundRobin && picked.count < answers) {
-      // Round robin uses up one step for each draw. The cursor is stored, so that a further pick
-      // for this answer (an SVCB address hint) starts at the step that succeeded.
+      // Round robin uses up one step for each draw. `nextStep` cannot do that, since it advances
+      // only once for all SVCB address hints of an answer. The cursor is stored, so that the pick
+      // for the next hint starts at the step that succeeded.
       cursors[picked.row] = cursors[picked.row]! + 1;
       step = cursors[picked.row]!;
     }
   }
 
-  while (picked.count < answers && compareAll(k, first, slots, eligibleBit, endpoints, key)) {
+  while (picked.count < answers && compareAll(k, first, slots, eligibleBit, endpointsAt, key)) {
     // Each call takes one more endpoint.
   }
 }
 
 /** Whether the member's endpoint is already among the picked ones. */
-function isTaken(k: Kernel, endpoints: number, member: number): boolean {
+function isTaken(k: Kernel, endpointsAt: number, member: number): boolean {
   const { picked } = k;
   // Take the member tentatively, to get its endpoint just after the picked ones.
   const count = picked.count;
-  takeMember(k, endpoints, member);
+  takeMember(k, endpointsAt, member);
   picked.count = count;
   for (let i = 0; i < count; i += 1) {
     if (picked.endpoints[i] === picked.endpoints[count]) return true;
@@ -188,7 +193,7 @@ function compareAll(
   first: number,
   end: number,
   eligibleBit: number,
-  endpoints: number,
+  endpointsAt: number,
   key: number,
 ): boolean {
   const { plans } = k;
@@ -197,8 +202,9 @@ function compareAll(
   let bestWeight = 0;
   for (let member = first; member < end; member += MEMBER_WORDS) {
     const share = plans[member + SHARE]!;
-    if (((share >>> eligibleBit) & 1) === 0 || isTaken(k, endpoints, member)) continue;
-    // If members that are down count too (`dead`), all have the same weight.
+    if (((share >>> eligibleBit) & 1) === 0 || isTaken(k, endpointsAt, member)) continue;
+    // A position from OWN_SHIFT on means that members that are down count too (`admitsDown` of
+    // `draw`). Then all have the same weight.
     const weight = eligibleBit < OWN_SHIFT ? share & WEIGHT_MASK : 1;
     const cost = costAt(k, member, key);
     if (best >= 0 && cost * bestWeight >= bestCost * weight) continue;
@@ -208,6 +214,6 @@ function compareAll(
   }
 
   if (best < 0) return false;
-  takeMember(k, endpoints, best);
+  takeMember(k, endpointsAt, best);
   return true;
 }

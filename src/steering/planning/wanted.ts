@@ -1,7 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The steps by which the state machine takes in a new configuration or a saved table, and updates
- * the targets to probe. core.ts has the words, and the invariants that are cited by name.
+ * the targets to probe. The invariants that are cited by name are in core.ts.
+ *
+ * The fields of `core` describe the "wanted" configuration, the latest one. It serves only once it
+ * is published, and it may be refused instead. Meanwhile the one in service is set aside in
+ * `core.serving`. `servingConfiguration` returns that one, or `core` itself if none is set aside.
+ * A "target" is one distinct probe request, and its "track" is the state of its outcomes. The
+ * "saved table" is the one that the previous server process left.
+ *
+ * Each of the two configurations has this state of its endpoints (`Judged` in state.ts):
+ *   byProbes  the verdicts of the probes alone
+ *   judged    the same after the failover and failback delays of pools
+ *   verdicts  the same after the states that an operator has forced
+ *   delays    the progress of those delays
+ *   returns   when an endpoint came back from a forced state, for its slow start
+ *   ends      when an endpoint leaves service by its schedule
+ *   drains    the endpoints whose agents ask for no new clients; both share this set
  */
 
 import { sameValue } from "../../base/common/same-value.ts";
@@ -43,22 +58,24 @@ export function takeWanted(
 ): ReadonlyMap<string, Track> {
   const { desired, endpoints, targets, judged, verdicts, returns } = core;
   const next = { configuration: state, plan: planTargets(state, targets) };
-  // The configuration in service comes last, and so wins: it has been probed for longer than a refused one.
+  // Tracks are inherited from the previous wanted configuration and from the one in service, which
+  // may be the same. The one in service comes last, and so wins: it has been probed for longer.
   const inherited = [...new Set([core, servingConfiguration(core)])].flatMap((old) => {
-    const before = { configuration: old.desired, plan: old.targets };
-    return [...inheritTracks(before, core.tracks, next, now)];
+    const previous = { configuration: old.desired, plan: old.targets };
+    return [...inheritTracks(previous, core.tracks, next, now)];
   });
 
-  // Either the configuration in `core` is in service, and is set aside if the new one steers
-  // otherwise. Or one has been set aside already, and stays so unless the new one equals it.
   if (core.serving === null) {
+    // The configuration in `core` is in service. It is set aside if the new one steers otherwise.
     const { byProbes, delays, drains, ends } = core;
     const kept = { desired, endpoints, targets, byProbes, judged, verdicts, delays, drains, ends };
-    const before = { ...kept, returns: new Map(returns) };
+    // `returns` is copied because it is changed in place. The others are replaced, or shared.
+    const aside = { ...kept, returns: new Map(returns) };
     // A saved table is in service even before `core.policies` has its plans.
-    if (hasOtherSteering && (core.policies.size > 0 || core.saved !== null)) core.serving = before;
+    if (hasOtherSteering && (core.policies.size > 0 || core.saved !== null)) core.serving = aside;
   } else if (isSameSteering(core.serving.desired, state)) {
-    // The edit was taken back before its publication.
+    // The edit was taken back before its publication, so nothing needs to stay aside. `returns` and
+    // `delays` hold history and are restored. Verdicts and `ends` are made anew for `state`.
     core.returns = core.serving.returns;
     core.delays = core.serving.delays;
     core.serving = null;
@@ -69,8 +86,14 @@ export function takeWanted(
   core.delays = inheritEndpointStates(core.delays, core.endpoints);
   core.returns = new Map(inheritEndpointStates(core.returns, core.endpoints));
   core.targets = next.plan;
+
+  // Endpoints that a source has just discovered (starts) or an operator has just added (newcomers)
+  // must not count as failed while they come up.
   noteStarts(core, { desired, endpoints, verdicts }, now);
   noteNewcomers(core, desired);
+
+  // A target without an inherited track begins as down if it replaces one that was down at the same
+  // address and port.
   return new Map([...inheritDownTracks(core, core.tracks, now), ...inherited]);
 }
 
@@ -99,7 +122,10 @@ export function updateTargets(
   return { kind: "probe", targets: listLocalProbeTargets(core) };
 }
 
-/** Ignores drains and phases, which change only plans and need no new table. */
+/**
+ * Ignores `drain` and `phase` (such as "leaving" or "failing", from a discovery source). They
+ * change only plans and need no new table.
+ */
 export function isSameSteering(before: DesiredState, state: DesiredState): boolean {
   if (before === NOTHING_DESIRED) return false;
   const parts = ["pops", "pools", "maps", "policies"] as const;

@@ -13,7 +13,12 @@
  * go to the next entry before they go to pools that were meant for others. `fence`, which forbids a
  * last resort, applies only to the rules of its own policy.
  *
- * Steps with shares stay in the line as they are (`Line.steps`); `branches.ts` takes them apart.
+ * A line has two parts. `Line.own` has the pools of the matching rule, and then their standbys (the
+ * endpoints of weight 0). `Line.others` is the last resort: the pools of the other rules.
+ *
+ * A "step" is one place in the order of a rule: one entry, or several that share the clients by
+ * weight. If a line has such shares, `Line.steps` is `own` with them still in place; `branches.ts`
+ * takes them apart.
  */
 import { assert } from "../../base/common/assert.ts";
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
@@ -56,8 +61,9 @@ export function buildPolicyStructures(
 }
 
 /**
- * Returns a function that builds the structure of one of these policies. Groups are numbered in the
- * order of the calls.
+ * Returns a function that builds the structure of one of these policies. Each call appends the
+ * groups of endpoints that are still missing to `table`, so the order of the calls decides their
+ * numbers.
  */
 export function createStructureMaker(
   policies: readonly Policy[],
@@ -68,8 +74,8 @@ export function createStructureMaker(
   const findPlain = createStructureFinder(table);
   const made = new Map<string, PolicyStructure>();
   // Builds the structure of a policy, after those of the policies that it refers to. A referenced
-  // policy is built for the regions of the referring one, which may have one region more. That is
-  // why the cache key has the number of regions.
+  // policy is built for the regions of the referring one. With `client: site` these include one
+  // more, for the server itself (site-region.ts), so the cache key has the number of regions.
   const make = (policy: Policy, regions: readonly Region[]): PolicyStructure => {
     if (!hasShares(policy) && listReferencedPolicyIds(policy).length === 0)
       return findPlain(policy, regions);
@@ -106,8 +112,8 @@ export function createStructureMaker(
 }
 
 /**
- * A cache key of everything that the lines of a policy depend on. Lines with `skip` refer to their
- * policy, so they are not shared.
+ * A cache key of everything that the lines of a policy depend on. The option `skip` leaves out the
+ * best POPs (skips.ts). The sections of such a policy refer to it, so no other can use its lines.
  */
 const describeLines = remembered((policy: Policy): string =>
   policy.skip ? policy.id : JSON.stringify([policy.match, policy.fence, slowStartOf(policy)]),
@@ -141,34 +147,35 @@ function composeStructure(
   parts: Parts,
   table: GroupTable,
 ): PolicyStructure {
-  // By region: the number of the rule that it matches in this policy.
-  const rows = plain.lineOf;
-  const named = [...parts.values()];
+  // `plain` has one line for each rule, so the number of a region's line is also that of its rule.
+  const ruleOf = plain.lineOf;
+  const innerStructures = [...parts.values()];
   const lines: Line[] = [];
   /** Regions that match the same rule here and in every referenced policy share one line. */
   const known = new Map<string | number, number>();
-  const lineOf = rows.map((row, region) => {
-    let key: string | number = row;
-    for (const part of named) key = `${key} ${part.lineOf[region]}`;
+  const lineOf = ruleOf.map((rule, region) => {
+    let key: string | number = rule;
+    for (const part of innerStructures) key = `${key} ${part.lineOf[region]}`;
     const knownLine = known.get(key);
     if (knownLine !== undefined) return knownLine;
     known.set(key, lines.length);
-    return lines.push(composeLine(plain.policy, row, region, parts, table)) - 1;
+    return lines.push(composeLine(plain.policy, rule, region, parts, table)) - 1;
   });
 
-  const referenced = named.flatMap((part) => [part.policy, ...(part.named ?? [])]);
+  // The field `named` lists the policies that a structure refers to, directly or through others.
+  const referenced = innerStructures.flatMap((part) => [part.policy, ...(part.named ?? [])]);
   return { ...plain, lines, lineOf, named: [...new Set(referenced)] };
 }
 
-/** Builds the line of one region, which matches rule number `row` of the policy. */
+/** Builds the line of one region, which matches rule number `rule` of the policy. */
 function composeLine(
   policy: Policy,
-  row: number,
+  rule: number,
   region: number,
   parts: Parts,
   table: GroupTable,
 ): Line {
-  const { location, pools } = policy.match[row]!;
+  const { location, pools } = policy.match[rule]!;
   const slowStartMs = slowStartOf(policy);
 
   // The section of a pool, in service or on standby, as a list. It is empty if the pool has no such
@@ -192,8 +199,8 @@ function composeLine(
     entry: string,
     selectSteps = (line: Line) => line.steps ?? line.own,
   ): readonly Step[] => {
-    const named = policyIdFromEntry(entry);
-    return named === null ? poolSections(entry, false) : stepsFromPolicy(named, selectSteps);
+    const innerId = policyIdFromEntry(entry);
+    return innerId === null ? poolSections(entry, false) : stepsFromPolicy(innerId, selectSteps);
   };
   // The endpoints of weight 0 of the entries that are pools. A referenced policy brings its own.
   const standbys = (entries: readonly string[]): readonly Section[] =>
@@ -202,7 +209,7 @@ function composeLine(
     );
 
   // A step is one entry (a string), or a list of entries that share the clients.
-  const steps = listRuleSteps(policy.match[row]!).flatMap((step): readonly Step[] => {
+  const steps = listRuleSteps(policy.match[rule]!).flatMap((step): readonly Step[] => {
     if (typeof step === "string") return stepsOfEntry(step);
     return [
       {
@@ -213,15 +220,17 @@ function composeLine(
   });
 
   // The last resort has three parts: that of the referenced policies, the entries of all rules that
-  // may serve any client (`shared`), and the standbys of those.
-  const shared = policy.fence ? [] : listSharedPools(policy.match);
-  const named = pools.flatMap((entry) => policyIdFromEntry(entry) ?? []);
+  // may serve any client (not those for one network or AS), and the standbys of those.
+  const forAnyone = policy.fence ? [] : listSharedPools(policy.match);
+  const innerIds = pools.flatMap((entry) => policyIdFromEntry(entry) ?? []);
   const lastResort = listSections([
-    ...named.flatMap((id) => stepsFromPolicy(id, (line) => line.others)),
-    ...shared.flatMap((entry) => stepsOfEntry(entry, (line) => [...line.own, ...line.others])),
-    ...standbys(shared),
+    ...innerIds.flatMap((id) => stepsFromPolicy(id, (line) => line.others)),
+    ...forAnyone.flatMap((entry) => stepsOfEntry(entry, (line) => [...line.own, ...line.others])),
+    ...standbys(forAnyone),
   ]);
 
+  // A policy with `skip` is noted in every section, also in those of the referenced policies, so
+  // that plans leave out the best POPs there too.
   const own = mapSections(
     [...steps, ...standbys(pools)],
     (section) => markSkippingPolicy(policy, [section])[0]!,
