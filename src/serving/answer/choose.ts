@@ -88,7 +88,7 @@ export function choose(
     if (picked.groups > 1) pickGroup(k, key);
     // Ask again, because the one group that is left may be small.
     if (isDrawn(k, picker)) {
-      // The last argument is `dead`: the second call also admits members that are down.
+      // The last argument is `admitsDown`: the second call also admits members that are down.
       draw(k, picker, wanted, endpoints, key, 0);
       if (picked.count === 0) draw(k, picker, wanted, endpoints, key, 1);
       return;
