@@ -9,7 +9,8 @@ import { promisify } from "node:util";
 async function collections(more: Record<string, string>): Promise<Record<string, number>> {
   const script = join(import.meta.dirname, "../support/kernel/allocations.ts");
   const env = { ...process.env, NODE_OPTIONS: "", ...more };
-  const args = ["--max-semi-space-size=1", script];
+  // Unoptimised code allocates numbers, and on a busy machine a compiler thread may be seconds late.
+  const args = ["--max-semi-space-size=1", "--no-concurrent-recompilation", script];
   const { stdout } = await promisify(execFile)(process.execPath, args, { env });
   return JSON.parse(stdout);
 }

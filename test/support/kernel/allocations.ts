@@ -128,7 +128,7 @@ const found: Record<string, number> = {};
 const chosen = process.env["KIND"] ?? "";
 for (const [kind, make] of Object.entries(kinds)) {
   if (chosen !== "" && kind !== chosen) continue;
-  // A busy machine may still be compiling in the first try; who allocates does so in every try.
+  // The engine may still compile in the first try. Code that allocates does so in every try.
   for (let tries = 0; tries < 3 && found[kind] !== 0; tries += 1) {
     found[kind] = await collectionsOf(make);
   }
