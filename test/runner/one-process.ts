@@ -26,10 +26,18 @@ export async function runTogether(files: readonly string[]): Promise<void> {
     collectGarbage();
     kept = reserved();
   });
+
+  // An import can block the process for longer than the timeouts of a server that a test has started.
+  const imports = Promise.withResolvers<void>();
+  beforeEach(() => imports.promise);
   reportTimes();
 
-  for (const file of files.toSorted()) {
-    await import(pathToFileURL(join(import.meta.dirname, "..", file)).href);
+  try {
+    for (const file of files.toSorted()) {
+      await import(pathToFileURL(join(import.meta.dirname, "..", file)).href);
+    }
+  } finally {
+    imports.resolve();
   }
 }
 
