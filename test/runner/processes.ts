@@ -26,6 +26,12 @@ const SHARED_PROCESSES = {
 /** These take minutes. Started late, they would keep the run waiting while a processor is idle. */
 const STARTED_FIRST = /drill|sanitized|slow\/pop\./;
 
+/**
+ * In the long suite these go before all others. Their random histories, large inputs and other
+ * programs find the most faults, and a release of two hours should fail in its first minutes.
+ */
+const LIKELY_TO_FAIL = /^slow\/(kernel\/(native|xdp)|memory|merge|migration|packages)/;
+
 /** Returns the file to start for each process. Those of shared processes are written to `folder`. */
 export function planProcesses(files: readonly string[], folder: string): string[] {
   const shared = Object.entries(SHARED_PROCESSES);
@@ -45,6 +51,11 @@ export function planProcesses(files: readonly string[], folder: string): string[
   });
 
   const rank = (file: string): number => (STARTED_FIRST.test(file) ? 0 : 1);
-  const ordered = own.toSorted((a, b) => rank(a) - rank(b));
-  return [...entries, ...ordered.map((file) => join(TESTS, file))];
+  const { early = [], others = [] } = Object.groupBy(
+    own.toSorted((a, b) => rank(a) - rank(b)),
+    (file) => (process.env["LONG"] && LIKELY_TO_FAIL.test(file) ? "early" : "others"),
+  );
+
+  const toPath = (file: string): string => join(TESTS, file);
+  return [...early.map(toPath), ...entries, ...others.map(toPath)];
 }
