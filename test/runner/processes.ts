@@ -28,7 +28,7 @@ const STARTED_FIRST = /drill|sanitized|slow\/pop\./;
 
 /**
  * In the long suite these go before all others. Their random histories, large inputs and other
- * programs find the most faults, and a release of two hours should fail in its first minutes.
+ * programs find the most faults, and a release that fails should do so in its first minutes.
  */
 const LIKELY_TO_FAIL = /^slow\/(kernel\/(native|xdp)|memory|merge|migration|packages)/;
 
