@@ -28,6 +28,7 @@ export const RELEASES = {
   "0.3.0": "70c82c15",
   "0.4.0": "c3b396a1",
   "0.5.0": "ff0fcb575",
+  "0.6.0": "d6b5e6c1e",
 } as const;
 
 /** Why it cannot be had; false if it can. */
