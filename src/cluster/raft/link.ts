@@ -43,8 +43,8 @@ export type Frame =
    */
   | { readonly kind: "stranger"; readonly recoveredTerm?: number };
 
-/** Raise this with each incompatible change of the protocol. */
-export const PROTOCOL = 1;
+/** Servers with different numbers do not talk. Raise it with each change of a message or a row. */
+export const PROTOCOL = 2;
 /** The most octets in a frame. An entry, or a piece of a file, has far fewer. */
 export const FRAME_MAX = 16 * 1024 * 1024;
 /** A connection on which nothing arrives for this long counts as dead, even if writes succeed. */

@@ -14,6 +14,7 @@ import {
   issueServerCertificate,
   makeKey,
 } from "../../../src/cluster/identity/certificates.ts";
+import { PROTOCOL } from "../../../src/cluster/raft/link.ts";
 import { encodeFrame, receiveFrames } from "../../../src/runtime/net/frames.ts";
 import { createNewcomer, type Newcomer } from "../../support/cluster/newcomers.ts";
 import { httpRequest, until, untilPasses, zoneText } from "../../support/daemon.ts";
@@ -83,7 +84,7 @@ async function greet(voter: Newcomer, files: object, hello: object): Promise<unk
   const port = Number(voter.address.split(":")[1]);
   const socket = connect({ host: "127.0.0.1", port, servername: voter.name, ...files });
   const frames = [
-    { protocol: 1, index: 0, ...hello },
+    { protocol: PROTOCOL, index: 0, ...hello },
     { kind: "ask", id: 1, question: { kind: "time" } },
   ];
   socket

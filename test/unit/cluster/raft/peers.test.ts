@@ -4,7 +4,7 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { type ConnectionOptions, connect, createSecureContext, createServer } from "node:tls";
-import { createLink } from "../../../../src/cluster/raft/link.ts";
+import { createLink, PROTOCOL } from "../../../../src/cluster/raft/link.ts";
 import { openPeers } from "../../../../src/cluster/raft/peers.ts";
 import { receiveFrames, sendFrame } from "../../../../src/runtime/net/frames.ts";
 import type { RaftCluster } from "../../../../src/state/config/node/cluster.ts";
@@ -51,7 +51,7 @@ async function openServer(t: TestContext) {
         resolve(value);
         socket.destroy();
       });
-      sendFrame(socket, { kind: "hello", protocol: 1, name });
+      sendFrame(socket, { kind: "hello", protocol: PROTOCOL, name });
       sendFrame(socket, { kind: "ask", id: 1, question: "this" });
     });
   const identityOf = ({ servers }: typeof authority, name: string): ConnectionOptions => {
