@@ -55,6 +55,7 @@ export const PARTS: Readonly<Record<string, readonly string[]>> = {
   ],
   cluster: [],
   features: [],
+  migrations: [],
   app: ["api", "cli", "console", "server"],
 };
 
@@ -97,7 +98,7 @@ export function folderOf(path: string): string | null {
   if (path.startsWith("workers/")) return "workers";
   // The row of a probe lies beside its runner, but is a part of the schema and follows its rules.
   if (/^src\/steering\/plugins\/probe-[^/]+\/row\.ts$/.test(path)) return "steering/resource";
-  return /^src\/(cluster|[^/]+\/[^/]+|[^/]+)\//.exec(path)?.[1] ?? null;
+  return /^src\/(cluster|migrations|[^/]+\/[^/]+|[^/]+)\//.exec(path)?.[1] ?? null;
 }
 
 const NOT_OURS = new Set(["node_modules", ".git", "dist", "build", "state", "results"]);

@@ -37,6 +37,7 @@ import type { LastGood } from "../../runtime/threads/messages.ts";
 import { isLoopback, listenText } from "../../state/config/listen.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
 import type { UpgradeStatus } from "../../state/documents/documents.ts";
+import { needsMigration } from "../../state/files/format.ts";
 import type { Early } from "./early.ts";
 import { type DaemonOptions } from "./options.ts";
 import { type Daemon, startDaemon } from "./supervisor.ts";
@@ -48,26 +49,39 @@ export type StartOptions = Pick<DaemonOptions, "early" | "predecessor" | "onUpgr
 
 /** Starts the server of `configFile`. Throws with a message for the operator. */
 export async function start(configFile: string, startOptions: StartOptions = {}): Promise<Daemon> {
+  const { early = null, predecessor = null } = startOptions;
   const file = resolve(configFile);
   // The configuration that was last in force, if the file has not changed since. It spares the
   // parsing.
-  const cached = startOptions.early?.unchanged(file) ?? null;
+  const cached = early?.unchanged(file) ?? null;
   const pendingConfig: StartConfiguration | Promise<StartConfiguration> =
     cached === null
-      ? readAndRepairConfiguration(file, startOptions)
+      ? readConfiguration(file, early)
       : { node: cached.node, lastGood: cached, isGood: true, faults: cached.faults };
 
   // The log is created while another thread reads the configuration.
   const log = createLog({ thread: "main" });
-  const config = await pendingConfig;
-  await printFaults(config.faults ?? []);
-  const { lastGood, isGood, repairs = [] } = config;
+  let config = await pendingConfig;
+  const folder = config.node?.stateFolder ?? (await findStateFolder(file));
 
-  if (startOptions.predecessor) {
-    const { checkTakeover } = await import("./upgrade/takeover.ts");
-    const { stateFolder } = startOptions.predecessor.offer;
-    checkTakeover(file, isGood ? lastGood : null, stateFolder, config.faults);
+  if (folder !== null && needsMigration(folder)) {
+    // What the early threads have read has the old format.
+    early?.end();
+    await checkPredecessor(file, config, startOptions);
+    const { migrateAtStart } = await import("./migrate-at-start.ts");
+    const relieved = await migrateAtStart(file, folder, predecessor, log);
+    startOptions = { ...startOptions, early: null, predecessor: relieved };
+    config = await readConfiguration(file);
   }
+
+  // In an upgrade the previous server still runs, and may be writing the files of the cluster.
+  const mayRepair = folder !== null && cached === null && predecessor === null;
+  const repairs = mayRepair ? await repairClusterFiles(folder) : [];
+  if (repairs.length > 0) config = await readConfiguration(file);
+
+  await printFaults(config.faults ?? []);
+  await checkPredecessor(file, config, startOptions);
+  const { lastGood, isGood } = config;
 
   // Without any valid configuration, the settings that can still be read from the file are used.
   const node = config.node ?? (await salvageNodeConfig(file, configFile));
@@ -98,22 +112,21 @@ export async function start(configFile: string, startOptions: StartOptions = {})
   return daemon;
 }
 
-/**
- * Reads the configuration. The shared files of a cluster are a part of it, so it is read again if
- * they needed a repair.
- */
-async function readAndRepairConfiguration(
+/** Throws if this program must not take over from a running server. */
+async function checkPredecessor(
   file: string,
-  { early, predecessor }: StartOptions,
-): Promise<StartConfiguration> {
-  const config = await readConfiguration(file, early);
-  // In an upgrade the previous server still runs, and may be writing these files.
-  if (predecessor) return config;
+  { isGood, lastGood, faults }: StartConfiguration,
+  { predecessor }: StartOptions,
+): Promise<void> {
+  if (!predecessor) return;
+  const { checkTakeover } = await import("./upgrade/takeover.ts");
+  checkTakeover(file, isGood ? lastGood : null, predecessor.offer.stateFolder, faults);
+}
 
-  const folder = config.node?.stateFolder ?? (await findStateFolder(file));
-  if (folder === null || !existsSync(join(folder, "cluster"))) return config;
-  const repairs = (await import("../../cluster/repair.ts")).repairSharedFiles(folder);
-  return repairs.length === 0 ? config : { ...(await readConfiguration(file)), repairs };
+/** Returns lines for the log. */
+async function repairClusterFiles(folder: string): Promise<readonly string[]> {
+  if (!existsSync(join(folder, "cluster"))) return [];
+  return (await import("../../cluster/repair.ts")).repairSharedFiles(folder);
 }
 
 async function findStateFolder(file: string): Promise<string | null> {
@@ -128,8 +141,6 @@ interface StartConfiguration {
   /** False if the file has errors. */
   readonly isGood: boolean;
   readonly faults?: readonly Fault[] | undefined;
-  /** Lines for the log. */
-  readonly repairs?: readonly string[];
 }
 
 /**

@@ -11,6 +11,7 @@ import { hasSavedTable } from "../../runtime/dataplane/saved/saved-name.ts";
 import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import { claimFolder, Unwritable } from "../../runtime/threads/claim.ts";
+import { numberNewFolder } from "../../state/files/format.ts";
 import type { DaemonOptions } from "./options.ts";
 
 /** The lock on the state folder. */
@@ -58,6 +59,7 @@ export function createStateFolderLock({
     async take() {
       try {
         release = await claimFolder(stateFolder, CONTROL_SOCKET_NAME);
+        numberNewFolder(stateFolder);
         markRunning(true);
       } catch (error) {
         if (!(error instanceof Unwritable && hasSavedTable(stateFolder))) throw error;

@@ -7,16 +7,17 @@ import { resolve } from "node:path";
 import { writeStderr } from "../../runtime/telemetry/stderr.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
 import { readStateFolder } from "../../state/config/node/written.ts";
+import { needsMigration } from "../../state/files/format.ts";
 import { readLastGood } from "./last-good.ts";
 
 /**
- * Returns the configuration that was last in force for this file, whatever errors the file has now
- * and whichever release saved it. Null if there is none, or if it cannot be read, which is reported
+ * Returns the configuration that was last in force for this file, whatever errors the file has now.
+ * Null if there is none, or if it cannot be read, which is reported
  * on stderr.
  */
 export function findLastGood(configFile: string): LastGood | null {
   const folder = readStateFolder(configFile);
-  if (folder === null) return null;
+  if (folder === null || needsMigration(folder)) return null;
 
   return readLastGood(folder, resolve(configFile), (problem) =>
     writeStderr(`azimuth: ${problem}\n`),

@@ -109,8 +109,8 @@ export function openForWriting(stateFolder: string, isDurable: boolean): Connect
  * Moves the write-ahead log into the file, which is then complete by itself. SQLite does so when the last
  * connection closes, but not if that one only reads. Throws errors of SQLite.
  */
-export function checkpointStore(stateFolder: string): void {
-  const path = join(stateFolder, STORE_FILE);
+export function checkpointStore(stateFolder: string, name = STORE_FILE): void {
+  const path = join(stateFolder, name);
   if (readFileSize(path) === 0 || readFileSize(`${path}-wal`) === 0) return;
   const [connection] = connect(path, { readOnly: false, isFrozen: false });
   try {

@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Brings a state folder to the present format.
+ *
+ *   copy      the folder is copied to `migration/draft`, and the steps change the copy
+ *   back up   what they have written moves to `migration/new`; the draft gets the old files back,
+ *             and becomes `before-upgrade-<time>`
+ *   switch    the new files replace the old ones, each by one rename
+ *   finish    what the steps have removed goes, and the folder gets its number
+ *
+ * Only the first two need space, and they leave the folder as it is. An interrupted migration is
+ * never continued, but begun anew: after a failed upgrade the previous server goes on with the
+ * folder, so a draft may be outdated. For the same reason an upgrade finishes only when this
+ * program has taken over.
+ */
+import { closeSync, existsSync, fsyncSync, openSync, renameSync, rmSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { reasonOf } from "../base/common/reason.ts";
+import { makeFolder } from "../base/system/folder.ts";
+import { CONTROL_SOCKET_NAME } from "../runtime/http/socket.ts";
+import { claimFolder } from "../runtime/threads/claim.ts";
+import { FORMAT_FILE, readFormat, STATE_FORMAT, writeFormat } from "../state/files/format.ts";
+import { syncFolder } from "../state/files/write-file.ts";
+import { checkpointStore, listReplacedStores, STORE_FILE } from "../state/store/database.ts";
+import { copyFile, copyFolder, readStamps } from "./copy.ts";
+import type { Draft } from "./step.ts";
+import { STEPS } from "./steps.ts";
+
+export interface Migration {
+  /** The folder with the old state. */
+  readonly backup: string;
+  /** After this call the previous release must not use the state folder. */
+  finish(): void;
+}
+
+type Server = Omit<Draft, "folder">;
+
+interface Changes {
+  readonly written: readonly string[];
+  readonly removed: readonly string[];
+}
+
+/** Locks the folder while it works. Rejects with a message for the operator. */
+export async function migrate(server: Server): Promise<Migration> {
+  const { stateFolder } = server;
+  const work = join(stateFolder, "migration");
+  const backup = join(stateFolder, `before-upgrade-${new Date().toISOString().replace(/\W/g, "")}`);
+
+  const release = await claimFolder(stateFolder, CONTROL_SOCKET_NAME);
+  try {
+    rmSync(work, { recursive: true, force: true });
+    const changes = await convertCopy({ ...server, folder: join(work, "draft") });
+    writeFormat(work);
+    backUp(stateFolder, work, changes, backup);
+    switchFiles(stateFolder, work, changes);
+    return { backup, finish: () => finish(stateFolder, work, changes) };
+  } catch (error) {
+    // A part of a copy would keep the disk full.
+    rmSync(work, { recursive: true, force: true });
+    throw new Error(
+      `${stateFolder} cannot be migrated to format ${STATE_FORMAT}, and nothing is lost: ${reasonOf(error)}`,
+      { cause: error },
+    );
+  } finally {
+    release();
+  }
+}
+
+async function convertCopy(draft: Draft): Promise<Changes> {
+  const { folder, stateFolder } = draft;
+  const format = readFormat(stateFolder);
+  checkpointStores(stateFolder);
+  copyFolder(stateFolder, folder);
+  const before = readStamps(folder);
+
+  for (const { name, run } of STEPS.filter(({ from }) => from >= format)) {
+    try {
+      await run(draft);
+    } catch (error) {
+      throw new Error(`${name}: ${reasonOf(error)}`, { cause: error });
+    }
+  }
+
+  checkpointStores(folder);
+  const after = readStamps(folder);
+  const written = [...after.keys()].filter(
+    (name) => after.get(name) !== before.get(name) && !name.endsWith(".db-wal"),
+  );
+  for (const name of written) {
+    if (!before.has(name) && existsSync(join(stateFolder, name)))
+      throw new Error(`${name} cannot be read`);
+    if (hasWriteAheadLog(stateFolder, name) || hasWriteAheadLog(folder, name))
+      throw new Error(`${name} is in use, or its disk is full`);
+  }
+  const removed = [...before.keys()].filter((name) => !after.has(name));
+  return { written, removed };
+}
+
+/** Makes each store one file, which one rename can replace. */
+function checkpointStores(folder: string): void {
+  for (const name of [STORE_FILE, ...listReplacedStores(folder)]) {
+    try {
+      checkpointStore(folder, name);
+    } catch {
+      // A damaged store does not prevent a start. If a step changes it, its log is noticed.
+    }
+  }
+}
+
+function hasWriteAheadLog(folder: string, name: string): boolean {
+  return (statSync(join(folder, `${name}-wal`), { throwIfNoEntry: false })?.size ?? 0) > 0;
+}
+
+function backUp(stateFolder: string, work: string, changes: Changes, backup: string): void {
+  for (const name of changes.written) {
+    const file = join(work, "new", name);
+    makeFolder(dirname(file), 0o700);
+    makeFolder(dirname(join(stateFolder, name)), 0o700);
+    renameSync(join(work, "draft", name), file);
+    syncFile(file);
+  }
+
+  for (const name of [...changes.written, ...changes.removed]) {
+    if (!existsSync(join(stateFolder, name))) continue;
+    const file = join(work, "draft", name);
+    makeFolder(dirname(file), 0o700);
+    copyFile(join(stateFolder, name), file);
+    syncFile(file);
+  }
+
+  renameSync(join(work, "draft"), backup);
+  syncFolder(stateFolder);
+}
+
+function switchFiles(stateFolder: string, work: string, { written }: Changes): void {
+  for (const name of written) {
+    const file = join(stateFolder, name);
+    // The previous server may still have the old store open, and must not share these two.
+    if (name.endsWith(".db"))
+      for (const ending of ["-wal", "-shm"]) rmSync(file + ending, { force: true });
+    renameSync(join(work, "new", name), file);
+  }
+  syncParents(stateFolder, written);
+}
+
+function finish(stateFolder: string, work: string, { removed }: Changes): void {
+  // The log of a store is the server's by now.
+  const obsolete = removed.filter((name) => !name.endsWith(".db-wal"));
+  for (const name of obsolete) rmSync(join(stateFolder, name), { force: true });
+  syncParents(stateFolder, obsolete);
+
+  renameSync(join(work, FORMAT_FILE), join(stateFolder, FORMAT_FILE));
+  syncFolder(stateFolder);
+  rmSync(work, { recursive: true });
+}
+
+function syncParents(folder: string, names: readonly string[]): void {
+  for (const parent of new Set(names.map(dirname))) syncFolder(join(folder, parent));
+}
+
+function syncFile(file: string): void {
+  const descriptor = openSync(file, "r");
+  try {
+    fsyncSync(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
+}

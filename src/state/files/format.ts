@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The one number that says in which format a state folder is. src/migrations raises it. */
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { writePieces } from "./write-file.ts";
+
+export const STATE_FORMAT = 7;
+export const FORMAT_FILE = "format";
+
+/** Each folder that a server has used, or a restore has filled, has one of these. */
+const TRACES = ["table.azimuth", "configuration.last", "store.db", "cluster", "restored"];
+
+/**
+ * A used folder without a number may have files of any earlier format, so it counts as the first.
+ * Throws if this program cannot open the folder.
+ */
+export function readFormat(folder: string): number {
+  const file = join(folder, FORMAT_FILE);
+  if (!existsSync(file))
+    return TRACES.some((name) => existsSync(join(folder, name))) ? 1 : STATE_FORMAT;
+
+  const text = readFileSync(file, "latin1").trim();
+  if (!/^[1-9]\d*$/.test(text))
+    throw new Error(`${file} is damaged: remove it, and the next start checks all files`);
+  if (Number(text) > STATE_FORMAT) {
+    throw new Error(
+      `${folder} has format ${text}, and this version of Azimuth reads formats up to ${STATE_FORMAT}: use a later version, or the copy of the folder from before the upgrade`,
+    );
+  }
+  return Number(text);
+}
+
+export function needsMigration(folder: string): boolean {
+  return readFormat(folder) < STATE_FORMAT;
+}
+
+export function writeFormat(folder: string): void {
+  writePieces(join(folder, FORMAT_FILE), [`${STATE_FORMAT}\n`], 0o644);
+}
+
+/** Gives a new folder its number. Call it before anything else is stored there. */
+export function numberNewFolder(folder: string): void {
+  if (!existsSync(join(folder, FORMAT_FILE)) && !needsMigration(folder)) writeFormat(folder);
+}
