@@ -15,7 +15,6 @@ import { listenText, parseSingleAddress } from "../../state/config/listen.ts";
 import type { AuditDocument } from "../../state/documents/documents.ts";
 import {
   decodeRow,
-  findExpiry,
   INVITATIONS_SCOPE,
   type Invitation,
   type Member,
@@ -286,7 +285,7 @@ function buildMember(context: EnrolmentContext, join: Join): Member {
 function checkToken(invitation: Invitation, join: Join): void {
   const { name, key, secret } = join;
   const { role, singleUse } = invitation;
-  if (findExpiry(invitation) <= Date.now()) throw new Error(`the token has expired: ${REMEDY}`);
+  if (invitation.expiresMs <= Date.now()) throw new Error(`the token has expired: ${REMEDY}`);
 
   // The server that has used a single-use token may repeat its join, if it proves that it has the key.
   const usedBy = singleUse?.usedBy;

@@ -7,7 +7,6 @@ import { listenText } from "../../state/config/listen.ts";
 import {
   decodeRow,
   encodeRow,
-  findExpiry,
   INVITATIONS_SCOPE,
   type Invitation,
   isUsable,
@@ -103,15 +102,13 @@ async function createInvitation(
   const key = secretHash(token.secret);
   const nowMs = Date.now();
   const expiresMs = nowMs + lifetimeMs;
-  // Version 0.4.0 reads only `expiresMs`, so it treats a single-use token as expired.
-  const validity = isSingleUse ? { expiresMs: nowMs, singleUse: { expiresMs } } : { expiresMs };
 
   // The same write deletes the invitations that expired long ago.
   await writeRows(voter, () => [
     ...readInvitations(voter)
-      .filter(({ invitation }) => findExpiry(invitation) + KEPT_MS < nowMs)
+      .filter(({ invitation }) => invitation.expiresMs + KEPT_MS < nowMs)
       .map((old) => putInvitation(old.key, null)),
-    putInvitation(key, { role, author, ...validity }),
+    putInvitation(key, { role, author, expiresMs, ...(isSingleUse && { singleUse: {} }) }),
   ]);
 
   const { address } = voter.view().servers.find(({ name }) => name === voter.name)!;
@@ -130,7 +127,7 @@ async function listInvitations(voter: VoterContext): Promise<ListedInvitation[]>
     .map(({ key, invitation }) => ({
       id: shortInvitationId(key),
       role: invitation.role,
-      expiresMs: findExpiry(invitation),
+      expiresMs: invitation.expiresMs,
       isSingleUse: invitation.singleUse !== undefined,
       author: invitation.author ?? "",
       usedBy: (members.get(key) ?? []).map(({ name }) => name).sort(),

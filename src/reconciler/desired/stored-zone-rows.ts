@@ -7,7 +7,6 @@
 import { hasFilePast, type ZoneHome } from "../../state/merge/settings/home.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import type { Put } from "../../state/store/transaction.ts";
-import { packLists, unpackLists } from "../../steering/resource/added-lists.ts";
 
 /** The key of a row is the apex. */
 export const ZONES_SCOPE = "zones";
@@ -22,8 +21,7 @@ export interface StoredZone extends ZoneHome {
   readonly copy?: string;
 }
 
-export const encodeStoredZone = (row: StoredZone): Uint8Array =>
-  Buffer.from(JSON.stringify(packLists(row)));
+export const encodeStoredZone = (row: StoredZone): Uint8Array => Buffer.from(JSON.stringify(row));
 
 /** Returns the write for a row. A row without any content is deleted. */
 export function putStoredZone(apex: string, row: StoredZone): Put {
@@ -39,7 +37,7 @@ export function putStoredZone(apex: string, row: StoredZone): Put {
 
 const decoder = new TextDecoder();
 export const decodeStoredZone = (value: Uint8Array): StoredZone =>
-  unpackLists(JSON.parse(decoder.decode(value)));
+  JSON.parse(decoder.decode(value));
 
 /** Reads all rows, in the order of their apexes. Most rows are equal, and share one object. */
 export function listStoredZones(reader: StoreReader): { apexes: string[]; rows: StoredZone[] } {
@@ -48,7 +46,7 @@ export function listStoredZones(reader: StoreReader): { apexes: string[]; rows: 
   for (;;) {
     const page = reader.texts(ZONES_SCOPE, { after: apexes.at(-1) ?? "", limit: PAGE_ROWS });
     for (const [apex, text] of page) {
-      if (!rowsByText.has(text)) rowsByText.set(text, unpackLists(JSON.parse(text)));
+      if (!rowsByText.has(text)) rowsByText.set(text, JSON.parse(text));
       apexes.push(apex);
       rows.push(rowsByText.get(text)!);
     }

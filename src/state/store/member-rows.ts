@@ -32,23 +32,19 @@ export interface Member {
 
 export interface Invitation {
   readonly role: Role;
-  /** UNIX time. With `singleUse` it is the time of creation, so that version 0.4.0, which cannot count uses, refuses the token. */
+  /** UNIX time. */
   readonly expiresMs: number;
-  /** The local user who made it. Not in rows of version 0.4.0. */
+  /** The local user who made it; absent if unknown. */
   readonly author?: string;
   readonly singleUse?: {
-    readonly expiresMs: number;
     /** Only this server may use it again, to finish an interrupted join. */
     readonly usedBy?: Pick<Member, "name" | "key">;
   };
 }
 
-export const findExpiry = (invitation: Invitation): number =>
-  (invitation.singleUse ?? invitation).expiresMs;
-
 /** Whether a new server can join with this invitation. */
 export const isUsable = (invitation: Invitation, nowMs: number): boolean =>
-  findExpiry(invitation) > nowMs && invitation.singleUse?.usedBy === undefined;
+  invitation.expiresMs > nowMs && invitation.singleUse?.usedBy === undefined;
 
 export const encodeRow = (row: Member | Invitation): Uint8Array => Buffer.from(JSON.stringify(row));
 

@@ -7,8 +7,6 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { askVoter } from "../../../src/cluster/identity/caller.ts";
 import { derivePublicKey, makeKey } from "../../../src/cluster/identity/certificates.ts";
-import { decodeRow, INVITATIONS_SCOPE } from "../../../src/state/store/member-rows.ts";
-import { openStoreReader } from "../../../src/state/store/reader.ts";
 import { createNewcomer } from "../../support/cluster/newcomers.ts";
 import { httpRequest, untilPasses } from "../../support/daemon.ts";
 
@@ -62,20 +60,6 @@ test("invitations are listed, revoked singly and used once, and the audit log na
         ["a", "b", "c"].map((name) => askToJoin(name, token)),
       );
       assert.equal(results.filter(({ status }) => status === "fulfilled").length, 1);
-    },
-  );
-
-  await t.test(
-    "a single-use token looks expired to version 0.4.0, which knows only expiresMs",
-    () => {
-      const reader = openStoreReader(voter.state);
-      const rows = reader.list(INVITATIONS_SCOPE).map(({ value }) => decodeRow(value));
-      reader.close();
-
-      const isExpired = rows
-        .filter((row) => row.singleUse)
-        .map((row) => row.expiresMs <= Date.now());
-      assert.deepEqual(isExpired, [true, true]);
     },
   );
 
