@@ -32,6 +32,7 @@ const generators = [
   "notices",
   "proto",
   "routes",
+  "api",
 ];
 
 let stale = 0;
