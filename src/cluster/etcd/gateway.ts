@@ -6,7 +6,7 @@
 
 import type { IncomingMessage } from "node:http";
 import { reasonOf } from "../../base/common/reason.ts";
-import { readRegular } from "../../base/system/file.ts";
+import { readTextFile } from "../../base/system/text-file.ts";
 import { createTlsContextCache } from "../../runtime/net/authorities.ts";
 import { createConnectionPool, readBody, sendRequest } from "../../runtime/net/http-client.ts";
 
@@ -225,11 +225,9 @@ function createPoster({ ca, certificate, key }: EtcdSettings) {
 }
 
 function readPassword(file: string): string {
-  const octets = readRegular(file, PASSWORD_SIZE_MAX);
-  if (typeof octets === "string") throw new Error(`passwordFile ${file}: ${octets}`);
-  return Buffer.from(octets)
-    .toString("utf8")
-    .replace(/\r?\n$/, "");
+  const text = readTextFile(file, PASSWORD_SIZE_MAX);
+  if (typeof text !== "string") throw new Error(`passwordFile ${file}: ${text.reason}`);
+  return text.replace(/\r?\n$/, "");
 }
 
 /**

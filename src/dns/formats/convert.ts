@@ -10,7 +10,9 @@
  *   plain-stays-plain   A valid zone file that no known provider has written keeps its records.
  */
 
+import { ENCODING_HELP } from "../../base/common/text.ts";
 import { ROOT_NAME } from "../protocol/names.ts";
+import { escapeHighOctets } from "../zone/encoding.ts";
 import { scanZone } from "../zone/scan.ts";
 import { findZoneNameInLines } from "./entries.ts";
 import { isGoogleSet, readGoogleRecords } from "./google.ts";
@@ -18,7 +20,6 @@ import { isOctodnsZone, readOctodnsRecords } from "./octodns.ts";
 import { isPowerDnsZone, readPowerDnsRecords } from "./powerdns.ts";
 import {
   formatPlainRecord,
-  octetToEscape,
   type PlainRecords,
   parseJson,
   type RecordNote,
@@ -59,7 +60,7 @@ export function* convertZoneExport(exported: Export, apex: string): Generator<vo
   // the repair adds follow them.
   if (foreign === null) {
     const { lines, records, ...rest } = yield* repairZoneFile(
-      escapeHighOctets(text, exported),
+      exported.encoding === undefined ? text : escapeHighOctets(text),
       apex,
     );
     // The scanner takes escaped octets as intended, and would not warn of them.
@@ -104,19 +105,6 @@ export function* findExportedZoneName(exported: Export): Generator<void, string 
 const normalizeNewlines = (text: string): string =>
   text.replace(/^\ufeff/, "").replace(text.includes("\n") ? /\r\n/g : /\r/g, "\n");
 
-/**
- * Escapes the octets above 127 of a Latin-1 file, so that they are served unchanged, as other
- * servers do.
- */
-function escapeHighOctets(text: string, { encoding }: Export): string {
-  if (encoding === undefined) return text;
-  // An escaped backslash is matched first and kept. A backslash directly before a high octet is
-  // replaced with it.
-  return text.replace(/\\\\|\\?([\x80-\xff])/g, (all, high?: string) =>
-    high === undefined ? all : octetToEscape(high.charCodeAt(0)),
-  );
-}
-
 /** The records of an export that is not a zone file. */
 type ForeignExport = PlainRecords & { readonly format: string };
 
@@ -147,10 +135,15 @@ function* readForeignFormat(
   )
     return null;
 
-  if (/^[{[]/.test(firstLine)) return readDocuments([parseJson(text)], "JSON");
-  if (TINYDNS.test(firstLine))
+  const isJson = /^[{[]/.test(firstLine);
+  if (!isJson && TINYDNS.test(firstLine))
     return { format: "tinydns", ...(yield* readTinydnsRecords(text, encoding ?? "utf8", apex)) };
-  if (!YAML.test(firstLine) || ZONE_FILE_MARKER.test(text)) return null;
+  if (!isJson && (!YAML.test(firstLine) || ZONE_FILE_MARKER.test(text))) return null;
+
+  // JSON and YAML hold characters, and octets do not show which ones are meant.
+  if (encoding !== undefined && /[\x80-\xff]/.test(text))
+    throw new Unreadable(`cannot be decoded: ${ENCODING_HELP}`);
+  if (isJson) return readDocuments([parseJson(text)], "JSON");
   return readDocuments(yield* parseYamlDocuments(text), "YAML");
 }
 

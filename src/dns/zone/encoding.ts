@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks whether a file can be a zone file (master file) at all, and converts it to UTF-8 with LF
- * line ends.
+ * Checks whether a file can be a zone file (master file) at all. A file in another format would
+ * otherwise give an error for each of its lines, none of which names the cause.
  *
- * This is checked before the scan, because a file in another format would otherwise give an error
- * for each of its lines, none of which names the cause. UTF-16 is supported, because PowerShell's
- * `>` writes it. For formats that another program can convert to text, the error names the program.
+ * Zone data is octets (RFC 1035 §5.1), so a file is not decoded. Only UTF-16 is converted to UTF-8.
  */
+import { decodeVerbatim, ENCODING_HELP, isUtf16 } from "../../base/common/text.ts";
 
 /** The magic numbers of binary formats, each with a message on how to convert it. */
 const BINARY_FORMATS: readonly (readonly [start: readonly number[], text: string])[] = [
@@ -26,26 +25,6 @@ const BINARY_FORMATS: readonly (readonly [start: readonly number[], text: string
   ],
   [[0x1f, 0x8b], "it is compressed: `gzip -d` converts it to text"],
 ];
-
-/**
- * Detects UTF-16, or a binary format, for which it returns the message. Null means that the file
- * may be ASCII or UTF-8.
- */
-function detectFormat(
-  octets: Uint8Array,
-): "utf-16le" | "utf-16be" | { readonly text: string } | null {
-  const [a = -1, b = -1, c = -1, d = -1] = octets;
-  if (a === 0xff && b === 0xfe) return "utf-16le";
-  if (a === 0xfe && b === 0xff) return "utf-16be";
-  // Without a byte order mark, rely on a zone file beginning with two ASCII characters.
-  if (a > 0 && b === 0 && c > 0 && d === 0) return "utf-16le";
-  if (a === 0 && b > 0 && c === 0 && d > 0) return "utf-16be";
-
-  for (const [start, text] of BINARY_FORMATS) {
-    if (start.every((octet, i) => octet === octets[i])) return { text };
-  }
-  return null;
-}
 
 /**
  * The size of a disk sector. After a crash or on a full disk, a file may have sectors that were
@@ -69,25 +48,30 @@ function findZeroSector(octets: Uint8Array): number {
  * in the file, a multiple of the sector size.
  */
 export function findZoneFileRefusal(octets: Uint8Array, at = 0): string | null {
-  const format = at === 0 ? detectFormat(octets) : null;
-  if (format !== null && typeof format !== "string") return format.text;
+  for (const [start, text] of at === 0 ? BINARY_FORMATS : []) {
+    if (start.every((octet, i) => octet === octets[i])) return text;
+  }
 
   const zeros = findZeroSector(octets);
-  if (zeros < 0) return null;
-  return `it has only zero bytes at position ${at + zeros}: it is still being written, the disk was full, or the machine crashed`;
+  if (zeros >= 0)
+    return `it has only zero bytes at position ${at + zeros}: it is still being written, the disk was full, or the machine crashed`;
+
+  const beginsWithZero = at === 0 && (octets[0] === 0 || octets[1] === 0);
+  return beginsWithZero ? `it cannot be decoded: ${ENCODING_HELP}` : null;
 }
 
 /**
- * Returns the file's text in UTF-8, without a copy if it already is. A string result is the reason
+ * Returns the octets to scan, without a copy if they need no conversion. A string result is the reason
  * why it is not a zone file.
  */
 export function decodeMasterFile(octets: Uint8Array): Uint8Array | string {
   const refusal = findZoneFileRefusal(octets);
   if (refusal !== null) return refusal;
 
-  const format = detectFormat(octets);
-  if (typeof format !== "string") return withNewlines(octets);
-  return withNewlines(new TextEncoder().encode(new TextDecoder(format).decode(octets)));
+  if (!isUtf16(octets)) return withNewlines(octets);
+
+  const text = decodeVerbatim(octets);
+  return typeof text === "string" ? withNewlines(new TextEncoder().encode(text)) : text.reason;
 }
 
 /**
@@ -97,4 +81,13 @@ export function decodeMasterFile(octets: Uint8Array): Uint8Array | string {
 export function withNewlines(octets: Uint8Array): Uint8Array {
   if (octets.includes(0x0a) || !octets.includes(0x0d)) return octets;
   return octets.map((octet) => (octet === 0x0d ? 0x0a : octet));
+}
+
+/** Writes the octets above 127 as `\DDD`. Each character of `text` stands for one octet. */
+export function escapeHighOctets(text: string): string {
+  // An escaped backslash is matched first and kept. A backslash directly before a high octet is
+  // replaced with it.
+  return text.replace(/\\\\|\\?([\x80-\xff])/g, (all, high?: string) =>
+    high === undefined ? all : `\\${high.charCodeAt(0)}`,
+  );
 }

@@ -9,7 +9,7 @@
  */
 import { closeSync } from "node:fs";
 import { reasonOf } from "../../base/common/reason.ts";
-import { encodingOf } from "../../base/common/text.ts";
+import { createDecoder, ENCODING_HELP } from "../../base/common/text.ts";
 import { openRegular } from "../../base/system/file.ts";
 import { type OctetReader, PIECE_SIZE_MAX, readerOfFile } from "../../base/system/octet-reader.ts";
 import { type CapturedQuery, isCapture, readCapturedQueries } from "../../dns/formats/capture.ts";
@@ -83,13 +83,19 @@ export function readQueryFile(file: string, onRead: (part: number) => void): Que
 
 /** Reads lines with a name and a type. Yields null for a line that is not a question. */
 function* readListedQueries(reader: OctetReader): Generator<Query | null> {
-  const decoder = new TextDecoder(encodingOf(reader.peek(4)));
+  const decoder = createDecoder(reader.peek(4), false);
   // The incomplete last line of a piece. Reading stops if it grows longer than a piece.
   let rest = "";
   for (let isLast = false; !isLast && rest.length <= PIECE_SIZE_MAX; ) {
     const piece = reader.take(PIECE_SIZE_MAX);
     isLast = piece.length === 0;
-    const lines = (rest + decoder.decode(piece, { stream: !isLast })).split(/[\r\n]/);
+    const text = decoder.decode(piece, { stream: !isLast });
+    if (/[\0\ufffd]/.test(text))
+      throw new Error(
+        `it is not a packet capture, a dnstap file, or a list that can be decoded: ${ENCODING_HELP}`,
+      );
+
+    const lines = (rest + text).split(/[\r\n]/);
     rest = isLast ? "" : lines.pop()!;
     for (const line of lines) {
       const words = line.replace(/[;#].*/, "").match(/[^\s,"]+/g);

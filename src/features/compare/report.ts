@@ -5,8 +5,8 @@
  * verdict, such as `different` (types.ts). It also reads the `--accept` file of intended
  * differences.
  */
-import { textOf } from "../../base/common/text.ts";
-import { readRegular } from "../../base/system/file.ts";
+
+import { readTextFile } from "../../base/system/text-file.ts";
 import { typeNumber, typeText } from "../../dns/protocol/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import {
@@ -119,11 +119,11 @@ export function createTotals(accepts: Accepts) {
  * returned string is an error message.
  */
 export function readAccepted(file: string): Accepts | string {
-  const octets = readRegular(file, 16 * 1024 * 1024);
-  if (typeof octets === "string") return `${file}: ${octets}`;
+  const text = readTextFile(file, 16 * 1024 * 1024);
+  if (typeof text !== "string") return `${file}: ${text.reason}`;
 
   const rules = new Set<string>();
-  for (const [i, line] of textOf(octets).split("\n").entries()) {
+  for (const [i, line] of text.split("\n").entries()) {
     const [cause, owner = "*", type = "*", extra] =
       line.replace(/#.*/, "").toLowerCase().match(/\S+/g) ?? [];
     if (cause === undefined) continue;

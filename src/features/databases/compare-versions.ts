@@ -6,8 +6,7 @@
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { hasError, severityOf } from "../../base/common/faults.ts";
-import { textOf } from "../../base/common/text.ts";
-import { readRegular } from "../../base/system/file.ts";
+import { readTextFile } from "../../base/system/text-file.ts";
 import {
   chooseBuiltinDatabase,
   findPackagedDatabase,
@@ -35,12 +34,11 @@ export function validateVersion(
   candidate: string,
 ): { readonly error: string } | { readonly hasV6: boolean } {
   if (isFeed(file)) {
-    const octets = readRegular(candidate, GEOFEED.sizeMax);
-    const text = typeof octets === "string" ? "" : textOf(octets);
+    const text = readTextFile(candidate, GEOFEED.sizeMax);
     const error =
-      typeof octets === "string"
-        ? octets
-        : findListProblem(text, GEOFEED.read(text), GEOFEED, file);
+      typeof text === "string"
+        ? findListProblem(text, GEOFEED.read(text), GEOFEED, file)
+        : text.reason;
     return error === null ? { hasV6: true } : { error: `it is not a usable geofeed: ${error}` };
   }
 

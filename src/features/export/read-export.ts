@@ -5,7 +5,7 @@
  */
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
-import { textOf } from "../../base/common/text.ts";
+import { requireText, textOf } from "../../base/common/text.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
 import { readRegular } from "../../base/system/file.ts";
 import {
@@ -209,10 +209,11 @@ function readOriginalText(
   revisionFolder: string | null,
   nodeFile: string | null,
 ): string {
-  const localText = textOf(readConfig(file));
+  const localText = requireText(file, readConfig(file));
   const revisionText =
     revisionFolder === null ? null : textOf(readConfig(join(revisionFolder, SHARED_CONFIG_NAME)));
-  const nodeSection = nodeFile === null ? "" : extractNodeText(textOf(readConfig(nodeFile)));
+  const nodeSection =
+    nodeFile === null ? "" : extractNodeText(requireText(nodeFile, readConfig(nodeFile)));
   // A whole export of a single server starts from its file as it is.
   if (revisionText === null && nodeFile === file) return localText;
   return nodeSection + (revisionText ?? withoutNode(localText));

@@ -8,7 +8,6 @@
  */
 import { join } from "node:path";
 import { errorsOf, mainFault } from "../../base/common/faults.ts";
-import { readRegular } from "../../base/system/file.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { equalName, nameFromText } from "../../dns/protocol/names.ts";
 import { rrsetToLines } from "../../dns/zone/master.ts";
@@ -17,6 +16,7 @@ import { scanZone } from "../../dns/zone/scan.ts";
 import { zoneFileName } from "../../runtime/keys/key-folder.ts";
 import { DAY_SECS, DEFAULT_SIGNING } from "../../steering/resource/signing.ts";
 import { type Draft, type DraftZone, note, type Place } from "./draft.ts";
+import { readZoneOctets } from "./read.ts";
 
 /**
  * How the other server signs a zone. An absent time means our default, and an absent key lifetime
@@ -150,7 +150,7 @@ function buildPolicyFields(signer: FormerSigner): object {
  * left for the check to report.
  */
 function removeSignatures(draft: Draft, at: Place, apex: string, file: string): string {
-  const octets = readRegular(file);
+  const octets = readZoneOctets(file);
   if (typeof octets === "string") return file;
 
   const { value: zone, faults } = scanZone(octets, { apex: nameFromText(apex)!, file });

@@ -7,11 +7,11 @@
 import type { Fault, FaultKey } from "../../base/common/faults.ts";
 import { indexById } from "../../base/common/remembered.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
-import { readRegular } from "../../base/system/file.ts";
 import { type Loaded, loadConfig } from "../../state/config/load.ts";
 import { collectPolicyReach } from "../../steering/resource/chain.ts";
 import { iterateSteeredNames } from "../../steering/resource/steered-names.ts";
 import { type ImportNote, normalizeImportedName, type Subject } from "./draft.ts";
+import { readZoneOctets } from "./read.ts";
 import { findZonesByFile, scanNodes, type ZoneFile } from "./zone-records.ts";
 
 /** Warnings that records are ignored, or served differently from how they are written. */
@@ -116,7 +116,7 @@ function mayGuessSameTtl(zones: readonly ZoneFile[], from: string | undefined): 
   // NSD and Knot would use DEFAULT_TTL_SECS. The answers can be equal only if Azimuth has given
   // some record that TTL.
   return zones.some((zone) => {
-    const octets = readRegular(zone.file);
+    const octets = readZoneOctets(zone.file);
     if (typeof octets === "string") return false;
 
     const { nodes } = scanNodes(zone, octets);

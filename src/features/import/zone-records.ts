@@ -6,13 +6,13 @@
 import { dirname, join, resolve } from "node:path";
 import { errorsOf, type Fault, fault } from "../../base/common/faults.ts";
 import { getOrCompute } from "../../base/common/remembered.ts";
-import { readRegular } from "../../base/system/file.ts";
 import { typeText } from "../../dns/protocol/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { rdataToText } from "../../dns/protocol/rdata.ts";
 import { recordOwner, recordRdata, recordTtl, recordType } from "../../dns/zone/records.ts";
 import { scanZone } from "../../dns/zone/scan.ts";
 import { zoneFileName } from "../../runtime/keys/key-folder.ts";
+import { readZoneOctets } from "./read.ts";
 
 export interface TextSet {
   readonly ttl: number;
@@ -50,7 +50,7 @@ export function scanNodes(
 function scanFile({ apex, file, folder }: ZoneFile, octets: Uint8Array) {
   const open = (path: string, from: string) => {
     const name = resolve(folder ?? dirname(from), path);
-    const content = readRegular(name);
+    const content = readZoneOctets(name);
     const place = { file: name, line: 0, column: 0 };
     return typeof content === "string"
       ? fault("FILE_UNREADABLE", place, content)
@@ -115,7 +115,7 @@ export function findZonesByFile(
   if (files.every((file) => byFile.has(file))) return byFile;
 
   for (const zone of zones) {
-    const octets = readRegular(zone.file);
+    const octets = readZoneOctets(zone.file);
     const included = typeof octets === "string" ? [] : scanFile(zone, octets).value.files.slice(1);
     for (const file of new Set(included)) getOrCompute(byFile, file, () => []).push(zone);
   }

@@ -5,10 +5,9 @@
  */
 import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { textOf } from "../../base/common/text.ts";
 import { findCredentialSource, KEYS_FOLDER } from "../../base/system/credentials.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
-import { readRegular } from "../../base/system/file.ts";
+import { readTextFile } from "../../base/system/text-file.ts";
 import { listFiles } from "../../runtime/sources/file.ts";
 import { listAccessFiles } from "../../runtime/sources/kubernetes/access.ts";
 import type { Loaded } from "../../state/config/load.ts";
@@ -134,10 +133,10 @@ function listSourceFiles(lookup: Listing): readonly string[] {
  */
 function listAgentFiles(file: string): readonly string[] {
   if (!existsSync(file)) return [];
-  const octets = readRegular(file);
-  if (typeof octets === "string") return [file];
+  const text = readTextFile(file);
+  if (typeof text !== "string") return [file];
 
-  const agent = parseOptions(textOf(octets), (path) => resolve(dirname(file), path));
+  const agent = parseOptions(text, (path) => resolve(dirname(file), path));
   if (!("listen" in agent)) return [file];
   const { tokenFile, certificate, key, clientCa, push } = agent;
   return [file, tokenFile, certificate, key, clientCa, push?.tokenFile ?? ""];

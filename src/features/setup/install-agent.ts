@@ -7,6 +7,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { requireText, textOf } from "../../base/common/text.ts";
 import { KEYS_FOLDER } from "../../base/system/credentials.ts";
 import { makeFolder } from "../../base/system/folder.ts";
 import { type Call, resolveArgumentPath } from "../../runtime/terminal/command.ts";
@@ -38,7 +39,7 @@ const CONTAINERS_MANUAL = "docs/latency.md#edges-in-containers";
 
 export async function runInstallAgent(call: Call<AgentSetupOptions>): Promise<number> {
   const { terminal, options, args } = call;
-  const token = (args[0] === "-" ? readFileSync(0, "utf8") : args[0]!).trim();
+  const token = (args[0] === "-" ? requireText("the token", readFileSync(0)) : args[0]!).trim();
   if (!TOKEN.test(token))
     throw new Error("the token must have 16 characters or more: `openssl rand -hex 32` makes one");
 
@@ -95,7 +96,7 @@ function composeConfig({ listen, ports }: AgentSetupOptions, tokenFile: string):
  * a file of the operator.
  */
 function refuseDifferentFile(file: string, text: string, advice: string): void {
-  if (existsSync(file) && readFileSync(file, "utf8").trim() !== text.trim())
+  if (existsSync(file) && textOf(readFileSync(file)).trim() !== text.trim())
     throw new Error(`${file} exists and has other contents: ${advice}, or remove it first`);
 }
 

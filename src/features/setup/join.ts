@@ -11,6 +11,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { createServer, isIP } from "node:net";
 import { join } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
+import { requireText } from "../../base/common/text.ts";
 import { askVoter, NO_VOTER, Refused, type Voter } from "../../cluster/identity/caller.ts";
 import { derivePublicKey, makeKey } from "../../cluster/identity/certificates.ts";
 import { identityPath, readIdentity } from "../../cluster/identity/files.ts";
@@ -72,7 +73,9 @@ import { withXdp } from "./xdp/command.ts";
 export async function runJoin(call: Call<SetupOptions>): Promise<number> {
   const { terminal, options } = call;
   const [voterLocation, tokenText] = call.args as [string, string];
-  const token = parseToken(tokenText === "-" ? readFileSync(0, "utf8") : tokenText);
+  const token = parseToken(
+    tokenText === "-" ? requireText("the token", readFileSync(0)) : tokenText,
+  );
   if (token === null)
     throw new Error(
       "the join token is incomplete or mistyped: `azimuth invite` on a voter prints one",

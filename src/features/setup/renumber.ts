@@ -6,6 +6,7 @@
  */
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { textOf } from "../../base/common/text.ts";
 import { identityPath } from "../../cluster/identity/files.ts";
 import { saveMove } from "../../cluster/raft/moves.ts";
 import { API_CERTIFICATE_NAME, coversName } from "../../runtime/net/self-signed.ts";
@@ -289,7 +290,7 @@ function replaceHost(
 export function saveRenumbering(file: string, plan: Renumbering): readonly string[] {
   const { text, lines, address, isVoter, abandoned } = plan;
   const { name, stateFolder } = loadText(file, text).node;
-  if (text !== readFileSync(file, "utf8")) writeConfig(file, Buffer.from(text), true);
+  if (text !== textOf(readFileSync(file))) writeConfig(file, Buffer.from(text), true);
   if (!existsSync(stateFolder)) return lines;
   if (isVoter) actAsOwner(stateFolder, () => saveMove(stateFolder, name, listenText(address)));
 

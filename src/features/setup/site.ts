@@ -12,7 +12,7 @@ import { dirname, resolve } from "node:path";
 import { stringify } from "yaml";
 import { errorsOf } from "../../base/common/faults.ts";
 import { reasonOf } from "../../base/common/reason.ts";
-import { textOf } from "../../base/common/text.ts";
+import { requireText } from "../../base/common/text.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
 import { makeFolder } from "../../base/system/folder.ts";
 import { type IdentityFile, identityPath, writeIdentity } from "../../cluster/identity/files.ts";
@@ -110,7 +110,7 @@ export async function findSite(call: Call<SetupOptions>, file?: string): Promise
     before !== null &&
     canonicalText(parseYaml(path, before).value) === canonicalText(PACKAGE_CONFIG);
   const isNew = before === null || (isPackageConfig && file === undefined);
-  const text = isNew ? await composeNewConfig(call, path) : textOf(before);
+  const text = isNew ? await composeNewConfig(call, path) : requireText(path, before);
   return { file: path, before, isNew, text, loaded: loadText(path, text), start };
 }
 

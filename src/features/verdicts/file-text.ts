@@ -8,6 +8,7 @@
 
 import { parse } from "yaml";
 import { reasonOf } from "../../base/common/reason.ts";
+import { decodeText } from "../../base/common/text.ts";
 import { normaliseVerdictSubject, type Verdict } from "../../steering/health/outside.ts";
 import { isPlainText, REASON_MAX } from "../../steering/planning/forced-order.ts";
 import { redactParserMessage } from "../../steering/resource/secrets.ts";
@@ -22,9 +23,12 @@ const YAML_MAX = 128 * 1024;
 
 /** The verdicts, or why the file is refused. */
 export function parseVerdicts(octets: Uint8Array): Verdicts | string {
+  const text = decodeText(octets);
+  if (typeof text !== "string") return text.reason;
+
   const verdicts = new Map<string, Verdict>();
   try {
-    for (const [key, value] of parseEntries(decode(octets))) {
+    for (const [key, value] of parseEntries(text.replaceAll("\r\n", "\n"))) {
       const subject = normaliseVerdictSubject(String(key).trim());
       if (subject === null) return `${quoted(key)} is not a pool/endpoint, address or host name`;
       const verdict = parseVerdict(value);
@@ -40,15 +44,6 @@ export function parseVerdicts(octets: Uint8Array): Verdicts | string {
 
 const quoted = (value: unknown): string =>
   redactParserMessage(JSON.stringify(value) ?? "nothing").slice(0, 80);
-
-/** Decodes by the byte order mark, since Windows PowerShell writes UTF-16. */
-function decode(octets: Uint8Array): string {
-  const mark = 256 * (octets[0] ?? 0) + (octets[1] ?? 0);
-  let encoding = "utf-8";
-  if (mark === 0xfffe) encoding = "utf-16le";
-  else if (mark === 0xfeff) encoding = "utf-16be";
-  return new TextDecoder(encoding).decode(octets).replace(/\r\n?/g, "\n");
-}
 
 /**
  * Detects the format by the first line that is not a comment, and returns the pairs of subject and

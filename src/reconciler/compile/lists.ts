@@ -12,7 +12,7 @@ import { existsSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { reasonOf } from "../../base/common/reason.ts";
-import { textOf } from "../../base/common/text.ts";
+import { decodeText, textOf } from "../../base/common/text.ts";
 import { estimateList } from "../../base/system/budget/estimates.ts";
 import { explainShortage } from "../../base/system/budget/room.ts";
 import { readRegular, sizeOf } from "../../base/system/file.ts";
@@ -130,7 +130,9 @@ function examineList<T extends SkippedLines>(
   const octets = shortage ?? readRegular(file, kind.sizeMax);
   if (typeof octets === "string") return { octets: null, text: "", list: null, problem: octets };
 
-  const text = textOf(octets);
+  const text = decodeText(octets);
+  if (typeof text !== "string") return { octets: null, text: "", list: null, problem: text.reason };
+
   const parsed = kind.read(text);
   // The reason why a line was skipped quotes that line, so it is withheld for a file outside the
   // bounds.
@@ -144,7 +146,7 @@ function readFallback(savedFile: string, sizeMax: number, refusedText: string) {
   const octets = savedFile === "" ? "" : readRegular(savedFile, sizeMax);
   if (typeof octets === "string") return null;
 
-  // An earlier release may have accepted the refused list, and then its copy is no better.
+  // A copy of the refused list is no better.
   const text = textOf(octets);
   if (text === refusedText) return null;
   return { text, day: statSync(savedFile).mtime.toISOString().slice(0, 10) };

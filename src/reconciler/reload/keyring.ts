@@ -15,9 +15,8 @@
 import { hash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { type Fault, fault } from "../../base/common/faults.ts";
-import { textOf } from "../../base/common/text.ts";
 import { COOKIE_SECRETS_MAX } from "../../base/layout/limits.ts";
-import { readRegular } from "../../base/system/file.ts";
+import { readTextFile } from "../../base/system/text-file.ts";
 import type { WantedKey } from "../../runtime/dataplane/transfer-wanted.ts";
 import { readSecret } from "../../runtime/keys/seal.ts";
 import { readClientSecret, readToken } from "../../runtime/net/token-file.ts";
@@ -269,8 +268,8 @@ function readTsigSecret({ secret, secretFile, algorithm }: TsigKey): string | Se
 }
 
 function readText(file: string): string | SecretError {
-  const octets = readRegular(file, FILE_SIZE_MAX);
-  return typeof octets === "string" ? { line: 0, error: octets } : textOf(octets);
+  const text = readTextFile(file, FILE_SIZE_MAX);
+  return typeof text === "string" ? text : { line: 0, error: text.reason };
 }
 
 const placeText = (file: string, { line, error }: SecretError): string =>

@@ -5,7 +5,7 @@
  * of `sort | uniq -c`, a spreadsheet column and the output of a packet analyser all work. Lines
  * without an address, such as headings, are counted and skipped.
  */
-import { textOf } from "../../base/common/text.ts";
+import { decodeText } from "../../base/common/text.ts";
 import { readRegular } from "../../base/system/file.ts";
 import { isCapture, readCapturedClients } from "../../dns/formats/capture.ts";
 import { type Address, parseLoggedAddress, parsePrefix } from "../../steering/geo/prefix.ts";
@@ -33,7 +33,9 @@ export function readQueryList(file: string): QueryList | { readonly error: strin
       : { clients, skipped: 0 };
   }
 
-  const list = parseQueryList(textOf(octets));
+  const text = decodeText(octets);
+  if (typeof text !== "string") return { error: `${file}: ${text.reason}` };
+  const list = parseQueryList(text);
   return list.clients.length === 0 ? { error: `${file} has no line with an IP address` } : list;
 }
 

@@ -3,8 +3,8 @@
  * Rates the choice of POPs in two trials by round-trip times that the operator has measured from
  * client networks to POPs.
  */
-import { textOf } from "../../base/common/text.ts";
-import { readRegular } from "../../base/system/file.ts";
+
+import { readTextFile } from "../../base/system/text-file.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import type { RoundTrips } from "../../state/documents/databases.ts";
 import { computePercentile, readMeasurements } from "../../steering/geo/latency.ts";
@@ -23,24 +23,20 @@ export interface MeasuredNetwork {
  * than `pops` are skipped.
  */
 export function readRoundTrips(file: string, pops: ReadonlySet<string>) {
-  const octets = readRegular(file, LATENCY_SIZE_MAX);
-  if (typeof octets === "string") return { error: `${file}: ${octets}` } satisfies Refusal;
+  const text = readTextFile(file, LATENCY_SIZE_MAX);
+  if (typeof text !== "string") return { error: `${file}: ${text.reason}` } satisfies Refusal;
 
   const byNetwork = new Map<string, { address: Uint8Array; byPop: Map<string, number[]> }>();
-  const { skipped, firstSkipped, why } = readMeasurements(
-    textOf(octets),
-    pops,
-    (octets, pop, ms) => {
-      const address = networkAround({ family: octets.length === 4 ? 4 : 6, octets }).octets;
-      const network = byNetwork.get(address.join()) ?? {
-        address,
-        byPop: new Map<string, number[]>(),
-      };
-      byNetwork.set(address.join(), network);
-      // Appends to the POP's list, or starts that list.
-      if (!network.byPop.get(pop)?.push(ms)) network.byPop.set(pop, [ms]);
-    },
-  );
+  const { skipped, firstSkipped, why } = readMeasurements(text, pops, (octets, pop, ms) => {
+    const address = networkAround({ family: octets.length === 4 ? 4 : 6, octets }).octets;
+    const network = byNetwork.get(address.join()) ?? {
+      address,
+      byPop: new Map<string, number[]>(),
+    };
+    byNetwork.set(address.join(), network);
+    // Appends to the POP's list, or starts that list.
+    if (!network.byPop.get(pop)?.push(ms)) network.byPop.set(pop, [ms]);
+  });
 
   const firstProblem = `line ${firstSkipped}: ${why}`;
   if (byNetwork.size === 0)

@@ -7,8 +7,7 @@
  * associated data, so it cannot be passed off as another key.
  */
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto";
-import { textOf } from "../../base/common/text.ts";
-import { readRegular } from "../../base/system/file.ts";
+import { readTextFile } from "../../base/system/text-file.ts";
 
 export interface Secret {
   readonly key: Uint8Array;
@@ -28,8 +27,8 @@ const REPLACES = /^replaces\s+([0-9a-f]{16})$/;
 
 /** Returns the secret, or an error message. A message never quotes the file. */
 export function readSecret(file: string): Secret | string {
-  const octets = readRegular(file, FILE_SIZE_MAX);
-  return typeof octets === "string" ? octets : parseSigningSecret(textOf(octets));
+  const text = readTextFile(file, FILE_SIZE_MAX);
+  return typeof text === "string" ? parseSigningSecret(text) : text.reason;
 }
 
 export function parseSigningSecret(text: string): Secret | string {

@@ -6,7 +6,7 @@
 
 import { statSync } from "node:fs";
 import type { SecretHeader } from "../../base/common/probe.ts";
-import { readRegular } from "../../base/system/file.ts";
+import { readTextFile } from "../../base/system/text-file.ts";
 
 const TOKEN = /^[A-Za-z0-9._~+/-]+=*$/;
 const FILE_SIZE_MAX = 4096;
@@ -53,18 +53,18 @@ export function createSecretHeaderCache(): (secret: SecretHeader) => string | Er
 /** Reads the value of a secret header from its file. */
 export function readSecret({ header, file, isToken }: SecretHeader): string | Error {
   const failure = (why: string) => new Error(`no value for the header ${header}: ${why}`);
-  const octets = readRegular(file, SECRET_SIZE_MAX);
-  if (typeof octets === "string") return failure(`${file} cannot be read: ${octets}`);
+  const written = readTextFile(file, SECRET_SIZE_MAX);
+  if (typeof written !== "string") return failure(`${file} cannot be read: ${written.reason}`);
 
-  const text = Buffer.from(octets).toString("utf8").trim();
+  const text = written.trim();
   if (isToken) return TOKEN.test(text) ? `Bearer ${text}` : failure(`${file} has no bearer token`);
   return /^[\t -~]+$/.test(text) ? text : failure(`${file} must have one line of ASCII text`);
 }
 
 export function readToken(file: string): string | Error {
-  const octets = readRegular(file, FILE_SIZE_MAX);
-  if (typeof octets === "string") return new Error(`the token cannot be read: ${octets}`);
-  const token = Buffer.from(octets).toString("utf8").trim();
+  const text = readTextFile(file, FILE_SIZE_MAX);
+  if (typeof text !== "string") return new Error(`the token cannot be read: ${text.reason}`);
+  const token = text.trim();
   return TOKEN.test(token) ? token : new Error("the file does not contain a token");
 }
 
@@ -73,9 +73,9 @@ export function readToken(file: string): string | Error {
  * (RFC 6749 §A.2).
  */
 export function readClientSecret(file: string): string | Error {
-  const octets = readRegular(file, FILE_SIZE_MAX);
-  if (typeof octets === "string") return new Error(`the secret cannot be read: ${octets}`);
-  const secret = Buffer.from(octets).toString("utf8").trim();
+  const text = readTextFile(file, FILE_SIZE_MAX);
+  if (typeof text !== "string") return new Error(`the secret cannot be read: ${text.reason}`);
+  const secret = text.trim();
   return /^[ -~]+$/.test(secret) ? secret : new Error("the file must have one line of ASCII text");
 }
 

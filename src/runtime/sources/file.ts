@@ -17,7 +17,7 @@ import { type FSWatcher, readdirSync, realpathSync, statSync, watch } from "node
 import { basename, dirname, join, matchesGlob } from "node:path";
 import { severityOf } from "../../base/common/faults.ts";
 import { isTransientCode, reasonOf } from "../../base/common/reason.ts";
-import { textOf } from "../../base/common/text.ts";
+import { decodeText, textOf } from "../../base/common/text.ts";
 import { ENDPOINTS_MAX } from "../../base/layout/limits.ts";
 import { tryReadRegular } from "../../base/system/file.ts";
 import { parseYaml } from "../../state/config/yaml.ts";
@@ -191,7 +191,8 @@ function readTargets(name: string, labels: readonly string[]): Omit<Reading, "st
   if ("reason" in octets)
     return { error: `${name}: ${octets.reason}`, isTransient: isTransientCode(octets.code) };
 
-  const text = textOf(octets);
+  const text = decodeText(octets);
+  if (typeof text !== "string") return { error: `${name}: ${text.reason}` };
   if (text.trim() === "") return { error: `${name}: the file is empty; write [] for no targets` };
 
   let value: unknown;

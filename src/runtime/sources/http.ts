@@ -4,7 +4,7 @@
  * time and size, and their errors are worded for an operator.
  */
 import type { IncomingMessage } from "node:http";
-import { textOf } from "../../base/common/text.ts";
+import { requireText } from "../../base/common/text.ts";
 import type { HttpSettings } from "../../steering/resource/listings.ts";
 import { createTlsContextCache } from "../net/authorities.ts";
 import { type HttpRequest, readBody, sendRequest } from "../net/http-client.ts";
@@ -80,7 +80,7 @@ function describeConnectionError(code: unknown): string | null {
 
 export async function readJson(response: IncomingMessage): Promise<unknown> {
   const tooLarge = `the reply has more than ${DOCUMENT_SIZE_MAX} bytes`;
-  return parseJson(textOf(await readBody(response, DOCUMENT_SIZE_MAX, tooLarge)));
+  return parseJson(requireText("the reply", await readBody(response, DOCUMENT_SIZE_MAX, tooLarge)));
 }
 
 /** Reads the body of an error response; "" if that fails. */

@@ -8,8 +8,7 @@
  * is not part of a revision.
  */
 import { readdirSync } from "node:fs";
-import { textOf } from "../../base/common/text.ts";
-import { readRegular } from "../../base/system/file.ts";
+import { readTextFile } from "../../base/system/text-file.ts";
 import { CONFIG_SIZE_MAX } from "./read-text.ts";
 
 /** The placeholder that a checkout has instead of a secret. See inline-secrets.ts. */
@@ -33,11 +32,8 @@ export function withoutCheckoutLine(text: string): string {
  * the configuration of a server.
  */
 export function isCheckoutFile(file: string): boolean {
-  const octets = readRegular(file, CONFIG_SIZE_MAX);
-  if (typeof octets === "string" || !Buffer.from(octets).includes(MARK_PREFIX)) return false;
-
-  const text = textOf(octets);
-  return MARK_LINE.test(text) && !NODE_KEY.test(text);
+  const text = readTextFile(file, CONFIG_SIZE_MAX);
+  return typeof text === "string" && MARK_LINE.test(text) && !NODE_KEY.test(text);
 }
 
 /**

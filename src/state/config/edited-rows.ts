@@ -15,7 +15,7 @@
  *       part of the text changes its meaning. If that is not certain, null is returned.
  */
 import { isUtf8 } from "node:buffer";
-import { encodingOf, textOf } from "../../base/common/text.ts";
+import { decodeText } from "../../base/common/text.ts";
 
 /** A range of bytes, from `at` up to but not including `end`. */
 export interface Span {
@@ -33,20 +33,16 @@ export interface EditedRows {
 
 const NEWLINE = 0x0a;
 
-/**
- * Returns the result of `textOf` as UTF-8, usually without a copy. Returns null if the encoding may
- * be invalid.
- */
+/** Returns the result of `decodeText` as UTF-8, usually without a copy. Null if it cannot be decoded. */
 export function toPlainUtf8(octets: Uint8Array): Buffer | null {
   const buffer = Buffer.from(octets.buffer, octets.byteOffset, octets.length);
-  // 0xef is the first byte of a byte order mark. `textOf` must convert a text with that mark, or
-  // with carriage returns.
-  const isPlain = encodingOf(buffer) === "utf-8" && buffer[0] !== 0xef && !buffer.includes("\r");
-  if (isPlain) return isUtf8(buffer) ? buffer : null;
+  // 0xef is the first byte of a byte-order mark.
+  const isPlain =
+    buffer[0] !== 0xef && !buffer.includes("\r") && !buffer.includes(0) && isUtf8(buffer);
+  if (isPlain) return buffer;
 
-  const text = textOf(buffer);
-  // U+FFFD is what a decoder puts in place of invalid bytes.
-  return text.includes("\ufffd") ? null : Buffer.from(text);
+  const text = decodeText(buffer);
+  return typeof text === "string" ? Buffer.from(text) : null;
 }
 
 /**

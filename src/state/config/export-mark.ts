@@ -6,6 +6,8 @@
  *
  * The mark is a comment, because earlier releases reject unknown keys.
  */
+
+import { isUtf16, textOf } from "../../base/common/text.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 
 const MARK_PREFIX = "# azimuth export ";
@@ -30,7 +32,9 @@ export type ExportMark = Pick<
 
 /** Reads the mark of a configuration file. Returns an empty object if it has none. */
 export function readExportMark(octets: Uint8Array): ExportMark {
-  const text = Buffer.from(octets.buffer, octets.byteOffset, octets.length);
+  const text = isUtf16(octets)
+    ? Buffer.from(textOf(octets))
+    : Buffer.from(octets.buffer, octets.byteOffset, octets.length);
   for (
     let offset = text.indexOf(MARK_PREFIX);
     offset >= 0;

@@ -20,7 +20,7 @@
  */
 
 import { type FaultKey, fault, type Place } from "../../base/common/faults.ts";
-import { type Encoding, encodingOf, textOf } from "../../base/common/text.ts";
+import { decodeText } from "../../base/common/text.ts";
 import { estimateConfiguration, estimateYamlTree } from "../../base/system/budget/estimates.ts";
 import { explainShortage } from "../../base/system/budget/room.ts";
 import { PARSED_SIZE_MAX } from "./read-text.ts";
@@ -47,18 +47,9 @@ export function parseYaml(file: string, octets: Uint8Array): Parsed {
   const shortage = explainShortage(estimateConfiguration(octets.length));
   if (shortage !== null) return refuse("MEMORY_SHORT", shortage);
 
-  const text = textOf(octets);
-  const encoding = encodingOf(octets);
-  const invalidAt = findInvalidCharacter(text, octets, encoding);
-  if (invalidAt >= 0) {
-    const before = text.slice(0, invalidAt).split("\n");
-    const place = { file, line: before.length, column: before.at(-1)!.length + 1 };
-    return refuse(
-      "CONFIG_YAML",
-      `the text is not valid ${encoding.slice(0, 6).toUpperCase()}`,
-      place,
-    );
-  }
+  const text = decodeText(octets);
+  if (typeof text !== "string")
+    return refuse("CONFIG_YAML", text.reason, { file, line: text.line, column: text.column });
 
   if (measureBracketDepth(text) > DEPTH_MAX * 8) {
     return refuse("CONFIG_TOO_LARGE", `brackets are nested more than ${DEPTH_MAX * 8} levels deep`);
@@ -73,20 +64,6 @@ export function parseYaml(file: string, octets: Uint8Array): Parsed {
     "MEMORY_SHORT",
     `the text has an error or unusual YAML, and to look at that ${treeShortage}; \`azimuth check\` does it outside the server`,
   );
-}
-
-/**
- * Returns the offset of the first replacement character if the bytes are not valid in their
- * encoding, or else −1.
- */
-function findInvalidCharacter(text: string, octets: Uint8Array, encoding: Encoding): number {
-  if (!text.includes("\ufffd")) return -1;
-  try {
-    new TextDecoder(encoding, { fatal: true }).decode(octets);
-    return -1;
-  } catch {
-    return text.indexOf("\ufffd");
-  }
 }
 
 /**

@@ -12,6 +12,7 @@ import { existsSync, readFileSync } from "node:fs";
 import type { RequestListener } from "node:http";
 import { dirname, resolve } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
+import { requireText } from "../../base/common/text.ts";
 import { createFetchedFile } from "./fetched.ts";
 import { type AgentLog, createTroubleReporter } from "./log.ts";
 import type { AgentOptions } from "./options.ts";
@@ -83,7 +84,10 @@ export async function startAgent(configFile: string, text: string, log: AgentLog
   return {
     port: () => state.server.port,
     async reload() {
-      await applyOptions(state, readOptions(configFile, readFileSync(configFile, "utf8")));
+      await applyOptions(
+        state,
+        readOptions(configFile, requireText(configFile, readFileSync(configFile))),
+      );
       startFetching(state);
     },
     async close() {
@@ -232,7 +236,7 @@ function readToken(
   if (tokenFile === "") return "";
 
   try {
-    const token = readFileSync(tokenFile, "utf8").trim();
+    const token = requireText(tokenFile, readFileSync(tokenFile)).trim();
     if (!TOKEN.test(token)) throw new Error("the file does not contain a token");
     trouble("tokenFile", null);
     return token;

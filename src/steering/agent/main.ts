@@ -6,6 +6,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { setFlagsFromString } from "node:v8";
 import { reasonOf } from "../../base/common/reason.ts";
+import { requireText } from "../../base/common/text.ts";
 import { readOptions, startAgent } from "./agent.ts";
 import { createAgentLog, writeLogText } from "./log.ts";
 
@@ -60,7 +61,7 @@ export function checkAgent(file: string | undefined): number {
 
 function readConfigText(file: string | undefined): string {
   if (file === undefined && !existsSync(AGENT_CONFIG)) return "";
-  return readFileSync(file ?? AGENT_CONFIG, "utf8");
+  return requireText(file ?? AGENT_CONFIG, readFileSync(file ?? AGENT_CONFIG));
 }
 
 function reportFailure(error: unknown): number {

@@ -2,6 +2,7 @@
 /** Sends the load to name servers that cannot reach this machine, for example because of NAT. */
 import { readFileSync } from "node:fs";
 import { reasonOf } from "../../base/common/reason.ts";
+import { requireText } from "../../base/common/text.ts";
 import type { Report } from "./report.ts";
 
 export interface PushOptions {
@@ -34,7 +35,7 @@ export async function pushReport(options: PushOptions, report: Report): Promise<
     ...(capacity === undefined ? {} : { capacity: String(capacity) }),
   });
 
-  const token = tokenFile === "" ? "" : readFileSync(tokenFile, "utf8").trim();
+  const token = tokenFile === "" ? "" : requireText(tokenFile, readFileSync(tokenFile)).trim();
   const headers: Record<string, string> = token === "" ? {} : { authorization: `Bearer ${token}` };
 
   const { latencies, latencyProblem } = report;

@@ -155,7 +155,7 @@ function readLine(
 
 /** Parses a location path whose codes may be in any case. Null if it is invalid. */
 function parseLocationAnyCase(text: string): string | null {
-  // Invalid UTF-8 would give a city that no policy can name.
+  // U+FFFD, left by a wrong conversion, would give a city that no policy can name.
   if (!/^[a-z]{2}(\/|$)/i.test(text) || text.includes("\ufffd")) return null;
   // Continent and country are codes, and so is a subdivision of up to three characters. Names keep
   // their case.

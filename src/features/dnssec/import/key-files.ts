@@ -3,9 +3,9 @@
 import { closeSync, readdirSync, readSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "../../../base/common/reason.ts";
-import { textOf } from "../../../base/common/text.ts";
-import { openRegular, readRegular } from "../../../base/system/file.ts";
+import { openRegular } from "../../../base/system/file.ts";
 import { loadSqlite } from "../../../base/system/sqlite.ts";
+import { readTextFile } from "../../../base/system/text-file.ts";
 import { type PrivateKey, parsePrivateKeys } from "./private-text.ts";
 
 export interface FoundKey extends PrivateKey {
@@ -84,9 +84,9 @@ export function readFileHead(file: string, size: number): Buffer {
 }
 
 function readWholeText(file: string): string {
-  const octets = readRegular(file, FILE_SIZE_MAX);
-  if (typeof octets === "string") throw new Error(octets);
-  return textOf(octets);
+  const text = readTextFile(file, FILE_SIZE_MAX);
+  if (typeof text !== "string") throw new Error(text.reason);
+  return text;
 }
 
 /**

@@ -4,9 +4,9 @@
  * former signer, and sends them to the server, or writes them to the state folder with `--offline`.
  * Only private keys that match a published DNSKEY leave this process.
  */
-import { encodingOf, textOf } from "../../../base/common/text.ts";
 import { readRegular } from "../../../base/system/file.ts";
 import { lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
+import { decodeMasterFile } from "../../../dns/zone/encoding.ts";
 import { receivedRecordToLine } from "../../../dns/zone/master.ts";
 import {
   type Call,
@@ -104,10 +104,8 @@ async function loadApexRecords(
   const octets = readRegular(resolveArgumentPath(call, from));
   if (typeof octets === "string")
     return `it is neither an IP address nor a readable file: ${octets}`;
-  return parseApexRecords(
-    apex,
-    encodingOf(octets) === "utf-8" ? octets : Buffer.from(textOf(octets)),
-  );
+  const text = decodeMasterFile(octets);
+  return typeof text === "string" ? text : parseApexRecords(apex, text);
 }
 
 /**

@@ -9,12 +9,12 @@
  *       Otherwise any client could query for the answers of any view.
  */
 import { getOrCompute } from "../../../base/common/remembered.ts";
-import { readRegular } from "../../../base/system/file.ts";
 import { typeNumber } from "../../../dns/protocol/iana.ts";
 import type { Route, SteeredName } from "../../../steering/translate/form.ts";
 import { createRowWriter } from "../../../steering/translate/ids.ts";
 import { type Draft, normalizeImportedName, note, type ReadText } from "../draft.ts";
 import { noteUnmapped } from "../harmless.ts";
+import { readZoneOctets } from "../read.ts";
 import { type FormerSigner, isFromSigner, isSignature } from "../signing.ts";
 import { writeSteering } from "../steering/write.ts";
 import { locateCopy, makeAbsolute, type Nodes, printNodes, scanNodes } from "../zone-records.ts";
@@ -345,7 +345,7 @@ interface ReadVersion extends Version {
 function createVersionReader({ base }: ViewsContext, id: string) {
   const apex = makeAbsolute(id);
   const readFile = (file: string): Omit<ReadVersion, "view"> | string => {
-    const octets = readRegular(file);
+    const octets = readZoneOctets(file);
     if (typeof octets === "string") return `${file}: ${octets}`;
 
     const { nodes, errors } = scanNodes({ apex, file, folder: base }, octets);

@@ -3,9 +3,9 @@
  * Reads the zone file behind names that Knot's mod-geoip answers. It provides the records that the
  * module falls back on, and a copy of the file without the records that become steered.
  */
-import { readRegular } from "../../../base/system/file.ts";
 import type { SteeredName } from "../../../steering/translate/form.ts";
 import type { Draft } from "../draft.ts";
+import { readZoneOctets } from "../read.ts";
 import {
   createLookup,
   locateCopy,
@@ -38,7 +38,7 @@ export function readGeoipZone(draft: Draft, apex: string, file?: string): ZoneRe
   // If the zone is signed, a copy without its signatures has just been added to the draft. Use that
   // one.
   const copy = draft.files.at(-1)?.path === file ? draft.files.at(-1) : undefined;
-  const octets = copy ? Buffer.from(copy.text) : readRegular(file);
+  const octets = copy ? Buffer.from(copy.text) : readZoneOctets(file);
   if (typeof octets === "string") return `${file}: ${octets}`;
   const { nodes, errors } = scanNodes({ apex, file }, octets);
   if (errors.length > 0) return `${file} has errors`;

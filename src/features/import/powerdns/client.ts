@@ -5,7 +5,7 @@
  */
 import * as z from "zod";
 import { reasonOf } from "../../../base/common/reason.ts";
-import { readRegular } from "../../../base/system/file.ts";
+import { readTextFile } from "../../../base/system/text-file.ts";
 import { loadAuthorities, systemAuthorities } from "../../../runtime/net/authorities.ts";
 import { createConnectionPool, readBody, sendRequest } from "../../../runtime/net/http-client.ts";
 import { type Draft, ImportError, note } from "../draft.ts";
@@ -174,10 +174,10 @@ function parseBaseUrl(text: string): string {
 
 function readApiKey({ key, keyFile }: PowerDnsSource, base: string): string {
   const at = { file: keyFile ?? base, line: 0 };
-  const octets = keyFile === null ? Buffer.from(key) : readRegular(keyFile, KEY_SIZE_MAX);
-  if (typeof octets === "string") throw new ImportError(at, octets);
+  const written = keyFile === null ? key : readTextFile(keyFile, KEY_SIZE_MAX);
+  if (typeof written !== "string") throw new ImportError(at, written.reason);
 
-  const text = Buffer.from(octets).toString().trim();
+  const text = written.trim();
   // Only printable ASCII is accepted, since the key goes into a header.
   if (/^[ -~]+$/.test(text)) return text;
   throw new ImportError(at, "the API key is needed, on one line: use --key-file or PDNS_API_KEY");

@@ -11,7 +11,7 @@ import type { SecureContext } from "node:tls";
 import * as z from "zod";
 import { severityOf } from "../../../base/common/faults.ts";
 import { reasonOf } from "../../../base/common/reason.ts";
-import { textOf } from "../../../base/common/text.ts";
+import { requireText, textOf } from "../../../base/common/text.ts";
 import { readRegular } from "../../../base/system/file.ts";
 import { isAtOrBelow } from "../../../state/config/file-bounds.ts";
 import { parseYaml } from "../../../state/config/yaml.ts";
@@ -106,7 +106,7 @@ export function createAccess(
   // A kubeconfig gives PEM either inline, in base64, or as a file. "" means neither.
   const loadPem = (data?: string | null, file?: string | null): string => {
     if (data) return Buffer.from(data, "base64").toString();
-    return file ? textOf(readOrThrow(locate(file))) : "";
+    return file ? requireText(file, readOrThrow(locate(file))) : "";
   };
 
   return {

@@ -60,7 +60,7 @@ for (const [name, sample] of Object.entries(EXPORTS)) {
       text.replaceAll("\n", "\r\n"),
       text.replaceAll("\n", "\r"),
     ];
-    for (const file of [...files, marked, marked.subarray(2), Buffer.from(marked).swap16()])
+    for (const file of [...files, marked, Buffer.from(marked).swap16()])
       assert.deepEqual(await imported(file), result);
   });
 }
@@ -70,6 +70,9 @@ test("Latin-1 keeps its octets where a server would serve them", async () => {
     assert.deepEqual((await imported(Buffer.from(text, "latin1"))).records, [
       'w 60 TXT "gr\\252n"',
     ]);
+  for (const text of ['w: { type: TXT, value: "grün" }\n', '{ "rrsets": ["grün"] }'])
+    await assert.rejects(imported(Buffer.from(text, "latin1")), /cannot be decoded: save/);
+  assert.throws(() => zoneFileToRequestFields(Buffer.from(HEAD, "utf16le")), /byte-order mark/);
   assert.throws(() => zoneFileToRequestFields(Buffer.of(0x1f, 0x8b)), /compressed/);
   assert.throws(() => zoneFileToRequestFields(Buffer.of(0, 0, 0, 2)), /not text/);
 });

@@ -13,10 +13,13 @@ test("ASCII and UTF-8 are returned unchanged, whatever they contain", () => {
   }
 });
 
-test("UTF-16 is read in both byte orders, with or without a byte-order mark", () => {
+test("UTF-16 is read in both byte orders, but only with a byte-order mark, and only if it is valid", () => {
   const little = Buffer.from(TEXT, "utf16le");
   const big = Buffer.from(little).swap16();
-  for (const octets of [little, big]) assert.deepEqual(decodeMasterFile(octets), encode(TEXT));
+  for (const octets of [little, big])
+    assert.match(String(decodeMasterFile(octets)), /cannot be decoded/);
+  const broken = Buffer.from('\ufeff\na TXT "\ud800"\n', "utf16le");
+  assert.match(String(decodeMasterFile(broken)), /^line 2 cannot be decoded/);
   const marked = Buffer.from(`\ufeff${TEXT}`, "utf16le");
   assert.deepEqual(decodeMasterFile(marked), encode(TEXT));
   assert.deepEqual(decodeMasterFile(Buffer.from(marked).swap16()), encode(TEXT));
@@ -26,7 +29,7 @@ test("a carriage return alone ends a line, if no line ends otherwise", () => {
   const old = encode(TEXT.replaceAll("\r\n", "\r"));
   const expected = encode(TEXT.replaceAll("\r\n", "\n"));
   assert.deepEqual(decodeMasterFile(old), expected);
-  const utf16 = Buffer.from(TEXT.replaceAll("\r\n", "\r"), "utf16le");
+  const utf16 = Buffer.from(`\ufeff${TEXT.replaceAll("\r\n", "\r")}`, "utf16le");
   assert.deepEqual(decodeMasterFile(utf16), expected);
   const mixed = encode("a\rb\n");
   assert.equal(decodeMasterFile(mixed), mixed);

@@ -44,21 +44,15 @@ test("octets that are not UTF-8 are a fault at their place", () => {
 test("UTF-16 is read like UTF-8, with the same places", () => {
   const text = "a: grün\r\nb: [1\r\nc: 2\r\n";
   const marked = Buffer.from(`\ufeff${text}`, "utf16le");
-  const little = Buffer.from(text, "utf16le");
-  for (const octets of [
-    marked,
-    little,
-    Buffer.from(marked).swap16(),
-    Buffer.from(little).swap16(),
-  ]) {
+  for (const octets of [marked, Buffer.from(marked).swap16()]) {
     assert.deepEqual(parseYaml("f", octets).faults, parse(text).faults);
     assert.equal(parseYaml("f", octets).faults[0]?.place.line, 3);
   }
-  const sound = parseYaml("f", Buffer.from("a: grün\nb: 1\n", "utf16le"));
+  const sound = parseYaml("f", Buffer.from("\ufeffa: grün\nb: 1\n", "utf16le"));
   assert.equal(JSON.stringify(sound.value), '{"a":"grün","b":1}');
   assert.deepEqual(sound.placeOf(["b"]), { file: "f", line: 2, column: 4 });
-  const broken = parseYaml("f", Buffer.from("a: 1\nb: \ud800\n", "utf16le")).faults[0]!;
-  assert.equal(broken.detail, "the text is not valid UTF-16");
+  const broken = parseYaml("f", Buffer.from("\ufeffa: 1\nb: \ud800\n", "utf16le")).faults[0]!;
+  assert.match(broken.detail, /^line 2 cannot be decoded: save the file as UTF-8/);
   assert.deepEqual(broken.place, { file: "f", line: 2, column: 4 });
 });
 
