@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Every option, route, gRPC field, verb, flag and metric of a release still exists. */
+/** Every option, route, gRPC field, verb, flag and metric of the last release still exists, or is listed here. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import protobuf from "protobufjs";
-import { lacksCommit, RELEASES } from "../support/packages/earlier-version.ts";
+import { LAST_COMMIT, LAST_RELEASE, lacksCommit } from "../support/packages/earlier-version.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 
 const git = (...words: readonly string[]): string =>
   spawnSync("git", words, { cwd: ROOT, encoding: "utf8", maxBuffer: 2 ** 26 }).stdout;
 
-/** A generated page of a commit, or of the working tree. Empty if the commit has none. */
+/** A generated page of a commit, or of the working tree. */
 function page(name: string, commit?: string): string {
   const path = `docs/reference/gen/${name}`;
   return commit ? git("show", `${commit}:${path}`) : readFileSync(join(ROOT, path), "utf8");
@@ -82,26 +82,25 @@ const KINDS: Readonly<Record<string, (commit?: string) => readonly string[]>> = 
       return verb === undefined ? [] : [verb, ...flags.map((flag) => `${verb} ${flag}`)];
     });
   },
-  // The reference of a release may have only the metrics of the data plane.
-  metrics: (commit) =>
-    git("grep", "-ohE", '"azimuth_[a-z0-9_]+"', ...(commit ? [commit] : []), "--", "src", "workers")
-      .split("\n")
-      .concat(page("metrics.md", commit).match(/azimuth_\w+/g) ?? [])
-      .map((name) => name.replaceAll('"', "")),
+  metrics: (commit) => page("metrics.md", commit).match(/azimuth_\w+/g) ?? [],
 };
 
-for (const [version, commit] of Object.entries(RELEASES)) {
-  for (const [kind, namesOf] of Object.entries(KINDS)) {
-    if (version === "0.1.0" && kind === "gRPC fields") continue;
-    test(`the ${kind} of ${version} exist`, { skip: lacksCommit(commit) }, () => {
-      const released = new Set(namesOf(commit));
-      assert.ok(released.size > 10, "they are found");
-      const present = new Set(namesOf());
-      const gone = [...released.difference(present)];
-      assert.deepEqual(
-        gone.filter((name) => !present.has(name.replace(/ = .*/, " = *"))),
-        [],
-      );
-    });
-  }
+/** What this version removes on purpose. Each has a step in the changelog. */
+const REMOVED: Readonly<Record<string, RegExp>> = {
+  routes: /^(get|post) \/api\/v1\/upgrade reply\.(differences|isComparing)\b/,
+  "gRPC fields": /^(Upgrade\.(differences|isComparing) |UpgradeDifferences\.)/,
+  metrics: /_(octets|microseconds)(_total)?$/,
+};
+
+for (const [kind, namesOf] of Object.entries(KINDS)) {
+  test(`the ${kind} of ${LAST_RELEASE} exist`, { skip: lacksCommit(LAST_COMMIT) }, () => {
+    const released = new Set(namesOf(LAST_COMMIT));
+    assert.ok(released.size > 10, "they are found");
+
+    const present = new Set(namesOf());
+    const gone = [...released.difference(present)].filter(
+      (name) => !present.has(name.replace(/ = .*/, " = *")) && !REMOVED[kind]?.test(name),
+    );
+    assert.deepEqual(gone, []);
+  });
 }

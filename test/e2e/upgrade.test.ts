@@ -72,12 +72,22 @@ test("an upgrade loses no query, and a program that fails does not take over", a
       return status.id === id && status.state !== "running" && status;
     });
 
+  site.write(
+    "lower.mjs",
+    `import { Socket } from "node:net";
+     const old = new Socket({ fd: 3 });
+     old.write('{"kind":"prepared","version":"0.0.1","stateFormat":1}\\n');
+     old.on("data", (text) => /"yours"/.test(text) && process.exit(7));`,
+  );
+  const refused = await outcome((await api("POST", `?program=${site.path("lower.mjs")}`)).id);
+  assert.match(refused.reason, /^version 0\.0\.1 cannot read the state folder/);
+
   // It ends when it has the state folder, the worst moment.
   site.write(
     "bad.mjs",
     `import { Socket } from "node:net";
      const old = new Socket({ fd: 3 });
-     old.write('{"kind":"prepared","version":"9.9.9"}\\n');
+     old.write('{"kind":"prepared","version":"9.9.9","stateFormat":999}\\n');
      old.on("data", (text) => {
        if (!/"yours"/.test(text)) return;
        process.stderr.write("this is why");

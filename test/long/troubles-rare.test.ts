@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Troubles that take time or broken machines: each is provoked on a whole server, and must end with its cause. */
 import assert from "node:assert/strict";
-import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { createSocket } from "node:dgram";
-import { once } from "node:events";
-import { appendFileSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { appendFileSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { uptime } from "node:os";
 import { test } from "node:test";
 import type { BoundAddress } from "../../src/base/system/address.ts";
@@ -15,7 +14,6 @@ import { canShiftClock, shiftedClock } from "../drill/system.ts";
 import {
   createSite,
   httpRequest,
-  launcherEnv,
   type Site,
   startProcess,
   startTestDaemon,
@@ -26,13 +24,11 @@ import { ask, askUdp } from "../support/daemon-client.ts";
 import { askSigned, startParent } from "../support/dnssec/signed-site.ts";
 import { freeze } from "../support/freeze.ts";
 import { nativeForTests } from "../support/native.ts";
-import { earlierProgram, lacksCommit } from "../support/packages/earlier-version.ts";
 import { freePort } from "../support/ports.ts";
 import { startReceiver } from "../support/receiver.ts";
 import { runVerb } from "../support/verbs.ts";
 import { startSimplePrimary } from "../support/zones/simple-primary.ts";
 
-const RELEASED = "9f1ebea6";
 const DAY_MS = 86_400_000;
 const WAIT_MS = 45_000;
 const zones = { "example.org": { file: "zone" } };
@@ -250,7 +246,7 @@ test("an overload raises a trouble", {
   await lists(site);
 });
 
-test("damaged trouble and traffic files are set aside, and new ones do not break a released version", async (t) => {
+test("damaged trouble and traffic files are set aside", async (t) => {
   const port = await freePort();
   const site = createSite(t, { node: { listen: [`127.0.0.1:${port}`] }, zones });
   const names = ["state/troubles.json", "state/traffic.json"];
@@ -260,21 +256,5 @@ test("damaged trouble and traffic files are set aside, and new ones do not break
   const server = await startTestDaemon(site);
   await lists(site);
   assert.ok(names.every((name) => existsSync(site.path(`${name}.damaged`))));
-  site.replace("zone", "broken");
-  await lists(site, "zone-stale:example.org.");
   await until("there is traffic", () => hasTraffic(site, server.v4));
-  await server.stop();
-  const saved = names.map((name) => readFileSync(site.path(name), "utf8"));
-  if (lacksCommit(RELEASED)) return;
-  site.replace("zone", zoneText(2, "new A 192.0.2.2"));
-  const words = [earlierProgram(RELEASED), "serve", site.configFile];
-  const old = spawn(process.execPath, words, { stdio: "ignore", env: launcherEnv() });
-  t.after(() => old.kill("SIGKILL"));
-  await until("it serves", async () => (await ask(server.v4, "new.example.org")).length === 1);
-  old.kill("SIGTERM");
-  assert.deepEqual(await once(old, "exit"), [0, null]);
-  assert.deepEqual(
-    names.map((name) => readFileSync(site.path(name), "utf8")),
-    saved,
-  );
 });

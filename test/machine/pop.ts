@@ -82,13 +82,8 @@ const quoteWithToken = (start: string): string =>
   quoteLine("load.md", start).replace("TOKEN", () => "$(cat /etc/azimuth/keys/load)");
 
 /** `isEarlier`: a release before 0.5.0 is installed, where the agent is set up by hand. */
-export async function enableAgentAndAnnouncer({ run, write }: Guest, isEarlier = false) {
-  if (isEarlier) {
-    await write("/etc/azimuth/agent.yaml", `${quoteLine("load.md", "tokenFile:")}\n`);
-    await run("systemctl enable --now azimuth-agent");
-  } else {
-    assert.match(await run(quoteWithToken("azimuth install-agent")), /reports load and latencies/);
-  }
+export async function enableAgentAndAnnouncer({ run }: Guest) {
+  assert.match(await run(quoteWithToken("azimuth install-agent")), /reports load and latencies/);
   await run(quoteLine("anycast.md", "systemctl enable"));
 }
 

@@ -19,11 +19,15 @@ import {
 } from "../machine/pop.ts";
 import { buildRoot } from "../machine/root.ts";
 import { createFolder } from "../support/control.ts";
-import { earlierProgram, lacksCommit, RELEASES } from "../support/packages/earlier-version.ts";
+import {
+  earlierProgram,
+  LAST_COMMIT,
+  LAST_RELEASE,
+  lacksCommit,
+} from "../support/packages/earlier-version.ts";
 import { install, skipInstall } from "../support/packages/install.ts";
 
-const EARLIER = RELEASES["0.4.0"];
-const skip = skipGuests || skipInstall || lacksCommit(EARLIER);
+const skip = skipGuests || skipInstall || lacksCommit(LAST_COMMIT);
 
 const AS_NOBODY = "setpriv --reuid=nobody --regid=nogroup --clear-groups";
 const STATE = "systemctl show --value --property=SubState azimuth";
@@ -38,7 +42,10 @@ interface Package {
 }
 
 async function prepareDebian(): Promise<Package> {
-  const [present, earlier] = await Promise.all([buildDebianPackage(), buildDebianPackage(EARLIER)]);
+  const [present, earlier] = await Promise.all([
+    buildDebianPackage(),
+    buildDebianPackage(LAST_COMMIT),
+  ]);
   const apt = `yes | ${quoteLine("install.md", "apt install")}`;
   return {
     isDebian: true,
@@ -57,17 +64,19 @@ async function prepareNpm(t: TestContext): Promise<Package> {
   const modules = join(await install(t), "node_modules");
   const link = (folder: string): string =>
     `ln -sf ${folder}/bin/azimuth.mjs /usr/local/bin/azimuth`;
-  const present = `ln -s node_modules/azimuth-dns /opt/azimuth-0.6; ${link("/opt/azimuth-0.6")}`;
+  const upgrade = quoteLine("upgrade.md", "node /opt");
+  const [folder] = /\/opt\/[^/]+/.exec(upgrade)!;
+  const present = `ln -s node_modules/azimuth-dns ${folder}; ${link(folder)}`;
   return {
     isDebian: false,
     mounts: [
       `--bind-ro=${process.execPath}:/usr/local/bin/node`,
       `--bind-ro=${modules}:/opt/node_modules`,
-      `--bind-ro=${join(earlierProgram(EARLIER), "../..")}:/opt/azimuth-0.4`,
+      `--bind-ro=${join(earlierProgram(LAST_COMMIT), "../..")}:/opt/earlier`,
     ],
     install: present,
-    installEarlier: link("/opt/azimuth-0.4"),
-    upgrade: `${present}; ${quoteLine("upgrade.md", "node /opt")}`,
+    installEarlier: link("/opt/earlier"),
+    upgrade: `${present}; azimuth check; ${upgrade}`,
   };
 }
 
@@ -202,18 +211,15 @@ async function restore(guest: Guest, { install, isDebian }: Package): Promise<vo
 
 async function setUpEarlier(guest: Guest, { installEarlier, isDebian }: Package): Promise<void> {
   const { run, write } = guest;
-  // 0.4.0 does not find its server if the container has a boot id of its own.
-  await run("while umount /proc/sys/kernel/random/boot_id; do :; done");
   await run(installEarlier);
 
   if (isDebian) {
     await write(CONFIG, quoteBlock("anycast.md", "through: bird"));
     await configurePop(guest);
     await run("systemctl restart azimuth");
-    await enableAgentAndAnnouncer(guest, true);
+    await enableAgentAndAnnouncer(guest);
     await assertServing(guest);
   } else {
-    // Its `init` installed neither key files nor the other units.
     await run(`azimuth init; ${AT_PROVIDER} ip route add 198.51.100.53 via 192.0.2.53`);
     await run("azimuth zone add example.com --nameservers ns1.example.net");
   }
@@ -230,7 +236,7 @@ async function upgrade(guest: Guest, chosen: Package): Promise<void> {
     run(chosen.upgrade),
   ]);
   assert.notEqual(answers, "");
-  assert.ok(output.includes(`Version ${version} has taken over from 0.4.0.`), output);
+  assert.ok(output.includes(`Version ${version} has taken over from ${LAST_RELEASE}.`), output);
   assert.equal(await run(STATE), "running");
   assert.equal(await run("systemctl show --value --property=NRestarts azimuth"), "0");
 
@@ -239,13 +245,12 @@ async function upgrade(guest: Guest, chosen: Package): Promise<void> {
     await assertServing(guest);
   }
 
-  // With npm the unit is still that of 0.4.0, which always starts the server again.
   await run("azimuth stop");
   assert.match(await run(STATE), /^(dead|failed)$/);
   if (chosen.isDebian) return;
 
   await run(quoteLine("upgrade.md", "azimuth install-service"));
-  await run("grep /opt/azimuth-0.4 /etc/systemd/system/azimuth.service~");
+  await run("grep /opt/earlier /etc/systemd/system/azimuth.service~");
   await configurePop(guest);
   await run(`${AT_PROVIDER} ip route del 198.51.100.53; systemctl start azimuth`);
   await enableAgentAndAnnouncer(guest);
@@ -276,6 +281,6 @@ for (const [name, prepare] of Object.entries({ Debian: prepareDebian, npm: prepa
     const end = chosen.isDebian ? [checkStop, checkDpkg] : [checkRemedies, checkStop];
     await onNewMachine("it is set up, probes, reloads, and stays stopped", [...life, ...end]);
     await onNewMachine("its backup rebuilds it on an empty machine", [restore]);
-    await onNewMachine("it takes over from 0.4.0 without a lost query", [upgrade]);
+    await onNewMachine(`it takes over from ${LAST_RELEASE} without a lost query`, [upgrade]);
   });
 }

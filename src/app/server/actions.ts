@@ -120,7 +120,7 @@ async function checkPredecessor(
 ): Promise<void> {
   if (!predecessor) return;
   const { checkTakeover } = await import("./upgrade/takeover.ts");
-  checkTakeover(file, isGood ? lastGood : null, predecessor.offer.stateFolder, faults);
+  checkTakeover(file, isGood ? lastGood : null, faults);
 }
 
 /** Returns lines for the log. */

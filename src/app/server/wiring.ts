@@ -160,7 +160,6 @@ function createThreads(
     onTransfers: transfer.need,
     toCluster: (report) => raft.send(report),
     onUpgrade: (order) => void upgrader().then(({ upgrade }) => upgrade(order)),
-    onLosses: (losses) => void upgrader().then(({ takeLosses }) => takeLosses(losses)),
   });
 
   const raft = createRaftThread(entries, node, supervised, control.send);

@@ -38,7 +38,7 @@ export function dropCapabilities(
   return [setpriv, [`--inh-caps=${list}`, `--ambient-caps=${list}`, "--", program, ...args]];
 }
 
-export function listAmbientCapabilities(): number[] {
+function listAmbientCapabilities(): number[] {
   if (!existsSync("/proc/self/status")) return [];
 
   return parseCapabilities(readFileSync("/proc/self/status", "latin1"), "CapAmb");

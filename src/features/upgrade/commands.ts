@@ -18,7 +18,6 @@ import {
 import { printable } from "../../runtime/terminal/table.ts";
 import { exitCodes, ofServer } from "../../runtime/terminal/verb-rows.ts";
 import { UPGRADE_WAIT_SECS, type UpgradeStatus } from "../../state/documents/documents.ts";
-import { describeDifference } from "./difference-text.ts";
 
 const PATH = "/api/v1/upgrade";
 const POLL_MS = 100;
@@ -32,7 +31,7 @@ const verbs: readonly Verb[] = [
   {
     name: "upgrade",
     summary: "replace the running server with this version",
-    doc: "The running server starts the program that this command belongs to, and hands its sockets over when the new program is ready. No query is lost. The command then lists what the new version does differently on this server. If the new program does not become ready, the old one keeps running. To change to a version in another folder, run the command there.",
+    doc: "The running server starts the program that this command belongs to, and hands its sockets over when the new program is ready. No query is lost. If the new program does not become ready, the old one keeps running. To change to a later version in another folder, run the command there.",
     arguments: [],
     options: [
       {
@@ -69,12 +68,6 @@ async function runUpgrade(context: ServerContext, waitSecs: number): Promise<num
   }
 
   const reply = await request(context, `${PATH}?${query}`, "POST");
-  if (reply.kind === "problem" && reply.status === 404) {
-    terminal.err(
-      "azimuth: the running server has an older version, which cannot hand over. Restart it, for example with systemctl restart azimuth.\n",
-    );
-    return exitCodes.UNABLE;
-  }
   if (reply.kind !== "document") return printRefusal(context, reply);
 
   const begun = (await actions.readers()).upgrade(reply.document);
@@ -88,25 +81,12 @@ async function runUpgrade(context: ServerContext, waitSecs: number): Promise<num
   const { state, from, to, reason } = outcome;
   if (state === "done") {
     if (!context.json) terminal.out(printable(`Version ${to} has taken over from ${from}.`) + "\n");
-    for (const line of [...listDifferences(outcome), ...(await fetchWarnings(context))])
-      terminal.err(`azimuth: ${printable(line)}\n`);
+    for (const line of await fetchWarnings(context)) terminal.err(`azimuth: ${printable(line)}\n`);
     return exitCodes.GOOD;
   }
 
   terminal.err(`azimuth: ${printable(`${reason}. Version ${from} keeps running`)}.\n`);
   return exitCodes.NEGATIVE;
-}
-
-/**
- * Lists what the new version treats differently. `isComparing`: it has not found that out yet. A
- * handover to the same version does not repeat the differences of the last upgrade.
- */
-function listDifferences({ from, to, differences = [], isComparing }: UpgradeStatus): string[] {
-  if (from === to) return [];
-  if (!isComparing) return differences.map(describeDifference);
-  return [
-    "the new version is still loading; `azimuth troubles` will list what it treats differently from the old one",
-  ];
 }
 
 /**
@@ -120,10 +100,7 @@ async function fetchWarnings(context: ServerContext): Promise<readonly string[]>
   return status(reply.document)?.ready.warnings ?? [];
 }
 
-/**
- * Polls until the upgrade with this id has ended and its differences are known. Returns an exit
- * code if no server reports its end in time.
- */
+/** Polls until the upgrade has ended. Returns an exit code if no server reports that in time. */
 async function waitForOutcome(
   context: ServerContext,
   id: string,
@@ -135,11 +112,7 @@ async function waitForOutcome(
     const reply = await request(context, PATH);
     if (reply.kind === "document") {
       const status = (await context.actions.readers()).upgrade(reply.document);
-      if (status?.id === id && status.state !== "running") {
-        // The upgrade has ended. Wait for the differences too, but only until the deadline.
-        const isIncomplete = status.state === "done" && status.isComparing;
-        if (!isIncomplete || performance.now() >= deadline) return status;
-      }
+      if (status?.id === id && status.state !== "running") return status;
     }
 
     if (performance.now() < deadline) continue;

@@ -39,7 +39,6 @@ import {
   rolloutShape,
 } from "../../state/revision/schemas.ts";
 import { destinationShape, latencyShape } from "../../steering/planning/report-shapes.ts";
-import { completeEndpoints, completeStatus } from "./older-reply.ts";
 import type { Problem, ProblemCode } from "./problem.ts";
 
 const text = z.string();
@@ -127,13 +126,9 @@ function createReader<T>(shape: z.ZodType<T>): (value: unknown) => T | null {
  * match.
  */
 export const readers = {
-  /**
-   * `completeStatus` and `completeEndpoints` add the fields that a server of an older release does
-   * not send.
-   */
-  status: (value: unknown) => createReader(statusShape)(completeStatus(value)),
+  status: createReader(statusShape),
   zones: createReader(z.array(zoneShape)),
-  endpoints: (value: unknown) => createReader(z.array(endpointShape))(completeEndpoints(value)),
+  endpoints: createReader(z.array(endpointShape)),
   pops: createReader(z.array(popShape)),
   history: createReader(z.array(historyShape)),
   busiest: createReader(busiestShape),

@@ -22,7 +22,6 @@ import type { Delays } from "../../steering/planning/delays.ts";
 import type { Restored } from "../../steering/planning/event.ts";
 import type { SharedMemory } from "../dataplane/memory.ts";
 import type { DataPlane, ReaderInfo, ThreadReport, XdpStatus } from "../dataplane/threads.ts";
-import type { Ability } from "./abilities.ts";
 import type {
   ClusterAudited,
   ClusterClockReport,
@@ -117,8 +116,6 @@ export type ControlCommand =
       readonly kind: "upgrade";
       readonly status: UpgradeStatus;
       readonly isOnTrial?: boolean;
-      /** The abilities that the new program lacks. The reply is the report "losses". */
-      readonly missing?: readonly Ability[];
     }
   /** The forced states of the whole cluster. */
   | ({ readonly kind: "shared-forced" } & AgreedForced)
@@ -209,8 +206,6 @@ export type ControlReport =
   | { readonly kind: "reload" }
   /** An operator has requested an upgrade. */
   | { readonly kind: "upgrade"; readonly order: UpgradeOrder }
-  /** What the new program would not serve, as text. It is sent once more when the thread stops. */
-  | { readonly kind: "losses"; readonly losses: readonly string[] }
   /** The last message. `unsaved` describes what could not be saved. */
   | { readonly kind: "stopped"; readonly unsaved: string | null };
 

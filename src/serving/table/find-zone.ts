@@ -60,19 +60,6 @@ export function listChangedZones(views: TableViews, before: number, now: number)
   return fresh.map((zone) => apexAt(views, zone));
 }
 
-/**
- * The apexes of the zones that Azimuth has signed, as views of the table. After `dnssec: off` a
- * zone still has its unsigned source (`sourceAt`) but no signatures, and is not listed.
- */
-export function listZonesSignedHere(views: TableViews, root: number): Uint8Array[] {
-  const isSigned = (zone: number): boolean =>
-    sourceAt(views, zone) !== 0 &&
-    (views.u16[(zone + layout.SEGMENT_SIZE + layout.ZONE_FLAGS) >> 1]! & ZONE_FLAG_SIGNED) !== 0;
-  return [...indexShards(views, root)]
-    .flatMap((shard) => listHeadersInShard(views, shard).filter(isSigned))
-    .map((zone) => apexAt(views, zone));
-}
-
 /** The refs of the headers of the zones that have signatures of another signer. */
 export function listZonesSignedElsewhere(views: TableViews, root: number): number[] {
   const headers: number[] = [];

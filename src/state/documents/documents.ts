@@ -35,7 +35,6 @@ export type Condition = Plain<z.infer<typeof schemas.conditionShape>>;
  * The status of an upgrade, in which the running program hands over to a new one without a pause.
  */
 export type UpgradeStatus = Plain<z.infer<typeof schemas.upgradeShape>>;
-export type UpgradeDifference = Plain<z.infer<typeof schemas.upgradeDifferenceShape>>;
 
 /** Names the program that is to take over. */
 export interface UpgradeRequest {

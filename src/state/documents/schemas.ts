@@ -567,15 +567,6 @@ export const challengeShape = deferLooseObject(() => ({
   warnings: texts.optional().describe("Why it will end early, with a rollout that is under way."),
 }));
 
-export const upgradeDifferenceShape = deferLooseObject(() => ({
-  since: text.describe("The release that made the change."),
-  change: text,
-  endpoints: texts.describe("The first 1,000 that it concerns, as `pool/endpoint`."),
-  endpointCount: count,
-  names: texts.describe("The first 1,000 that it concerns."),
-  nameCount: count,
-}));
-
 export const upgradeShape = deferLooseObject(() => ({
   state: z
     .enum(["none", "running", "done", "failed"])
@@ -584,14 +575,4 @@ export const upgradeShape = deferLooseObject(() => ({
   from: text.describe("Version of the old program."),
   to: text.describe("Version of the new program; empty until it is known."),
   reason: text.describe("Why it failed."),
-  differences: z
-    .array(upgradeDifferenceShape)
-    .optional()
-    .describe(
-      "What this server treats differently from the release that it ran before. Left out if there is nothing.",
-    ),
-  isComparing: z
-    .boolean()
-    .optional()
-    .describe("`differences` is not known yet, because the server is still loading."),
 }));

@@ -635,12 +635,6 @@ const notice = {
     effect: "The API and the console refuse every request. Commands on the server still work.",
     advice: "Make a token with `azimuth token add NAME --role admin`.",
   },
-  upgraded: {
-    title: "This server behaves differently since the upgrade",
-    effect: "Clients may get other answers than before, and scripts other results.",
-    advice:
-      "Check them; `GET /api/v1/upgrade` has the whole list. This notice ends a week after the upgrade.",
-  },
   "restart-needed": {
     title: "Some settings wait for a restart",
     effect: "Their previous values are in force.",

@@ -9,7 +9,7 @@
  * bench/steering/location.ts measures these rules.
  */
 
-import { continentOf, countries } from "../../base/common/countries.ts";
+import { continentOf } from "../../base/common/countries.ts";
 import { distanceKm } from "./distance.ts";
 import { guessCountry } from "./landmarks.ts";
 import type { Point } from "./regions.ts";
@@ -163,27 +163,6 @@ export function findArea(country: string, { latitude, longitude }: Point): strin
   if (country === "AU" && longitude < 129) return "AU/west";
   if (country === "RU" && longitude > 125 && latitude < 58) return "RU/east";
   return areaOf(country);
-}
-
-/**
- * Whether releases before 0.5.0 put this POP in another area. Without a country, they used the
- * nearest hub or centre of a country.
- */
-export function hadOtherArea(point: Point, country: string): boolean {
-  const centres = [...countries].map(
-    ([code, centre]) => [code, centre.latitude, centre.longitude] as const,
-  );
-  const distanceTo = ([, latitude, longitude]: readonly [string, number, number]): number =>
-    distanceKm(point.latitude, point.longitude, latitude, longitude);
-  // Hubs and centres are both [country, latitude, longitude].
-  const [nearest] = [...Object.values(HUBS), ...centres].sort(
-    (a, b) => distanceTo(a) - distanceTo(b),
-  );
-  // `continentOf` gives null for a country that is missing or unknown.
-  return (
-    areaOf(continentOf(country) === null ? nearest![0] : country) !==
-    toRoutedPlace(point, country).area
-  );
 }
 
 /**

@@ -6,14 +6,13 @@ import { spawnSync } from "node:child_process";
 import { globSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { test } from "node:test";
-import { createSite, httpRequest, startProcess, until } from "../../support/daemon.ts";
+import { until } from "../../support/daemon.ts";
 import { startParent } from "../../support/dnssec/signed-site.ts";
 import {
   quickZone,
   type SigningServer,
   startSigning,
 } from "../../support/dnssec/signing-server.ts";
-import { keysOf } from "../../support/dnssec/validate.ts";
 import { longTest } from "../../support/long.ts";
 import { missing, startPrimary } from "../../support/peers/primaries.ts";
 import { freePort } from "../../support/ports.ts";
@@ -292,31 +291,4 @@ test("failover continues while a new pool is refused for a lost key, also after 
   machines[0]!.close();
   own.site.write(file!.slice(own.site.folder.length), pem);
   await own.serves(A, WWW, "127.0.0.4");
-});
-
-test("signed zones are not handed to a program that cannot sign", async (t) => {
-  const site = createSite(t, {
-    node: { log: { level: "info" } },
-    zones: { [A]: { file: "zone", dnssec: "on" } },
-  });
-  site.write("zone", ZONE);
-  site.write(
-    "old.mjs",
-    `import { Socket } from "node:net";
-     const link = new Socket({ fd: 3 });
-     link.write('{"kind":"prepared","version":"0.2.0"}\\n');
-     link.on("data", (text) => /"yours"/.test(text) && process.exit(1));`,
-  );
-  const { v4 } = await startProcess(site);
-  const api = (method: string, path: string) => httpRequest(`http://x${path}`, method, site.socket);
-  await until("it is signed", async () => (await keysOf(v4, A)).length === 1);
-  await until(
-    "it takes the order",
-    async () => (await api("POST", `/api/v1/upgrade?program=${site.path("old.mjs")}`)).body.id,
-  );
-  const reason = await until(
-    "it has failed",
-    async () => (await api("GET", "/api/v1/upgrade")).body.reason || null,
-  );
-  assert.match(reason, /would lose the signatures of a\.test\. \(turn signing off first\)/);
 });

@@ -16,9 +16,10 @@ import { createSite, httpRequest, type Site, until } from "../../support/daemon.
 import { ask, askUdp } from "../../support/daemon-client.ts";
 import {
   earlierProgram,
+  LAST_COMMIT,
+  LAST_RELEASE,
   lacksCommit,
   loadEarlierCommandLine,
-  RELEASES,
   startEarlier,
 } from "../../support/packages/earlier-version.ts";
 import {
@@ -31,8 +32,6 @@ import { freePort } from "../../support/ports.ts";
 import { commandLine, LAUNCHER } from "../../support/program.ts";
 import { runVerbAt } from "../../support/verbs.ts";
 import { startAliasResolver } from "../../support/zones/alias-resolver.ts";
-
-const [RELEASE, COMMIT] = Object.entries(RELEASES).at(-1)!;
 
 /** Both whole results, or a pattern for their only difference. */
 type Correction = { why: string } & ({ wrong: unknown; right: unknown } | { difference: RegExp });
@@ -56,7 +55,7 @@ interface Server {
   readonly load: typeof commandLine;
 }
 
-test(`this program behaves like ${RELEASE}`, { skip: lacksCommit(COMMIT) }, async (t) => {
+test(`this program behaves like ${LAST_RELEASE}`, { skip: lacksCommit(LAST_COMMIT) }, async (t) => {
   const resolver = await startAliasResolver(t, { "edge.cdn.test.": ["127.0.0.1"] });
   const shared = createSite(t, {});
   shared.write("world.mmdb", WORLD_MAP);
@@ -68,7 +67,7 @@ test(`this program behaves like ${RELEASE}`, { skip: lacksCommit(COMMIT) }, asyn
   for (const script of scripts) {
     await t.test(script.name, async (t) => {
       const [released, present] = await Promise.all(
-        [earlierProgram(COMMIT), LAUNCHER].map((launcher) =>
+        [earlierProgram(LAST_COMMIT), LAUNCHER].map((launcher) =>
           startServer(t, script, launcher, resolver.address),
         ),
       );
@@ -220,7 +219,7 @@ async function startServer(
   }))
     site.write(name, content);
 
-  const load = launcher === LAUNCHER ? commandLine : () => loadEarlierCommandLine(COMMIT);
+  const load = launcher === LAUNCHER ? commandLine : () => loadEarlierCommandLine(LAST_COMMIT);
   return { site, address: await startEarlier(launcher, site), load };
 }
 

@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { STATE_FORMAT } from "../../../src/state/files/format.ts";
 import { bootGuest, type Guest, skipGuests } from "../../machine/nspawn.ts";
 import { buildDebianPackage } from "../../machine/packages.ts";
 import { waitForOutput } from "../../machine/pop.ts";
@@ -25,16 +26,12 @@ import { untilPasses } from "../../support/daemon.ts";
 import { xdpReason } from "../../support/kernel/xdp.ts";
 import { isLong, rounds } from "../../support/long.ts";
 import { nativeForTests } from "../../support/native.ts";
-import { lacksCommit, RELEASES } from "../../support/packages/earlier-version.ts";
+import { LAST_COMMIT, LAST_RELEASE, lacksCommit } from "../../support/packages/earlier-version.ts";
 
-/** Release 0.5.0, the last one that knows neither the store nor the links of another server. */
-const EARLIER = RELEASES["0.5.0"];
 const { addon, reason } = nativeForTests();
-const skip = skipGuests || (addon === null && reason) || lacksCommit(EARLIER);
+const skip = skipGuests || (addon === null && reason) || lacksCommit(LAST_COMMIT);
 
 const RESTART = "systemctl restart azimuth";
-const EARLIER_FOLDER = "/opt/earlier/usr/lib/azimuth/package";
-const ROLL_BACK = `/srv/node ${EARLIER_FOLDER}/bin/azimuth.mjs upgrade`;
 const WITH_XDP = { workers: 1, xdp: XDP, limits: { tableMiB: 16 } };
 const DIG = `${AT_CLIENT} dig @${SERVER} +short +tries=1 www.example.org`;
 const ANSWER = "192.0.2.80";
@@ -79,9 +76,34 @@ async function upgradeFromEarlier(guest: Guest): Promise<void> {
   await configureServer(guest, { workers: 2 });
   await guest.run(RESTART);
 
-  await assertNoLoss(guest, "dpkg --install /srv/present.deb");
+  // The writer notes each change that is confirmed. It ends with one that the new version confirms.
+  const put = `curl -fsS --unix-socket /var/lib/azimuth/control.sock -X PUT --json '{"ttl":60,"data":["192.0.2.8"]}'`;
+  const write = `${put} localhost/api/v1/zones/example.org/records/n$i.example.org/A >/dev/null 2>&1 &&
+    echo n$i.example.org >>/run/confirmed`;
+  await assertNoLoss(
+    guest,
+    `i=0; ${write}
+    (for i in $(seq 3000); do [ ! -e /run/upgraded ] || break; ${write}; sleep 0.1; done) &
+    dpkg --install /srv/present.deb; code=$?; touch /run/upgraded; wait
+    [ $code = 0 ] && i=last && ${write}`,
+  );
+  assert.equal(await guest.run("cat /var/lib/azimuth/format"), String(STATE_FORMAT));
+  assert.equal(await guest.run("systemctl show --value --property=NRestarts azimuth"), "0");
+
+  const confirmed = (await guest.run("cat /run/confirmed")).split("\n");
+  assert.deepEqual([confirmed[0], confirmed.at(-1)], ["n0.example.org", "nlast.example.org"]);
+  const answers = await guest.run(`${AT_CLIENT} dig @${SERVER} +short -f /run/confirmed`);
+  assert.deepEqual(answers.split("\n"), Array(confirmed.length).fill("192.0.2.8"));
+
   await waitForTable(guest);
   await assertKillLosesNothing(guest);
+}
+
+async function refuseEarlier(guest: Guest): Promise<void> {
+  const pid = await readMainPid(guest);
+  assert.match(await guest.run("dpkg --install /srv/earlier.deb", 1), /restore the backup/);
+  assert.equal(await readMainPid(guest), pid);
+  await guest.run("dpkg --install /srv/present.deb");
 }
 
 async function restartAndKill(guest: Guest): Promise<void> {
@@ -177,53 +199,17 @@ async function failHandovers(guest: Guest): Promise<void> {
 
   assert.match(await run("azimuth upgrade", 1), /another program uses this address/);
   assert.equal(await waitForXdp(guest), link);
-  assert.match(await run(ROLL_BACK, 1), /another program uses this address/);
-  await waitForXdp(guest);
   assert.equal(await countStored(guest), stored);
 
   await configureServer(guest, WITH_XDP);
   await run("systemctl stop other");
 }
 
-async function rollBackByHandover(guest: Guest): Promise<void> {
-  const { run } = guest;
-  await assertNoLoss(guest, ROLL_BACK);
-  assert.equal(await countStored(guest), 0);
-  if (isLong) await waitForXdp(guest);
-  else assert.doesNotMatch(await run("ip link show eth0"), /xdp/);
-
-  await assertNoLoss(guest, "azimuth upgrade");
-  await waitForXdp(guest);
-}
-
-async function rollBackByRestart(guest: Guest): Promise<void> {
-  const { run } = guest;
-  const pid = await readMainPid(guest);
-  await run(`cd /usr/lib/azimuth; cp -P current present
-    ln -sfn ${EARLIER_FOLDER} current`);
-  // The first start finds its addresses in use, and systemd starts it again.
-  await run(`${RESTART} || true; ${awaitReturn("azimuth", pid)}`);
-  assert.equal(await run(DIG), ANSWER);
-  if (isLong) await waitForXdp(guest);
-
-  await run(`cd /usr/lib/azimuth; mv -T present current; ${RESTART}`);
-}
-
-async function useEarlierUnit(guest: Guest): Promise<void> {
-  await guest.run(`cp /opt/earlier/lib/systemd/system/azimuth.service /etc/systemd/system
-    systemctl daemon-reload; ${RESTART}`);
-  await waitForXdp(guest);
-  await assertNoLoss(guest, "azimuth upgrade");
-
-  await guest.run("systemctl stop azimuth");
-  await assertReleased(guest);
-}
-
 async function boot(t: TestContext): Promise<Guest> {
   const [root, present, earlier] = await Promise.all([
     buildRoot(),
     buildDebianPackage(),
-    buildDebianPackage(EARLIER, isLong),
+    buildDebianPackage(LAST_COMMIT, isLong),
   ]);
   const packages = [
     `--bind-ro=${present}:/srv/present.deb`,
@@ -231,7 +217,6 @@ async function boot(t: TestContext): Promise<Guest> {
   ];
   const guest = await bootGuest(t, root, [...CLIENT_MOUNTS, ...packages]);
   await connectClient(guest);
-  await guest.run("dpkg --extract /srv/earlier.deb /opt/earlier");
   return guest;
 }
 
@@ -239,16 +224,14 @@ test("sockets and XDP outlive the server", { skip }, async (t) => {
   const guest = await boot(t);
   const noXdp = xdpReason(addon, reason);
   const steps = [
-    ["an upgrade from 0.5.0, and a kill after it, lose no query", upgradeFromEarlier, false],
+    [`an upgrade from ${LAST_RELEASE} loses no query and no change`, upgradeFromEarlier, false],
+    ["the earlier package cannot take over", refuseEarlier, false],
     ["a restart and a kill lose none of 2,000 queries per second", restartAndKill, false],
     ["addresses, workers and socket options can change", changeSockets, false],
     ["XDP keeps its link and loses no query in a restart, an upgrade and a kill", keepLink, noXdp],
     ["XDP answers without a server, but not after ten seconds", endLease, noXdp],
     ["a stop releases sockets and interface", stop, false],
-    ["after a failed upgrade or rollback, XDP and the store are back", failHandovers, noXdp],
-    ["0.5.0 takes over under the new unit, and hands back", rollBackByHandover, noXdp],
-    ["0.5.0 starts under the new unit", rollBackByRestart, noXdp],
-    ["the unit of 0.5.0 works", useEarlierUnit, noXdp],
+    ["after a failed upgrade, XDP and the store are back", failHandovers, noXdp],
   ] as const;
 
   for (const [title, step, skip] of steps) {

@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A server whose policies share their rows: from 0.4.0, through changes and a restart, and back. */
+/** A server whose policies share their rows: from the last release, through changes and a restart. */
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { test } from "node:test";
-import { promisify } from "node:util";
 import {
   createSite,
   httpRequest,
@@ -18,8 +16,8 @@ import {
 import { ask } from "../../support/daemon-client.ts";
 import {
   earlierProgram,
+  LAST_COMMIT,
   lacksCommit,
-  RELEASES,
   startEarlier,
 } from "../../support/packages/earlier-version.ts";
 import { freePort } from "../../support/ports.ts";
@@ -27,10 +25,8 @@ import { createPrng } from "../../support/prng.ts";
 import { createSections, drawPolicy, range } from "../../support/steering/many-policies.ts";
 import { runVerb } from "../../support/verbs.ts";
 
-const RELEASE = RELEASES["0.4.0"];
-
-test("many policies answer as in 0.4.0, and are counted and explained separately", {
-  skip: lacksCommit(RELEASE),
+test("many policies answer as in the last release, and are counted and explained separately", {
+  skip: lacksCommit(LAST_COMMIT),
 }, async (t) => {
   const web = createServer((_, response) => response.end()).listen(0, "127.0.0.1");
   await once(web, "listening");
@@ -54,7 +50,7 @@ test("many policies answer as in 0.4.0, and are counted and explained separately
     return out;
   };
   const get = (path: string) => httpRequest(`http://localhost${path}`, "GET", site.socket);
-  const address = await startEarlier(earlierProgram(RELEASE), site);
+  const address = await startEarlier(earlierProgram(LAST_COMMIT), site);
   site.atEnd(() => runVerb(site, "stop"));
   const listAnswers = async () => {
     const answers = [];
@@ -104,16 +100,6 @@ test("many policies answer as in 0.4.0, and are counted and explained separately
   await untilAnswers(changed);
   await until("it is ready", () => run("status"));
   assert.doesNotMatch(restarted.stderr(), /TABLE_/);
-
-  // 0.4.0 cannot read the saved table, and so would lose a zone whose file is broken.
-  const words = [earlierProgram(RELEASE), "upgrade", "--config", site.configFile, "--wait", "300"];
-  const rollBack = () => promisify(execFile)(process.execPath, words);
-  site.write("a.zone", zoneText(2, "www A none"));
-  await assert.rejects(rollBack, /would lose/);
-  site.write("a.zone", zoneText(2));
-  await rollBack();
-  assert.equal((await get("/api/v1/status")).body.version, "0.4.0");
-  await untilAnswers(changed);
 });
 
 test("a server that runs out of spare rows allocates more, and keeps them across a restart", async (t) => {

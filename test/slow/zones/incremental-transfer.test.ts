@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A large secondary zone that follows its primary by differences: kills, damage, and a rollback. */
 import assert from "node:assert/strict";
-import { execFileSync, spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
+import { execFileSync, spawnSync } from "node:child_process";
 import { appendFileSync, readFileSync, rmSync, statSync, truncateSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { soaSerial } from "../../../src/dns/zone/serial.ts";
@@ -10,9 +9,8 @@ import { SAVED_TABLE_NAME } from "../../../src/runtime/dataplane/saved/saved-nam
 import { fetchZone } from "../../../src/runtime/net/zone-client.ts";
 import { recordKey } from "../../../src/serving/transfer/difference.ts";
 import type { TransferRecord } from "../../../src/serving/transfer/receive.ts";
-import { createSite, httpRequest, launcherEnv, startProcess, until } from "../../support/daemon.ts";
+import { createSite, httpRequest, startProcess, until } from "../../support/daemon.ts";
 import { askUdp } from "../../support/daemon-client.ts";
-import { earlierProgram, lacksCommit } from "../../support/packages/earlier-version.ts";
 import { freePort } from "../../support/ports.ts";
 import {
   hostsOf,
@@ -24,7 +22,6 @@ import {
 import { startStepPrimary } from "../../support/zones/step-primary.ts";
 import { APEX } from "../../support/zones/transfers.ts";
 
-const RELEASE = "9f1ebea6";
 const noPrlimit = spawnSync("prlimit", ["--version"]).status !== 0 && "needs prlimit";
 
 /** Starts a secondary and a mock IXFR primary, with helpers to publish and verify versions. */
@@ -53,7 +50,7 @@ async function createStory(t: TestContext, signing: Signing) {
       return soaSerial(message.answers[0]!.rdata) === serial;
     });
     const got = new Set<string>();
-    // The release listens for TCP later than it answers over UDP.
+    // A starting server listens for TCP later than it answers over UDP.
     await until("the zone is transferred", async () => {
       return (await fetch(null, (one) => got.add(recordKey(one)))).kind === "whole";
     });
@@ -203,30 +200,4 @@ test("a difference with findings is checked, and one that does not apply causes 
   await until("it is refused", async () => /ZONE_CNAME_NOT_ALONE/.test(await errorOf()));
   await story.serves(5);
   assert.equal(differences(), 0);
-});
-
-test("a zone with saved differences survives a downgrade and the next upgrade", {
-  skip: lacksCommit(RELEASE),
-}, async (t) => {
-  const story = await createStory(t, "unsigned");
-  const { primary, site, change, serves, differences } = story;
-  await change("new", "A 192.0.2.1");
-  await change("h5");
-  await story.kill();
-  primary.isDown = true;
-  const launcher = earlierProgram(RELEASE);
-  const options = { stdio: "ignore", env: launcherEnv() } as const;
-  const old = spawn(process.execPath, [launcher, "serve", site.configFile], options);
-  t.after(() => old.kill("SIGKILL"));
-  await serves(1);
-  primary.isDown = false;
-  await primary.notify(story.port);
-  await serves();
-  old.kill("SIGKILL");
-  await once(old, "exit");
-
-  await story.start();
-  await change("h6");
-  await change("h7");
-  assert.deepEqual([differences(), story.wholeTransfers()], [1, 1]);
 });

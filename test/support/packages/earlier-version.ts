@@ -31,6 +31,8 @@ export const RELEASES = {
   "0.6.0": "d6b5e6c1e",
 } as const;
 
+export const [LAST_RELEASE, LAST_COMMIT] = Object.entries(RELEASES).at(-1)!;
+
 /** Why it cannot be had; false if it can. */
 export function lacksCommit(commit: string): string | false {
   const { status } = spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: ROOT });

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Configurations and requests that are put to each release, and to the present program (replay.ts). */
+/** Configurations and requests that are put to the last release, and to the present program (replay.ts). */
 import { type Sections, zoneText } from "../daemon.ts";
 
 export interface Step {
@@ -8,14 +8,10 @@ export interface Step {
   readonly request?: { readonly method: string; readonly path: string; readonly body?: object };
   /** "name type", and a client subnet if there is one. They are asked after the request. */
   readonly questions: readonly string[];
-  /** The release that is right, where several accepted the step and disagree. Default: the latest. */
-  readonly follows?: string;
 }
 
 export interface Scene {
   readonly name: string;
-  /** The first release that has all of its options and routes. */
-  readonly since: string;
   readonly sections: Sections;
   readonly files: Readonly<Record<string, string>>;
   readonly steps: readonly Step[];
@@ -50,7 +46,6 @@ const BY_CNAME = { policy: "rented", types: ["CNAME"] };
 
 const files: Scene = {
   name: "files",
-  since: "0.1.0",
   sections: {
     ...steering,
     zones: { "a.test": { file: "a.zone", steer: { www: "near", cdn: BY_CNAME } } },
@@ -72,7 +67,7 @@ const files: Scene = {
     ...asks("_sip._tcp.a.test SRV", "svc.a.test HTTPS", "private.a.test TYPE65400"),
     ...asks("odd.a.test TYPE65401", "www.a.test A", "www.a.test AAAA", "cdn.a.test A"),
     ...asks("www.a.test A 85.0.0.0/24", "www.a.test A 8.8.8.0/24", "www.a.test MX"),
-    ...asks("zero.a.test TYPE65401", "zero.a.test A").map((one) => ({ ...one, follows: "0.2.0" })),
+    ...asks("zero.a.test TYPE65401", "zero.a.test A"),
   ],
 };
 
@@ -108,7 +103,6 @@ const send = (method: string, path: string, body: object | null, ...questions: s
 
 const requests: Scene = {
   name: "requests",
-  since: "0.2.0",
   sections: {
     ...steering,
     zones: {
@@ -122,10 +116,7 @@ const requests: Scene = {
   },
   steps: [
     ...["v=DMARC1\\;p=reject", "v=spf1\\032-all", "a\\\\b", 'a\\"b', "\\195\\188"].map(
-      (text, i) => ({
-        ...put(`escape${i}`, "TXT", text),
-        follows: "0.2.0",
-      }),
+      (text, i) => put(`escape${i}`, "TXT", text),
     ),
     ...["v=DMARC1; p=reject", "v=spf1 mx -all", "C:\\", "a\\999", "a\\1b", "(a", "", "ü"].map(
       (text, i) => put(`plain${i}`, "TXT", text),
@@ -152,7 +143,7 @@ const requests: Scene = {
     put("alias", "A", "192.0.2.6"),
     put("bad", "A", "192.0.2.300"),
     put("private", "TYPE65400", "\\# 1 00"),
-    { ...put("zero", "TYPE65401", "\\# 1 00"), follows: "0.2.0" },
+    put("zero", "TYPE65401", "\\# 1 00"),
     put("zero", "A", "192.0.2.7"),
     batch("both A 60 192.0.2.1", "both A 60 192.0.2.2"),
     batch("ttl A 60 192.0.2.1", "ttl A 120 192.0.2.2"),
@@ -168,7 +159,6 @@ const requests: Scene = {
 
 const store: Scene = {
   name: "store",
-  since: "0.3.0",
   sections: {
     ...steering,
     policies: { ...steering.policies, one: { map: "world", pool: "web", picker: "name" } },

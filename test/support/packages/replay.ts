@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Plays the scenes of replay-scenes.ts to a server. Run as a program, it plays them to each release and
- * writes what they answered into test/released: `node test/support/packages/replay.ts [release]`.
+ * Plays the scenes of replay-scenes.ts to a server. Run as a program, it plays them to the last
+ * release, and records what that has answered.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,23 +12,17 @@ import type { ResourceRecord } from "../../../src/dns/protocol/message.ts";
 import { recordToText } from "../../../src/dns/protocol/text.ts";
 import { createSite, httpRequest, type Site, until } from "../daemon.ts";
 import { askUdp } from "../daemon-client.ts";
-import { earlierProgram, RELEASES, startEarlier } from "./earlier-version.ts";
+import { earlierProgram, LAST_COMMIT, startEarlier } from "./earlier-version.ts";
 import { SCENES, type Scene } from "./replay-scenes.ts";
 
-/** A release runs from its sources, which takes minutes on a very busy machine. */
-const START_MS = 600_000;
-
-export interface Result {
+interface Result {
   /** Of the request, if the step has one. */
   readonly status?: number;
   readonly answers: readonly string[];
 }
 
-/** By scene, then by the title of the step. */
-export type Recording = Readonly<Record<string, Readonly<Record<string, Result>>>>;
-
-export const recordingFile = (commit: string): string =>
-  join(import.meta.dirname, "../../released", commit, "answers.json");
+/** Results by scene, then by the title of the step. */
+export const RECORDING_FILE = join(import.meta.dirname, "replay-answers.json");
 
 export function siteOf(t: TestContext, { sections, files }: Scene): Site {
   const site = createSite(t, sections);
@@ -43,7 +37,7 @@ export async function play(
 ): Promise<Record<string, Result>> {
   const api = (path: string, method = "GET", body?: object) =>
     httpRequest(`http://localhost${path}`, method, site.socket, body);
-  await until("it is ready", async () => (await api("/readyz")).status === 200, START_MS);
+  await until("it is ready", async () => (await api("/readyz")).status === 200);
   await until("it steers", async () => /^NOERROR/.test(await answerTo(server, "www.a.test A")));
   const results: Record<string, Result> = {};
   for (const { title, request, questions } of steps) {
@@ -66,22 +60,13 @@ async function answerTo(server: BoundAddress, question: string): Promise<string>
 }
 
 if (import.meta.filename === process.argv[1]) {
-  test("the answers of each earlier release are recorded", async (t) => {
-    const record = async (version: string, commit: string): Promise<void> => {
-      const launcher = earlierProgram(commit);
-      const versions = Object.keys(RELEASES);
-      const scenes = SCENES.filter(
-        ({ since }) => versions.indexOf(since) <= versions.indexOf(version),
-      );
-      const played = scenes.map(async (scene) => {
-        const site = siteOf(t, scene);
-        return [scene.name, await play(scene, site, await startEarlier(launcher, site))];
-      });
-      const recording = Object.fromEntries(await Promise.all(played));
-      writeFileSync(recordingFile(commit), `${JSON.stringify(recording, null, 1)}\n`);
-    };
-    const [only] = process.argv.slice(2);
-    const releases = Object.entries(RELEASES).filter(([version]) => version === (only ?? version));
-    await Promise.all(releases.map(([version, commit]) => record(version, commit)));
+  test("the answers of the last release are recorded", async (t) => {
+    const launcher = earlierProgram(LAST_COMMIT);
+    const played = SCENES.map(async (scene) => {
+      const site = siteOf(t, scene);
+      return [scene.name, await play(scene, site, await startEarlier(launcher, site))];
+    });
+    const recording = Object.fromEntries(await Promise.all(played));
+    writeFileSync(RECORDING_FILE, `${JSON.stringify(recording, null, 1)}\n`);
   });
 }

@@ -10,8 +10,7 @@
  * Invariants
  *   F1  The store has only sockets that a thread reads. Any other one would get its part of the queries
  *       and never answer them.
- *   F2  All descriptors have one name. So the unit can empty the store for a program that does not know
- *       it, and could not bind its addresses otherwise (deploy/azimuth.service).
+ *   F2  All descriptors have one name, so one notice empties the store.
  */
 import { closeSync, fstatSync, readFileSync, readSync, writeFileSync } from "node:fs";
 import { reasonOf } from "../../../base/common/reason.ts";
@@ -51,11 +50,8 @@ export interface DescriptorStore {
    * close their copies.
    */
   leave(): void;
-  /**
-   * Stores exactly these descriptors; null empties the store. Without the native addon it is always
-   * emptied.
-   */
-  replace(stored: Stored | null): Promise<void>;
+  /** Stores exactly these descriptors. Without the native addon it can only empty the store. */
+  replace(stored: Stored): Promise<void>;
 }
 
 /** Does nothing for a program that systemd has not started. */
@@ -65,10 +61,10 @@ export function connectDescriptorStore(
   addon: Pick<NativeAddon, "sendNotice" | "createMemoryFile"> | null,
 ): DescriptorStore {
   const notify = createNotifier(env, onError, addon);
-  const replace = async (stored: Stored | null): Promise<void> => {
+  const replace = async (stored: Stored): Promise<void> => {
     if (!env["NOTIFY_SOCKET"]) return;
     const emptied = notify(["FDSTOREREMOVE=1", `FDNAME=${NAME}`]);
-    if (addon === null || stored === null) return emptied;
+    if (addon === null) return emptied;
 
     const file = addon.createMemoryFile();
     try {
@@ -88,7 +84,7 @@ export function connectDescriptorStore(
 
   let list: (() => Stored) | null = null;
   const update = (): void => {
-    if (list !== null && addon !== null) void replace(list());
+    if (list !== null) void replace(list());
   };
   return {
     replace,

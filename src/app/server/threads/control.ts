@@ -82,8 +82,6 @@ export interface ControlHandlers {
    * API is up.
    */
   readonly onTakesTransfers?: () => void;
-  /** The thread has listed what the new program of an upgrade would not serve. */
-  readonly onLosses?: (losses: readonly string[]) => void;
   /** Another configuration came into force. */
   readonly onConfigured?: () => void;
   /** The operator has asked for a reload. */
@@ -323,7 +321,6 @@ function dispatchReport(report: ControlReport, handlers: ControlHandlers): void 
   else if (isClusterReport(report)) handlers.toCluster?.(report);
   else if (report.kind === "upgrade") handlers.onUpgrade?.(report.order);
   else if (report.kind === "reload") handlers.onReload?.();
-  else if (report.kind === "losses") handlers.onLosses?.(report.losses);
   else if (report.kind === "alive" && report.serving) handlers.onServing();
 }
 

@@ -5,7 +5,7 @@
  *
  *   old ── starts the new program with its sockets ──► new
  *   old ── offer ──► new      sockets, XDP links, and secrets that clients know
- *   old ◄── prepared ── new   the program runs and can serve the configuration; its abilities
+ *   old ◄── prepared ── new   the program runs and can serve the configuration; its state format
  *   old ── yours ──► new      state folder, control socket and port of the API are free
  *   old ◄── serving ── new    it answers from a table, and its API listens
  *   old ── ended ──► new      the old threads have sent their last answers
@@ -17,11 +17,9 @@
  */
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { TABLE_FINGERPRINT } from "../../../base/layout/gen/enums.ts";
-import { currentAddon } from "../../../runtime/dataplane/native-sources.ts";
+import { PREPARED_FOR_FORMAT_6 } from "../../../migrations/handover.ts";
 import type { OpenSocket, XdpLink } from "../../../runtime/dataplane/threads.ts";
-import { ABILITIES } from "../../../runtime/threads/abilities.ts";
-import { EARLIER_LAYOUTS } from "../../../serving/table/migrate.ts";
+import { STATE_FORMAT } from "../../../state/files/format.ts";
 
 /**
  * In the environment of the new program: how many descriptors it gets, from LINK_DESCRIPTOR on.
@@ -45,8 +43,7 @@ export interface Offer {
   readonly version: string;
   readonly stateFolder: string;
   readonly sockets: readonly OpenSocket[];
-  /** The XDP links. Not given up to release 0.5.0. */
-  readonly links?: readonly XdpLink[];
+  readonly links: readonly XdpLink[];
   /** Port that the API listens on; 0 without one. */
   readonly apiPort: number;
   /** The secret for DNS cookies if the configuration has none, in hexadecimal. */
@@ -62,16 +59,8 @@ export type ToSuccessor =
 export interface Prepared {
   readonly kind: "prepared";
   readonly version: string;
-  /** The program can sign zones. Release 0.3.0 hands signed zones over only with this. */
-  readonly canSign?: boolean;
-  /** See src/runtime/threads/abilities.ts. Not given up to release 0.3.0. */
-  readonly abilities?: readonly string[];
-  /** Fingerprints of the saved tables that it reads. Not given up to release 0.3.0. */
-  readonly layouts?: readonly number[];
-  /** It reads a table in which several policies have the same rows. Not given up to release 0.4.0. */
-  readonly readsSharedRows?: true;
-  /** It takes over the XDP links, and the descriptors that systemd keeps. Not given up to release 0.5.0. */
-  readonly keepsDescriptors?: boolean;
+  /** The format of the state folder that it writes. A program that names none counts as 0. */
+  readonly stateFormat?: number;
 }
 
 export type ToPredecessor =
@@ -178,15 +167,11 @@ export async function meetPredecessor(env: NodeJS.ProcessEnv): Promise<Predecess
   return {
     offer,
     async take(version) {
-      const layouts = [TABLE_FINGERPRINT, ...EARLIER_LAYOUTS];
       await link.send({
+        ...PREPARED_FOR_FORMAT_6,
         kind: "prepared",
         version,
-        canSign: true,
-        abilities: ABILITIES,
-        layouts,
-        readsSharedRows: true,
-        keepsDescriptors: currentAddon() !== null,
+        stateFormat: STATE_FORMAT,
       });
       return (await link.next("yours"))?.counts ?? {};
     },

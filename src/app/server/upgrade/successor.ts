@@ -11,7 +11,6 @@ import { loadNative } from "../../../runtime/dataplane/native.ts";
 import type { OpenSocket, XdpLink } from "../../../runtime/dataplane/threads.ts";
 import type { UpgradeRequest } from "../../../state/documents/documents.ts";
 import type { Descriptors } from "../restart/descriptor-store.ts";
-import { compileForTrial } from "./fitness.ts";
 import {
   createLink,
   HANDOVER_VARIABLE,
@@ -41,11 +40,6 @@ export interface Successor {
   receive<K extends "prepared" | "serving">(
     kind: K,
   ): Promise<Extract<ToPredecessor, { readonly kind: K }>>;
-  /**
-   * Compiles the configuration and zone files in another process of the new program, and returns
-   * what that program would not serve.
-   */
-  tryFiles(stateFolder: string): Promise<readonly string[]>;
   kill(): void;
   /** Kills it; resolves when it has ended. */
   end(): Promise<void>;
@@ -86,9 +80,7 @@ export function startSuccessor(
   // The remaining time limit. It runs down only while the new program is awaited, and not while
   // this one saves its table.
   let leftMs = waitMs;
-  const killing = new AbortController();
   const kill = (): void => {
-    killing.abort();
     try {
       // The whole process group is killed, because the first process has ended, and the launcher
       // may have started another.
@@ -120,15 +112,6 @@ export function startSuccessor(
         leftMs = Math.max(1, leftMs - (performance.now() - since));
       }
     },
-    tryFiles: (stateFolder) =>
-      compileForTrial({
-        program: words,
-        env,
-        configFile,
-        stateFolder,
-        waitMs,
-        signal: killing.signal,
-      }),
     kill,
     async end() {
       kill();

@@ -12,7 +12,6 @@ import { refuseRemoval } from "../../../reconciler/core/removals.ts";
 import { faultText } from "../../../reconciler/desired/unserved-text.ts";
 import { listCredentialFaults } from "../../../reconciler/reload/certificates.ts";
 import { findLastGood } from "../../../reconciler/reload/find-last-good.ts";
-import { requireRoom } from "../../../runtime/threads/claim.ts";
 import type { LastGood } from "../../../runtime/threads/messages.ts";
 
 const ERRORS_NAMED_MAX = 5;
@@ -24,7 +23,6 @@ const ERRORS_NAMED_MAX = 5;
 export function checkTakeover(
   file: string,
   loaded: LastGood | null,
-  stateFolder: string,
   faults: readonly Fault[] = [],
 ): void {
   if (loaded === null) {
@@ -36,10 +34,6 @@ export function checkTakeover(
     listCredentialFaults(loaded).find((fault) => severityOf(fault) === "error") ??
     findRefusedRemoval(file, loaded);
   if (obstacle !== null) throw new Error(`${obstacle.place.file}: ${obstacle.detail}`);
-
-  // Release 0.2.0 would notice a full disk only after it has ended its threads, and forget unsaved
-  // drains.
-  requireRoom(stateFolder);
 }
 
 /**

@@ -2,8 +2,7 @@
 /**
  * Runs an upgrade without losing a query. In the running server, `upgrade` starts the new program
  * and hands over to it. In the new one, `relieve` completes the handover. handover.ts has the
- * messages between them. An ability is a feature that a program declares; a loss is something that
- * this server serves, and the new program would not.
+ * messages between them.
  *
  * Invariants
  *   U1  Queries are answered all the time: the old threads stop when the new program answers.
@@ -13,10 +12,8 @@
  *       nothing.
  *   U3  If anything fails before the new program answers, it is ended, and the old one goes on.
  *   U4  With a full or read-only state folder no thread is ended: it would forget what it cannot save.
- *   U5  Nothing is handed to a program that would serve less (fitness.ts). That is checked before
- *       any thread is ended, and once more when nothing can change any more.
- *   U6  A program that does not take over XDP links and stored descriptors finds none: they would keep it
- *       from its interfaces, and after a restart from its addresses.
+ *   U5  Nothing is handed to a program with a lower state format. That is checked before any thread
+ *       is ended.
  */
 
 import { randomUUID } from "node:crypto";
@@ -27,11 +24,9 @@ import { estimateSuccessor } from "../../../base/system/budget/estimates.ts";
 import { withWork } from "../../../base/system/budget/work.ts";
 import { sizeOf } from "../../../base/system/file.ts";
 import { findVersion, version } from "../../../base/system/version.ts";
-import { isUnexplainedRefusal } from "../../../cluster/fixed-texts.ts";
 import { addCounters, readCounters } from "../../../runtime/dataplane/counter-values.ts";
 import { counterBlock, type Memory } from "../../../runtime/dataplane/memory.ts";
 import { SAVED_TABLE_NAME } from "../../../runtime/dataplane/saved/saved-name.ts";
-import type { Ability } from "../../../runtime/threads/abilities.ts";
 import { findServerPid, requireRoom, untilReleased } from "../../../runtime/threads/claim.ts";
 import type { UpgradeOrder } from "../../../runtime/threads/messages.ts";
 import type { SupervisedThreads } from "../../../runtime/threads/supervised-threads.ts";
@@ -40,6 +35,7 @@ import {
   UPGRADE_WAIT_SECS,
   type UpgradeStatus,
 } from "../../../state/documents/documents.ts";
+import { STATE_FORMAT } from "../../../state/files/format.ts";
 import type { DaemonOptions } from "../options.ts";
 import {
   type DescriptorStore,
@@ -51,7 +47,6 @@ import type { ControlThread } from "../threads/control.ts";
 import type { ReaderThreads } from "../threads/readers.ts";
 import type { XdpThread } from "../threads/xdp.ts";
 import type { XdpLinks } from "../threads/xdp-links.ts";
-import { canReadSavedTable, listMissingAbilities, refuseLosses } from "./fitness.ts";
 import type { Counts, Offer, Prepared } from "./handover.ts";
 import { renumberDescriptors, type Successor, startSuccessor } from "./successor.ts";
 
@@ -100,8 +95,6 @@ export interface Upgrader {
   readonly handedOver: Promise<void>;
   /** Call it when the control thread is ready for messages. */
   controlIsUp(): void;
-  /** The control thread has listed what the new program would not serve. */
-  takeLosses(losses: readonly string[]): void;
   /** Call it when this server stops. A new program that has not taken over yet is killed. */
   close(): void;
 }
@@ -116,10 +109,7 @@ export function createUpgrader(options: DaemonOptions, resources: ServerResource
   // one.
   let isOnTrial = predecessor !== null;
 
-  // With missing abilities, this also asks the control thread for the losses.
-  const sendStatus = (): void =>
-    control.send({ kind: "upgrade", status, isOnTrial, missing: losses.missing() });
-  const losses = createLosses(sendStatus);
+  const sendStatus = (): void => control.send({ kind: "upgrade", status, isOnTrial });
   const setStatus = (next: Partial<UpgradeStatus>): void => {
     status = { ...status, ...next };
     sendStatus();
@@ -129,7 +119,6 @@ export function createUpgrader(options: DaemonOptions, resources: ServerResource
   return {
     handedOver,
     controlIsUp: sendStatus,
-    takeLosses: losses.take,
     close() {
       if (status.state === "running") successor?.kill();
     },
@@ -148,10 +137,6 @@ export function createUpgrader(options: DaemonOptions, resources: ServerResource
       // Until its end the previous server could hold an interface, or put its own program back.
       resources.xdp.retry();
     },
-    /**
-     * The steps: start the new program, wait until it is prepared, check for losses, hand over, and
-     * let the old threads finish their connections.
-     */
     async upgrade(order = createDefaultOrder()) {
       if (successor !== null || status.state === "running") return;
       setStatus({ state: "running", id: order.id, from: version, to: "", reason: "" });
@@ -165,22 +150,13 @@ export function createUpgrader(options: DaemonOptions, resources: ServerResource
         await requireMemory(offer.stateFolder, order);
 
         successor = startSuccessor(configFile, order, listDescriptorNumbers(handed));
-        const prepared = await offerAndAwaitPrepared(successor, offer);
+        await successor.link.send(offer);
+        const prepared = await successor.receive("prepared");
         setStatus({ to: prepared.version });
 
-        // Two sources of losses: abilities that the new program lacks, and, if it cannot read the
-        // saved table, files that it cannot compile.
-        const lossLists = await Promise.all([
-          losses.ask(listMissingAbilities(prepared), order.waitMs),
-          canReadSavedTable(prepared, resources.memory)
-            ? []
-            : successor.tryFiles(offer.stateFolder),
-        ]);
-        // Throws if there are any (U5).
-        refuseLosses(lossLists.flat());
-        await handOver(successor, prepared, offer, resources, counts, losses);
+        requireStateFormat(prepared);
+        await handOver(successor, offer, resources, counts);
       } catch (error) {
-        losses.forget();
         await successor?.end();
         successor = null;
         await resumeAfterFailure(options, resources);
@@ -224,61 +200,11 @@ async function requireMemory(stateFolder: string, { waitMs }: UpgradeOrder): Pro
   }
 }
 
-/** The control thread's list of what the new program would not serve. */
-interface Losses {
-  /** The abilities that the new program lacks; none outside an upgrade. */
-  missing(): readonly Ability[];
-  /** Rejects if the control thread does not answer in time. */
-  ask(missing: readonly Ability[], waitMs: number): Promise<readonly string[]>;
-  /** Receives a list from the control thread, which may send newer ones later. */
-  take(losses: readonly string[]): void;
-  latest(): readonly string[];
-  /** Ends the question after a failed upgrade. */
-  forget(): void;
-}
-
-/** `send` passes the missing abilities to the control thread, which replies through `take`. */
-function createLosses(send: () => void): Losses {
-  let missing: readonly Ability[] = [];
-  let latest: readonly string[] = [];
-  let onTaken = (): void => {};
-  return {
-    missing: () => missing,
-    latest: () => latest,
-    take(losses) {
-      latest = losses;
-      onTaken();
-    },
-    forget: () => void (missing = []),
-    ask(lacked, waitMs) {
-      [missing, latest] = [lacked, []];
-      if (missing.length === 0) return Promise.resolve([]);
-      return new Promise((resolve, reject) => {
-        const timeout = new Error(
-          "this server could not list in time what the new program would lose",
-        );
-        setTimeout(reject, waitMs, timeout).unref();
-        onTaken = () => resolve(latest);
-        send();
-      });
-    },
-  };
-}
-
-/** Resolves when the new program is ready to take over; rejects with a reason. */
-async function offerAndAwaitPrepared(
-  { link, receive, tryFiles }: Successor,
-  offer: Offer,
-): Promise<Prepared> {
-  await link.send(offer);
-  try {
-    return await receive("prepared");
-  } catch (error) {
-    // Release 0.3.0 refuses a configuration without naming its errors. A trial compilation finds
-    // them.
-    if (isUnexplainedRefusal(reasonOf(error))) refuseLosses(await tryFiles(offer.stateFolder));
-    throw error;
-  }
+function requireStateFormat({ version, stateFormat = 0 }: Prepared): void {
+  if (stateFormat >= STATE_FORMAT) return;
+  throw new Error(
+    `version ${version} cannot read the state folder, which has format ${STATE_FORMAT}. To return to that version, stop the server and restore the backup from before the upgrade`,
+  );
 }
 
 /**
@@ -287,29 +213,18 @@ async function offerAndAwaitPrepared(
  */
 async function handOver(
   { link, receive }: Successor,
-  { keepsDescriptors = false }: Prepared,
   offer: Offer,
-  { supervised, control, claim, links, store }: ServerResources,
+  { supervised, control, claim, store }: ServerResources,
   counts: () => Counts,
-  losses: Losses,
 ): Promise<void> {
   if (!claim.isTaken()) throw new Error("the state folder cannot be written");
   // With a full folder no thread is ended, because it would forget what it cannot save (U4).
   requireRoom(offer.stateFolder);
-  // `hold` stops these threads, and does not restart them until `release`.
-  await supervised.hold(keepsDescriptors ? WRITERS : [...WRITERS, "xdp"]);
-  // systemd's store is no longer updated by this server.
+  await supervised.hold(WRITERS);
   store.leave();
-  if (!keepsDescriptors) {
-    // A program that cannot take over the XDP links and stored descriptors must find none (U6).
-    links.keepOnly([]);
-    await store.replace(null);
-  }
 
   const unsaved = control.unsaved();
   if (unsaved !== null) throw new Error(`the table cannot be handed over: ${unsaved}`);
-  // Nothing can change any more, so this check is final (U5).
-  refuseLosses(losses.latest());
   claim.giveBack();
   await link.send({ kind: "yours", counts: counts() });
   await receive("serving");

@@ -1,9 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:http";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { noUpgrade, type UpgradeStatus } from "../../../../src/state/documents/documents.ts";
 import { view } from "../../app/api/sample.ts";
@@ -51,41 +47,4 @@ test("upgrade names its own program, waits for the outcome and prints it", async
   said = [];
   assert.equal((await run("upgrade")).err, "azimuth: An upgrade is under way.\n");
   assert.equal((await run("upgrade --wait 0")).code, 2);
-});
-
-test("a released server without upgrade support is distinguished from one that refuses", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "azimuth-old-"));
-  t.after(() => rmSync(folder, { recursive: true }));
-  const old = createServer((_, reply) => {
-    reply.writeHead(404, { "content-type": "application/problem+json" });
-    reply.end('{"status":404,"detail":"/api/v1/upgrade does not exist."}');
-  });
-  t.after(() => old.close());
-  const socketPath = join(folder, "control.sock");
-  await new Promise<void>((resolve) => old.listen(socketPath, resolve));
-  const { code, err } = await runLine("upgrade", { controlSocket: async () => socketPath });
-  assert.equal(code, 4);
-  assert.match(err, /older version, which cannot hand over\. Restart it/);
-});
-
-test("upgrade waits until the new server has found its changes of behaviour", async () => {
-  const done: UpgradeStatus = { ...running, state: "done", to: "0.5.0" };
-  const names = Array.from({ length: 30 }, (_, i) => `n${i}.test`);
-  const lists = { endpoints: ["cdn/one"], endpointCount: 1, names, nameCount: 2000 };
-  const differences = [{ since: "0.4.0", change: "clients move", ...lists }];
-  warnings = [];
-
-  said = [
-    { ...done, isComparing: true },
-    { ...done, differences },
-  ];
-  const { code, err } = await run("upgrade");
-  assert.equal(code, 0);
-  assert.match(
-    err,
-    /clients move\. Endpoints: cdn\/one\. Names: n0.* n19\.test and 1980 more\.\n$/,
-  );
-
-  said = [{ ...done, from: "0.5.0", differences }];
-  assert.equal((await run("upgrade")).err, "", "the same version changes nothing");
 });

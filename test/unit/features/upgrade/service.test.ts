@@ -3,14 +3,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { service } from "../../../../src/features/upgrade/service.ts";
 import type { ControlReport } from "../../../../src/runtime/threads/messages.ts";
-import { createFolder } from "../../../support/control.ts";
 
 test("one upgrade runs at a time, and the main thread gets the order after the reply", (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const posted: ControlReport[] = [];
   const upgrades = service.create({
     post: (report: ControlReport) => posted.push(report),
-    stateFolder: createFolder(t).folder,
   } as never);
   const request = { program: null, node: null, waitMs: 1000 };
   const begun = upgrades.begin(request)!;

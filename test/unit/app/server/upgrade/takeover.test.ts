@@ -18,10 +18,8 @@ test("a takeover is refused if the new program would serve less than the running
   };
   const zones = "zones: { a.example: { file: a }, b.example: { file: b } }";
   writeLastGood(folder, packLastGood(file, load(zones)!));
-  const check = (loaded: ReturnType<typeof load>, state = folder) =>
-    checkTakeover(file, loaded, state);
+  const check = (loaded: ReturnType<typeof load>) => checkTakeover(file, loaded);
   check(load(zones));
-  assert.throws(() => check(load(zones), `${folder}/gone`), /state folder cannot be written/);
   assert.throws(() => check(load(`${zones}\nzonse: {}`)), /has errors/);
   assert.throws(() => check(load("zones: {}")), /2 of 2 zones would be removed/);
   const keys = "keys: { edge: { algorithm: hmac-sha256, secretFile: gone } }";
