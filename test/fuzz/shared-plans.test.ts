@@ -259,7 +259,7 @@ test("equal lines have one estimate, which stays with them when a policy leaves"
   );
   server.wait(5000);
   assert.equal(core.planned.balance.rowCount, core.policies.get("n0").rows.length);
-  assert.equal(buildSharedEstimate(core, "ns1"), null, "earlier releases would misread it");
+  assert.equal(buildSharedEstimate(core, "ns1"), null);
   assert.notDeepEqual(
     listAnswers(server).slice(-24),
     calm.slice(-24),

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { POLICY_TALLIES_AT } from "../../src/base/layout/gen/counters.ts";
 import { composeQuery } from "../../src/dns/protocol/compose.ts";
 import { sumAnswersByPolicyAndPop } from "../../src/runtime/dataplane/tally-sums.ts";
-import { sharesRows } from "../../src/serving/table/image.ts";
+import { isRowIndex } from "../../src/serving/table/shared-rows.ts";
 import { askXdp, compareXdpCounters, openXdpWorld, xdpReason } from "../support/kernel/xdp.ts";
 import { nativeForTests } from "../support/native.ts";
 import { range } from "../support/steering/many-policies.ts";
@@ -33,7 +33,7 @@ function askScript(memory?) {
 
 test("each policy with shared rows has its own count of answers", () => {
   const { tallies, image } = askScript().publisher;
-  assert.ok(sharesRows(image));
+  assert.ok(image.planRows.some(isRowIndex));
   const counts = sumAnswersByPolicyAndPop(tallies, 1).map((count) =>
     Object.values(count).join(" "),
   );

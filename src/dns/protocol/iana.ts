@@ -248,8 +248,8 @@ export const TYPE_CLA = 263;
 export const TYPE_IPN = 264;
 
 /**
- * Type mnemonics that are accepted in input but never written. Release 0.5.0 knows CLA and IPN only
- * by number, and has to read saved zones after a rollback.
+ * Type mnemonics that are accepted in input but never written. Few servers know CLA and IPN by
+ * name, and all read their numbers.
  */
 export const TYPE_SYNONYMS: readonly TypeRow[] = [
   { number: Type.ALIAS, mnemonic: "ANAME" },

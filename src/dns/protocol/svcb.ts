@@ -231,8 +231,8 @@ const KEYS: readonly KeyRow[] = [
 
 /**
  * Keys whose names are accepted in input, but which are printed as `keyNNNNN` and not validated.
- * Release 0.5.0 knows only their numbers and accepts any value, and saved zones must stay readable
- * for it after a rollback. RFC 9953 §3 (docpath), draft-ietf-intarea-proxy-config §2.1 (pvd).
+ * Few servers know these names, and all read the numbers.
+ * RFC 9953 §3 (docpath), draft-ietf-intarea-proxy-config §2.1 (pvd).
  */
 const INPUT_KEYS = new Map<number, Pick<KeyRow, "name" | "read">>([
   // The root path has no segments.

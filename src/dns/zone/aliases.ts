@@ -5,9 +5,9 @@
  * answer A and AAAA at its owner with the addresses of its target. An ALIAS is "named" if its type
  * was written as ALIAS or ANAME, and "numbered" if as TYPE65401.
  *
- * Releases up to 0.2.0 served type 65401 as opaque data. So a record that cannot be followed stays
- * in the zone as such data, with a warning. It is an error only if it was written as ALIAS or
- * ANAME. A record that is written as TYPE65401 and followed gets a warning too.
+ * Type 65401 is for private use (RFC 6895 §3.1), so it may be any data. A record that cannot be
+ * followed stays in the zone as data, with a warning. It is an error only if it is named. A
+ * numbered record that is followed gets a warning too.
  */
 import {
   ALIAS_TYPES,
@@ -47,7 +47,7 @@ export interface SteeredAliases extends AliasedZone {
 }
 
 export interface AliasSpelling {
-  /** Whether a record is written with a mnemonic, which earlier releases did not read. */
+  /** Whether a record is written as ALIAS or ANAME. */
   readonly isNamed: (record: number) => boolean;
   /** Whether it is written as TYPE65401. A record of the store is neither. */
   readonly isNumbered: (record: number) => boolean;
@@ -57,7 +57,7 @@ export interface AliasOptions extends AliasSpelling {
   /** The regions of each ALIAS, by the text of its owner. */
   readonly regions?: Readonly<Record<string, AliasRegions>> | undefined;
   /**
-   * Set by the API, which has always accepted an ALIAS that is not followed. That is then an error
+   * Set by the API, which accepts an ALIAS that is not followed. That is then an error
    * only if its name is left without addresses.
    */
   readonly isLenient?: boolean;
@@ -104,8 +104,7 @@ export function steerAliases(
     unusedRegionOwners.delete(name);
     if (obstacle !== null) {
       // Only a named ALIAS can be an error. If lenient, it is one only when several targets are its
-      // sole obstacle. Otherwise every obstacle is one, except `ALIAS .`, which release 0.3.0
-      // accepted.
+      // sole obstacle. Otherwise every obstacle is one, except `ALIAS .` (see `isRoot`).
       const isError = isNamed(record) && (isLenient ? isAmbiguous : !isToRoot);
       const key = isError ? "ZONE_ALIAS_UNFIT" : "ZONE_ALIAS_OPAQUE";
       report(check, key, record, `${describeOwnerAndType(check, record)} ${obstacle}`);

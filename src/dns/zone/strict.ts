@@ -3,9 +3,8 @@
  * Decides which findings make a server refuse a zone. Errors always do. With `strict: true` most
  * warnings do too.
  *
- * A zone that a released version has served must not stop answering after an upgrade. So a new
- * warning about something that was served silently belongs in `EXEMPT_WARNINGS`. `azimuth check`
- * does not use that list.
+ * Warnings about likely typing errors are guesses, and the records may be meant. So a server does
+ * not refuse a zone for those in `EXEMPT_WARNINGS`. `azimuth check` does not use that list.
  */
 import { type Fault, severityOf } from "../../base/common/faults.ts";
 

@@ -212,7 +212,7 @@ export function isServiceProcess(pid: number): boolean {
 
 /**
  * Keeps systemd from restarting a server that has ended. Returns false if systemd will restart it
- * anyway, as with the units of 0.4.0 and earlier.
+ * anyway, as an operator's own unit may.
  */
 export function keepServiceStopped(): boolean {
   if (succeeds("systemctl", "--no-ask-password", "stop", UNIT)) return true;

@@ -34,7 +34,7 @@ interface Queue {
   lastFailure: string | null;
 }
 
-/** Port 53 never has TLS (RFC 7858 §3.1), and release 0.5.0 notified such a remote there over UDP. */
+/** Port 53 never has TLS (RFC 7858 §3.1), so a remote is notified there over UDP. */
 export function isNotifiedOverTls({ tls }: Remote, { port }: ServerAddress): boolean {
   return tls !== null && port !== 53;
 }

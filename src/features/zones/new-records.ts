@@ -117,7 +117,7 @@ export function* buildNewRecordsInSteps(
   return refuseZoneFaults(faults, request, strict) ?? { sets, serial, warnings, notes };
 }
 
-/** Unassigned numbers in the range of meta types do no harm, and release 0.4.0 served them. */
+/** Unassigned numbers in the range of meta types do no harm. */
 function isKnownMetaType(type: number): boolean {
   return isMetaType(type) && typeText(type) !== `TYPE${type}`;
 }

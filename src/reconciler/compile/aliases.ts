@@ -4,8 +4,8 @@
  * src/dns/zone/aliases.ts. The ALIAS records of a secondary are only checked.
  *
  * The type of such a record is spelled with a name (ALIAS or ANAME) or a number (TYPE65401). An ALIAS
- * that cannot be followed can be an error only if named, since earlier releases served the number
- * as plain data. The parsed zone does not keep the spelling, so it is read from the source line.
+ * that cannot be followed can be an error only if named, since the number is for private use,
+ * and may be any data. The parsed zone does not keep the spelling, so it is read from the source line.
  */
 import type { Fault } from "../../base/common/faults.ts";
 import {

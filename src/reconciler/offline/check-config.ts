@@ -107,7 +107,7 @@ function isCoarseMap({ isRouted, granularity, cityFile, countryFile }: GeoMap): 
 
 /**
  * Maps the key of a warning to the error that a check reports instead. On a server these are only
- * warnings, because it must start with any configuration that a released version has served. A
+ * warnings, because it can serve in spite of them. A
  * check is the time to correct them.
  */
 const ERRORS_OF_CHECK: Partial<Record<Fault["key"], Fault["key"]>> = {

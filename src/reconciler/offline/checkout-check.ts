@@ -24,7 +24,7 @@ import { sharedFileFaults } from "../reload/certificates.ts";
 
 /**
  * `namesRemoteServer` means that the environment names a server on another machine. Then a file
- * that was written by hand, or exported by release 0.4.0, counts as a checkout too, unless it
+ * without the mark of a checkout counts as one too, unless it
  * configures a single server or one that runs on this machine.
  */
 export function isCheckout(config: string, namesRemoteServer: boolean): boolean {

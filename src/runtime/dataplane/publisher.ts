@@ -24,7 +24,6 @@ import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../../base/layout/gen/control.ts
 import { sha256 } from "../../base/system/digest.ts";
 import { type ArenaUse, arenaUse, createArena, reclaimExtents } from "../../serving/table/arena.ts";
 import type { BuiltSteering } from "../../serving/table/build/build-steering.ts";
-import { sharesRows } from "../../serving/table/image.ts";
 import { liveRows } from "../../serving/table/live-memory.ts";
 import { applyChange, retireAll } from "../../serving/table/patch.ts";
 import type { TableChange } from "../../serving/table/patch-draft.ts";
@@ -213,10 +212,6 @@ function publishLayout(
   const { plans, fill = (layout) => putPlans(publisher, layout, plans!), ...table } = change;
   const oldLayout = publisher.layout;
   const planRows = newLayout === null ? {} : { planRows: listFirstRows(newLayout) };
-
-  // The header of the saved table records whether rows are shared. Only a full save can change that.
-  if (planRows.planRows && sharesRows(planRows) !== sharesRows(publisher.image))
-    publisher.unsaved.isAll = true;
 
   // Write the new segments. Readers cannot reach them yet, so a refusal only has to free them (U3).
   const oldRoot = publisher.image.directory?.ref ?? 0;

@@ -35,7 +35,6 @@ import { DIGEST_SIZE, type Digest, equalDigests } from "./digest.ts";
 import { liveEnd } from "./live-memory.ts";
 import { PLAN_ROW_SIZE, PLAN_ROW_WORDS, type RowRun } from "./plans.ts";
 import type { TableViews } from "./reader.ts";
-import { isRowIndex } from "./shared-rows.ts";
 import type { TableImage } from "./table-image.ts";
 
 /** Octets of the header: ten words, and the digest. */
@@ -45,11 +44,8 @@ export const IMAGE_HEADER_SIZE = 56;
  * a hash of the table's schema.
  */
 const IMAGE_VERSION = 1;
-/**
- * The same header, for a table in which policies share plan rows. Releases before 0.5.0 cannot
- * handle that, and refuse this version.
- */
-const SHARED_ROWS_VERSION = 2;
+/** Saved tables of version 2 have the same format. */
+const READ_VERSIONS = [IMAGE_VERSION, 2];
 /** `AZTB` and `IMG\n`. As in PNG, the line end reveals a copy that was made in text mode. */
 const MAGIC = [0x42545a41, 0x0a474d49] as const;
 
@@ -72,8 +68,7 @@ export interface ImageHeader {
   readonly used: number;
   /** Rows of plan memory that follow those. */
   readonly planRows: number;
-  /** Several policies use the same plan rows (shared-rows.ts). */
-  readonly sharesRows?: true;
+  readonly version: number;
   /** UNIX time of saving, in seconds: the data is at least that old. */
   readonly savedAtSecs: number;
   /** TABLE_FINGERPRINT, or an earlier one that migrate.ts can convert. */
@@ -98,7 +93,6 @@ export interface ImageOutline {
   readonly used: number;
   /** Rows of plan memory from its start. */
   readonly planRows: number;
-  readonly sharesRows?: true;
 }
 
 /**
@@ -113,15 +107,7 @@ export function outlineImage(image: TableImage, runs: readonly RowRun[]): ImageO
     root: image.directory.ref,
     used: liveEnd(image),
     planRows,
-    ...(sharesRows(image) && { sharesRows: true }),
   };
-}
-
-/** Whether several policies use the same plan rows. */
-export function sharesRows({ planRows }: Pick<TableImage, "planRows">): boolean {
-  // `planRows` of a `TableImage` is no count: it has each policy's first row, or the place of its
-  // index of shared rows.
-  return planRows.some(isRowIndex);
 }
 
 /**
@@ -145,12 +131,12 @@ function encodeHeaderFields(
   outline: ImageOutline,
   savedAtSecs: number,
   layout: number = TABLE_FINGERPRINT,
+  version: number = IMAGE_VERSION,
 ): Uint8Array {
   const header = new Uint8Array(IMAGE_HEADER_SIZE);
   const view = new DataView(header.buffer);
   const { root, used, planRows } = outline;
   const time = [savedAtSecs >>> 0, Math.floor(savedAtSecs / 2 ** 32)];
-  const version = outline.sharesRows ? SHARED_ROWS_VERSION : IMAGE_VERSION;
   // The words are in the order of the offsets above.
   [...MAGIC, version, layout, root, used, planRows, ...time].forEach((word, i) => {
     view.setUint32(i * 4, word, true);
@@ -175,7 +161,7 @@ export function readImageHeader(
   const word = (offset: number): number => view.getUint32(offset, true);
   if (word(0) !== MAGIC[0] || word(4) !== MAGIC[1])
     return refuse("it does not begin like a saved table");
-  if (![IMAGE_VERSION, SHARED_ROWS_VERSION].includes(word(VERSION)) || word(SPARE) !== 0)
+  if (!READ_VERSIONS.includes(word(VERSION)) || word(SPARE) !== 0)
     return refuse("its format version is not supported");
   if (word(LAYOUT) !== TABLE_FINGERPRINT && !earlier.includes(word(LAYOUT))) {
     return bad([imageFault("TABLE_FINGERPRINT", `its layout is ${word(LAYOUT).toString(16)}`)]);
@@ -196,7 +182,7 @@ export function readImageHeader(
     planRows,
     savedAtSecs: word(TIME_LOW) + word(TIME_HIGH) * 2 ** 32,
     layout: word(LAYOUT),
-    ...(word(VERSION) === SHARED_ROWS_VERSION && { sharesRows: true }),
+    version: word(VERSION),
     digest: octets.slice(DIGEST, DIGEST + DIGEST_SIZE),
   });
 }
@@ -208,7 +194,7 @@ export function checkImage(
   rowsDigest: Uint8Array,
   digest: Digest,
 ): Fault | null {
-  const head = encodeHeaderFields(header, header.savedAtSecs, header.layout);
+  const head = encodeHeaderFields(header, header.savedAtSecs, header.layout, header.version);
   const expected = computeFileDigest(head, tableDigest, rowsDigest, digest);
   if (equalDigests(expected, 0, header.digest, 0)) return null;
   return imageFault("TABLE_IMAGE", "its checksum is wrong");

@@ -9,8 +9,8 @@
  *   S1  The index has a word for every four networks. Those of a bucket begin at a quarter of the number of its first
  *       network, so no reference to them is stored.
  *   S2  Word s of a bucket counts all networks that start before its slice s. One more word follows the last slice.
- *   S3  The index lies between the fields of the Map and `v4Buckets`. Releases up to 0.5.0 leave no room there, and
- *       skip it when they read. So saved tables open in both directions, and a map without it is searched by bucket.
+ *   S3  The index lies between the fields of the Map and `v4Buckets`. A map without room there has no index, and
+ *       is searched by bucket.
  *
  * Twin: native/src/map_slices.hh.
  */

@@ -103,10 +103,7 @@ export function parseTsigSecret(text: string, algorithm: string): string | Secre
   return { line, error: `the key is for hmac-${hash}, but the configuration has ${algorithm}` };
 }
 
-/**
- * Accepts a text that has only Base64 characters, even if it is truncated, because release 0.1.0
- * did.
- */
+/** Accepts any text of Base64 characters. A secret that has lost its final `=` is the same secret. */
 export function parseBareSecret(text: string): string | null {
   const secret = text.trim();
   // A single character encodes less than one byte.

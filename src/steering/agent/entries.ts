@@ -3,10 +3,9 @@
  * Parses the text of agent.yaml into a flat list of keys and text values, which parse-options.ts
  * validates.
  *
- * The format is YAML, with one exception. Released versions took the rest of each line literally,
- * and existing files rely on that: `listen: *:8080` is not valid YAML, and `fetchCheck: [ -s
- * "$FILE" ]` would be a list. So a file of only unindented lines is first read line by line, and
- * then as YAML.
+ * The format is YAML, but its values are often shell commands, which YAML would refuse or change:
+ * `fetchCheck: [ -s "$FILE" ]` would be a list, and `! grep -q bad "$FILE"` would lose its `!`. So
+ * a file of only unindented lines is first read line by line, and then as YAML.
  */
 import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument } from "yaml";
 

@@ -19,7 +19,7 @@ export interface Report {
   readonly capacity: Readonly<Record<string, number>>;
   /** Absent unless the operator has configured `latencies`. */
   readonly latencies?: NetworkLatencies;
-  /** Why the configured latencies are missing or empty. Name servers up to 0.5.0 ignore it. */
+  /** Why the configured latencies are missing or empty. */
   readonly latencyProblem?: LatencyProblem;
 }
 

@@ -18,7 +18,7 @@ import type { SharedEstimate, SteeringCore } from "./state.ts";
 function canShare({ rowCount, structures, shares, rows }: Balance): boolean {
   const isBySite = ({ policy }: PolicyStructure, i: number): boolean =>
     policy.client === "site" && shares[rows.first[i + 1]! - 1]!.length > 0;
-  // Release 0.4.0 would not find its policies in the estimate, and stop learning.
+  // The estimate of a stand-in has only this server's answers (see SHARED_ROWS_MAX).
   const isMerged = ({ policy }: PolicyStructure, i: number): boolean =>
     rows.merging?.lines.has(policy.id) === true &&
     shares.slice(rows.first[i], rows.first[i + 1]).some(({ length }) => length > 0);

@@ -60,8 +60,7 @@ const LARGE_POLICIES_MIN = 32;
 
 /**
  * Whether the configuration is large enough for policies to share rows of plan memory, and to have
- * their load estimated together. Smaller ones would gain little, and after a rollback a release
- * before 0.5.0 could not start from their saved table.
+ * their load estimated together. Smaller ones would gain little.
  */
 export function isLargeConfiguration<T>(
   policies: readonly T[],

@@ -47,8 +47,8 @@ interface Member {
 
 /**
  * Up to this many rows (regions of policies) a cluster shares one estimate of the demand. So few
- * rows stay unmerged, because the estimate names policies by id, and a server of an older release
- * does not know the ids of stand-ins.
+ * rows stay unmerged, because servers exchange their counts of answers by policy, and a stand-in
+ * has no counts of its own.
  */
 export const SHARED_ROWS_MAX = 10_000;
 

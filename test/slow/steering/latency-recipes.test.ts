@@ -153,7 +153,7 @@ async function testBrowsers(t: TestContext, ns1: Tutorial): Promise<void> {
     "a POP blocked by the page's security policy raises a trouble, and is not counted as failed",
     async () => {
       await frankfurt.serve(proxy + quote("add_header").replace("*.cdn", "frankfurt.cdn"));
-      const reports = await visit(quote("data-failures"), 2, 5);
+      const reports = await visit(quote("data-failures"), 1, 5);
       for (const report of reports.filter((one) => listPops(one).length > 0))
         assert.deepEqual(report["reachability"], { failed: [] });
       await awaitCause(ns1, /URL of "iad": allow it in connect/);

@@ -179,10 +179,8 @@ async function measureAndReport(): Promise<void> {
   const reachability = wasUndisturbed() && latencies.length > 0 ? { failed } : undefined;
 
   const name = await nameLookup;
-  if (latencies.length > 0 || name !== undefined) sendReport({ latencies, name, reachability });
-  // Blocked POPs go in a separate report, because servers up to 0.5.0 refuse a report with this
-  // field.
-  if (blocked.length > 0) sendReport({ latencies: [], blocked });
+  if (latencies.length + blocked.length > 0 || name !== undefined)
+    sendReport({ latencies, name, reachability, ...(blocked.length > 0 && { blocked }) });
 }
 
 if (Math.random() < Number(share)) {

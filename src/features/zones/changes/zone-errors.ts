@@ -76,7 +76,7 @@ function checkAliasLimit(stored: StoredZone, diff: ZoneDiff): string | null {
 
 /**
  * Whether the rules for ALIAS records apply to an added set. They do not apply to data of type 65401 that is
- * not a name, or to addresses beside such data, because earlier releases accepted both.
+ * not a name, or to addresses beside such data, because that type is for private use.
  */
 function concernsAlias({ owner, type }: RRset, after: UpdateView): boolean {
   if (![Type.ALIAS, Type.A, Type.AAAA, Type.NS].some((other) => other === type)) return false;

@@ -79,9 +79,7 @@ export function putPolicies(w: Writer, listAt: number, input: PolicyInput): Writ
     diffSortedLists(old, withBranches(state.policies), idOf),
     idOf,
   );
-  // The picker `name` chooses endpoints by a hash of the name. Earlier releases refuse its flag
-  // POLICY_FLAG_TARGET_HASH, so the flag is set only if some policy has this picker. One sample of
-  // each kind of alike policies is enough to find that out.
+  // Only the picker `name` reads the hash of a policy's target, so without it none is stored.
   const picksByName = listPolicyKinds(state.policies).some(
     ({ sample }) => sample.picker === "name",
   );

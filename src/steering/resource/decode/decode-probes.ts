@@ -134,8 +134,7 @@ function decodeHost({ kind, host: written }: ProbeFields, report: Report): strin
   const host = written === "" ? "" : asciiAuthority(written);
   if (host !== null) return host;
 
-  // Only a warning for `http`, because release 0.1.0 sent any text as its host. It had no other
-  // kind with a host.
+  // Only a warning for `http`, where the text is just a header, which a web server may accept.
   const key = kind === "http" ? "CONFIG_PROBE_HOST_FORM" : "CONFIG_VALUE";
   report(key, ["host"], `${JSON.stringify(written)} is not a host, or host and port`);
   return written;
