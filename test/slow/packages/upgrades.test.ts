@@ -16,7 +16,7 @@ import { version } from "../../../src/base/system/version.ts";
 import { Rcode } from "../../../src/dns/protocol/iana.ts";
 import { readFormat, STATE_FORMAT } from "../../../src/state/files/format.ts";
 import { httpRequest, runAzimuth, until, zoneText } from "../../support/daemon.ts";
-import { startLoad } from "../../support/daemon-client.ts";
+import { ask, startLoad } from "../../support/daemon-client.ts";
 import { rounds } from "../../support/long.ts";
 import {
   earlierProgram,
@@ -64,13 +64,22 @@ async function startRelease(t: TestContext) {
     await until("more updates are confirmed", () => confirmed > before + 3);
   };
   await untilMoreUpdates();
-  return { site, zone, load, owner, untilMoreUpdates, stopClients, confirmed: () => confirmed };
+  return {
+    site,
+    address,
+    zone,
+    load,
+    owner,
+    untilMoreUpdates,
+    stopClients,
+    confirmed: () => confirmed,
+  };
 }
 
 test("upgrades lose no query and no confirmed UPDATE, and apply each of them once", {
   skip: lacksCommit(LAST_COMMIT),
 }, async (t) => {
-  const { site, zone, load, owner, untilMoreUpdates, ...clients } = await startRelease(t);
+  const { site, address, zone, load, owner, untilMoreUpdates, ...clients } = await startRelease(t);
   const released = owner();
   const run = async (verb: string, ...words: string[]) => {
     const command = runAzimuth(site, [verb, ...words]);
@@ -115,12 +124,10 @@ test("upgrades lose no query and no confirmed UPDATE, and apply each of them onc
       [code, text],
       [0, `Version ${version} has taken over from ${LAST_RELEASE}.\n`],
     );
-    assert.equal(readFormat(site.path("state")), STATE_FORMAT);
-    assert.deepEqual(await zone.ask("u0"), ["192.0.2.11"]);
-    const { rrsets } = await api("GET", "/servers/localhost/zones/later.example.");
-    assert.ok(rrsets.some(({ name }) => name === "a.later.example."));
+    assert.deepEqual(await ask(address, "a.later.example"), ["192.0.2.12"]);
     await untilMoreUpdates();
     await until("the release has ended", () => !existsSync(`/proc/${released}`));
+    assert.equal(readFormat(site.path("state")), STATE_FORMAT);
   });
 
   await t.test("the way back is refused", async () => {

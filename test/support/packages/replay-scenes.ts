@@ -115,8 +115,8 @@ const requests: Scene = {
     "own.zone": zoneText(1),
   },
   steps: [
-    ...["v=DMARC1\\;p=reject", "v=spf1\\032-all", "a\\\\b", 'a\\"b', "\\195\\188"].map(
-      (text, i) => put(`escape${i}`, "TXT", text),
+    ...["v=DMARC1\\;p=reject", "v=spf1\\032-all", "a\\\\b", 'a\\"b', "\\195\\188"].map((text, i) =>
+      put(`escape${i}`, "TXT", text),
     ),
     ...["v=DMARC1; p=reject", "v=spf1 mx -all", "C:\\", "a\\999", "a\\1b", "(a", "", "ü"].map(
       (text, i) => put(`plain${i}`, "TXT", text),

@@ -7,6 +7,7 @@ import {
   writeLastGood,
 } from "../../../../../src/reconciler/reload/last-good-packer.ts";
 import { loadConfig } from "../../../../../src/state/config/load.ts";
+import { writeFormat } from "../../../../../src/state/files/format.ts";
 import { createFolder } from "../../../../support/control.ts";
 
 test("a takeover is refused if the new program would serve less than the running one", (t) => {
@@ -17,6 +18,7 @@ test("a takeover is refused if the new program would serve less than the running
     return loadConfig(file, { defaultCountryFile: "" }).value;
   };
   const zones = "zones: { a.example: { file: a }, b.example: { file: b } }";
+  writeFormat(folder);
   writeLastGood(folder, packLastGood(file, load(zones)!));
   const check = (loaded: ReturnType<typeof load>) => checkTakeover(file, loaded);
   check(load(zones));
