@@ -32,8 +32,6 @@ export interface Cluster {
   ask(question: ClusterQuestion | VaultQuestion): Promise<ClusterReply>;
   /** Asks all servers and followers. Null without a cluster. */
   survey(question: SurveyQuestion): Promise<Survey> | null;
-  /** The voters and followers that were last seen with a release before 0.4.0. */
-  earlierServers(): Promise<readonly string[]>;
   /** True while a new server has its first revision but does not serve the store yet. */
   awaitsFirstRows(): boolean;
 }

@@ -41,7 +41,6 @@ import { IDENTITY_FOLDER } from "./identity/files.ts";
 import type { InviteQuestion } from "./identity/invitations.ts";
 import type { VaultQuestion } from "./keys/vault.ts";
 import type { RecoverQuestion } from "./raft/recover.ts";
-import type { EarlierQuestion } from "./thread/earlier-servers.ts";
 
 /** The files of a revision. Paths are relative to the folder of the configuration. */
 export interface SharedFiles {
@@ -58,7 +57,7 @@ export interface SharedFiles {
  */
 export function askCluster(
   controlSocket: string,
-  question: ClusterQuestion | VaultQuestion | EarlierQuestion | RecoverQuestion | InviteQuestion,
+  question: ClusterQuestion | VaultQuestion | RecoverQuestion | InviteQuestion,
   waitMs = 0,
 ): Promise<ClusterReply> {
   const path = join(dirname(controlSocket), CLUSTER_SOCKET_NAME);

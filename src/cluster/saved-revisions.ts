@@ -13,7 +13,7 @@ import {
   FILES_FOLDER,
   type FileDigest,
   parseTree,
-  UPGRADED_FILE,
+
 } from "../state/revision/revision.ts";
 import { digestOf } from "./thread/files.ts";
 import { openStore } from "./thread/store.ts";
@@ -29,8 +29,6 @@ export async function* readRevisionFiles(stateFolder: string) {
   if (!existsSync(join(stateFolder, REVISIONS_FILE))) return;
   const list = readFileSync(join(stateFolder, REVISIONS_FILE));
   yield { path: REVISIONS_FILE, octets: list };
-  if (existsSync(join(stateFolder, UPGRADED_FILE)))
-    yield { path: UPGRADED_FILE, octets: Buffer.alloc(0) };
 
   const seen = new Set<FileDigest>();
   const readVerified = async (digest: FileDigest) => {

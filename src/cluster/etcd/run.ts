@@ -153,7 +153,7 @@ async function assembleParts(data: EtcdThreadData, context: ThreadContext) {
 
   // A survey is a question to all servers. Its questions and replies travel as keys in etcd.
   const write = (octets: Uint8Array) => session.sendSurvey(octets);
-  const surveys = createEtcdSurveys({ name, statuses, write, answer: context.surveys.branch });
+  const surveys = createEtcdSurveys({ name, write, answer: context.surveys.branch });
 
   const session: EtcdSession = openEtcdSession({
     name,
@@ -163,7 +163,7 @@ async function assembleParts(data: EtcdThreadData, context: ThreadContext) {
     status: () => {
       const measurements = { vantage: vantages.own(), stage: services.rollout.own() };
       const subscribers = followers?.() ?? null;
-      const identity = { id: name, isMember: true, answersSurveys: true } as const;
+      const identity = { id: name, isMember: true } as const;
       const listen = publish?.listen ?? null;
       return { ...ownStatus(), ...identity, ...measurements, subscribers, listen };
     },
@@ -216,7 +216,7 @@ function onTrouble({ store, log }: ThreadContext, vault: EtcdVault, text: string
 
 function openReplica(
   { name, stateFolder, cluster }: EtcdThreadData,
-  { storeFile: file, log, onEarlier }: ThreadContext,
+  { storeFile: file, log }: ThreadContext,
   { client, session, state }: Pick<ClusterView, "session" | "state"> & { client: EtcdClient },
 ): EtcdReplica {
   const listOtherServers = () =>
@@ -228,7 +228,6 @@ function openReplica(
     prefix: cluster.etcd.prefix,
     file,
     log,
-    onEarlier,
     others: () =>
       new Map(listOtherServers().map((server) => [server, session.statuses.get(server)])),
     isConnected: () => session.trouble() === "",

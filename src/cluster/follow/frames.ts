@@ -25,8 +25,6 @@ export interface FollowHello {
   readonly name: string;
   /** The index of the cluster state that it has; 0 for none. */
   readonly index: number;
-  /** Set if it accepts rows of the store. Earlier versions would fail on those frames. */
-  readonly hasStore?: true;
 }
 
 /** Follower → server. */
@@ -34,7 +32,7 @@ export type FollowerFrame =
   | FollowHello
   /** Its own status first, and then those of its own followers. */
   | { readonly kind: "report"; readonly statuses: readonly FollowerStatus[] }
-  /** A load note (../load/notes.ts). Earlier versions ignore it. */
+  /** A load note (../load/notes.ts). */
   | { readonly kind: "load"; readonly note: LoadNote }
   | ({ readonly kind: "progress" } & ProgressReport)
   /** A request. Its reply is the "answer" frame with the same `id`. */
@@ -87,7 +85,7 @@ export interface PieceQuestion {
 /** Server → follower. */
 export type PublisherFrame =
   | Signed
-  /** Only to followers whose status has `answersSurveys`. They reply with a `SurveyReply`. */
+  /** The follower replies with a `SurveyReply`. */
   | (BranchSurvey & { readonly id: number })
   /** The latest changes of the store: a `PlacedPage`. */
   | { readonly kind: "rows"; readonly signed: Signed }

@@ -81,7 +81,7 @@ export function openFollowLink(
     // From here on, sources.ts detects a dead server by the absence of health tables.
     socket.setTimeout(0);
     isOpen = true;
-    send({ kind: "follow", protocol: PROTOCOL, name, index, hasStore: true });
+    send({ kind: "follow", protocol: PROTOCOL, name, index });
   });
   socket.on("error", (error) => {
     reason = describeCertificateError(error) || error.message;

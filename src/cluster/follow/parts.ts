@@ -276,5 +276,5 @@ function buildStatus(
     reasons,
     store: rows.describeStatus(),
   };
-  return { ...servedStatus, ...followerFields, name: "", follows: "", answersSurveys: true };
+  return { ...servedStatus, ...followerFields, name: "", follows: "" };
 }

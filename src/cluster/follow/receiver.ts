@@ -202,7 +202,7 @@ function isNewerThan(
     const published = decode(frame.payload) as Published;
     if (published.kind !== "table") return false;
 
-    // A relay of an earlier version forwards no rows, so the follower would leave it again.
+    // The follower would leave a relay that forwards no rows again.
     const isComplete = hasRows || !published.storeVersion;
     return isComplete && compareGenerations(published.generation, generation) > 0;
   };

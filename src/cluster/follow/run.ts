@@ -42,8 +42,6 @@ export async function runFollow(
   const log = createLog({ thread: "raft", level: data.logLevel });
   const store = await openFollowedStore(stateFolder, log);
 
-  // Also done on a follower, because it may later become a voter.
-  markUpgraded(stateFolder);
   const saved = openSavedState(stateFolder, store.state.index, (text) => log.error(text));
   const figures = createFigureBoard();
 

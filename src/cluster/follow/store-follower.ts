@@ -13,8 +13,7 @@
  *   F1  Only pages that a server of the cluster has signed are used.
  *   F2  A page is used only at its signed position, and never after a page of a later version. So
  *       the store is always one that the cluster has had, and never goes back.
- *   F3  A server that withholds rows, as one of an earlier release does, counts as silent. So the
- *       follower switches to another one.
+ *   F3  A server that withholds rows counts as silent. So the follower switches to another one.
  */
 import { decode } from "@msgpack/msgpack";
 import { reasonOf } from "../../base/common/reason.ts";

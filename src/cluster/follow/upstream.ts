@@ -36,14 +36,7 @@ export function openUpward(data: FollowData, link: () => FollowLink | null) {
     link()?.ask(question) ?? Promise.reject(new Error("the cluster cannot be reached"));
 
   const copies = openFollowerCopies(stateFolder, data.cluster, ask);
-  const bulk = openBulkPost(stateFolder, openFollowerPost(data, link), copies, (question) =>
-    ask(question).catch((error: Error) => {
-      const isEarlierVersion = isUnknownQuestion(error);
-      throw isEarlierVersion
-        ? new Error("the server that it follows runs an earlier version")
-        : error;
-    }),
-  );
+  const bulk = openBulkPost(stateFolder, openFollowerPost(data, link), copies, ask);
   return { bulk, passOn: ask, passing: openPassing(stateFolder, ask) };
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Keeps the vault, the encrypted private keys of zones (vault.ts), in etcd under
- * `PREFIX/keys/SHELF/NAME`. Earlier versions ignore these keys.
+ * `PREFIX/keys/SHELF/NAME`.
  */
 import { randomUUID } from "node:crypto";
 import type { EtcdClient } from "../etcd/client.ts";

@@ -11,15 +11,7 @@ import { answerVault, openRemoteVault, type Vault, type VaultQuestion } from "./
 
 export interface RaftVault extends Vault {
   /** Answers another server's request from the local copy. */
-  answer(from: string, question: VaultQuestion): Promise<Reply>;
-}
-
-/**
- * Wraps a result. Earlier versions send an empty reply to an unknown request, which must not count
- * as success.
- */
-interface Reply {
-  readonly result: unknown;
+  answer(from: string, question: VaultQuestion): Promise<unknown>;
 }
 
 type View = Pick<ClusterView, "name" | "foreign" | "since"> & {
@@ -40,9 +32,7 @@ export function openRaftVault(
       ? localVault
       : openRemoteVault(async (question) => {
           if (!view().statuses.has(server)) throw new Error("it cannot be reached");
-          const reply = (await ask(server, question)) as Reply | null | undefined;
-          if (!reply) throw new Error("it has an earlier version");
-          return reply.result;
+          return ask(server, question);
         });
 
   // Returns the results of the servers on which the call succeeds.
@@ -77,7 +67,7 @@ export function openRaftVault(
     },
     async answer(from, question) {
       if (view().foreign.includes(from)) throw new Error("it belongs to another cluster");
-      return { result: (await answerVault(localVault, question)) ?? null };
+      return answerVault(localVault, question);
     },
   };
 }

@@ -4,8 +4,7 @@
  * ("seal") them with a shared secret. A "shelf" holds the keys that were sealed with one secret.
  *
  * The vault is not part of the log, the store or a revision, because followers receive all of
- * those, also from servers of earlier versions. A name always refers to the same key, so the
- * servers need not agree on an order of writes.
+ * those. A name always refers to the same key, so the servers need not agree on an order of writes.
  */
 
 export interface SealedKey {

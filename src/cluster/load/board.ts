@@ -2,7 +2,7 @@
 /**
  * Exchanges load notes (notes.ts) between the servers of a cluster, and elects the estimator: the
  * one server that estimates the demand for all. It is independent of the Raft leader, because etcd
- * has none, a leader may run an earlier version, and a Raft election is no reason to change it.
+ * has none, and a Raft election is no reason to change it.
  * Notes are not part of the log, because they are outdated in seconds. A note has up to four parts:
  * `counted`, the counts of DNS answers; `pushed`, the loads that agents have sent to the API;
  * `reports`, the latencies that browsers and agents have measured; and the `estimate`.

@@ -13,7 +13,7 @@ import type {
 import type { LoadFigures } from "../../steering/health/types.ts";
 import type { GatheredAnswers } from "../../steering/planning/state.ts";
 
-/** Each part is sent when it is new. Earlier versions ignore notes. */
+/** Each part is sent when it is new. */
 export interface LoadNote {
   /** The answers of the sender and its followers. The counts are 32-bit floats, little-endian. */
   readonly counted?: {
@@ -137,10 +137,7 @@ const asList = (value: unknown): readonly unknown[] => (Array.isArray(value) ? v
 const isName = (value: unknown): value is string =>
   typeof value === "string" && value.length <= NAME_MAX;
 
-/**
- * Validates a received note, and drops its unusable parts. The sender may run another version, or
- * be faulty.
- */
+/** Validates a received note, and drops its unusable parts. */
 export function readNote(raw: unknown): Omit<LoadUpdate, "estimate"> & Pick<LoadNote, "estimate"> {
   const { counted, pushed, reports, estimate } = asRecord(raw);
   const { term, octets } = asRecord(estimate);

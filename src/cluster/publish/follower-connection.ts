@@ -94,8 +94,6 @@ export function takeStatuses(
   follower: Follower,
   raw: unknown,
 ): void {
-  // The survey link reads its own fields of the report.
-  follower.surveys.reported(raw);
 
   // The first status is always that of the follower itself.
   const [own, ...others] = readStatuses(raw);
@@ -110,8 +108,6 @@ export function takeStatuses(
   const names = new Set(statuses.map((status) => status.name));
   options.onGone?.(before.filter((status) => !names.has(status.name)));
   options.onReport?.(statuses);
-  // A follower without a store sends no progress, so only its status can change the summary.
-  if (!follower.hasStore) options.onProgress?.();
 }
 
 export async function answerFollower(
@@ -167,7 +163,7 @@ function dispatchQuestion(
   }
 
   // The remaining kind asks for a piece of a revision's file.
-  if (!store.has(question.digest)) throw new Error(UNKNOWN_FILE);
+  if (!store.has(question.digest)) throw new Error("no revision has this file");
   return store.piece(question.digest, question.at, PIECE_SIZE);
 }
 

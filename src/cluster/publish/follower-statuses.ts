@@ -18,34 +18,25 @@ const readTexts = (value: unknown): readonly string[] =>
   Array.isArray(value) ? value.slice(0, REASONS_MAX).map(readText) : [];
 const asRecord = (value: unknown): Record<string, unknown> => ({ ...(value as object) });
 
-/** Sanitises the statuses from a follower, which may run another version or be hostile. */
+/** Sanitises the statuses from a follower, which may be hostile. */
 export function readStatuses(raw: unknown): readonly FollowerStatus[] {
   if (!Array.isArray(raw)) return [];
 
   return raw.slice(0, REPORTED_MAX).map((value) => {
     const { name, follows, revision, sinceMs, generation, reasons, refused, report, store } =
       asRecord(value);
-    const status = {
-      name: readText(name),
-      follows: readText(follows),
-      revision: readInteger(revision),
-      sinceMs: Math.min(Math.max(0, readInteger(sinceMs)), Date.now()),
-      generation: readText(generation),
-      reasons: readTexts(reasons),
-    };
-
-    // `refused` is the number of a revision that the follower has refused. Earlier versions send
-    // neither it nor `report`.
-    if (typeof refused !== "number") return status;
-
-    const withReport = { ...status, refused: readInteger(refused), report: readReport(report) };
-    if (store === undefined) return withReport;
-
     const { version, digest } = asRecord(store);
-    return {
-      ...withReport,
-      store: { version: readInteger(version), digest: readText(digest), isShared: true },
-    };
+return {
+name: readText(name),
+follows: readText(follows),
+revision: readInteger(revision),
+sinceMs: Math.min(Math.max(0, readInteger(sinceMs)), Date.now()),
+generation: readText(generation),
+reasons: readTexts(reasons),
+refused: readInteger(refused),
+report: readReport(report),
+store: { version: readInteger(version), digest: readText(digest), isShared: true },
+};
   });
 }
 

@@ -115,16 +115,14 @@ export function createFollowerBoard(
       // another one.
       const isBehind = latestRevision !== null && latestRevision.index !== hello.index;
       const revision = isBehind ? [latestRevision!.frame] : null;
-      // Followers of earlier releases take no rows.
-      const hasStore = hello.hasStore === true;
-      const queued = { rows: hasStore ? rows : null, revision, table };
+      const queued = { rows, revision, table };
       const reports = {
         statuses: [],
         report: null,
         questions: 0,
         surveys: createSurveyLink(socket),
       };
-      const follower: Follower = { socket, name: hello.name, hasStore, ...reports, ...queued };
+      const follower: Follower = { socket, name: hello.name, ...reports, ...queued };
       followers.add(follower);
 
       socket.on("close", () => {
@@ -162,7 +160,7 @@ export function createFollowerBoard(
     },
     rows({ version, signed }) {
       rows = encodeFrame({ kind: "rows", signed } satisfies PublisherFrame);
-      sendAll((follower) => (follower.rows = follower.hasStore ? rows : null));
+      sendAll((follower) => (follower.rows = rows));
       progress.sent(version);
     },
     progress: (gone = []) => progress.summary(followers, gone),

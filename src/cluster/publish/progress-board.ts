@@ -19,14 +19,8 @@ import {
  */
 export const LATE_MS = { relay: 1500, server: 2000 } as const;
 
-const EARLIER = "it runs an earlier version, which does not receive changes made at run time";
-
 export interface Reporting {
   readonly name: string;
-  /** Whether it accepts rows of the store and reports its progress. */
-  readonly hasStore: boolean;
-  /** Its own status first, then those of the followers behind it. */
-  readonly statuses: readonly { readonly name: string }[];
   /** Its latest progress report; null before the first. */
   readonly report: ReturnType<typeof readReport> | null;
 }
@@ -65,18 +59,9 @@ export function createProgressBoard(lateMs: number, onLate: () => void): Progres
       const ifPlausible = (progress = NO_PROGRESS) =>
         progress.version > latestSent ? NO_PROGRESS : progress;
 
-      // There are three kinds of follower. One of an earlier release is an exception, as are all
-      // behind it. One that reports a trouble is an exception too, and its lags are blamed on
-      // itself (`isOfDisk`). Any other is judged by its progress. A relay also adds the summary of
-      // its own followers.
-      for (const { name, hasStore, statuses, report } of followers) {
-        if (!hasStore) {
-          const behindReason = `its relay ${name} runs an earlier version, which does not pass on changes made at run time`;
-          exceptions.push(absentFollower(name, EARLIER));
-          for (const status of statuses.slice(1))
-            exceptions.push(absentFollower(status.name, behindReason));
-          continue;
-        }
+      // A follower that reports a trouble is an exception, and its lags are blamed on itself
+// (`isOfDisk`). Any other is judged by its progress. A relay adds the summary of its followers.
+for (const { name, report } of followers) {
 
         const progress = ifPlausible(report?.progress);
         if (!report?.trouble) reporters.push({ name, progress });

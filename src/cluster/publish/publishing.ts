@@ -200,12 +200,8 @@ export function publishByRaft({
 function createAskOthers(peers: () => Peers | null): PublishingOptions["others"] {
   const lastReplies = new Map<string, FollowerLists>();
   const askOne = async (connections: Peers, name: string): Promise<void> => {
-    const [present, absent] = await Promise.all([
-      connections.ask(name, { kind: "subscribers" } satisfies PeerQuestion),
-      connections.ask(name, { kind: "absent-subscribers" } satisfies PeerQuestion),
-    ]);
-    // Earlier versions do not know the second question.
-    lastReplies.set(name, { present: present ?? [], absent: absent ?? [] } as FollowerLists);
+    const lists = await connections.ask(name, { kind: "followers" } satisfies PeerQuestion);
+lastReplies.set(name, lists as FollowerLists);
   };
 
   return async () => {

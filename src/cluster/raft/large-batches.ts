@@ -24,9 +24,7 @@ const PART_ENTRIES = 8;
 export const needsParts = (entries: readonly Uint8Array[]): boolean =>
   entries.length > BATCH_SIZE_MAX / PIECE_SIZE;
 
-/**
- * Returns false if the leader has not accepted the batch. Version 0.3.0 never accepts one in parts.
- */
+/** Returns false if the leader has not accepted the batch. */
 export async function sendInParts(
   entries: readonly Uint8Array[],
   send: (part: BatchPart) => Promise<unknown>,

@@ -42,7 +42,7 @@ export type PeerQuestion =
   | BranchSurvey
   | BatchPart
   | { readonly kind: "status" }
-  /** For `base`, see the function `propose`. Earlier versions ignore it. */
+  /** For `base`, see the function `propose`. */
   | {
       readonly kind: "propose";
       readonly data: readonly Uint8Array[];
@@ -61,10 +61,8 @@ export type PeerQuestion =
   | { readonly kind: "state" }
   /** The leader's health table, which the receiver forwards to its followers. */
   | { readonly kind: "table"; readonly table: StateTable }
-  /** Lists the followers that are connected to the receiver. */
-  | { readonly kind: "subscribers" }
-  /** Lists the followers that the receiver has seen lately and that are not connected. */
-  | { readonly kind: "absent-subscribers" }
+  /** Asks for the receiver's `FollowerLists`. */
+| { readonly kind: "followers" }
   /** Asks for the piece of a revision's file that begins at the offset `at`. */
   | { readonly kind: "piece"; readonly digest: string; readonly at: number };
 
@@ -141,8 +139,7 @@ export function createLeadership(
 
 /**
  * Proposes entries on the leader. With `base`, they must directly follow the state with that index,
- * and are refused if another change may come between. The leader checks this before proposing,
- * because servers of earlier versions would apply the entry regardless.
+ * and are refused if another change may come between.
  */
 function propose(
   driver: Driver,
@@ -200,10 +197,8 @@ export async function answerPeer(
       return bulk(question);
     case "branch-survey":
       return surveys.branch(question);
-    case "subscribers":
-      return publishing.followers();
-    case "absent-subscribers":
-      return publishing.absent();
+    case "followers":
+return { present: publishing.followers(), absent: publishing.absent() };
     case "vantage":
       vantages.take(from, question.report);
       return null;

@@ -93,12 +93,7 @@ export function openFollowerPost(
   const answer = shareAnswers(async (question: ZonesQuestion) => {
     const server = link();
     if (server === null) throw new Error("the cluster cannot be reached");
-    return server.ask(question).catch((error: Error) => {
-      const isEarlierVersion = isUnknownQuestion(error);
-      throw isEarlierVersion
-        ? new Error(`${server.server} runs a version without signed zones`)
-        : error;
-    });
+    return server.ask(question);
   });
 
   // Requests of the own control thread. On "turn" the connection is closed, so that the follower

@@ -8,7 +8,7 @@ import { deflateRaw, inflateRawSync } from "node:zlib";
 import { decode, encode } from "@msgpack/msgpack";
 import type { Transaction } from "../../state/store/transaction.ts";
 
-/** The most bytes of a batch after compression. Every version accepts that much in one message. */
+/** The most bytes of a batch in one message, after compression. */
 export const BATCH_SIZE_MAX = 8 * 1024 * 1024;
 /** The most bytes of a batch in one log entry. */
 export const PIECE_SIZE = 256 * 1024;

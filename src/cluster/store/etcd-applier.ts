@@ -43,8 +43,6 @@ export interface EtcdApplierOptions extends SnapshotOptions {
   readonly onResults: (id: string, results: readonly Result[]) => void;
   /** Called when the file is replaced, so that it skips entries and their results are unknown. */
   readonly onReplaced: () => void;
-  /** Called when version 0.3.0 has changed the store, with the revision that was in force. */
-  readonly onEarlier: (revision: number) => void;
   /** Resolves a fork (U2); see etcd-fork.ts. */
   readonly leaveFork: () => Promise<void>;
 }
@@ -187,7 +185,6 @@ async function applyAll(options: EtcdApplierOptions, entries: readonly LogEntry[
       continue;
     }
 
-    reportEarlierVersion(options, content);
     const { id, revision, data } = content;
     // For a large batch, `data` is the position under which its pieces are stored.
     const pieces =
@@ -204,17 +201,6 @@ async function applyAll(options: EtcdApplierOptions, entries: readonly LogEntry[
       options.onResults(batch.id, results[index]!);
   }
   return true;
-}
-
-/**
- * Reports a batch that version 0.3.0 has written. For a server with a new state folder, that is the
- * only sign of a downgrade.
- */
-function reportEarlierVersion(
-  { onEarlier }: EtcdApplierOptions,
-  content: LogEntry["content"],
-): void {
-  if (content.kind === "batch" && !content.isUpgraded) onEarlier(content.revision);
 }
 
 /**
@@ -240,12 +226,8 @@ async function writeBack(options: EtcdApplierOptions, history: string, stored: T
  * (U2).
  */
 async function replaceFile(options: EtcdApplierOptions, history: string, stored: Tip) {
-  const { client, keys, file, log } = options;
+  const { file, log } = options;
   const { snapshot } = await readSnapshot(options);
-
-  // Check the version that wrote the last entry now, because the snapshot may cover it.
-  const [last] = (await client.get(keys.entry(stored.position))).keys;
-  if (last) reportEarlierVersion(options, (decode(last.value) as LogEntry).content);
 
   const { version, position } = file.head();
   const [next] = await readEntriesAfter(options, position);

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The layout of the store in etcd: a snapshot, and a log of the batches after it. Earlier versions
- * ignore these keys.
+ * The layout of the store in etcd: a snapshot, and a log of the batches after it.
  *
  *   PREFIX/store/live/tip              the position of the last entry
  *   PREFIX/store/live/log/POSITION     an entry, which names the position before it
@@ -46,8 +45,6 @@ export type Content =
       readonly revision: number;
       /** The batch, or the position under which its pieces are stored. */
       readonly data: Uint8Array | number;
-      /** Version 0.3.0 omits it. */
-      readonly isUpgraded?: true;
     }
   /** Makes the version continue above this one, which a server has used for other rows. */
   | { readonly kind: "raise"; readonly version: number };

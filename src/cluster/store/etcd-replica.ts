@@ -33,7 +33,7 @@ import { awaitUnless, CHECK_MS, coalesce, REFUSAL_MS, RESULT_MS, stopwatch } fro
 const REFRESH_MS = 3000;
 const RETRY_MS = 1000;
 
-export interface EtcdReplicaOptions extends Pick<EtcdApplierOptions, "onEarlier"> {
+export interface EtcdReplicaOptions {
   readonly name: string;
   readonly stateFolder: string;
   readonly client: EtcdClient;

@@ -217,7 +217,7 @@ function createAppender(options: EtcdRequestsOptions) {
 
       const { revision, unchanged } = revisionState!;
       const data = pieces?.position ?? batch;
-      const content = { kind: "batch", id, revision, data, isUpgraded: true } as const;
+      const content = { kind: "batch", id, revision, data } as const;
 
       pending.mayBeMade = true;
       const comparisons = pieces === null ? [unchanged] : [unchanged, pieces.unchanged];

@@ -2,8 +2,7 @@
 /**
  * Replicates the store through Raft; it implements `Replica`. Batches are entries of the same log
  * as revisions, and each server applies them to its file. A server whose file is not "shared"
- * (known to be the cluster's store) copies it from any other server, not necessarily the leader,
- * which may run a version without the store.
+ * (known to be the cluster's store) copies it from any other server.
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import { currentRevisionNumber } from "../../state/revision/changes.ts";
@@ -74,7 +73,6 @@ export function createRaftReplica(options: RaftReplicaOptions): RaftReplica {
 
   const serving = createServing({ file, others: () => listOtherServers(view()) });
   const push = createPusher(options, serving);
-  const warnOfFewCopies = createCopiesWarning(options);
   serving.onChange(push);
   // If the file stops being shared, the requests that wait for it are notified.
   file.onChange(() => file.isShared() || requests.onLost());
@@ -106,7 +104,6 @@ export function createRaftReplica(options: RaftReplicaOptions): RaftReplica {
     poll() {
       loop.poll();
       push();
-      warnOfFewCopies();
     },
     close: loop.close,
   };
@@ -118,20 +115,6 @@ function listOtherServers({ name, servers, statuses }: ClusterView): ReadonlyMap
   return new Map(
     others.map((server) => [server.name, findAbsenceReason(statuses.get(server.name))]),
   );
-}
-
-/** Returns a check that logs once if too few servers keep a copy of the store. */
-function createCopiesWarning({ view, log }: RaftReplicaOptions): () => void {
-  let isLogged = false;
-  return () => {
-    if (isLogged) return;
-    const { name, own, servers, statuses } = view();
-    const allStatuses = servers.map((server) =>
-      server.name === name ? own : statuses.get(server.name),
-    );
-    isLogged = hasFewCopies(allStatuses);
-    if (isLogged) log.warn(FEW_COPIES);
-  };
 }
 
 /** Keeps the file up to date, and lets requests wait for that. */

@@ -27,7 +27,6 @@ const AWAY_MS = 3000;
  */
 const BEGIN_MS = 1000;
 
-/** Earlier versions reply to each with null. */
 export type StoreQuestion =
   /** Asks for the state of the receiver's file. */
   | { readonly kind: "store-file" }
@@ -58,12 +57,11 @@ export function createSeeker(options: SeekerOptions, applier: Applier) {
   let trouble = "";
   let begunAt = Number.NEGATIVE_INFINITY;
 
-  // Asks a server about its file. Instead of a state, the result may be "earlier" (its version has
-  // no store), "away" (unreachable for AWAY_MS) or "silent" (no answer yet).
+  // Asks a server about its file.
   const askFileState = async (name: string, { statuses, since }: ClusterView): Promise<Other> => {
     const elapsed = stopwatch();
     const request = statuses.has(name) ? ask(name, { kind: "store-file" }) : Promise.reject();
-    const reply = request.then((state) => (state as FileState | null) ?? "earlier");
+    const reply = request as Promise<FileState>;
     const state = await awaitUnless(reply, () => elapsed() > REFUSAL_MS).catch(() => null);
 
     const isAway = !statuses.has(name) && Date.now() - (since.get(name) ?? 0) > AWAY_MS;

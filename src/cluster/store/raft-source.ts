@@ -20,11 +20,8 @@ export interface FileState {
 
 export interface Other {
   readonly name: string;
-  /**
-   * `earlier`: it runs a version without the store. `silent`: it has not answered. `away`: it has
-   * been unreachable for some seconds.
-   */
-  readonly state: FileState | "earlier" | "silent" | "away";
+  /** `silent`: it has not answered. `away`: it has been unreachable for some seconds. */
+  readonly state: FileState | "silent" | "away";
 }
 
 export interface Situation {

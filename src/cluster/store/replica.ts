@@ -50,8 +50,6 @@ export function describeStoreStatus(file: Pick<StoreFile, "head" | "isShared">):
 /** Returns why changes do not wait for a server with this status; "" if they do. */
 export function findAbsenceReason(status: Served | undefined): string {
   if (status === undefined) return UNREACHABLE;
-  if (status.store === undefined)
-    return "it runs an earlier version, which does not receive changes made at run time";
   return status.diskTrouble ?? "";
 }
 

@@ -27,12 +27,11 @@ const RATE_MAX = 2000;
 
 export interface EtcdSurveyOptions {
   readonly name: string;
-  readonly statuses: () => ReadonlyMap<string, ServerStatus>;
   readonly write: (octets: Uint8Array) => Promise<void>;
   readonly answer: (survey: BranchSurvey) => Promise<Uint8Array>;
 }
 
-export function createEtcdSurveys({ name, statuses, write, answer }: EtcdSurveyOptions) {
+export function createEtcdSurveys({ name, write, answer }: EtcdSurveyOptions) {
   const pendingByKey = new Map<string, Pending>();
   // Start at a random id, so that a late reply to this process's predecessor matches no question.
   let lastId = Math.floor(Math.random() * 2 ** 48);
@@ -40,11 +39,9 @@ export function createEtcdSurveys({ name, statuses, write, answer }: EtcdSurveyO
 
   const ask: OtherServers["ask"] = (names, survey) => {
     const id = ++lastId;
-    const answering = names.filter((server) => statuses().get(server)?.answersSurveys);
-    const sent = answering.length === 0 ? null : send({ ...survey, id });
+    const sent = names.length === 0 ? null : send({ ...survey, id });
 
     return names.map((other) => {
-      if (!answering.includes(other)) return createRefusedAnswer(other, EARLIER);
 
       const key = `${id} ${other}`;
       const pending = createPending({ timeout: FORGOTTEN, lastId: id - 1 });

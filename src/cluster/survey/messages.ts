@@ -50,11 +50,6 @@ export function buildSurveyReply(id: number, tally: Promise<Uint8Array>): Promis
   );
 }
 
-export const createRefusedAnswer = (name: string, reason: string): PendingAnswer => ({
-  name,
-  tally: Promise.reject(new Error(reason)),
-});
-
 /**
  * The timeout of a pending request. It is longer than any asker waits, and only frees the request's
  * memory.

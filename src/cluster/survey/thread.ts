@@ -139,20 +139,14 @@ export function deferSurveys(opened: Promise<Surveys>): Surveys {
   };
 }
 
-/**
- * Asks the other servers over the connections of Raft. Earlier versions send an empty reply to an
- * unknown request.
- */
+/** Asks the other servers over the connections of Raft. */
 export function surveyOverRaft(
   ask: (name: string, survey: BranchSurvey) => Promise<unknown>,
 ): OtherServers {
   return {
     octetsPerSecond: 200_000,
     ask: (names, survey) =>
-      names.map((name) => ({
-        name,
-        tally: ask(name, survey).then((tally) => tally ?? Promise.reject(new Error(EARLIER))),
-      })),
+      names.map((name) => ({ name, tally: ask(name, survey) })),
   };
 }
 
@@ -177,11 +171,7 @@ export function openFollowerSurveys(
       // The cluster did not answer, so survey at least this server and its followers.
       const { message } = error as Error;
       const tally = await ownBranch.gather({ kind: "branch-survey", question, waitMs: WAIT_MS });
-      const isEarlierVersion = isUnknownQuestion(error as Error);
-      const reason = isEarlierVersion
-        ? `${server.name} follows a server of an earlier version`
-        : message;
-      tally.missing.set(REST_OF_CLUSTER, reason);
+      tally.missing.set(REST_OF_CLUSTER, message);
       return { tally, pauseMs: 0 };
     }
   });
@@ -215,9 +205,7 @@ function openBranch(
   const gatherBranch = async ({ question, waitMs: askerWaitMs }: BranchSurvey): Promise<Tally> => {
     const waitMs = WAIT_RATIO * Math.min(askerWaitMs, WAIT_MS);
     const ownAnswer = line.ask(question).then((part) => {
-      // The control thread does not know the question. It is reported like a server of an earlier
-      // version.
-      if (part === null) throw new Error(EARLIER);
+      if (part === null) throw new Error("it cannot answer this question");
       return encodeTally(tallyFromPart(name, part as SurveyPart));
     });
 

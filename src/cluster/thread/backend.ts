@@ -60,8 +60,6 @@ export interface ThreadContext {
   readonly surveys: Omit<Surveys, "close">;
   /** Has the control thread prepare new revisions and review promotions. */
   readonly proposals: Proposals;
-  /** Records that a release before 0.4.0 has run with this revision. */
-  readonly onEarlier: EarlierServers["ranWith"];
   readonly log: Log;
   /** The metrics of this thread. */
   readonly board: ReturnType<typeof createFigureBoard>;

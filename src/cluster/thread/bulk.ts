@@ -82,7 +82,6 @@ export function askInTurn(others: OtherServers) {
     for (const name of names.sort((a, b) => Number(b === lastSource) - Number(a === lastSource))) {
       try {
         const piece = await others.ask(name, { ...question, isLast: true });
-        // Earlier versions send some other reply to a request that they do not know.
         if (!(piece instanceof Uint8Array)) continue;
         lastSource = name;
         return piece;

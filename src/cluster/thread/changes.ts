@@ -104,7 +104,7 @@ export function createChangeService(
           return createRevision(question);
         case "piece": {
           const { digest, offset } = question;
-          if (!store.has(digest)) throw new Error(UNKNOWN_FILE);
+          if (!store.has(digest)) throw new Error("no revision has this file");
           return { offset, ...(await store.piece(digest, offset, PART_MAX)) };
         }
         case "keep":
@@ -164,7 +164,7 @@ async function buildCommands(
   plan: RolloutPlan | undefined,
   request: string,
 ): Promise<readonly Command[]> {
-  const { base, author, reason, isUpgraded } = options;
+  const { base, author, reason } = options;
   const text = treeText(new Map(options.files));
   if (parseTree(text) === null) throw new Error("the list of files is not valid");
 
@@ -188,7 +188,7 @@ async function buildCommands(
     for (const part of splitIntoParts(digest, octets)) commands.push(part);
   }
 
-  const origin = { author, reason, atMs: Date.now(), request, ...(isUpgraded && { isUpgraded }) };
+  const origin = { author, reason, atMs: Date.now(), request };
   const staged = plan && { plan };
   return [...commands, { kind: "change", base, tree: digestOf(treeOctets), ...origin, ...staged }];
 }

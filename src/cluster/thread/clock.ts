@@ -84,8 +84,7 @@ export function createPeerTime(
     const time = await peers()!.ask(other, { kind: "time" });
     // A slow reply is discarded, and that server is asked again at the next call.
     if (performance.now() - sentAt > PROMPT_MS) askedAt.delete(other);
-    // Earlier versions do not know the question.
-    else if (typeof time === "number") offsets.set(other, time - sentAt);
+    else offsets.set(other, (time as number) - sentAt);
   };
 
   return () => {

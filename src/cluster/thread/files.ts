@@ -16,7 +16,7 @@ import {
   type FileDigest,
   type Tree,
   treeText,
-  UPGRADED_FILE,
+
 } from "../../state/revision/revision.ts";
 
 export interface Files {
@@ -87,7 +87,7 @@ export function openFiles(folder: string): Files {
 
 /** Lists the digests of the complete files. It removes incomplete uploads, which are sent again. */
 function listCompleteFiles(folder: string): Set<FileDigest> {
-  const names = readdirSync(folder).filter((name) => name !== basename(UPGRADED_FILE));
+  const names = readdirSync(folder);
   for (const name of names) if (name.endsWith(PART_ENDING)) rmSync(join(folder, name));
   return new Set(names.filter((name) => /^[0-9a-f]{64}$/.test(name)));
 }

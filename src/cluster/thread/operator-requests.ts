@@ -22,13 +22,12 @@ const ETCD_RECOVERY =
 export function createOperatorHandler(
   backend: Backend,
   { proposals, post }: Pick<ThreadContext, "proposals" | "post">,
-  earlier: EarlierServers,
   recover: (recovery: Recovery) => void,
 ): (request: unknown) => Promise<unknown> {
   const carryOut = async (request: OperatorQuestion): Promise<unknown> => {
     const question = await addRollbackFiles(backend.changes, request);
     if (question.kind === "change") await proposals.prepare(question);
-    return answerOperator(backend, earlier, question, recover);
+    return answerOperator(backend, question, recover);
   };
   const record = (entry: AuditDocument): void => post({ kind: "cluster-audited", entry });
 
@@ -67,14 +66,11 @@ async function answerRecover(
 
 async function answerOperator(
   backend: Backend,
-  earlier: EarlierServers,
   question: OperatorQuestion,
   recover: (recovery: Recovery) => void,
 ): Promise<unknown> {
   const { publishing, document, rollout, admission } = backend;
-  const describeCluster = async () => (await publishing?.withFollowers(document)) ?? document();
 
-  if (question.kind === "earlier-servers") return earlier.ask(describeCluster());
   if (question.kind === "store") return answerCall(backend.replica, question.call);
   if (question.kind === "vault") return answerVault(backend.vault, question);
   if (question.kind === "recover") return answerRecover(backend, question, recover);
@@ -94,18 +90,8 @@ async function answerOperator(
   }
 
   switch (question.kind) {
-    case "fleet": {
-      const cluster = await describeCluster();
-      // The monitor of troubles sends this request every few seconds, which keeps the list of
-      // earlier servers up to date.
-      earlier.take(cluster);
-      return withDifferences(cluster);
-    }
-    case "change": {
-      const { names } = await earlier.ask(describeCluster());
-      // The revision records whether all servers had release 0.4.0 or later.
-      return backend.changes.answer({ ...question, isUpgraded: names.length === 0 });
-    }
+    case "fleet":
+return withDifferences((await publishing?.withFollowers(document)) ?? document());
     case "rollout":
       return rollout.document(backend.trouble());
     case "move":

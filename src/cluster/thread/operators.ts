@@ -24,7 +24,6 @@ import type { EarlierQuestion } from "./earlier-servers.ts";
 
 export type OperatorQuestion =
   | VaultQuestion
-  | EarlierQuestion
   | ClusterQuestion
   | ReplicaQuestion
   | RecoverQuestion

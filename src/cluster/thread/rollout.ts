@@ -198,8 +198,7 @@ function createOwnStage(state: Pick<ClusterState, "revisions">) {
       if (loaded?.revision !== revision.number) return null;
 
       const { inForce, reasons, policies } = loaded;
-      // Losses are reported as a refusal, which ends the rollout at once even if a server of an
-      // older release decides.
+      // Losses count as a refusal, which ends the rollout at once.
       const losses = revision.rollout.limits.allowsLoss ? [] : (loaded.losses ?? []);
       const percent = servedPercent();
       return {

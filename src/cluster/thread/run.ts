@@ -58,19 +58,14 @@ export async function runBackend(
   const passing = openPassing(stateFolder);
   const surveys = deferSurveys(opened.promise.then((ready) => openMemberSurveys(data, ready)));
 
-  // This looks at the saved revisions, so it must come before the backend can receive a first one.
-  const earlier = openEarlierServers(stateFolder, store.state, log, () =>
-    [...backend.signers.statuses().values()].flatMap(({ subscribers }) => subscribers ?? []),
-  );
-
-  const handlers = { ...loadHandlers, passOn: passing.handle, onEarlier: earlier.ranWith };
+  const handlers = { ...loadHandlers, passOn: passing.handle };
   const backend: Backend = await open({ ...context, ...handlers, surveys });
   const bulkPost = openMemberBulkPost(data, backend);
   opened.resolve(backend);
 
   const ended = Promise.withResolvers<Recovery | null>();
   const socket = join(stateFolder, CLUSTER_SOCKET_NAME);
-  const answer = createOperatorHandler(backend, context, earlier, ended.resolve);
+  const answer = createOperatorHandler(backend, context, ended.resolve);
   const closeOperators = await listenToOperators(socket, answer, backend.lacksPort);
 
   const stopTimer = startPolling(backend, context, withLoadBoard);

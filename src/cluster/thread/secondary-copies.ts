@@ -64,10 +64,7 @@ export function openFollowerCopies(
   const verify = createVerifier({ authors, ca: files.ca, roster }, "copy");
 
   const fetchPiece: AskCopy = async (question) => {
-    const signed = (await askUpward(question).catch((error: Error) => {
-      if (isUnknownQuestion(error)) return null;
-      throw error;
-    })) as Signed | null;
+    const signed = (await askUpward(question)) as Signed | null;
     if (signed === null) return null;
 
     const signatureFault = verify(signed);

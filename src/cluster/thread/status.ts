@@ -38,13 +38,13 @@ export interface Served {
   readonly sinceMs: number;
   /** The faults of the revision that was loaded last. */
   readonly reasons: readonly string[];
-  /** The number of the revision that was loaded last. Earlier versions omit it. */
+  /** The number of the revision that was loaded last; absent before the first. */
   readonly loaded?: number;
-  /** Digests and warnings about what the server serves. Earlier versions omit it. */
+  /** Digests and warnings about what the server serves; absent before its first report. */
   readonly report?: ServerReport;
   /** Why the server cannot save changes; "" or absent if it can. */
   readonly diskTrouble?: string;
-  /** The version and digest of its changes made at run time. Earlier versions omit it. */
+  /** The version and digest of its changes made at run time. */
   readonly store?: StoreSyncStatus;
 }
 
@@ -115,18 +115,16 @@ export interface ServerStatus extends Served {
   readonly vantage: DatedVantage | null;
   /** Its state of the staged revision; null or absent without a rollout. */
   readonly stage?: StageStatus | null;
-  /** Earlier versions omit it. */
+  /** This and the next two are absent with etcd. */
   readonly history?: History;
-  /** The servers that operators have added and removed. Earlier versions omit them. */
+  /** The servers that operators have added and removed. */
   readonly servers?: ClusterState["servers"];
-  /** Servers that a recovery has shut out (../raft/shut-out.ts). Earlier versions omit them. */
+  /** Servers that a recovery has shut out (../raft/shut-out.ts). */
   readonly shutOut?: readonly string[];
   /** Its followers. Only with etcd, where servers cannot ask each other. */
   readonly subscribers?: FollowerLists | null;
   /** Only with etcd: its port for followers, where servers without keys get signed zones. */
   readonly listen?: ListenAddress | null;
-  /** Only with etcd. Earlier versions omit it. */
-  readonly answersSurveys?: true;
 }
 
 /** A Raft server's view of its cluster at one moment. */

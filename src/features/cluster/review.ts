@@ -16,7 +16,8 @@ import { printable } from "../../runtime/terminal/table.ts";
 import { isConfirmed } from "../../runtime/terminal/terminal.ts";
 import type { PreviewDocument } from "../../state/revision/documents.ts";
 import { diffTrees, SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
-import type { Revisions } from "./local-losses.ts";
+import type { RevisionFiles } from "../../state/revision/documents.ts";
+import type { FileDigest } from "../../state/revision/revision.ts";
 import { type ClusterContext, tryAskCluster } from "./run-context.ts";
 
 export interface ReviewOptions {
@@ -36,8 +37,15 @@ const ROUNDS_MAX = 20;
  */
 type Decision = { readonly force?: true } | null;
 
-/** The server's review. A string is the reason why it failed; null means that the server is too old for one. */
-type Preview = PreviewDocument | string | null;
+/** The server's review. A string is the reason why it failed. */
+type Preview = PreviewDocument | string;
+
+/** The files of the revision in force and of the new one, and a way to read any of them. */
+interface Revisions {
+readonly before: RevisionFiles["files"];
+readonly after: RevisionFiles["files"];
+read(digest: FileDigest): Promise<Uint8Array>;
+}
 
 /**
  * Shows the review and asks `question`, if there is one. Changes by API continue while the operator
@@ -67,7 +75,10 @@ export async function confirmReview(
         "azimuth: the effects of the change are different now than when you were asked; check them again\n",
       );
 
-    decision = await showReview(context, revisions, preview, options, printed);
+    if (typeof preview === "string")
+warn(context, `the effects of the new files could not be checked: ${preview}`);
+else printFindings(context, preview, printed);
+decision = decideOnChange(context, preview, options);
     if (decision === null || options.question === null) return decision;
 
     if (!(await isConfirmed(terminal, options.question))) return null;
@@ -75,52 +86,19 @@ export async function confirmReview(
   }
 }
 
-/** Prints the review, and decides whether the change may be made. */
-async function showReview(
-  context: ClusterContext,
-  revisions: Revisions,
-  preview: Preview,
-  options: ReviewOptions,
-  printed: readonly Fault[],
-): Promise<Decision> {
-  const review = typeof preview === "string" ? null : preview;
-  if (review === null)
-    warn(
-      context,
-      `the effects of the new files could not be checked: ${preview ?? "the server has an earlier version"}`,
-    );
-
-  // The reviews of servers up to version 0.3.0 have no `losses`.
-  const lossesOrFailure = review?.losses ?? (await findLossesLocally(context, revisions));
-  printFindings(context, review, lossesOrFailure, printed);
-  return decideOnChange(context, preview, lossesOrFailure, options);
-}
-
-/** The names that lose addresses. A string is the reason why they are unknown. */
-type Losses = readonly string[] | string;
-
-function printFindings(
-  context: ClusterContext,
-  review: PreviewDocument | null,
-  lossesOrFailure: Losses,
-  printed: readonly Fault[],
-): void {
+function printFindings(context: ClusterContext, review: PreviewDocument, printed: readonly Fault[]): void {
   const { terminal, json } = context;
   // `overridden`: changes made at run time that the files replace. `broken`: findings that need
   // --force. `harms`: other warnings. `findings`: faults in zone files.
-  const { overridden = [], broken = [], harms = [] } = review ?? {};
-  const areLossesUnknown = typeof lossesOrFailure === "string";
-  const losses = areLossesUnknown ? [] : lossesOrFailure;
+  const { overridden, broken, losses, harms = [], findings = [] } = review;
 
-  for (const line of dropPrintedFindings(review?.findings ?? [], printed)) warn(context, line);
+for (const line of dropPrintedFindings(findings, printed)) warn(context, line);
   if (overridden.length > 0) {
     const lines = overridden.map((line) => `  ${printable(line)}\n`).join("");
     // With --json, the standard output is kept for the document.
     const print = json ? terminal.err : terminal.out;
     print(`The files override changes made at run time:\n${lines}`);
   }
-  if (areLossesUnknown)
-    warn(context, `cannot tell whether names lose addresses: ${lossesOrFailure}`);
   for (const line of losses) warn(context, `warning: after this change, ${line}`);
   // A loss may be in these lists too, and is printed only once.
   for (const line of [...harms, ...broken])
@@ -131,7 +109,6 @@ function printFindings(
 function decideOnChange(
   context: ClusterContext,
   preview: Preview,
-  losses: Losses,
   { force, keepAddresses, staged, isCheckPartial }: ReviewOptions,
 ): Decision {
   const refuse = (why: string): null => {
@@ -140,10 +117,9 @@ function decideOnChange(
   };
   const hasFailed = typeof preview === "string";
   const review = hasFailed ? null : preview;
-  const { broken = [] } = review ?? {};
-  const areLossesUnknown = typeof losses === "string";
+  const { broken = [], losses = [] } = review ?? {};
 
-  if (areLossesUnknown && keepAddresses)
+if (hasFailed && keepAddresses)
     return refuse(", because --keep-addresses cannot be checked");
 
   // With --force the change is always made. But `force` is sent to the server only if it needs it,
@@ -156,8 +132,7 @@ function decideOnChange(
       ", because the server lacks a secret, database or option that the files need. Add it there, or use --force",
     );
   }
-  const hasLosses = !areLossesUnknown && losses.length > 0;
-  if (hasLosses && (keepAddresses || staged))
+  if (losses.length > 0 && (keepAddresses || staged))
     return refuse(", because names would lose addresses. If this is intended, use --force");
   if (broken.length > 0)
     return refuse(", because of the warnings above. To proceed anyway, use --force");
@@ -187,36 +162,6 @@ function dropPrintedFindings(
   });
 }
 
-/** Finds the names that lose addresses, if the server has not. A string is the reason of a failure. */
-async function findLossesLocally(context: ClusterContext, revisions: Revisions) {
-  const oldConfig = new Map(revisions.before).get(SHARED_CONFIG_NAME);
-  const newConfig = new Map(revisions.after).get(SHARED_CONFIG_NAME);
-  // Steered names are in the configuration. Nothing is lost if it is unchanged, or if this is the
-  // first revision.
-  if (oldConfig === undefined || oldConfig === newConfig) return [];
-
-  // A reader checks a document of the API, and returns null if it is missing or unreadable.
-  const readers = await context.actions.readers();
-  const getDocument = async (path: string): Promise<unknown> => {
-    const reply = await request(context, `/api/v1/${path}`);
-    return reply.kind === "document" ? reply.document : null;
-  };
-  const lookups = await getDocument("lookups");
-  const endpoints = readers.endpoints(await getDocument("endpoints"));
-  const status = readers.status(await getDocument("status"));
-  if (endpoints === null && status !== null) {
-    context.terminal.err(
-      "azimuth: the server reports no health, so all endpoints are assumed healthy\n",
-    );
-  }
-
-  return context.actions.localLosses(revisions, {
-    endpoints: endpoints ?? [],
-    forced: status?.forced ?? [],
-    lookups: Array.isArray(lookups) ? lookups : [],
-  });
-}
-
 /** Asks the server for its review, and sends it the files that it needs for that. */
 async function requestPreview(
   context: ClusterContext,
@@ -228,14 +173,12 @@ async function requestPreview(
   for (let round = 0; round < ROUNDS_MAX; round += 1) {
     const reply = await request(context, "/api/v1/revisions/preview", "POST", { files, removed });
     if (reply.kind === "unreachable") return reply.reason;
-    if (reply.kind === "problem") {
-      const lacksRoute = reply.status === 404 || reply.status === 405;
-      return lacksRoute ? null : reply.detail;
-    }
+    if (reply.kind === "problem") return reply.detail;
 
     // `missing` has the digests of the files that the server needs first. "keep" sends one.
     const preview = readers.preview(reply.document);
-    if (preview === null || preview.missing.length === 0) return preview;
+    if (preview === null) return "the reply cannot be read";
+if (preview.missing.length === 0) return preview;
 
     for (const digest of preview.missing) {
       const data = await read(digest);

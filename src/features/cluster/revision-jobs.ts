@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The jobs on the files of revisions that run in a compiler thread: comparing two revisions, saving
- * revision 0, and the repair of exports. A revision may have 100,000 files, and a file a million
+ * The jobs on the files of revisions that run in a compiler thread: comparing two revisions, and saving
+ * revision 0. A revision may have 100,000 files, and a file a million
  * lines, so the control thread cannot do this, and diffs are paged.
  */
 
@@ -58,8 +58,6 @@ export const revisionJobs = {
   diff: diffRevisions,
   /** Saves the server's own files as revision 0. */
   keepOwn: saveOwnFiles,
-  /** Computes the rows for the repair of exports. */
-  exportedRows,
 };
 export type RevisionJobs = typeof revisionJobs;
 
@@ -153,6 +151,3 @@ async function saveOwnFiles(folder: string, configFile: string): Promise<void> {
   (await import("./own-files.ts")).keepOwnFiles(folder, configFile);
 }
 
-async function exportedRows(folder: string, job: RepairJob): Promise<Put[]> {
-  return (await import("./export-repair/job.ts")).exportedRows(folder, job);
-}

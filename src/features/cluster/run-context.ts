@@ -18,7 +18,6 @@ export const ownActions = {
   check: lazy(async () => (await import("../../reconciler/offline/check-config.ts")).checkConfig),
   sharedFiles: lazy(async () => (await import("../../cluster/client.ts")).collectSharedFiles),
   askCluster: lazy(async () => (await import("../../cluster/client.ts")).askCluster),
-  localLosses: lazy(async () => (await import("./local-losses.ts")).computeLossesLocally),
   readOwnFiles: lazy(async () => (await import("./own-files.ts")).readOwnFiles),
 };
 

@@ -101,44 +101,17 @@ export function listClusterWideWarnings({
 
   const ownReport = members.find((member) => member.name === name)?.report;
   const version = ownReport?.digest?.version;
-  // A server that has a revision runs another version if it sends no report at all, or if its
-  // digest names another one. A report without a digest proves nothing.
-  const otherVersions = servers.filter(
-    ({ revision, report }) =>
-      revision > 0 && (report === undefined || (report.digest?.version ?? version) !== version),
-  );
+  // Releases with the same protocol number may share a cluster.
+const otherVersions = servers.filter(({ report }) => (report?.digest?.version ?? version) !== version);
   const isMixed = version !== undefined && otherVersions.length > 0;
   const mixed = `These servers run another version than ${name}, so their data is not compared: ${joinNames(otherVersions)}`;
 
-  // `hasFewCopies` takes undefined for a member that cannot be reached.
-  const reached = members.map((member) => (member.role === "unreachable" ? undefined : member));
-  // Only the servers of an etcd cluster have the role "member". The check for too few copies of the
-  // store is for Raft alone.
-  const hasEtcd = members.some(({ role }) => role === "member");
   return [
-    ...(!hasEtcd && hasFewCopies(reached) ? [FEW_COPIES] : []),
     ...(isMixed ? [mixed] : []),
-    ...warnOfUnsignedServers(servers),
     ...(ownReport?.serialDifferences ?? []).map(
       (difference) =>
         `The serials of secondary zone ${difference.zone} differ: ${describeSerials(difference)}`,
     ),
-  ];
-}
-
-/**
- * Warns of servers that cannot sign zones. They run an earlier version, whose report has no
- * `signing`.
- */
-function warnOfUnsignedServers(
-  servers: readonly (ServerSyncStatus & { name: string; revision: number })[],
-): string[] {
-  // Only a cluster with signed zones has `signedUntil` in a report.
-  if (!servers.some(({ report }) => report?.signedUntil !== undefined)) return [];
-  const earlier = servers.filter(({ revision, report }) => revision > 0 && !report?.signing);
-  if (earlier.length === 0) return [];
-  return [
-    `Until these servers are upgraded, they serve signed zones without signatures, and changes of DNSSEC keys wait: ${joinNames(earlier)}`,
   ];
 }
 

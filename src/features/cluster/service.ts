@@ -100,16 +100,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     const task: RevisionTask = { kind, stateFolder, job };
     return runInPool(compilerPool, "revisions", task, "a comparison of revisions");
   };
-  // Asks which servers run an earlier release.
-  const askEarlierServers = () => cluster.ask({ kind: "earlier-servers" }).then(readEarlierServers);
-  // Restores the changes by API that version 0.3.0 deleted from the store after an export.
-  const repair = createExportRepair({
-    ...host,
-    ask: cluster.ask,
-    compare: runRevisionJob,
-    earlier: askEarlierServers,
-  });
-  const reviews = createReviews(() => ({ ...host, ask: cluster.ask, repair }), runRevisionJob);
+  const reviews = createReviews(() => ({ ...host, ask: cluster.ask }), runRevisionJob);
 
   const findFleetSymptoms = watchFleetSymptoms(host, cluster.ask);
   // A survey is one question to all servers, whose answers are added up.
@@ -121,7 +112,6 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     role: cluster.role,
     ask: cluster.ask,
     survey: (question) => surveys?.ask(question) ?? null,
-    earlierServers: async () => (await askEarlierServers())?.names ?? [],
     awaitsFirstRows: () => Boolean(configuration.state.loaded.revision) && awaitsFirstRows(),
 
     // The interface for the routes of this feature.
@@ -130,7 +120,6 @@ export const service = defineService("cluster", (host): ClusterAccess => {
 
     // The hooks of a service.
     configured: createOwnFilesKeeper(host, runRevisionJob),
-    onStore: (changes) => repair?.note(changes),
     onCommand(command) {
       switch (command.kind) {
         /** The cluster thread has saved the files of a new revision. */
@@ -164,7 +153,6 @@ export const service = defineService("cluster", (host): ClusterAccess => {
       revisions.tick();
       loadExchange.tick();
       signedZones?.tick();
-      repair?.tick();
     },
     metrics: () => [...cluster.families(), ...certificates.families()],
     warnings: () => [
@@ -219,14 +207,6 @@ function openStagedRevision(host: Host) {
       return merged;
     },
   });
-}
-
-/**
- * Reads which servers run an earlier release. Null without an answer, as on a follower, which does
- * not know the versions. Only a voter needs them, because a follower passes its changes on to one.
- */
-function readEarlierServers(reply: ClusterReply): Earlier | null {
-  return reply.kind === "answer" ? (reply.value as Earlier) : null;
 }
 
 function createReviews(

@@ -113,10 +113,6 @@ async function downloadExport(
   if (refusal !== null) return refuse(server, refusal);
 
   const reply = await request(server, "/api/v1/export", "POST");
-  if (reply.kind === "problem" && reply.status === 404)
-    return refuse(server, {
-      error: "the server is too old to export by API: upgrade it, or run `azimuth export` on it",
-    });
   if (reply.kind !== "document") return printRefusal(server, reply);
 
   return printReport(server, await server.actions.saveDownload(reply.document, folder));

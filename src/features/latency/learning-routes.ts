@@ -56,7 +56,6 @@ export const learningRoutes: readonly RouteRow[] = [
     replies: [
       one({ name: "Forgotten", shape: forgottenShape }, "The results are forgotten."),
       one("Problem", "There is no such policy, region or POP.", 404),
-      one("Problem", "The leader of the cluster runs a version that cannot forget.", 409),
       one("Problem", "The server cannot store changes at the moment.", 503),
     ],
     async handle(latency, _query, _request, body) {

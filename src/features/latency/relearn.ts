@@ -26,7 +26,7 @@ export interface RelearnParts {
 }
 
 interface Refusal {
-  readonly status: 404 | 409 | 503;
+  readonly status: 404 | 503;
   readonly detail: string;
 }
 
@@ -36,11 +36,6 @@ export async function relearn(
 ): Promise<{ readonly forgotten: Forgotten } | Refusal> {
   const selection = selectResults(core, request);
   if ("status" in selection) return selection;
-  if (shared?.hasOldLeader()) {
-    const detail =
-      "The leader runs an older version, which cannot forget results. Upgrade it first.";
-    return { status: 409, detail };
-  }
 
   let results: Forgotten["results"] = [];
   const committed = await store.commit<never>(() => {

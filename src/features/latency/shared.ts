@@ -25,7 +25,7 @@ import { ORDERS_SCOPE } from "./forget-orders.ts";
 
 const SCOPE = "latencies";
 export const LEASE_MS = 3_600_000;
-/** The key of the row with the wanted trials. Releases before 0.5.0 ignore it. */
+/** The key of the row with the wanted trials. */
 const TRIALS = "trials";
 /** The key of the row with their progress. It changes with most reports, so it is written less often. */
 const PROGRESS = "progress";
@@ -49,11 +49,6 @@ export interface SharedLatencies extends Required<Pick<Service, "onStore" | "onC
   listed(own: readonly LatencyDocument[]): readonly LatencyDocument[];
   /** The progress of trials; undefined if the leader has not written any. */
   progress(): TrialProgress | undefined;
-  /**
-   * Whether the leader runs 0.5.0, which ignores orders to forget, and would write the results
-   * again.
-   */
-  hasOldLeader(): boolean;
   /** The writes that take these results out of the rows. */
   removeSelected(selection: Selection): readonly Write[];
   /**
@@ -112,11 +107,6 @@ export function createSharedLatencies(host: LeaseHost, onChange: () => void): Sh
     progress() {
       const progress = leases.get(PROGRESS)?.value;
       return isRow(progress) ? progress : undefined;
-    },
-    hasOldLeader() {
-      const trials = leases.get(TRIALS)?.value;
-      // A leader of 0.5.0 does not write `urgent`.
-      return isTrials(trials) && trials.urgent === undefined;
     },
     removeSelected: (selection) => removeSelected(leases, selection),
     async write(readOwn) {

@@ -93,13 +93,7 @@ function unwrapPlan(
   { terminal }: VerbContext,
   reply: Awaited<ReturnType<typeof askCluster>>,
 ): RecoveryPlan | number {
-  // An older server answers the unknown question with no value.
-  if (reply.kind === "answer" && reply.value) return reply.value as RecoveryPlan;
-
-  if (reply.kind === "answer") {
-    terminal.err("azimuth: the running server has an older version: upgrade it first\n");
-    return exitCodes.UNABLE;
-  }
+  if (reply.kind === "answer") return reply.value as RecoveryPlan;
 
   const isRefused = reply.kind === "refused";
   const advice = isRefused ? "" : ". The server has to run for this command";

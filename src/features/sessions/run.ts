@@ -52,8 +52,7 @@ export function runEnd(call: Call): Promise<Outcome> {
   );
 }
 
-export function describeSignOut({ user, endedHere, ended, coverage, unserved }: SignOut): string[] {
-  const count = ended ?? endedHere;
+export function describeSignOut({ user, ended: count, coverage, unserved }: SignOut): string[] {
   const where = coverage === undefined ? "this server" : describeCountedServers(coverage);
   const lines = [
     count === 0
@@ -66,10 +65,5 @@ export function describeSignOut({ user, endedHere, ended, coverage, unserved }: 
 
   if (coverage !== undefined && coverage.missingCount > 0)
     lines.push(describeUncountedServers(coverage));
-  if (ended === undefined || coverage?.missing.some(({ reason }) => reason === EARLIER)) {
-    lines.push(
-      "Version 0.5.0 does not count for the cluster, and matches only the name that `azimuth session list` shows there.",
-    );
-  }
   return lines;
 }

@@ -30,9 +30,7 @@ export const signOutShape = deferLooseObject(() => ({
   ended: z
     .int()
     .nonnegative()
-    .optional()
-    .describe(
-      "Number of sessions that have ended on all servers that `coverage` counts. Version 0.5.0 does not send it.",
+    .describe("Number of sessions that have ended on all servers that `coverage` counts.",
     ),
   coverage: coverageShape.optional().describe("Only in a cluster."),
 }));

@@ -107,9 +107,7 @@ export const service = defineService("sessions", (host): SessionService => {
       const here = { endedHere: userSessions.length, ended: userSessions.length };
       if (!host.data.node.cluster) return { ...here, shared: null };
 
-      const order = await shareOrder(host, alias, mark);
-      if (order.coverage?.missingCount) await orderByNames(host, userSessions, mark);
-      return { ...here, ...order };
+      return { ...here, ...(await shareOrder(host, alias, mark)) };
     },
   };
 });
@@ -125,16 +123,6 @@ async function shareOrder({ store, services }: Host, alias: string, mark: string
   const survey = await getCluster(services).survey({ topic: "sign-out", mark });
   if (survey === null) return { shared };
   return { shared, ended: sumOf(survey.sums, ENDED_SUM), coverage: survey.coverage };
-}
-
-/**
- * Repeats the order under the displayed name of each ended session. A server that the survey has
- * not counted may run release 0.5.0, which knows a user only by that name.
- */
-async function orderByNames({ store }: Host, ended: readonly Session[], mark: string) {
-  const names = new Set(ended.map(({ person }) => person.name.toLowerCase()));
-  const writes = Array.from(names, (name) => putText(SIGN_OUT_SCOPE, name, mark));
-  if (writes.length > 0) await store.commit<never>(() => ({ transaction: { reads: [], writes } }));
 }
 
 /** Returns the mark of each alias, in their order; "" for an alias that never had an order. */

@@ -47,9 +47,7 @@ export async function askAboutInvitations(
   const reply = await askCluster(controlSocketPath(site), { ...question, author: terminal.user() });
   if (reply.kind !== "answer") throw new Error(reply.detail);
 
-  const value = reply.value ?? null;
-  if (value === null) throw new Error("the running server has an older version: upgrade it first");
-  return value;
+  return reply.value;
 }
 
 export const formatExpiry = (expiresMs: number): string =>

@@ -210,9 +210,6 @@ export async function createJoinInvitation(
     );
 
   const isSingleUse = call.options.once === true;
-  // An older server would ignore --once, and make a token for any number of servers. It does not
-  // know the request for the list either, so this call throws there.
-  if (isSingleUse) await askAboutInvitations(call, site, { kind: "invitations" });
   const question = { kind: "invite", role, lifetimeMs, isSingleUse } as const;
   return (await askAboutInvitations(call, site, question)) as Invited;
 }

@@ -28,7 +28,6 @@ import { DATABASE_SCOPE } from "../../state/documents/databases.ts";
 import { mergeSteering } from "../../state/merge/steering/merge.ts";
 import { CATALOGS_SCOPE, writesOfLaterSerial } from "../../state/store/catalog-rows.ts";
 import { CHALLENGE_SCOPE } from "../../state/store/challenge-rows.ts";
-import { DOUBTS_SCOPE } from "../../state/store/doubt-rows.ts";
 import { HISTORY_SCOPE, PIECES_SCOPE } from "../../state/store/history-rows.ts";
 import { MARK_SCOPE } from "../../state/store/journal-rows.ts";
 import { KEY_SCOPES } from "../../state/store/key-rows.ts";
@@ -76,10 +75,11 @@ const HANDLED_SCOPES: readonly string[] = [
   DATABASE_SCOPE,
   HISTORY_SCOPE,
   PIECES_SCOPE,
-  DOUBTS_SCOPE,
   SIGN_OUT_SCOPE,
   MEMBERS_SCOPE,
   INVITATIONS_SCOPE,
+// A store may have such rows, but nothing reads them.
+"doubts",
 ];
 
 /**

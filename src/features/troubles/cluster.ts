@@ -27,7 +27,7 @@ const rankOf = ({ severity }: Trouble): number => -severities.indexOf(severity);
 /** No id has a line feed. */
 const regionKey = (id: string, region = ""): string => `region ${id}\n${region}`;
 
-/** The note of a region is no message, but the ids of its POPs. Older servers send the same format. */
+/** The note of a region is no message, but the ids of its POPs. */
 const encodePops = (pops: readonly string[]): string => pops.join(" ");
 const decodePops = (text = ""): string[] => (text === "" ? [] : text.split(" "));
 

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Warns of zone settings that are valid and stored, but do not work on some server of the cluster:
- * a TSIG secret is missing or differs there, the zone is not signed there, or its version ignores
- * `allowQuery`. The servers are asked by survey, a question that each of them answers. The warnings
- * name no file, because the caller may be a customer.
+ * a TSIG secret is missing or differs there, or the zone is not signed there. The servers are asked
+ * by survey. The warnings name no file, because the caller may be a customer.
  */
 
 import { listText } from "../../base/common/list-text.ts";
@@ -38,8 +37,6 @@ export function answerLacksSurvey(
     return makeSurveyPart(keys.map((key) => `${key.id} ${fingerprintTsigSecret(key)}`));
   }
 
-  // Any answer shows that this server's version knows `allowQuery`.
-  if (question.topic === "private-zones") return makeSurveyPart([]);
   if (question.topic !== "unsigned") return null;
 
   const isSigned = loop.core.zones.has(question.zone) && loop.signing.factsOf(question.zone);
@@ -104,21 +101,6 @@ export async function listSecretWarnings(
     return reasons.map((reason) => `${consequence}, because ${reason}`);
   });
   return [...faults, ...warnOfUncheckedServers(`${apex}: its TSIG secrets`, survey, absent)];
-}
-
-/**
- * Warns of servers that may ignore `allowQuery`. Versions before 0.6.0 ignore it in the store, and
- * do not answer this survey either.
- */
-export async function listPrivacyWarnings(host: Host, { apex, transfer }: Zone): Promise<string[]> {
-  if (transfer.allowQuery === undefined) return [];
-
-  const survey = await getCluster(host.services).survey({ topic: "private-zones" });
-  const names = survey?.coverage.missing.map(({ name }) => name) ?? [];
-  if (names.length === 0) return [];
-  return [
-    `${apex}: ${listText(names, NAMED_MAX)} did not confirm allowQuery; a server before version 0.6.0 answers everybody`,
-  ];
 }
 
 /**

@@ -2,10 +2,6 @@
 /**
  * Reviews and stores a plan of resource-changes.ts, in one transaction. A zone of the files is one
  * that the configuration files define. The row of a zone is its entry in the store.
- *
- * Invariant
- *   earlier-servers  Releases before 0.4.0 serve a zone of the files whatever its row says. While the cluster
- *                    has such a server, such a zone is not deleted, created again or given other settings.
  */
 
 import { listAbsent } from "../../base/common/absent-text.ts";
@@ -27,7 +23,7 @@ import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { isToBeSigned } from "../../steering/resource/signing.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { limitWarnings } from "./changes/findings.ts";
-import { collectSigningWarnings, listPrivacyWarnings, listSecretWarnings } from "./lacks.ts";
+import { collectSigningWarnings, listSecretWarnings } from "./lacks.ts";
 import { summarizeZoneContents } from "./new-records.ts";
 import {
   describeZone,
@@ -41,9 +37,6 @@ import { isParentShown, makeHistoryEntry, reviewZoneChange } from "./resource-ef
 import { findFailingAliases, watchSigningWarnings } from "./served-findings.ts";
 import { settingsScope } from "./settings-lags.ts";
 import { findZoneShortage } from "./table-room.ts";
-
-/** The number of servers that a message names. */
-const NAMED_MAX = 10;
 
 const CANNOT_BE_UNDONE = "the zone is too large for the history, so this cannot be undone";
 
@@ -103,10 +96,6 @@ export async function commitPlan(
     const plan = await makePlan(before);
     if ("outcome" in plan) return { declined: plan };
 
-    const isInFiles = findZoneByApex(loaded.state, apex) !== undefined;
-    const earlierServerRefusal = isInFiles ? await checkEarlierServers(host, before, plan) : null;
-    if (earlierServerRefusal !== null) return { declined: earlierServerRefusal };
-
     after = plan.zone;
     const { resource, sets } = plan;
     const change = { before, after, resource, writes: plan.writes, records: sets, staged };
@@ -143,7 +132,6 @@ export async function commitPlan(
 
   // The remaining warnings need the other servers, or the zone as it is served now.
   const serverWarnings = await listSecretWarnings(host, after, outcome.absent);
-  serverWarnings.push(...(await listPrivacyWarnings(host, after)));
   if (!dryRun && isToBeSigned(after))
     serverWarnings.push(...(await collectSigningWarnings(host, apex, !before, outcome.absent)));
   const zoneWarnings = dryRun
@@ -200,26 +188,6 @@ function awaitLastChange({ store }: Host, apex: string, done: Done): Prepared<Zo
 
   const scopes = [ZONES_SCOPE, zoneScope(apex), settingsScope(apex)];
   return { repeats: { version: row.version, scopes } };
-}
-
-/**
- * Refuses a change of a zone of the files if a server of an earlier release would ignore it
- * (earlier-servers).
- */
-async function checkEarlierServers(
-  host: Host,
-  before: Zone | undefined,
-  { zone, resource }: Plan,
-): Promise<ZoneFailure | null> {
-  const keepsSettings =
-    before && zone && sameValue(describeZone(host, before).settings, resource.settings);
-  if (keepsSettings) return null;
-
-  const names = await getCluster(host.services).earlierServers();
-  if (names.length === 0) return null;
-  return makeZoneRefusal(
-    `The zone ${resource.zone} is in the files, so servers before version 0.4.0 would ignore this change: upgrade ${listText(names, NAMED_MAX)}, or edit the files and run \`azimuth apply\``,
-  );
 }
 
 /** A change counts as done if every server that can be reached serves it. */

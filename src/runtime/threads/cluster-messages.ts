@@ -149,7 +149,7 @@ export interface LoadUpdate {
 export interface PushedLoad {
   readonly endpoint: string;
   readonly figures: LoadFigures;
-  /** The follower or relay that has passed it on. Servers up to release 0.5.0 do not name it. */
+  /** The follower or relay that has passed it on. */
   readonly follower?: string;
 }
 
@@ -157,7 +157,7 @@ export interface PushedLoad {
 export interface LocatedReport {
   /** The report is not from a browser: an agent has pushed it for one network. */
   readonly isOfAgent?: true;
-  /** With `isOfAgent`, from release 0.5.0 on: checksums of the agent and of the network. */
+  /** With `isOfAgent`: checksums of the agent and of the network. */
   readonly agent?: number;
   readonly checksum?: number;
   /**

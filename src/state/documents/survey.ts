@@ -9,7 +9,7 @@ import * as z from "zod";
 import type { Plain } from "../../base/common/plain.ts";
 
 export type SurveyQuestion =
-  | { readonly topic: "regions" | "pops" | "busiest" | "troubles" | "secrets" | "private-zones" }
+  | { readonly topic: "regions" | "pops" | "busiest" | "troubles" | "secrets" }
   | { readonly topic: "unsigned"; readonly zone: string }
   | { readonly topic: "sign-out"; readonly mark: string }
   | HistoryQuestion

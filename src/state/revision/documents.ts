@@ -83,14 +83,9 @@ export interface ChangeRequest {
    * of the same process.
    */
   readonly filesOf?: number;
-  /** See `Revision`. The cluster thread sets it. */
-  readonly isUpgraded?: boolean;
   /** Only a part of the clients gets it at first. */
   readonly staged?: StagesRequest | undefined;
-  /**
-   * Allows the revision to break changes by API. It is sent only if needed, because version 0.2.0
-   * refuses the field.
-   */
+  /** Allows the revision to break changes by API. */
   readonly force?: boolean;
 }
 

@@ -8,8 +8,6 @@ import type { ServerSyncStatus } from "./served.ts";
 
 /** The status that a follower reports. */
 export interface FollowerStatus extends ServerSyncStatus {
-  /** Set only when the follower itself sends the status. Earlier releases omit it. */
-  readonly answersSurveys?: true;
   readonly name: string;
   /** The server that it is connected to. */
   readonly follows: string;

@@ -13,14 +13,6 @@ type Server = ServerSyncStatus &
 /** `refuses` means that the server refuses the whole revision, or a part of it. */
 export type Progress = "serves" | "refuses" | "pending" | "unreachable";
 
-/**
- * Matches a refusal among the `reasons` of release 0.2.0. That release reports a revision as in
- * force even if it refuses a part, and only lists the errors. A secondary zone that waits for its
- * first transfer is among them, as an unreadable file, and does not count. The wording of these
- * lines is part of the protocol, because that release sends nothing else.
- */
-const EARLIER_REFUSAL = / error (?!FILE_UNREADABLE )[A-Z_]+/;
-
 export function assessRevisionProgress(server: Server, revision: number): Progress {
   const { role, reasons, report, refused = 0 } = server;
   // An "unreachable" server with reasons can in fact be reached, but has the state of another
@@ -32,9 +24,7 @@ export function assessRevisionProgress(server: Server, revision: number): Progre
   if (revision > 0 && refused === 0 && report?.ownZones?.length) return "pending";
 
   const isPartial =
-    report === undefined
-      ? reasons.some((reason) => EARLIER_REFUSAL.test(reason))
-      : refused > 0 && refused >= revision && refused <= server.revision;
+    refused > 0 && refused >= revision && refused <= server.revision;
   return isPartial ? "refuses" : "serves";
 }
 

@@ -80,7 +80,6 @@ function buildRecoveredRevisions(
   if (current === undefined) return revisions;
   const reason = `recovery on ${name}, with the files of revision ${current.number}`;
   const number = Math.max(revision, revisions.at(-1)!.number + 1);
-  const { isUpgraded } = current;
   return pruneRevisions([
     ...revisions,
     {
@@ -90,7 +89,6 @@ function buildRecoveredRevisions(
       reason,
       request,
       tree: current.tree,
-      ...(isUpgraded && { isUpgraded }),
     },
   ]);
 }

@@ -25,8 +25,6 @@ export interface Revision {
   readonly rollout?: Rollout;
   /** See `findRestoredRevision`. Only for followers, which do not get the earlier revisions. */
   readonly restores?: number;
-  /** No server ran a release before 0.4.0 when it was made. */
-  readonly isUpgraded?: true;
 }
 
 /** Whether a revision has reached all clients. One without a rollout has. */
@@ -57,11 +55,6 @@ export const SHARED_CONFIG_NAME = "azimuth.yaml";
 
 /** This path and the following ones are relative to the state folder. */
 export const FILES_FOLDER = "cluster/files";
-/**
- * Releases before 0.4.0 remove all `.part` files in that folder when they start. So this file shows
- * that none of them has run since it was written.
- */
-export const UPGRADED_FILE = `${FILES_FOLDER}/upgraded.part`;
 export const SHARED_FOLDER = "cluster/config";
 /** The stamp of the revision in SHARED_FOLDER; see `formatRevisionStamp`. */
 export const SHARED_LOADED = "cluster/loaded";

@@ -27,7 +27,7 @@ export interface StageStatus {
   /** Percent of the clients that get it on this server; 0 as long as it is not loaded. */
   readonly percent: number;
   readonly isRefused: boolean;
-  /** The policies that the revision changes. A server of an older release omits them. */
+  /** The policies that the revision changes. */
   readonly policies?: readonly string[] | undefined;
   /** Why the revision is refused. */
   readonly reasons: readonly string[];

@@ -3,8 +3,7 @@
  * The shapes of the API's documents about a cluster and its revisions. The reference of the API is generated from
  * them, and commands check replies against them.
  *
- * A command may talk to a server of another version. So objects allow unknown fields, and a field that was added
- * in a later release is optional. In field names, a `subscriber` is a follower.
+ * In field names, a `subscriber` is a follower.
  */
 
 import * as z from "zod";
@@ -56,7 +55,7 @@ const serverReport = deferLooseObject(() => ({
     .enum(["signer", "receiver"])
     .optional()
     .describe(
-      "Whether the server has the keys of signed zones. Absent if it cannot serve such zones.",
+      "Whether the server has the keys of signed zones.",
     ),
   signedUntil: text.optional().describe("When the first of its signatures expires. ISO 8601."),
   cannotAddKeys: z.boolean().optional().describe("The server has failed to save a new key."),
@@ -64,7 +63,7 @@ const serverReport = deferLooseObject(() => ({
     .optional()
     .describe("Before the first revision: up to 100 zones of its own files."),
   ended: texts.optional().describe("What its first revision removed from its own files."),
-  version: text.optional().describe("Version of Azimuth. Before 0.4.0 it is only in `digest`."),
+  version: text.optional().describe("Version of Azimuth."),
   serialsDigest: text.optional().describe("Digest of the serials of its secondary zones."),
   serialDifferences: z
     .array(
@@ -79,7 +78,7 @@ const serverReport = deferLooseObject(() => ({
     ),
 }))
   .optional()
-  .describe("Earlier versions omit it.");
+  .describe("Absent until the server has sent one.");
 
 /** The fields that members and followers have in common. */
 const serverFields = {
@@ -97,7 +96,7 @@ const serverFields = {
     isShared: z.boolean().describe("False while the store has to be copied from another server."),
   }))
     .optional()
-    .describe("Its copy of the changes made at run time. Earlier versions omit it."),
+    .describe("Its copy of the changes made at run time."),
   progress: z
     .enum(["serves", "refuses", "pending", "unreachable"])
     .optional()
@@ -300,7 +299,6 @@ export const previewShape = deferLooseObject(() => ({
       "What clients, secondaries and validators lose. With `node.requireForce` it is in `broken`.",
     ),
   losses: texts
-    .optional()
     .describe("Steered names that would lose addresses, with the present health."),
   findings: texts.optional().describe("What `azimuth check` finds in the zones that change."),
   rejected: texts.optional().describe("The harms for which servers would reject a zone."),

@@ -10,7 +10,7 @@
  * Invariants
  *   W1  Only servers with the same revision and the same version are compared. Another version may
  *       lay out the same data differently, or have another built-in database.
- *   W2  A server without a digest is not compared: it is still compiling, or has an older version.
+ *   W2  A server without a digest is not compared: it is still compiling.
  *   W3  The majority of the cluster's members decides what is right. Followers decide only where no
  *       member can be compared with them.
  *   W4  Data that depends on the store is compared only at the same version of the store, so
@@ -53,7 +53,7 @@ export interface ServerReport {
   readonly localForced?: readonly LocalForced[] | undefined;
   /** For a follower: serials from before its upgrade that the cluster has not passed yet. */
   readonly serials?: readonly ZoneSerial[] | undefined;
-  /** Whether it has the keys of signed zones. Not given by versions that cannot serve such zones. */
+  /** Whether it has the keys of signed zones. */
   readonly signing?: "signer" | "receiver" | undefined;
   /** When the first of its signatures expires, in ISO 8601. Not given without signed zones. */
   readonly signedUntil?: string | undefined;
@@ -63,7 +63,7 @@ export interface ServerReport {
   readonly ownZones?: readonly string[] | undefined;
   /** What its first revision has removed from those files. */
   readonly ended?: readonly string[] | undefined;
-  /** The version of the program. Before 0.4.0 only `digest` has it. */
+  /** The version of the program. */
   readonly version?: string | undefined;
   /** The digest of the serials of its secondary zones; absent if it has none. */
   readonly serialsDigest?: string | undefined;
@@ -108,10 +108,7 @@ export interface StoreSyncStatus {
   readonly isShared: boolean;
 }
 
-/**
- * How far a server agrees with the revisions and with the other servers. Earlier releases omit all
- * of it.
- */
+/** How far a server agrees with the revisions and with the other servers. An unreachable one has none of it. */
 export interface ServerSyncStatus {
   /** The revision that it does not serve, or serves only in part, for its `reasons`; 0 for none. */
   readonly refused?: number | undefined;
@@ -119,23 +116,6 @@ export interface ServerSyncStatus {
   /** What it serves differently from most of the others. */
   readonly differs?: readonly ComparedPart[] | undefined;
   readonly store?: StoreSyncStatus | undefined;
-}
-
-export const FEW_COPIES =
-  "changes made at run time are not stored durably on a majority of the servers yet, because those of an earlier version keep them only until their Raft log is compacted. Upgrade the next server";
-
-/**
- * Whether the store has changes, and at least half of the servers run a release without a store.
- * `servers` are all members of a Raft cluster, with undefined for an unreachable one.
- */
-export function hasFewCopies(
-  servers: readonly (Pick<ServerSyncStatus, "store"> | undefined)[],
-): boolean {
-  const withoutStore = servers.filter(
-    (server) => server !== undefined && server.store === undefined,
-  );
-  const hasChanges = servers.some((server) => (server?.store?.version ?? 0) > 0);
-  return hasChanges && 2 * withoutStore.length >= servers.length;
 }
 
 /** Returns a function that lists the parts in which a server differs. */

@@ -52,7 +52,7 @@ const MEASURE_MS = 5000;
 /** `role` and `effectiveRole` are explained at `readRole` and `createRoleCheck` below. */
 export interface ClusterService extends Pick<Cluster, "effectiveRole" | "role"> {
   /** Sends a question to the cluster thread, and waits for its reply. */
-  ask(question: ClusterQuestion | VaultQuestion | EarlierQuestion): Promise<ClusterReply>;
+  ask(question: ClusterQuestion | VaultQuestion ): Promise<ClusterReply>;
   /** Sets or ends a forced state: a drain, or `force up` or `force down`. See shared-forced.ts. */
   force(request: ForcedRequest): ForcedReply | Promise<ForcedReply>;
   /** Handles a command of the cluster thread. Returns false for any other command. */

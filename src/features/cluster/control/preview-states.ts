@@ -17,8 +17,6 @@ import { listChangedZones } from "./changed-zones.ts";
 
 export interface Previewer extends Host {
   ask(question: ClusterQuestion): Promise<ClusterReply>;
-  /** The repair of exports of version 0.3.0. Null unless this server is a voter. */
-  readonly repair: ExportRepair | null;
 }
 
 /**

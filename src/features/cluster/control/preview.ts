@@ -87,7 +87,7 @@ export async function previewRevisionChanges(
     // A revision that could not be reviewed may do any harm, so it needs `force` too.
     return {
       kind: "answer",
-      value: { overridden: [], broken: createFailedReview(detail).warnings, missing: [] },
+      value: { ...NO_FINDINGS, broken: createFailedReview(detail).warnings },
     };
   }
 }
@@ -116,9 +116,9 @@ async function reviewRevision(
   // The merge with the changes by API has special rules for a rollback, and for a promotion (a
   // staged revision that goes to all clients). So it needs the numbers of those revisions.
   const nextFiles = applyTreeChanges(presentFiles, changes);
-  const rollback = await reviewRollback(host, nextFiles);
-  const isRollback = rollback.restores !== undefined;
-  const revisionNumbers = { revision: stagedRevision, restores: rollback.restores };
+  const restores = await findRestored(host, nextFiles);
+const isRollback = restores !== undefined;
+const revisionNumbers = { revision: stagedRevision, restores };
   const next = configRead && {
     ...configRead.next,
     state: { ...configRead.next.state, ...revisionNumbers },
@@ -171,7 +171,6 @@ async function reviewRevision(
     ...zoneHarms,
     ...exportHarms,
     ...lossesBehindCnames,
-    ...rollback.harms,
     ...(ignored?.harms ?? []),
     ...unusable,
   ];
@@ -180,14 +179,12 @@ async function reviewRevision(
   // warnings. The other findings below are always warnings.
   const needsForce = loaded.node.requireForce ? [...harms, ...losses] : [];
   const warnings = [
-    ...(changes.size > 0 ? await warnOfMixedVersions(host, next?.state, isRollback) : []),
     ...(needsForce.length === 0 ? harms : []),
     ...aliasWarnings,
     ...(zoneSettingsReview?.idle ?? []),
     ...(ignored?.warnings ?? []),
     ...lackingFiles,
     ...(serviceReview?.warnings ?? []),
-    ...rollback.warnings,
     ...(steering ? warnOfForcedStates(steering, host.loop.core.forced) : []),
   ];
 
@@ -243,24 +240,12 @@ function mayChangeConfiguration(changes: TreeChanges, presentFiles: Tree): boole
   });
 }
 
-/**
- * Files that were in force before are a rollback. `restores` is the first revision that had them,
- * and undefined for new files. `harms` and `warnings` come from the repair of exports, and are
- * empty without it.
- */
-async function reviewRollback(host: Previewer, files: Tree) {
+/** The first revision that had these files in force, which makes them a rollback; undefined for new files. */
+async function findRestored(host: Previewer, files: Tree): Promise<number | undefined> {
   const history = await host.ask({ kind: "history" });
   const revisions = history.kind === "answer" ? (history.value as readonly HistoryRow[]) : [];
 
-  const digest = treeDigest(files);
-  const findings =
-    host.repair && (await reviewReturnToOldFiles(host, host.repair, revisions, digest));
-  return {
-    restores: findFirstRevisionWithFiles(revisions, digest),
-    harms: [],
-    warnings: [],
-    ...findings,
-  };
+  return findFirstRevisionWithFiles(revisions, treeDigest(files));
 }
 
 /**

@@ -175,12 +175,6 @@ export function* findFleetSymptoms(
   for (const server of servers)
     yield* findServerSymptoms(server, cluster, ownFindings, othersRefuse);
 
-  // Only the servers of an etcd cluster have the role "member". The check for too few copies of the
-  // store is for Raft alone.
-  const hasEtcd = members.some(({ role }) => role === "member");
-  // Each member may have a copy of the store. An unreachable one is passed as undefined.
-  const copies = members.map((member) => (reached.includes(member) ? member : undefined));
-  yield* symptomsFromWarnings("cluster", !hasEtcd && hasFewCopies(copies) ? [FEW_COPIES] : []);
 }
 
 /** The words for the parts in which the digests of a server may differ from those of the others. */

@@ -93,7 +93,7 @@ async function listServersBehind(tools: Tools, apex: string, state: KeyState, aw
 
   const present = listPresentServers(fleet);
   for (const { name, report } of present) {
-    // An earlier version stores the row and reports it as served, although it does not sign.
+    // A server that has just connected has not reported yet.
     if (report?.signing === undefined) reasons.set(name, "it does not report on signed zones");
   }
 
