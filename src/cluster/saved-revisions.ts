@@ -9,12 +9,7 @@ import { join } from "node:path";
 import { decode } from "@msgpack/msgpack";
 import { textOf } from "../base/common/text.ts";
 import type { SavedCluster } from "../state/revision/changes.ts";
-import {
-  FILES_FOLDER,
-  type FileDigest,
-  parseTree,
-
-} from "../state/revision/revision.ts";
+import { FILES_FOLDER, type FileDigest, parseTree } from "../state/revision/revision.ts";
 import { digestOf } from "./thread/files.ts";
 import { openStore } from "./thread/store.ts";
 

@@ -16,7 +16,8 @@ const EXCEPTIONS: Readonly<Record<string, string>> = {
   "src/state/config/yaml-tree.ts": "the YAML library gives one code to several errors",
   "src/runtime/sources/kubernetes/follow.ts": "Kubernetes names the user only in its text",
   "src/runtime/sources/shapes.ts": "JSON.parse gives the position only in its text",
-  "src/state/revision/progress.ts": "earlier releases report a refusal only in its text",
+  "src/features/dnssec/stepping/look.ts":
+    "a failed write to the store has only a text as its reason",
   "src/state/revision/revision.ts": "only the stored reason marks a return to revision 0",
 };
 

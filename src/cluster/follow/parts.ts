@@ -10,7 +10,6 @@ import type { FollowCluster } from "../../state/config/node/follow.ts";
 import { currentRevisionNumber } from "../../state/revision/changes.ts";
 import type { FollowerStatus } from "../../state/revision/followers.ts";
 import { generationText } from "../../state/revision/generation.ts";
-import { REFUSES } from "../fixed-texts.ts";
 import type { WithRoster } from "../identity/roster.ts";
 import { createLoadRelay, type LoadRelay } from "../load/follower.ts";
 import { createIdentity, listenToFollowers } from "../publish/follower-port.ts";
@@ -249,15 +248,16 @@ function coalesce(act: () => void): () => void {
  */
 function buildStatus(
   served: Served,
-  { reason: refusal, revision: unsavedRevision }: ReturnType<Receiver["refused"]>,
+  { reason, isOlder, revision: unsavedRevision }: ReturnType<Receiver["refused"]>,
   doubted: number,
   saved: SavedState,
   rows: Rows,
 ): FollowerStatus {
   const doubts = `it has not confirmed ${doubted} failures that the cluster reports, and probes these endpoints itself`;
+  const refusal = reason === "" ? null : { reason: `it refuses ${reason}`, isOlder };
   const reasons = [
     ...served.reasons,
-    ...(refusal === "" ? [] : [`${REFUSES} ${refusal}`]),
+    ...(refusal ? [refusal.reason] : []),
     ...(rows.trouble() === "" ? [] : [rows.trouble()]),
     ...(doubted === 0 ? [] : [doubts]),
   ];
@@ -275,6 +275,7 @@ function buildStatus(
     generation,
     reasons,
     store: rows.describeStatus(),
+    ...(refusal && { refusal }),
   };
   return { ...servedStatus, ...followerFields, name: "", follows: "" };
 }

@@ -23,7 +23,6 @@ import { sameValue } from "../../base/common/same-value.ts";
 import type { FollowedReport, LoadNews } from "../../runtime/threads/cluster-messages.ts";
 import { currentRevisionNumber } from "../../state/revision/changes.ts";
 import { compareGenerations, generationText } from "../../state/revision/generation.ts";
-import { IS_OLDER } from "../fixed-texts.ts";
 import type { Published, PublisherFrame, Signed, StateTable } from "./frames.ts";
 import type { SavedState } from "./saved.ts";
 import type { StoreFollower } from "./store-follower.ts";
@@ -55,6 +54,8 @@ export interface Receiver {
   readonly refused: () => {
     readonly count: number;
     readonly reason: string;
+    /** The message was older than one accepted before (R2). */
+    readonly isOlder: boolean;
     readonly revision: number;
   };
 }
@@ -309,8 +310,8 @@ function createOrderCheck(
 
     const order = compare();
     const advice = `A server that is behind catches up automatically. Only if the cluster was rebuilt or restored from a backup, remove ${saved.marksFile}`;
-    const kind = subject === "configuration" ? "older" : subject;
-    if (order < 0) refusals.add(subject, `${received} ${IS_OLDER} ${accepted}. ${advice}`, kind);
+    const kind = subject === "configuration" ? "older" : "health";
+    if (order < 0) refusals.add(subject, `${received} is older than ${accepted}. ${advice}`, kind);
     else if (kind === "older") refusals.clear(kind);
     return order > 0;
   };
@@ -339,6 +340,8 @@ function createRefusals(onRefused: (reason: string) => void) {
     state: () => ({
       count,
       reason: [...reasons.values()].at(-1) ?? "",
+      // Health is refused for no other reason.
+      isOlder: ["older", "health"].includes([...reasons.keys()].at(-1) ?? ""),
       revision: unwrittenRevision,
     }),
   };

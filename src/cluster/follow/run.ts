@@ -14,7 +14,6 @@ import { createLog, type Log } from "../../runtime/telemetry/log.ts";
 import type { RaftCommand, RaftReport } from "../../runtime/threads/cluster-messages.ts";
 import { currentRevisionNumber } from "../../state/revision/changes.ts";
 import { CLUSTER_SOCKET_NAME } from "../../state/revision/revision.ts";
-import { markUpgraded } from "../thread/earlier-servers.ts";
 import { createFigureBoard, type Figures } from "../thread/figures.ts";
 import { listenToOperators } from "../thread/operators.ts";
 import { forgetRevisions, openStore, type Store, StoreDamaged } from "../thread/store.ts";

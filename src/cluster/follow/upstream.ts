@@ -6,7 +6,6 @@
 
 import type { RaftData, RaftReport } from "../../runtime/threads/cluster-messages.ts";
 import type { FollowCluster } from "../../state/config/node/follow.ts";
-import { isUnknownQuestion } from "../fixed-texts.ts";
 import type { WithRoster } from "../identity/roster.ts";
 import { diagnoseOwnCertificate } from "../publish/signatures.ts";
 import { openFollowerPost } from "../signed/thread.ts";

@@ -4,7 +4,6 @@
  * listed as absent instead of vanishing from the list.
  */
 import type { AbsentFollower, FollowerStatus } from "../../state/revision/followers.ts";
-import { refusesAsOlder } from "../fixed-texts.ts";
 
 /** After this time, an absent follower is forgotten. */
 export const REMEMBERED_MS = 24 * 3600 * 1000;
@@ -27,15 +26,14 @@ export interface Absences {
 }
 
 function toAbsent(status: FollowerStatus, seenAt: string): AbsentFollower {
-  const { name, follows, revision } = status;
-  const reasons = status.reasons.filter(refusesAsOlder);
+  const { name, follows, revision, refusal } = status;
   const signedUntil = status.report?.signedUntil;
   return {
     name,
     follows,
     revision,
     seenAt,
-    ...(reasons.length > 0 && { reasons }),
+    ...(refusal?.isOlder && { reasons: [refusal.reason] }),
     ...(signedUntil !== undefined && { signedUntil }),
   };
 }

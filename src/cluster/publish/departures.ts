@@ -7,7 +7,7 @@
  */
 import type { AbsentFollower } from "../../state/revision/followers.ts";
 import { byTime, REMEMBERED_MAX, REMEMBERED_MS } from "./absences.ts";
-import { absentFollower, type Exception, UNREACHABLE } from "./follower-progress.ts";
+import { absentFollower, type Exception } from "./follower-progress.ts";
 
 /**
  * A follower that has moved to another server appears there within SEARCHES searches, MOVE_MS
@@ -108,9 +108,7 @@ export function createDepartures(
         leftAtByName.delete(name);
       }
 
-      return [...leftAtByName.keys()]
-        .filter((name) => !isRemoved(name))
-        .map((name) => absentFollower(name, UNREACHABLE));
+      return [...leftAtByName.keys()].filter((name) => !isRemoved(name)).map(absentFollower);
     },
   };
 }

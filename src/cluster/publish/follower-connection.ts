@@ -9,7 +9,6 @@ import type { Duplex } from "node:stream";
 import { sameValue } from "../../base/common/same-value.ts";
 import { sendFrame } from "../../runtime/net/frames.ts";
 import type { FollowerStatus } from "../../state/revision/followers.ts";
-import { UNKNOWN_FILE } from "../fixed-texts.ts";
 import type { FollowerFrame, PageQuestion, PublisherFrame, Signed } from "../follow/frames.ts";
 import { isPassed, type PassOn } from "../follow/passed.ts";
 import { PIECE_SIZE } from "../raft/install.ts";
@@ -94,7 +93,6 @@ export function takeStatuses(
   follower: Follower,
   raw: unknown,
 ): void {
-
   // The first status is always that of the follower itself.
   const [own, ...others] = readStatuses(raw);
   if (own === undefined) return;

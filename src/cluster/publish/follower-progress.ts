@@ -30,6 +30,8 @@ export interface FollowersProgress {
 
 /** A follower that changes do not wait for. Their results name it if it does not serve them. */
 export interface Exception extends Unserved {
+  /** It has no connection. */
+  readonly isUnreachable?: true;
   readonly progress: Progress;
 }
 
@@ -41,7 +43,7 @@ export interface Reporter {
 
 export const NO_FOLLOWERS: FollowersProgress = { awaited: null, exceptions: [] };
 
-/** The reason of a server or follower without a connection. Other servers compare this text. */
+/** The reason of a server or follower without a connection. */
 export const UNREACHABLE = "it cannot be reached";
 
 /** The most exceptions that are listed by name. */
@@ -52,7 +54,6 @@ const LAGS_MAX = 50;
 const TEXT_MAX = 1000;
 /** The name of the entry that merges the exceptions beyond NAMES_MAX. */
 const OTHERS = "other followers";
-/** Servers of 0.5.0 mark a late follower by nothing but this text. */
 const LATE = "it is late, and is not waited for";
 
 /**
@@ -65,20 +66,20 @@ export function listUnservedFollowers(
 ): readonly Unserved[] | null {
   if (awaited !== null && checkChangeServed(awaited, change) === false) return null;
 
-  return exceptions.flatMap(({ name, reason, isAbsent, progress }) => {
+  return exceptions.flatMap(({ name, reason, isAbsent, isLate, progress }) => {
     // True: it serves the change. False: not yet. A text: the reason why it will not.
     const serving = checkChangeServed(progress, change);
     if (serving === true) return [];
     // A follower that is only behind keeps the reason of its exception. One that has failed gives
     // the reason of that failure, and counts as absent only if it is itself to blame.
     return serving === false
-      ? { name, reason, isAbsent, ...(reason === LATE && { isLate: true }) }
+      ? { name, reason, isAbsent, ...(isLate && { isLate }) }
       : { name, reason: serving, isAbsent: failsOnlyByDisk(progress, change) };
   });
 }
 
-export function absentFollower(name: string, reason: string): Exception {
-  return { name, reason, isAbsent: true, progress: NO_PROGRESS };
+export function absentFollower(name: string): Exception {
+  return { name, reason: UNREACHABLE, isAbsent: true, isUnreachable: true, progress: NO_PROGRESS };
 }
 
 /**
@@ -101,7 +102,7 @@ export function summariseProgress(
     const { version, lagging } = progress;
     if (version >= overdue) awaited.push({ version, lagging: lagging.filter(isAwaited) });
     if (version < overdue || !lagging.every(isAwaited)) {
-      exceptions.push({ name, reason: LATE, isAbsent: true, progress });
+      exceptions.push({ name, reason: LATE, isAbsent: true, isLate: true, progress });
     }
   }
 
@@ -131,7 +132,7 @@ function limitExceptions(exceptions: readonly Exception[]): readonly Exception[]
     const rest = sorted.slice(named.length).filter((exception) => exception.isAbsent === isAbsent);
     if (rest.length === 0) return [];
     const progress = findLeastProgress(rest.map((exception) => exception.progress));
-    return { name: OTHERS, reason: rest[0]!.reason, isAbsent, progress };
+    return { ...rest[0]!, name: OTHERS, progress };
   });
   return [...named, ...others];
 }
@@ -209,9 +210,15 @@ export function readReport(raw: unknown): {
 }
 
 function readException(raw: unknown): Exception {
-  const { name, reason, isAbsent, progress } = asRecord(raw);
-  const named = { name: readText(name), reason: readText(reason), isAbsent: isAbsent !== false };
-  return { ...named, progress: readProgress(progress) };
+  const { name, reason, isAbsent, isLate, isUnreachable, progress } = asRecord(raw);
+  return {
+    name: readText(name),
+    reason: readText(reason),
+    isAbsent: isAbsent !== false,
+    ...(isLate === true && { isLate }),
+    ...(isUnreachable === true && { isUnreachable }),
+    progress: readProgress(progress),
+  };
 }
 
 function readProgress(raw: unknown): Progress {

@@ -26,17 +26,21 @@ export function readStatuses(raw: unknown): readonly FollowerStatus[] {
     const { name, follows, revision, sinceMs, generation, reasons, refused, report, store } =
       asRecord(value);
     const { version, digest } = asRecord(store);
-return {
-name: readText(name),
-follows: readText(follows),
-revision: readInteger(revision),
-sinceMs: Math.min(Math.max(0, readInteger(sinceMs)), Date.now()),
-generation: readText(generation),
-reasons: readTexts(reasons),
-refused: readInteger(refused),
-report: readReport(report),
-store: { version: readInteger(version), digest: readText(digest), isShared: true },
-};
+    const { reason, isOlder } = asRecord(asRecord(value)["refusal"]);
+    return {
+      name: readText(name),
+      follows: readText(follows),
+      revision: readInteger(revision),
+      sinceMs: Math.min(Math.max(0, readInteger(sinceMs)), Date.now()),
+      generation: readText(generation),
+      reasons: readTexts(reasons),
+      refused: readInteger(refused),
+      ...(reason !== undefined && {
+        refusal: { reason: readText(reason), isOlder: isOlder === true },
+      }),
+      report: readReport(report),
+      store: { version: readInteger(version), digest: readText(digest), isShared: true },
+    };
   });
 }
 

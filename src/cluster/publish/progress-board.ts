@@ -5,7 +5,6 @@
  */
 import { NO_PROGRESS } from "../../state/store/progress.ts";
 import {
-  absentFollower,
   type Exception,
   type FollowersProgress,
   type Reporter,
@@ -60,9 +59,8 @@ export function createProgressBoard(lateMs: number, onLate: () => void): Progres
         progress.version > latestSent ? NO_PROGRESS : progress;
 
       // A follower that reports a trouble is an exception, and its lags are blamed on itself
-// (`isOfDisk`). Any other is judged by its progress. A relay adds the summary of its followers.
-for (const { name, report } of followers) {
-
+      // (`isOfDisk`). Any other is judged by its progress. A relay adds the summary of its followers.
+      for (const { name, report } of followers) {
         const progress = ifPlausible(report?.progress);
         if (!report?.trouble) reporters.push({ name, progress });
         else {

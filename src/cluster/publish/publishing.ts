@@ -201,7 +201,7 @@ function createAskOthers(peers: () => Peers | null): PublishingOptions["others"]
   const lastReplies = new Map<string, FollowerLists>();
   const askOne = async (connections: Peers, name: string): Promise<void> => {
     const lists = await connections.ask(name, { kind: "followers" } satisfies PeerQuestion);
-lastReplies.set(name, lists as FollowerLists);
+    lastReplies.set(name, lists as FollowerLists);
   };
 
   return async () => {
@@ -226,7 +226,7 @@ function listFollowersForEtcd(publishing: Pick<Publishing, "followers" | "absent
   const present = sorted.slice(0, IN_ETCD_MAX).map((follower) => ({ ...follower, generation: "" }));
 
   const isLarge = JSON.stringify(present).length > IN_ETCD_SIZE_MAX;
-  const withoutDetails = (follower: FollowerStatus) => ({
+  const withoutDetails = ({ refusal: _, ...follower }: FollowerStatus) => ({
     ...follower,
     reasons: [],
     report: NO_REPORT,

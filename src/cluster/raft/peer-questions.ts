@@ -62,7 +62,7 @@ export type PeerQuestion =
   /** The leader's health table, which the receiver forwards to its followers. */
   | { readonly kind: "table"; readonly table: StateTable }
   /** Asks for the receiver's `FollowerLists`. */
-| { readonly kind: "followers" }
+  | { readonly kind: "followers" }
   /** Asks for the piece of a revision's file that begins at the offset `at`. */
   | { readonly kind: "piece"; readonly digest: string; readonly at: number };
 
@@ -198,7 +198,7 @@ export async function answerPeer(
     case "branch-survey":
       return surveys.branch(question);
     case "followers":
-return { present: publishing.followers(), absent: publishing.absent() };
+      return { present: publishing.followers(), absent: publishing.absent() };
     case "vantage":
       vantages.take(from, question.report);
       return null;

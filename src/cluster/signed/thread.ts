@@ -8,7 +8,6 @@
 import { decode } from "@msgpack/msgpack";
 import type { RaftData } from "../../runtime/threads/cluster-messages.ts";
 import type { FollowCluster } from "../../state/config/node/follow.ts";
-import { isUnknownQuestion } from "../fixed-texts.ts";
 import type { Signed } from "../follow/frames.ts";
 import type { FollowLink } from "../follow/link.ts";
 import type { WithRoster } from "../identity/roster.ts";

@@ -20,7 +20,7 @@ import { stateKey } from "../etcd/state-copy.ts";
 import { describeDiskError, isDiskError } from "../thread/disk.ts";
 import { createTurns } from "../thread/notifier.ts";
 import type { Served } from "../thread/status.ts";
-import { createEtcdApplier, type EtcdApplier, type EtcdApplierOptions } from "./etcd-applier.ts";
+import { createEtcdApplier, type EtcdApplier } from "./etcd-applier.ts";
 import { type LogEntry, type StoreKeys, storeKeys, type Tip } from "./etcd-keys.ts";
 import { createEtcdRequests } from "./etcd-requests.ts";
 import { snapshotIfDue } from "./etcd-snapshot.ts";

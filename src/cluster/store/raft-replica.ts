@@ -6,7 +6,6 @@
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import { currentRevisionNumber } from "../../state/revision/changes.ts";
-import { FEW_COPIES, hasFewCopies } from "../../state/revision/served.ts";
 import type { Cursor } from "../../state/store/reader.ts";
 import type { Driver } from "../raft/driver.ts";
 import type { Peers } from "../raft/peers.ts";

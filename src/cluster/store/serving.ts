@@ -198,7 +198,7 @@ function listUnreachable(
   );
   const followers = [own, ...currentReports]
     .flatMap(({ followers = NO_FOLLOWERS }) => followers.exceptions)
-    .filter(({ reason }) => reason === UNREACHABLE);
+    .filter(({ isUnreachable }) => isUnreachable);
   return [...new Set([...gone, ...followers.map(({ name }) => name)])];
 }
 

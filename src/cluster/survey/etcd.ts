@@ -6,15 +6,7 @@
  */
 import { decode, encode } from "@msgpack/msgpack";
 import { createPending, type Pending } from "../../runtime/net/pending.ts";
-import { EARLIER } from "../fixed-texts.ts";
-import type { ServerStatus } from "../thread/status.ts";
-import {
-  type BranchSurvey,
-  buildSurveyReply,
-  createRefusedAnswer,
-  FORGOTTEN,
-  type SurveyReply,
-} from "./messages.ts";
+import { type BranchSurvey, buildSurveyReply, FORGOTTEN, type SurveyReply } from "./messages.ts";
 import type { OtherServers } from "./thread.ts";
 
 type Message = (BranchSurvey & { readonly id: number }) | (SurveyReply & { readonly to: string });
@@ -42,7 +34,6 @@ export function createEtcdSurveys({ name, write, answer }: EtcdSurveyOptions) {
     const sent = names.length === 0 ? null : send({ ...survey, id });
 
     return names.map((other) => {
-
       const key = `${id} ${other}`;
       const pending = createPending({ timeout: FORGOTTEN, lastId: id - 1 });
       pendingByKey.set(key, pending);

@@ -3,7 +3,6 @@
 import type { Duplex } from "node:stream";
 import { sendFrame } from "../../runtime/net/frames.ts";
 import { createPending } from "../../runtime/net/pending.ts";
-import { EARLIER } from "../fixed-texts.ts";
 import { type BranchSurvey, FORGOTTEN, LATE, type SurveyReply, UNREACHABLE } from "./messages.ts";
 
 export interface SurveyLink {

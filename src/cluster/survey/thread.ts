@@ -14,7 +14,6 @@ import { Disconnected } from "../../runtime/net/pending.ts";
 import type { SurveyPart, SurveyQuestion } from "../../state/documents/survey.ts";
 import type { ClusterDocument } from "../../state/revision/documents.ts";
 import type { AbsentFollower } from "../../state/revision/followers.ts";
-import { EARLIER, isUnknownQuestion } from "../fixed-texts.ts";
 import { openLine } from "../signed/line.ts";
 import {
   type BranchSurvey,
@@ -145,8 +144,7 @@ export function surveyOverRaft(
 ): OtherServers {
   return {
     octetsPerSecond: 200_000,
-    ask: (names, survey) =>
-      names.map((name) => ({ name, tally: ask(name, survey) })),
+    ask: (names, survey) => names.map((name) => ({ name, tally: ask(name, survey) })),
   };
 }
 

@@ -23,7 +23,6 @@ import type { OtherServers, Surveys } from "../survey/thread.ts";
 import type { Agreement } from "./agreement.ts";
 import type { AskBulk } from "./bulk.ts";
 import { type ChangeService, createChangeService } from "./changes.ts";
-import type { EarlierServers } from "./earlier-servers.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
 import {
   createForcedAgreement,

@@ -30,7 +30,6 @@ import {
   type RolloutMove,
   type RolloutPlan,
 } from "../../state/revision/rollout.ts";
-import { UNKNOWN_FILE } from "../fixed-texts.ts";
 import type { Agreement } from "./agreement.ts";
 import { digestOf } from "./files.ts";
 import type { Store } from "./store.ts";

@@ -7,17 +7,12 @@
 import { hash, subtle } from "node:crypto";
 import { readdirSync, rmSync } from "node:fs";
 import { mkdir, open, readFile } from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
+import { dirname, join } from "node:path";
 import { makeFolder } from "../../base/system/folder.ts";
 import { replaceFile } from "../../state/files/write-file.ts";
 import { CHANGE_SIZE_MAX } from "../../state/revision/changes.ts";
 import type { FilePart } from "../../state/revision/documents.ts";
-import {
-  type FileDigest,
-  type Tree,
-  treeText,
-
-} from "../../state/revision/revision.ts";
+import { type FileDigest, type Tree, treeText } from "../../state/revision/revision.ts";
 
 export interface Files {
   has(digest: FileDigest): boolean;

@@ -10,7 +10,6 @@ import { answerCall } from "../store/replica.ts";
 import { answerAndAudit } from "./audit.ts";
 import type { Backend, ThreadContext } from "./backend.ts";
 import type { ChangeService } from "./changes.ts";
-import type { EarlierServers } from "./earlier-servers.ts";
 import { isAboutForced } from "./forced.ts";
 import type { OperatorQuestion } from "./operators.ts";
 import { withDifferences } from "./status.ts";
@@ -91,7 +90,7 @@ async function answerOperator(
 
   switch (question.kind) {
     case "fleet":
-return withDifferences((await publishing?.withFollowers(document)) ?? document());
+      return withDifferences((await publishing?.withFollowers(document)) ?? document());
     case "rollout":
       return rollout.document(backend.trouble());
     case "move":

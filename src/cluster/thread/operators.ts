@@ -20,7 +20,6 @@ import type { VaultQuestion } from "../keys/vault.ts";
 import type { RecoverQuestion } from "../raft/recover.ts";
 import type { ReplicaQuestion } from "../store/replica.ts";
 import { isDiskError } from "./disk.ts";
-import type { EarlierQuestion } from "./earlier-servers.ts";
 
 export type OperatorQuestion =
   | VaultQuestion

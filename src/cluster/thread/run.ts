@@ -21,7 +21,6 @@ import { collectStoreFigures } from "../store/replica.ts";
 import { deferSurveys, openMemberSurveys } from "../survey/thread.ts";
 import type { Backend, Post, ThreadContext } from "./backend.ts";
 import { type AskBulk, askInTurn, openBulkPost } from "./bulk.ts";
-import { openEarlierServers } from "./earlier-servers.ts";
 import { createFigureBoard } from "./figures.ts";
 import { watchFollowerSerials } from "./follower-serials.ts";
 import { createOperatorHandler } from "./operator-requests.ts";

@@ -12,7 +12,6 @@ import { decode } from "@msgpack/msgpack";
 import { COPY_LINE, type CopyQuestion } from "../../runtime/dataplane/transfer-link.ts";
 import type { RaftData } from "../../runtime/threads/cluster-messages.ts";
 import type { FollowCluster } from "../../state/config/node/follow.ts";
-import { isUnknownQuestion } from "../fixed-texts.ts";
 import type { Signed } from "../follow/frames.ts";
 import type { WithRoster } from "../identity/roster.ts";
 import { createSigner, createVerifier } from "../publish/signatures.ts";

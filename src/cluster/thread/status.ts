@@ -25,7 +25,6 @@ import {
   type StoreSyncStatus,
 } from "../../state/revision/served.ts";
 import type { VantageReport } from "../../steering/health/types.ts";
-import { isRefusal } from "../fixed-texts.ts";
 import type { FollowerLists } from "../publish/followers.ts";
 import type { History } from "../raft/history.ts";
 import type { ClusterServer } from "../raft/servers.ts";
@@ -94,7 +93,7 @@ export function withDifferences(cluster: ClusterDocument): ClusterDocument {
     const refusesSameNumber =
       server.revision === cluster.revision &&
       marked.differs.length > 0 &&
-      server.reasons.some(isRefusal);
+      server.refusal !== undefined;
     return isAhead || refusesSameNumber ? { ...marked, refused: server.revision } : marked;
   };
 

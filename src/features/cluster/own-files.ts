@@ -8,10 +8,8 @@ import { join } from "node:path";
 import { decode, encode } from "@msgpack/msgpack";
 import { readRegular } from "../../base/system/file.ts";
 import { collectSharedFiles, type SharedFiles } from "../../cluster/client.ts";
-import { treeDigest } from "../../cluster/thread/files.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { writePieces } from "../../state/files/write-file.ts";
-import type { FileDigest } from "../../state/revision/revision.ts";
 
 const FILE = "cluster/own-files";
 

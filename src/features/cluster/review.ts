@@ -10,14 +10,12 @@
 
 import type { Fault } from "../../base/common/faults.ts";
 import { sameValue } from "../../base/common/same-value.ts";
-import { readKeyAndDetail } from "../../cluster/fixed-texts.ts";
 import { request } from "../../runtime/terminal/request.ts";
 import { printable } from "../../runtime/terminal/table.ts";
 import { isConfirmed } from "../../runtime/terminal/terminal.ts";
-import type { PreviewDocument } from "../../state/revision/documents.ts";
-import { diffTrees, SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
-import type { RevisionFiles } from "../../state/revision/documents.ts";
+import type { PreviewDocument, RevisionFiles } from "../../state/revision/documents.ts";
 import type { FileDigest } from "../../state/revision/revision.ts";
+import { diffTrees } from "../../state/revision/revision.ts";
 import { type ClusterContext, tryAskCluster } from "./run-context.ts";
 
 export interface ReviewOptions {
@@ -42,9 +40,9 @@ type Preview = PreviewDocument | string;
 
 /** The files of the revision in force and of the new one, and a way to read any of them. */
 interface Revisions {
-readonly before: RevisionFiles["files"];
-readonly after: RevisionFiles["files"];
-read(digest: FileDigest): Promise<Uint8Array>;
+  readonly before: RevisionFiles["files"];
+  readonly after: RevisionFiles["files"];
+  read(digest: FileDigest): Promise<Uint8Array>;
 }
 
 /**
@@ -76,9 +74,9 @@ export async function confirmReview(
       );
 
     if (typeof preview === "string")
-warn(context, `the effects of the new files could not be checked: ${preview}`);
-else printFindings(context, preview, printed);
-decision = decideOnChange(context, preview, options);
+      warn(context, `the effects of the new files could not be checked: ${preview}`);
+    else printFindings(context, preview, printed);
+    decision = decideOnChange(context, preview, options);
     if (decision === null || options.question === null) return decision;
 
     if (!(await isConfirmed(terminal, options.question))) return null;
@@ -86,13 +84,17 @@ decision = decideOnChange(context, preview, options);
   }
 }
 
-function printFindings(context: ClusterContext, review: PreviewDocument, printed: readonly Fault[]): void {
+function printFindings(
+  context: ClusterContext,
+  review: PreviewDocument,
+  printed: readonly Fault[],
+): void {
   const { terminal, json } = context;
   // `overridden`: changes made at run time that the files replace. `broken`: findings that need
   // --force. `harms`: other warnings. `findings`: faults in zone files.
   const { overridden, broken, losses, harms = [], findings = [] } = review;
 
-for (const line of dropPrintedFindings(findings, printed)) warn(context, line);
+  for (const line of dropPrintedFindings(findings, printed)) warn(context, line);
   if (overridden.length > 0) {
     const lines = overridden.map((line) => `  ${printable(line)}\n`).join("");
     // With --json, the standard output is kept for the document.
@@ -119,8 +121,7 @@ function decideOnChange(
   const review = hasFailed ? null : preview;
   const { broken = [], losses = [] } = review ?? {};
 
-if (hasFailed && keepAddresses)
-    return refuse(", because --keep-addresses cannot be checked");
+  if (hasFailed && keepAddresses) return refuse(", because --keep-addresses cannot be checked");
 
   // With --force the change is always made. But `force` is sent to the server only if it needs it,
   // because it would also cover harm that arises after this review.
@@ -154,7 +155,7 @@ function dropPrintedFindings(
 ): readonly string[] {
   const printedTexts = new Set(printed.map(({ key, detail }) => `${key} ${detail}`.trim()));
   return findings.filter((line) => {
-    const keyAndDetail = readKeyAndDetail(line);
+    const keyAndDetail = /\b(?:warning|error) ([A-Z].*)/s.exec(line)?.[1];
     // A line without a key is the closing count of findings that the server left out. It is dropped
     // if the command's check has printed findings, since that prints them in full.
     if (keyAndDetail === undefined) return printedTexts.size === 0;
@@ -178,7 +179,7 @@ async function requestPreview(
     // `missing` has the digests of the files that the server needs first. "keep" sends one.
     const preview = readers.preview(reply.document);
     if (preview === null) return "the reply cannot be read";
-if (preview.missing.length === 0) return preview;
+    if (preview.missing.length === 0) return preview;
 
     for (const digest of preview.missing) {
       const data = await read(digest);

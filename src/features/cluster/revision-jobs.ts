@@ -17,9 +17,7 @@ import {
   type Tree,
   type TreeChanges,
 } from "../../state/revision/revision.ts";
-import type { Put } from "../../state/store/transaction.ts";
 import { createDiffMasks } from "./diff-mask.ts";
-import type { RepairJob } from "./export-repair/job.ts";
 import { explainMissingFile, readKeptFile, readKeptTree } from "./kept-files.ts";
 import { diffTexts } from "./line-diff.ts";
 
@@ -150,4 +148,3 @@ function diffFile(
 async function saveOwnFiles(folder: string, configFile: string): Promise<void> {
   (await import("./own-files.ts")).keepOwnFiles(folder, configFile);
 }
-

@@ -1,20 +1,6 @@
-// SPDX-License-Identifier: Apache-2.0
-/**
- * Formats the lines that `azimuth fleet` and `azimuth apply` print about the servers of a cluster:
- * where a revision is in force, which servers differ or are absent, and their warnings. In a
- * `ClusterDocument`, `name` is the server that was asked, and `subscribers` are the followers.
- * `following` is set only if that server is a follower itself, and has its own report.
- */
-import { refusesAsOlder } from "../../cluster/fixed-texts.ts";
 import type { ClusterDocument } from "../../state/revision/documents.ts";
 import { assessRevisionProgress } from "../../state/revision/progress.ts";
-import {
-  type ComparedPart,
-  describeSerials,
-  FEW_COPIES,
-  hasFewCopies,
-  type ServerSyncStatus,
-} from "../../state/revision/served.ts";
+import { type ComparedPart, describeSerials } from "../../state/revision/served.ts";
 
 /** The most servers in one line, and the most lines of one kind. JSON output has all. */
 const NAMED_MAX = 10;
@@ -102,7 +88,9 @@ export function listClusterWideWarnings({
   const ownReport = members.find((member) => member.name === name)?.report;
   const version = ownReport?.digest?.version;
   // Releases with the same protocol number may share a cluster.
-const otherVersions = servers.filter(({ report }) => (report?.digest?.version ?? version) !== version);
+  const otherVersions = servers.filter(
+    ({ report }) => (report?.digest?.version ?? version) !== version,
+  );
   const isMixed = version !== undefined && otherVersions.length > 0;
   const mixed = `These servers run another version than ${name}, so their data is not compared: ${joinNames(otherVersions)}`;
 
@@ -128,8 +116,7 @@ export function describeWhereInForce(
   // revision, whatever its number.
   const count = followers.filter(
     (follower) =>
-      assessRevisionProgress(follower, revision) === "serves" &&
-      !follower.reasons.some(refusesAsOlder),
+      assessRevisionProgress(follower, revision) === "serves" && !follower.refusal?.isOlder,
   ).length;
 
   const names = serving.map(({ name }) => name).join(", ");
@@ -151,7 +138,7 @@ export function describeRevisionObstacles(
     server: Parameters<typeof assessRevisionProgress>[0] & { readonly name: string },
   ): string[] => {
     const progress = assessRevisionProgress(server, revision);
-    if (progress === "serves" && !server.reasons.some(refusesAsOlder)) return [];
+    if (progress === "serves" && !server.refusal?.isOlder) return [];
     if (progress === "unreachable") return [`${server.name}: cannot be reached, and gets it later`];
     const late = progress === "pending" ? ["does not serve it yet"] : [];
     return [`${server.name}: ${[...late, ...server.reasons].join("; ")}`];

@@ -16,7 +16,6 @@ import type { Cluster } from "../../cluster/access.ts";
 import type { LoadExchange } from "../../cluster/load/control.ts";
 import { openSignedZones } from "../../cluster/signed/control.ts";
 import { openSurveys } from "../../cluster/survey/control.ts";
-import type { Earlier } from "../../cluster/thread/earlier-servers.ts";
 import { createPool, runInPool } from "../../reconciler/compile/pool.ts";
 import { watchCertificates } from "../../reconciler/reload/expiries.ts";
 import { resourceService } from "../../reconciler/resources/service.ts";
@@ -28,12 +27,11 @@ import type { Tree, TreeChanges } from "../../state/revision/revision.ts";
 import type { ServerReport } from "../../state/revision/served.ts";
 import { service as drainService } from "../drain/service.ts";
 import { service as strategyService } from "../strategies/service.ts";
-import { createClusterService } from "./control/cluster.ts";
+import { type ClusterService, createClusterService } from "./control/cluster.ts";
 import { createFirstStoreWait } from "./control/first-rows.ts";
 import type { Previewer } from "./control/preview-states.ts";
 import { createRevisions, type Revisions } from "./control/revisions.ts";
 import { createStagedRevision } from "./control/staged-revision.ts";
-import { createExportRepair } from "./export-repair/control.ts";
 import type { RevisionJobs, RevisionTask } from "./revision-jobs.ts";
 
 /** What the routes of this feature use. Other features see only `Cluster`. */
@@ -102,7 +100,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
   };
   const reviews = createReviews(() => ({ ...host, ask: cluster.ask }), runRevisionJob);
 
-  const findFleetSymptoms = watchFleetSymptoms(host, cluster.ask);
+  const findFleetSymptoms = watchFleetSymptoms(host, cluster);
   // A survey is one question to all servers, whose answers are added up.
   const surveys = data.node.cluster ? openSurveys(host) : null;
 
@@ -299,12 +297,12 @@ function openLoadExchange(host: Host): LoadExchange {
 type FindSymptoms = () => Promise<readonly Symptom[]>;
 
 /** Finds the troubles of the other servers. The watch begins with the first request. */
-function watchFleetSymptoms(host: Host, ask: ClusterAccess["ask"]): FindSymptoms {
+function watchFleetSymptoms(host: Host, cluster: ClusterService): FindSymptoms {
   let watch: Promise<FindSymptoms> | undefined;
   return async () => {
     if (!host.data.node.cluster) return [];
 
-    watch ??= import("./control/symptoms.ts").then(({ watchFleet }) => watchFleet(host, ask));
+    watch ??= import("./control/symptoms.ts").then(({ watchFleet }) => watchFleet(host, cluster));
     return (await watch)();
   };
 }

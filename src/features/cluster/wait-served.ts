@@ -5,7 +5,6 @@
  * voting.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { refusesAsOlder } from "../../cluster/fixed-texts.ts";
 import { printable } from "../../runtime/terminal/table.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import type {
@@ -99,7 +98,9 @@ function isRefusedByFollower(cluster: ClusterDocument): boolean {
   const recent = absentSubscribers.filter(
     ({ seenAt }) => Date.now() - Date.parse(seenAt) < REFUSED_AS_OLDER_MS,
   );
-  return [...subscribers, ...recent].some(({ reasons }) => reasons?.some(refusesAsOlder));
+  return (
+    subscribers.some(({ refusal }) => refusal?.isOlder) || recent.some(({ reasons }) => reasons)
+  );
 }
 
 /**

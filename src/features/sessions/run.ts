@@ -4,7 +4,6 @@ import {
   describeCountedServers,
   describeUncountedServers,
 } from "../../base/common/coverage-text.ts";
-import { EARLIER } from "../../cluster/fixed-texts.ts";
 import { type Call, type Outcome, withServer } from "../../runtime/terminal/command.ts";
 import { ask } from "../../runtime/terminal/request.ts";
 import { cell, printable, tableText } from "../../runtime/terminal/table.ts";

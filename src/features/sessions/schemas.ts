@@ -30,8 +30,7 @@ export const signOutShape = deferLooseObject(() => ({
   ended: z
     .int()
     .nonnegative()
-    .describe("Number of sessions that have ended on all servers that `coverage` counts.",
-    ),
+    .describe("Number of sessions that have ended on all servers that `coverage` counts."),
   coverage: coverageShape.optional().describe("Only in a cluster."),
 }));
 

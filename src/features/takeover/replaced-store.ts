@@ -78,8 +78,8 @@ const HANDLED_SCOPES: readonly string[] = [
   SIGN_OUT_SCOPE,
   MEMBERS_SCOPE,
   INVITATIONS_SCOPE,
-// A store may have such rows, but nothing reads them.
-"doubts",
+  // A store may have such rows, but nothing reads them.
+  "doubts",
 ];
 
 /**

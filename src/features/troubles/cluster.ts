@@ -1,10 +1,3 @@
-// SPDX-License-Identifier: Apache-2.0
-/**
- * Merges the troubles of all servers into one list. Troubles with the same id become one, so the
- * list does not grow with the number of followers, and the queries that they affect are added up.
- * They travel in a survey of the cluster, as notes (JSON) and sums (rates).
- */
-import { isClockWarning } from "../../cluster/fixed-texts.ts";
 import {
   addSum,
   type Note,
@@ -20,6 +13,8 @@ import { NAMED_MAX } from "./list.ts";
 import { type Clients, type Trouble, type TroublesDocument, troublesShape } from "./schemas.ts";
 
 const TROUBLE_PREFIX = "trouble ";
+/** Marks a warning that a server lists about itself. */
+const OWN_PREFIX = "own ";
 /** Limits the merged list, because followers may send any number of troubles. */
 const TROUBLES_MAX = 200;
 
@@ -32,11 +27,13 @@ const encodePops = (pops: readonly string[]): string => pops.join(" ");
 const decodePops = (text = ""): string[] => (text === "" ? [] : text.split(" "));
 
 /** Returns this server's contribution to the survey. */
-export function troublesToSurveyPart(troubles: readonly Trouble[]): SurveyPart {
+export function troublesToSurveyPart({ server, troubles }: TroublesDocument): SurveyPart {
   const sums: Sums = new Map();
   const notes = new Map<string, Note>();
   for (const trouble of troubles) {
-    const { id, clients } = trouble;
+    const { id, kind, subject, clients } = trouble;
+    if (kind === "server-warns" && subject.id === server)
+      notes.set(OWN_PREFIX + id, { text: "", rank: 0 });
     notes.set(TROUBLE_PREFIX + id, { text: JSON.stringify(trouble), rank: rankOf(trouble) });
     addSum(sums, TROUBLE_PREFIX + id, clients?.queriesPerSecond ?? 0);
     for (const { region, queriesPerSecond, pops } of clients?.regions ?? []) {
@@ -89,11 +86,10 @@ export function mergeClusterTroubles(local: TroublesDocument, survey: Survey): T
 
 /**
  * Whether a trouble only repeats the warnings of a server in the survey, which reports them as
- * troubles of their own. Warnings about its clock are the exception.
+ * troubles of their own. It is no repetition if that server lists it too, as it does for its clock.
  */
-function isRepetition({ kind, subject, details }: Trouble, { counted }: Survey): boolean {
-  if (kind !== "server-warns" || !counted.has(subject.id)) return false;
-  return !details.some(isClockWarning);
+function isRepetition({ id, kind, subject }: Trouble, { counted, notes }: Survey): boolean {
+  return kind === "server-warns" && counted.has(subject.id) && !notes.has(OWN_PREFIX + id);
 }
 
 function parseTrouble(text: string): Trouble | null {

@@ -29,7 +29,7 @@ export const service = defineService("troubles", (host): TroubleService => {
     (opening ??= import("./watch.ts").then(({ createWatch }) => (watch = createWatch(host))));
   const list: TroubleService["list"] = async (mayRead) => (await open()).list(mayRead);
   const buildSurveyPart = async () =>
-    (await import("./cluster.ts")).troublesToSurveyPart((await list(null)).troubles);
+    (await import("./cluster.ts")).troublesToSurveyPart(await list(null));
 
   return {
     tick() {

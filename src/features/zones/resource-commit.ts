@@ -5,9 +5,6 @@
  */
 
 import { listAbsent } from "../../base/common/absent-text.ts";
-import { listText } from "../../base/common/list-text.ts";
-import { sameValue } from "../../base/common/same-value.ts";
-import { getCluster } from "../../cluster/access.ts";
 import type { RecordNote } from "../../dns/formats/records.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import type { Committed, Prepared } from "../../reconciler/desired/store.ts";
@@ -26,7 +23,6 @@ import { limitWarnings } from "./changes/findings.ts";
 import { collectSigningWarnings, listSecretWarnings } from "./lacks.ts";
 import { summarizeZoneContents } from "./new-records.ts";
 import {
-  describeZone,
   makeZoneRefusal,
   type ZoneFailure,
   type ZoneOptions,

@@ -23,8 +23,7 @@ export function assessRevisionProgress(server: Server, revision: number): Progre
   // revision has removed.
   if (revision > 0 && refused === 0 && report?.ownZones?.length) return "pending";
 
-  const isPartial =
-    refused > 0 && refused >= revision && refused <= server.revision;
+  const isPartial = refused > 0 && refused >= revision && refused <= server.revision;
   return isPartial ? "refuses" : "serves";
 }
 

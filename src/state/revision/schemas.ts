@@ -54,9 +54,7 @@ const serverReport = deferLooseObject(() => ({
   signing: z
     .enum(["signer", "receiver"])
     .optional()
-    .describe(
-      "Whether the server has the keys of signed zones.",
-    ),
+    .describe("Whether the server has the keys of signed zones."),
   signedUntil: text.optional().describe("When the first of its signatures expires. ISO 8601."),
   cannotAddKeys: z.boolean().optional().describe("The server has failed to save a new key."),
   ownZones: texts
@@ -140,6 +138,13 @@ export const clusterShape = deferLooseObject(() => ({
           "Generation of the last health data that the follower has accepted.",
         ),
         reasons: texts.describe("Why the follower lacks or refuses data of the cluster."),
+        refusal: z
+          .looseObject({
+            reason: text,
+            isOlder: z.boolean().describe("The messages are older than the follower's own state."),
+          })
+          .optional()
+          .describe("Given while it refuses messages of the cluster."),
         ...serverFields,
       }),
     )
@@ -298,8 +303,7 @@ export const previewShape = deferLooseObject(() => ({
     .describe(
       "What clients, secondaries and validators lose. With `node.requireForce` it is in `broken`.",
     ),
-  losses: texts
-    .describe("Steered names that would lose addresses, with the present health."),
+  losses: texts.describe("Steered names that would lose addresses, with the present health."),
   findings: texts.optional().describe("What `azimuth check` finds in the zones that change."),
   rejected: texts.optional().describe("The harms for which servers would reject a zone."),
   unusable: texts

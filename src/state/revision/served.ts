@@ -112,6 +112,8 @@ export interface StoreSyncStatus {
 export interface ServerSyncStatus {
   /** The revision that it does not serve, or serves only in part, for its `reasons`; 0 for none. */
   readonly refused?: number | undefined;
+  /** For a follower: why it refuses the cluster's messages. If `isOlder` lasts, it has the state of another cluster. */
+  readonly refusal?: { readonly reason: string; readonly isOlder: boolean } | undefined;
   readonly report?: ServerReport | undefined;
   /** What it serves differently from most of the others. */
   readonly differs?: readonly ComparedPart[] | undefined;

@@ -102,10 +102,7 @@ function listLagsOfChange(
 export interface Unserved {
   readonly name: string;
   readonly reason: string;
-  /**
-   * It cannot be reached, cannot use its disk, or runs a release without the store. That is not a
-   * failure of the change.
-   */
+  /** It cannot be reached, or cannot use its disk. That is not a failure of the change. */
   readonly isAbsent: boolean;
   /** Set for an absent server that is connected, and only slow. */
   readonly isLate?: true;

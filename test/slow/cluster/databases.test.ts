@@ -14,7 +14,6 @@ import { changeFiles, createCluster, isWhole } from "../../support/cluster.ts";
 import { countryMmdb, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
 import { isLong, longTest } from "../../support/long.ts";
-import { earlierProgram, lacksCommit, RELEASES } from "../../support/packages/earlier-version.ts";
 import { LAUNCHER } from "../../support/program.ts";
 import { writeMmdb } from "../../support/steering/mmdb-writer.ts";
 
@@ -236,30 +235,5 @@ longTest(
     await until("it has joined", () => existsSync(path("three", "geo.mmdb.cluster")));
     await put("three", databaseOf("US"));
     await serve("US", VOTERS);
-  },
-);
-
-longTest(
-  "a follower of a 0.3.0 server downloads from the vendor itself",
-  {
-    skip: lacksCommit(RELEASES["0.3.0"]),
-  },
-  async (t) => {
-    const vendor = await startVendor(t, databaseOf("US"));
-    const names = ["one", "two"];
-    const { cluster, apply, serve, run } = await setUp(t, { names, others: ["edge"] }, () => ({
-      file: "geo.mmdb",
-      url: vendor.url,
-    }));
-    makeSubscriber(cluster, "edge", { follow: ["two"] });
-    vendor.allowed = Number.POSITIVE_INFINITY;
-    cluster.start("two", earlierProgram(RELEASES["0.3.0"]));
-    for (const name of ["one", "edge"]) cluster.start(name);
-    await apply({ country: "geo.mmdb" });
-    await serve("US", [...names, "edge"]);
-    vendor.content = databaseOf("JP");
-    assert.match(await run("one", "database", "update", "geo", "--force"), /^0 /);
-    await serve("JP", ["one", "edge"]);
-    await serve("US", ["two"]);
   },
 );

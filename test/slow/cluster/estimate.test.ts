@@ -16,10 +16,8 @@ import { type Cluster, createCluster } from "../../support/cluster.ts";
 import { countryMmdb, httpRequest, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
 import { longTest } from "../../support/long.ts";
-import { earlierProgram, lacksCommit } from "../../support/packages/earlier-version.ts";
 
 const [FRA, LHR] = ["192.0.2.1", "192.0.2.2"];
-const RELEASED = "9f1ebea6";
 const NETWORKS = 40;
 const WAIT_MS = 180_000;
 /** Both are nearest to fra, and Belgium leaves it first. By its addresses alone it would be tiny. */
@@ -200,28 +198,3 @@ longTest("servers share one estimate over etcd", { skip: skipEtcd }, async (t) =
   await settled();
   await alike(all);
 });
-
-longTest(
-  "the estimate is shared beside a server and a follower of a released version",
-  {
-    skip: lacksCommit(RELEASED),
-  },
-  async (t) => {
-    const folder = newFolder();
-    const released = earlierProgram(RELEASED);
-    const names = ["ns1", "ns0"];
-    const cluster = await createCluster({ folder, names, profile: "wan" }, ["edge", "old"]);
-    for (const name of ["edge", "old"]) makeSubscriber(cluster, name, { follow: ["ns1"] });
-    const { estimator, alike, settled } = openWorld(t, cluster, ["ns1", "ns0"]);
-    for (const name of ["ns1", "edge"]) cluster.start(name);
-    for (const name of ["ns0", "old"]) cluster.start(name, released);
-    await cluster.until("ns1", ({ trouble }) => trouble === "");
-    await configure(cluster);
-    assert.equal(await estimator(["ns1", "edge"]), "ns1");
-    await settled();
-    await alike(["ns1", "edge"]);
-    const { following } = await cluster.until("old", ({ revision }) => revision === 1);
-    assert.equal(following!.refused, 0);
-    await cluster.until("ns0", ({ trouble }) => trouble === "");
-  },
-);

@@ -10,10 +10,6 @@ import { makeSubscriber, stateFolder, untilFollowing } from "../../support/clust
 import { createRecordCluster } from "../../support/cluster/record-cluster.ts";
 import { httpRequest, until } from "../../support/daemon.ts";
 import { freeze } from "../../support/freeze.ts";
-import { longTest } from "../../support/long.ts";
-import { earlierProgram, lacksCommit } from "../../support/packages/earlier-version.ts";
-
-const RELEASED = "9f1ebea6";
 
 type World = Awaited<ReturnType<typeof createRecordCluster>>;
 
@@ -162,39 +158,3 @@ async function withBadDisks(
     });
   });
 }
-
-longTest(
-  "released followers and relays work beside new ones",
-  {
-    skip: lacksCommit(RELEASED),
-  },
-  async (t) => {
-    const world = await createRecordCluster(t, { names: ["ns1"] }, ["old", "edge"]);
-    const { cluster, serve } = world;
-    const released = earlierProgram(RELEASED);
-    makeSubscriber(cluster, "old", { follow: ["ns1"], isRelay: true });
-    makeSubscriber(cluster, "edge", { follow: ["ns1"], relays: ["old"] });
-    for (const name of ["ns1", "old"]) cluster.start(name, released);
-    await cluster.until("ns1", ({ trouble }) => trouble === "");
-    await untilFollowing(cluster, "old", ({ server }) => server === "ns1");
-    cluster.start("edge");
-    await world.apply("ns1", 1, "file A 192.0.2.1");
-    await serve(["old", "edge"], { file: "192.0.2.1" });
-    await untilFollowing(cluster, "edge", ({ server }) => server === "old");
-
-    // The new follower leaves the relay, which passes on no records.
-    await cluster.end("ns1", "SIGTERM");
-    cluster.start("ns1");
-    await serve(["ns1"], { file: "192.0.2.1" });
-    // Until then ns1 does not know of it, since the old relay does not report its followers.
-    await until(
-      "it is saved",
-      async () => (await world.put("ns1", "b", "192.0.2.3")).status === 200,
-    );
-    await untilFollowing(cluster, "edge", ({ server }) => server === "ns1");
-    await createChanger(world, "ns1", ["old", "edge"])(["old"]);
-    await world.apply("ns1", 2, "file A 192.0.2.2");
-    await serve(["old", "edge"], { file: "192.0.2.2" });
-    assert.equal((await cluster.ask("old", { kind: "fleet" })).following!.refused, 0);
-  },
-);

@@ -12,7 +12,7 @@ import { createInterface } from "node:readline";
 import { type TestContext, test } from "node:test";
 import { changeFiles, createCluster, isWhole } from "../../support/cluster.ts";
 import { createSite, until, zoneText } from "../../support/daemon.ts";
-import { isLong, longTest, skipUnlessLong } from "../../support/long.ts";
+import { isLong, longTest } from "../../support/long.ts";
 import { netnsReason } from "../../support/netns.ts";
 import { createStar } from "../../support/netns-star.ts";
 import { earlierProgram, lacksCommit } from "../../support/packages/earlier-version.ts";
@@ -20,14 +20,14 @@ import { earlierProgram, lacksCommit } from "../../support/packages/earlier-vers
 const NAME = "www.example.org.";
 const ZONES = "zones: { example.org: { file: zone } }\n";
 const CLIENT = join(import.meta.dirname, "../../support/steady-client.ts");
-/** 0.1.0, which has no clusters; and a version with other heartbeats, and without rollouts. */
-const [RELEASED, EARLIER] = ["e44e299", "0be1950c"];
+/** 0.1.0, which has no clusters. */
+const RELEASED = "e44e299";
 
 const skip = netnsReason() || (spawnSync("dig", ["-v"]).error !== undefined && "needs dig");
 const zoneOf = (change: number): string => zoneText(change + 1, `www A 192.0.2.${change}`);
 
 /** Creates a cluster in network namespaces, with helpers to change it while a client queries. */
-async function prepare(t: TestContext, count: number, profile: "lan" | "wan" = "wan") {
+async function prepare(t: TestContext, count: number) {
   const names = Array.from({ length: count }, (_, i) => `ns${i + 1}`);
   const site = createSite(t, {});
   const star = createStar(t, [...names, "client"]);
@@ -35,7 +35,7 @@ async function prepare(t: TestContext, count: number, profile: "lan" | "wan" = "
   const cluster = await createCluster({
     folder,
     names,
-    profile,
+    profile: "wan",
     ...star,
   });
   site.atEnd(cluster.endAll);
@@ -140,25 +140,3 @@ longTest(
     await whileAsked(names, () => change(names).then(() => serve(names)));
   },
 );
-
-test("a cluster takes changes while its servers are upgraded, one after the other", {
-  skip: skipUnlessLong || skip || lacksCommit(EARLIER),
-}, async (t) => {
-  const { names, cluster, serve, change, whileAsked } = await prepare(t, 3, "lan");
-  const earlier = earlierProgram(EARLIER);
-  for (const name of names) cluster.start(name, earlier);
-  await change(names);
-  await serve(names);
-  for (const [i, name] of names.entries()) {
-    const others = names.toSpliced(i, 1);
-    await whileAsked(others, async () => {
-      await cluster.end(name, "SIGTERM");
-      await change(others);
-      cluster.start(name);
-      await cluster.until(name, isWhole);
-      // By each of them in turn.
-      for (const _ of names) await change(names);
-      await serve(names);
-    });
-  }
-});

@@ -12,20 +12,18 @@ import { makeSubscriber, stateFolder } from "../../support/cluster/follow.ts";
 import { createRecordCluster } from "../../support/cluster/record-cluster.ts";
 import { httpRequest, until } from "../../support/daemon.ts";
 import { keepAsking } from "../../support/keep-asking.ts";
-import { isLong, longTest } from "../../support/long.ts";
-import { earlierProgram, lacksCommit, RELEASES } from "../../support/packages/earlier-version.ts";
+import { longTest } from "../../support/long.ts";
 
 const VOTERS = ["ns1", "ns2", "ns3"];
 const ALL = [...VOTERS, "relay", "edge"];
 const DRAIN = "forced/drain?subject=fra&dryRun=true&force=true";
 
-async function open(t: TestContext, etcd?: string, earlier: readonly string[] = []) {
+async function open(t: TestContext, etcd?: string) {
   const world = await createRecordCluster(t, { names: VOTERS, etcd }, ["relay", "edge"]);
   const { cluster } = world;
   makeSubscriber(cluster, "relay", { follow: ["ns2"], isRelay: true });
   makeSubscriber(cluster, "edge", { follow: ["ns2"], relays: ["relay"] });
-  const old = earlier.length > 0 ? earlierProgram(RELEASES["0.3.0"]) : undefined;
-  for (const name of ALL) cluster.start(name, earlier.includes(name) ? old : undefined);
+  for (const name of ALL) cluster.start(name);
   await cluster.until("ns1", ({ trouble, members }) => trouble === "" && members.length === 3);
   await world.apply("ns1", 1, "a A 192.0.2.7");
   await world.serve(ALL, { a: "192.0.2.7" });
@@ -128,20 +126,3 @@ longTest(
   { skip: skipTls || skipEtcd },
   async (t) => countsAll(t, (await startEtcd(t)).url),
 );
-
-for (const hasEtcd of isLong ? [false, true] : [false]) {
-  const skip = skipTls || lacksCommit(RELEASES["0.3.0"]) || (hasEtcd && skipEtcd);
-  test(`servers of 0.3.0 are reported as missing from the totals, with ${hasEtcd ? "etcd" : "Raft"}`, {
-    skip,
-  }, async (t) => {
-    const etcd = hasEtcd ? (await startEtcd(t)).url : undefined;
-    const { lacks, verb, serve } = await open(t, etcd, ["ns3", "relay"]);
-    const earlier = /earlier version/;
-    await lacks("ns1", 2, { edge: /follows relay/, ns3: earlier, relay: earlier });
-    await lacks("edge", 1, { "the rest of the cluster": earlier });
-    // They take rows that they do not know, and go on.
-    assert.equal((await verb("ns1", "token", "add", "a", "--role", "read")).code, 0);
-    await verb("ns1", "record", "set", "example.org", "b", "A", "192.0.2.8");
-    await serve(ALL, { b: "192.0.2.8" });
-  });
-}

@@ -15,12 +15,9 @@ import type { ClusterOptions } from "../../support/cluster.ts";
 import { httpRequest, until, zoneText } from "../../support/daemon.ts";
 import { askSigned, keysOf, validate } from "../../support/dnssec/validate.ts";
 import { longTest } from "../../support/long.ts";
-import { earlierProgram, lacksCommit } from "../../support/packages/earlier-version.ts";
 import { startSimplePrimary } from "../../support/zones/simple-primary.ts";
 
 const APEX = "example.org";
-/** The last commit that has the store, and no signing. */
-const BEFORE_SIGNING = "748b056f";
 const QUESTIONS = [
   ["www", "A"],
   ["www", "AAAA"],
@@ -383,41 +380,6 @@ test("a revision over the budget is not made, and a refused one can be replaced"
     ),
   );
 });
-
-longTest(
-  "a relay too old for signing is reported, and its follower connects to the cluster",
-  {
-    skip: lacksCommit(BEFORE_SIGNING),
-  },
-  async (t) => {
-    const world = await createWorld(t, ["signer"], ["old", "edge"]);
-    const { cluster, site } = world;
-    makeSubscriber(cluster, "old", { follow: ["signer"], isRelay: true });
-    makeSubscriber(cluster, "edge", { follow: ["signer"], relays: ["old"] });
-    cluster.start("signer");
-    cluster.start("old", earlierProgram(BEFORE_SIGNING));
-    await untilFollowing(cluster, "old", ({ server }) => server === "signer");
-    const { signing, zones, ...unsigned } = sections(2);
-    site.configure({ ...unsigned, zones: { [APEX]: { file: "zone", steer: { www: "all" } } } });
-    await world.apply("signer", 1);
-    cluster.start("edge");
-    await untilFollowing(
-      cluster,
-      "edge",
-      ({ server, inForce }) => server === "old" && inForce === 1,
-    );
-    site.configure(sections(2));
-    const applied = await world.verb("signer", "apply", "azimuth.yaml", "--yes");
-    assert.match(applied.out + applied.err, /old: .*(dnssec|signing)/);
-    await until("the edge has the signed zone", async () => {
-      const keys = await keysOf(world.at("signer"), APEX);
-      return validate(await world.ask("edge", "www", "A"), keys) === null;
-    });
-    await until("the relay is named", async () =>
-      /without signatures.*: old$/m.test((await world.verb("signer", "fleet")).out),
-    );
-  },
-);
 
 test("a cluster without any secret reports that, and serves its other zones", async (t) => {
   const world = await createWorld(t, ["plain"], []);

@@ -134,16 +134,4 @@ test("a DS that Azimuth added is removed with its zone, and others stay", { skip
     await run("undo", "--yes");
     await untilDsCount(2, "auto5");
   });
-
-  await t.test(
-    "0.4.0 can run on this state, and serves the DS records that had to stay",
-    async () => {
-      await server.stop();
-      address = await startRelease("0.4.0");
-      await addZone("auto4");
-      await untilDsCount(1, "auto4");
-      for (const label of [...MANUAL, "moved"]) assert.equal((await askDs(label)).length, 1, label);
-      assert.deepEqual(await askDs("later4"), []);
-    },
-  );
 });

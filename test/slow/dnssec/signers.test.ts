@@ -8,7 +8,6 @@ import { existsSync, globSync, readFileSync, rmSync, statSync, writeFileSync } f
 import { basename, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { stringify } from "yaml";
-import { askCluster } from "../../../src/cluster/client.ts";
 import { Type } from "../../../src/dns/protocol/iana.ts";
 import { skipEtcd, startEtcd } from "../../support/cluster/etcd.ts";
 import { makeSubscriber, stateFolder } from "../../support/cluster/follow.ts";
@@ -16,9 +15,7 @@ import { createRecordCluster } from "../../support/cluster/record-cluster.ts";
 import { changeFiles, isWhole } from "../../support/cluster.ts";
 import { httpRequest, until, zoneText } from "../../support/daemon.ts";
 import { askUdp, rdataOf } from "../../support/daemon-client.ts";
-import { earlierProgram, lacksCommit } from "../../support/packages/earlier-version.ts";
 
-const RELEASED = "9f1ebea6";
 const DAY_SECS = 86_400;
 const SECRET = randomBytes(32).toString("base64");
 const ZONE = { file: "zone", dnssec: "quick" };
@@ -286,16 +283,4 @@ test("a single server keeps its keys", async (t) => {
     await signAlike(world, "ns1", "ns2");
     assert.deepEqual([keysOf("ns1"), keysOf("ns2")], [keys, keys]);
   });
-});
-
-test("a server of an earlier version keeps no key", { skip: lacksCommit(RELEASED) }, async (t) => {
-  const { cluster, files } = await open(t, ["ns1", "old"], []);
-  cluster.start("ns1");
-  cluster.start("old", earlierProgram(RELEASED));
-  await cluster.until("ns1", isWhole);
-  const keys = [{ name: "01", sealed: randomBytes(100) }];
-  const socket = join(stateFolder(cluster, "ns1"), "control.sock");
-  const reply = await askCluster(socket, { kind: "vault", method: "put", args: ["01", keys] });
-  assert.match(JSON.stringify(reply), /no majority .*old: it has an earlier version/);
-  assert.deepEqual(files("old", "cluster/keys"), []);
 });

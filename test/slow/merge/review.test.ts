@@ -17,8 +17,7 @@ import {
   zoneText,
 } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
-import { isLong, longTest } from "../../support/long.ts";
-import { earlierProgram, lacksCommit, RELEASES } from "../../support/packages/earlier-version.ts";
+import { isLong } from "../../support/long.ts";
 import { freePort } from "../../support/ports.ts";
 import { runVerb } from "../../support/verbs.ts";
 import { startAliasResolver } from "../../support/zones/alias-resolver.ts";
@@ -542,34 +541,3 @@ test("apply and rollback show each finding of check once", async (t) => {
   assert.equal(count(await on("rollback 1 --dry-run"), "DNSSEC_SOA_EXPIRE"), 1);
   assert.match(`${(await api("GET", "revisions/1/rollback")).body.findings}`, /DNSSEC_SOA_EXPIRE/);
 });
-
-longTest(
-  "--keep-addresses and --staged work with a server of 0.3.0",
-  {
-    skip: lacksCommit(RELEASES["0.3.0"]),
-  },
-  async (t) => {
-    const { site, write, run } = open(t);
-    const cluster = await createCluster({
-      folder: site.path("servers"),
-      names: ["ns1"],
-      profile: "wan",
-    });
-    site.atEnd(cluster.endAll);
-    cluster.start("ns1", earlierProgram(RELEASES["0.3.0"]));
-    await cluster.until("ns1", isWhole);
-    const apply = (flags: string, code = 0) =>
-      run(`apply azimuth.yaml ${flags} -c ${cluster.config("ns1")}`, code);
-    write(filesOf({}));
-    await apply("--yes --keep-addresses");
-    for (const harm of HARMS) {
-      write(filesOf(harm));
-      // That version names the steered name, but no ALIAS of it. It accepts any CNAME in its place.
-      const isLoss = harm.finding.includes("cdn.a.example.") && !harm.more;
-      for (const flag of ["--keep-addresses", "--staged"]) {
-        const text = await apply(`--dry-run ${flag}`, +isLoss);
-        if (isLoss && harm.finding.startsWith("cdn.")) names(text, harm.finding, flag);
-      }
-    }
-  },
-);

@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Dynamic records with subnets share maps, and answer as if each had its own: here, and on release 0.5.0. */
+/** Dynamic records with subnets share maps, and answer as if each had its own. */
 
 import assert from "node:assert/strict";
-import { execFile, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
-import { promisify } from "node:util";
 import { addressText } from "../../../src/base/common/address.ts";
 import type { BoundAddress } from "../../../src/base/system/address.ts";
-import { createNewcomer } from "../../support/cluster/newcomers.ts";
 import {
   countryMmdb,
   createSite,
@@ -211,7 +209,7 @@ async function startRelease(site: Site) {
   return { v4: udp[0] as BoundAddress, url: api[0] as string, stop };
 }
 
-test("stored rows survive an upgrade from 0.5.0 and a downgrade", {
+test("stored rows survive an upgrade from 0.5.0", {
   skip: lacksCommit(RELEASE_0_5),
 }, async (t) => {
   const site = createZoneSite(t);
@@ -229,17 +227,6 @@ test("stored rows survive an upgrade from 0.5.0 and a downgrade", {
   );
   await assertNumbered(server.v4, 4);
   assert.equal(await answer(server.v4, "office", "10.2.0.0/24"), OWN, "by the resolver, as before");
-  await send(server.url, [...numberedRecords(80), dynamicRecord("lab", "10.3.0.0/16")]);
-  await server.stop();
-
-  const after = await startRelease(site);
-  await untilPasses("0.5.0 takes changes", () =>
-    send(after.url, [dynamicRecord("r3", "9.0.0.0/24")]),
-  );
-  await assertNumbered(after.v4, 80);
-  assert.equal(await answer(after.v4, "r3", "9.0.0.0/24"), OWN);
-  assert.equal(await answer(after.v4, "lab", "10.3.0.0/24"), OWN);
-  assert.equal((await listMaps(after.url)).length, 4);
 });
 
 test("records with private subnets that 0.5.0 had no room for are served", {
@@ -258,33 +245,4 @@ test("records with private subnets that 0.5.0 had no room for are served", {
   );
   assert.equal(await answer(server.v4, "r7", "10.7.0.0/24"), OWN);
   assert.equal((await listMaps(server.url)).length, 1);
-});
-
-test("a follower with 0.5.0 serves the shared maps of its voter", {
-  skip: lacksCommit(RELEASE_0_5),
-}, async (t) => {
-  const [voter, follower] = await Promise.all([
-    createNewcomer(t, "ns1"),
-    createNewcomer(t, "edge"),
-  ]);
-  await voter.run(`init --cluster ${voter.options}`);
-  await voter.run("zone add example.org --nameservers ns.invalid");
-  const key = await voter.run("token add octodns --role operate");
-  const words = `join ${voter.address} ${await voter.run("invite follower -q")} ${follower.options}`;
-  await promisify(execFile)(
-    process.execPath,
-    [earlierProgram(RELEASE_0_5), ...words.split(" "), "--config", "azimuth.yaml"],
-    { cwd: follower.folder, env: launcherEnv() },
-  );
-
-  const { status, text } = await clientOf(`http://${voter.api}`, key)(ZONE, {
-    rrsets: numberedRecords(80),
-  });
-  assert.equal(status, 204, text);
-  await until("the follower has them", () => answer(follower.server, "r7", numberedSubnet(7)));
-  for (const { server: dns } of [voter, follower]) {
-    assert.equal(await answer(dns, "r7", numberedSubnet(7)), OWN);
-    assert.equal(await answer(dns, "r7", numberedSubnet(8)), REST);
-    assert.equal(await answer(dns, "r7", "85.214.0.0/24"), EUROPE);
-  }
 });

@@ -17,7 +17,6 @@ import {
 } from "../../../base/layout/gen/counters.ts";
 import type { Cluster, ClusterRole } from "../../../cluster/access.ts";
 import type { VaultQuestion } from "../../../cluster/keys/vault.ts";
-import type { EarlierQuestion } from "../../../cluster/thread/earlier-servers.ts";
 import {
   clusterFamilies,
   type Figures,
@@ -52,7 +51,7 @@ const MEASURE_MS = 5000;
 /** `role` and `effectiveRole` are explained at `readRole` and `createRoleCheck` below. */
 export interface ClusterService extends Pick<Cluster, "effectiveRole" | "role"> {
   /** Sends a question to the cluster thread, and waits for its reply. */
-  ask(question: ClusterQuestion | VaultQuestion ): Promise<ClusterReply>;
+  ask(question: ClusterQuestion | VaultQuestion): Promise<ClusterReply>;
   /** Sets or ends a forced state: a drain, or `force up` or `force down`. See shared-forced.ts. */
   force(request: ForcedRequest): ForcedReply | Promise<ForcedReply>;
   /** Handles a command of the cluster thread. Returns false for any other command. */

@@ -12,7 +12,6 @@ import type { TreeChanges } from "../../../state/revision/revision.ts";
 import { apexOf, diffZones, findZoneByApex } from "../../../steering/resource/changes.ts";
 import { sameNames } from "../../../steering/resource/steered-names.ts";
 import type { DesiredState } from "../../../steering/resource/types.ts";
-import type { ExportRepair } from "../export-repair/control.ts";
 import { listChangedZones } from "./changed-zones.ts";
 
 export interface Previewer extends Host {

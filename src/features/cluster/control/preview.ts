@@ -42,7 +42,6 @@ import {
 } from "../../../state/revision/revision.ts";
 import { createFailedReview } from "../../../state/revision/rollout.ts";
 import type { DesiredState } from "../../../steering/resource/types.ts";
-import { reviewReturnToOldFiles, warnOfMixedVersions } from "../export-repair/review.ts";
 import { loadNextConfig } from "./changed-zones.ts";
 import { reviewIgnoredZones } from "./ignored-zones.ts";
 import {
@@ -117,8 +116,8 @@ async function reviewRevision(
   // staged revision that goes to all clients). So it needs the numbers of those revisions.
   const nextFiles = applyTreeChanges(presentFiles, changes);
   const restores = await findRestored(host, nextFiles);
-const isRollback = restores !== undefined;
-const revisionNumbers = { revision: stagedRevision, restores };
+  const isRollback = restores !== undefined;
+  const revisionNumbers = { revision: stagedRevision, restores };
   const next = configRead && {
     ...configRead.next,
     state: { ...configRead.next.state, ...revisionNumbers },

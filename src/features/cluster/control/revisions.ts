@@ -18,7 +18,6 @@ import { errorsOf, type Fault } from "../../../base/common/faults.ts";
 import { sameValue } from "../../../base/common/same-value.ts";
 import { isStagedId } from "../../../base/common/staged-id.ts";
 import { version } from "../../../base/system/version.ts";
-import { ITS_CLOCK } from "../../../cluster/fixed-texts.ts";
 import type { SignedZones } from "../../../cluster/signed/control.ts";
 import type { CoreView, ZoneRecord } from "../../../reconciler/core/state.ts";
 import { findZoneLack } from "../../../reconciler/core/zone-lack.ts";
@@ -314,11 +313,11 @@ function hasZoneAwaitingRevision({ zones }: CoreView): boolean {
 /** E2: only the zones that come from the files of a revision count against it. */
 const isFromRevision = ({ zone }: ZoneRecord): boolean => !isSecondary(zone) && !zone.isFromApi;
 
-function warnOfClock(offsetMs: number): readonly string[] {
+export function warnOfClock(offsetMs: number): readonly string[] {
   if (offsetMs === 0) return [];
 
   const secs = Math.round(Math.abs(offsetMs) / 1000);
-  return [`${ITS_CLOCK} is ${secs} s ${offsetMs > 0 ? "behind" : "ahead of"} that of the cluster`];
+  return [`its clock is ${secs} s ${offsetMs > 0 ? "behind" : "ahead of"} that of the cluster`];
 }
 
 /** Whether the revision is in force, and what is wrong with it. `signingReasons`: why zones are not signed. */

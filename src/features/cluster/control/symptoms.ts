@@ -8,18 +8,14 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { isClockWarning } from "../../../cluster/fixed-texts.ts";
 import type { Host } from "../../../reconciler/service-host/service.ts";
 import { countZonesByState } from "../../../reconciler/service-host/zone-counts.ts";
 import { type Symptom, symptomsFromWarnings } from "../../../state/documents/symptom.ts";
-import type {
-  ClusterDocument,
-  ClusterQuestion,
-  ClusterReply,
-  RolloutDocument,
-} from "../../../state/revision/documents.ts";
+import type { ClusterDocument, RolloutDocument } from "../../../state/revision/documents.ts";
 import { CLUSTER_NO_PORT_NAME } from "../../../state/revision/revision.ts";
-import { FEW_COPIES, hasFewCopies, type ServerSyncStatus } from "../../../state/revision/served.ts";
+import { type ServerSyncStatus } from "../../../state/revision/served.ts";
+import type { ClusterService } from "./cluster.ts";
+import { warnOfClock } from "./revisions.ts";
 
 /** All in milliseconds. The documents are read again after `FRESH_MS`, and `EACH_MS` more for each follower. */
 const [FRESH_MS, EACH_MS] = [1000, 10];
@@ -43,7 +39,7 @@ const classifyTrouble = (lacksPort = false) => (lacksPort ? "cluster-port" : "no
 /** Returns a function that gives the present symptoms, with at most one request under way. */
 export function watchFleet(
   host: Host,
-  ask: (question: ClusterQuestion) => Promise<ClusterReply>,
+  { ask, clockOffsetMs }: ClusterService,
 ): () => Promise<readonly Symptom[]> {
   let symptoms = SILENT;
   // When the documents were last requested, and when they must be requested again.
@@ -61,7 +57,7 @@ export function watchFleet(
     }
 
     const cluster = fleet.value as ClusterDocument;
-    const ownFindings = createOwnFindings(host);
+    const ownFindings = createOwnFindings(host, clockOffsetMs());
     const staged = rollout.kind === "answer" ? (rollout.value as RolloutDocument) : null;
     symptoms = [
       ...findFleetSymptoms(cluster, ownFindings),
@@ -85,16 +81,21 @@ export function watchFleet(
  */
 export interface OwnFindings {
   readonly startedAtMs: number;
+  readonly clockOffsetMs: number;
   warnings(): readonly string[];
   /** Whether this server refuses its configuration, a zone or a table. */
   hasRefusal(): boolean;
 }
 
 /** Both functions visit all zones, so they run on demand. A healthy cluster needs neither. */
-function createOwnFindings({ data, services, configuration, loop }: Host): OwnFindings {
+function createOwnFindings(
+  { data, services, configuration, loop }: Host,
+  clockOffsetMs: number,
+): OwnFindings {
   let warnings: readonly string[] | undefined;
   return {
     startedAtMs: data.startedAtMs,
+    clockOffsetMs,
     warnings: () => (warnings ??= services.warnings()),
     hasRefusal() {
       const { stale, failed } = countZonesByState(loop);
@@ -174,7 +175,6 @@ export function* findFleetSymptoms(
   const othersRefuse = servers.some((server) => server.name !== name && (server.refused ?? 0) > 0);
   for (const server of servers)
     yield* findServerSymptoms(server, cluster, ownFindings, othersRefuse);
-
 }
 
 /** The words for the parts in which the digests of a server may differ from those of the others. */
@@ -225,9 +225,9 @@ function* findServerSymptoms(
 
   // For this server, keep only the warning of its clock, because other services report the rest.
   // For another server, keep the warnings that this one does not have too.
-  const details = (report?.warnings ?? []).filter((warning) =>
-    isSelf ? isClockWarning(warning) : !ownFindings.warnings().includes(warning),
-  );
+  const details = isSelf
+    ? warnOfClock(ownFindings.clockOffsetMs)
+    : (report?.warnings ?? []).filter((warning) => !ownFindings.warnings().includes(warning));
   if (details.length > 0) yield { kind: "server-warns", subject, details };
 }
 

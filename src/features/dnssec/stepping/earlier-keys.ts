@@ -8,7 +8,6 @@
  * Checking the parent is not enough, because it may be unreachable.
  */
 import { type Fault, fault } from "../../../base/common/faults.ts";
-import { refusesAsOlder } from "../../../cluster/fixed-texts.ts";
 import type { ClusterDocument } from "../../../state/revision/documents.ts";
 import type { Tools } from "./tools.ts";
 
@@ -22,9 +21,9 @@ export function checkEarlierKeys(tools: Tools, apex: string): Fault | null {
   const isHeld = obstacles.get(apex)?.key === "DNSSEC_EARLIER_KEYS";
   if (hasOwnKeys && !isHeld) return null;
 
-  const holder = listFollowers(tools, tools.fleet).find(({ signedUntil = "", reasons = [] }) => {
+  const holder = listFollowers(tools, tools.fleet).find(({ signedUntil = "", refusesAsOlder }) => {
     const hasValidSignatures = Date.parse(signedUntil) > clock.nowSecs() * 1000;
-    return hasValidSignatures && (!hasOwnKeys || reasons.some(refusesAsOlder));
+    return hasValidSignatures && (!hasOwnKeys || refusesAsOlder);
   });
   if (holder === undefined) return null;
 
@@ -39,9 +38,13 @@ export function checkEarlierKeys(tools: Tools, apex: string): Fault | null {
 function listFollowers({ roster }: Tools, fleet: ClusterDocument) {
   const { subscribers = [], absentSubscribers = [] } = fleet;
   return [
-    ...subscribers.map(({ name, reasons, report }) => {
-      return { name, reasons, signedUntil: report?.signedUntil };
+    ...subscribers.map(({ name, refusal, report }) => {
+      return { name, refusesAsOlder: refusal?.isOlder, signedUntil: report?.signedUntil };
     }),
-    ...absentSubscribers.filter(({ name }) => !roster.get(name)?.isDismissed),
+    ...absentSubscribers
+      .filter(({ name }) => !roster.get(name)?.isDismissed)
+      .map(({ name, reasons, signedUntil }) => {
+        return { name, refusesAsOlder: reasons !== undefined, signedUntil };
+      }),
   ];
 }

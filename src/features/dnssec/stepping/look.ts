@@ -13,7 +13,6 @@ import { join } from "node:path";
 import type { Fault } from "../../../base/common/faults.ts";
 import { reasonOf } from "../../../base/common/reason.ts";
 import { sameValue } from "../../../base/common/same-value.ts";
-import { isDiskFull } from "../../../cluster/fixed-texts.ts";
 import { createUnsavedKeyError } from "../../../runtime/keys/key-folder.ts";
 import { withParent } from "../../../serving/sign/key-parent.ts";
 import { awaitsParent, computePhaseEnd, findPhaseRow } from "../../../serving/sign/key-phases.ts";
@@ -128,7 +127,8 @@ export async function advanceKeyState(tools: Tools, apex: string): Promise<numbe
   // asked (time 0) until the commit.
   if (askedAt !== undefined) tools.askedAt.set(apex, 0);
   const isDone = await submitKeyWrites(host, base, [keyRowWrite(apex, next)]).catch((error) => {
-    if (state === null && isDiskFull(reasonOf(error)))
+    // The first words are those of SQLite, the second those of `reasonOf`.
+    if (state === null && /disk is full|no space left/.test(reasonOf(error)))
       setObstacle(tools, apex, createDiskFullFault(tools, apex));
     throw error;
   });

@@ -12,8 +12,6 @@ import {
 
 const follower = (name: string, version: number, more = {}): Reporting => ({
   name,
-  hasStore: true,
-  statuses: [],
   report: readReport({ progress: { version }, ...more }),
 });
 
@@ -29,11 +27,7 @@ test("the board distinguishes awaited, late and immediately reported followers",
   const relay = follower("relay", 5, { behind: { awaited: { version: 4 } } });
   const awaited = [follower("slow", 4), follower("of another cluster", 77), relay];
   for (const one of awaited) assert.equal(named(one), undefined, one.name);
-  const statuses = [{ name: "old" }, { name: "behind" }];
-  const old = { name: "old", hasStore: false, statuses, report: null };
-  assert.deepEqual(named(old, follower("full", 4, { trouble: "no room" }), follower("good", 5)), [
-    "old absent",
-    "behind absent",
+  assert.deepEqual(named(follower("full", 4, { trouble: "no room" }), follower("good", 5)), [
     "full absent",
   ]);
   const failing = (name: string, lag: object, more = {}) => {

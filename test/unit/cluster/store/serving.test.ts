@@ -7,7 +7,6 @@ import { describeAbsentServers, listAbsent } from "../../../../src/base/common/a
 import {
   absentFollower,
   summariseProgress,
-  UNREACHABLE,
 } from "../../../../src/cluster/publish/follower-progress.ts";
 import { createServing } from "../../../../src/cluster/store/serving.ts";
 import { EMPTY_HEAD } from "../../../../src/state/store/database.ts";
@@ -104,7 +103,7 @@ test("disconnected servers and followers are listed, but not those that are only
   const { serving } = create();
   const progress = { version: 1, lagging: [] };
   const reportOf = (gone: string) =>
-    summariseProgress([{ name: "slow", progress }], [absentFollower(gone, UNREACHABLE)], 5);
+    summariseProgress([{ name: "slow", progress }], [absentFollower(gone)], 5);
   serving.followed(reportOf("edge1"));
   serving.take("ns2", { progress, followers: reportOf("edge2") });
   serving.take("ns3", { progress, followers: reportOf("outdated") });

@@ -5,15 +5,15 @@ import { withDifferences } from "../../../../src/cluster/thread/status.ts";
 import { assessRevisionProgress } from "../../../../src/state/revision/progress.ts";
 
 test("the revision of an earlier cluster is not in force, even if it has the same number", () => {
-  const server = (zones: string, reasons: readonly string[]) => {
+  const server = (zones: string, refusal?: object) => {
     const digest = { revision: 1, version: "1", zones, steering: "", maps: "", drains: "" };
-    return { revision: 1, refused: 0, reasons, report: { digest, warnings: [] } };
+    return { revision: 1, refused: 0, reasons: [], refusal, report: { digest, warnings: [] } };
   };
-  const refusal = ["it refuses configuration: change 3 is older than change 4"];
+  const refusal = { reason: "change 3 is older than change 4", isOlder: true };
   const { subscribers = [] } = withDifferences({
     revision: 1,
-    members: [server("new", [])],
-    subscribers: [server("old", refusal), server("new", refusal), server("updated", [])],
+    members: [server("new")],
+    subscribers: [server("old", refusal), server("new", refusal), server("updated")],
   } as never);
   assert.deepEqual(
     subscribers.map((one) => assessRevisionProgress(one, 1)),

@@ -6,7 +6,7 @@ import {
   listFleetWarnings,
 } from "../../../../src/features/cluster/served-text.ts";
 import type { ClusterDocument, ClusterMember } from "../../../../src/state/revision/documents.ts";
-import { FEW_COPIES, NO_REPORT } from "../../../../src/state/revision/served.ts";
+import { NO_REPORT } from "../../../../src/state/revision/served.ts";
 
 const digest = { revision: 3, version: "0.3.0", zones: "", steering: "", maps: "", drains: "" };
 const report = { ...NO_REPORT, digest };
@@ -31,19 +31,7 @@ test("warnings have the name of their server, and other versions are named as no
     listFleetWarnings(clusterOf({ report }, { report: warned }, { report: newer }, {})),
     [
       "ns2: a certificate expires",
-      "These servers run another version than ns1, so their data is not compared: ns3, ns4",
+      "These servers run another version than ns1, so their data is not compared: ns3",
     ],
   );
-});
-
-test("changes that only a minority stores are a warning, unless etcd has them", () => {
-  const store = { version: 3, digest: "", isShared: true };
-  const warns = (...members: object[]): boolean =>
-    listFleetWarnings({ name: "ns1", members } as unknown as ClusterDocument).includes(FEW_COPIES);
-  const [upgraded, old, away] = [{ store }, {}, { role: "unreachable" }];
-  assert.ok(warns(upgraded, old, old));
-  assert.ok(!warns(upgraded, upgraded, old));
-  assert.ok(!warns(upgraded, away, away));
-  assert.ok(!warns({ store: { ...store, version: 0 } }, old, old));
-  assert.ok(!warns({ store, role: "member" }, old, old));
 });

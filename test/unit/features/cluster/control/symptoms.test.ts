@@ -36,17 +36,17 @@ test("troubles of other servers are listed, and this server's own are not repeat
       { name: "e3", follows: "ns1", revision: 2, seenAt: "2026-01-01T00:00:00Z" },
     ],
   };
-  const own = { startedAtMs: 0, warnings: () => ["own", "common"], hasRefusal: () => true };
+  const own = { startedAtMs: 0, clockOffsetMs: 0, warnings: () => ["own", "common"], hasRefusal: () => true };
   assert.deepEqual(
     Array.from(
-      findFleetSymptoms(cluster, own),
+      findFleetSymptoms(cluster, { ...own, clockOffsetMs: 9000 }),
       ({ kind, subject, details }) => `${kind} ${subject}: ${details}`,
     ),
     [
       "server-unreachable ns3: ",
       "follower-absent e3: it had revision 2 from ns1",
       "server-refuses ns1: no room",
-      "server-warns ns1: its clock is 9 s behind",
+      "server-warns ns1: its clock is 9 s behind that of the cluster",
       "server-refuses ns2: no room",
       "server-behind e1: it serves revision 3, not 4",
       "server-differs e2: it has other zone data",
