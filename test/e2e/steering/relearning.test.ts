@@ -388,14 +388,3 @@ test("relearn forgets only the selected results, and nothing if it is refused", 
   assert.deepEqual(listForgotten(await server.relearn({ policy: "small" })), ["net/de fra 51"]);
   assert.deepEqual(listForgotten(await server.relearn({ region: "net" })), ["net/de ams 13"]);
 });
-
-test("forgetting is refused while a leader of 0.5.0 would undo it", async (t) => {
-  const world = start(t, { voters: 1 });
-  const trials = { pops: POPS, settled: {} };
-  const oldLeader = createSharedLatencies(world.store.host, () => {});
-  await oldLeader.write(() => ({ agents: new Map(), browsers: new Map(), trials }));
-  assert.equal((await world.servers[0].relearn({ pop: "ams" })).status, 409);
-
-  await world.live(1, HEALTHY);
-  assert.ok("forgotten" in (await world.servers[0].relearn({ pop: "ams" })));
-});

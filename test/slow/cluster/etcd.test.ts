@@ -123,7 +123,7 @@ test("changes from before and after a restore are merged", { skip }, async (t) =
   threads.start("ns3");
   await untilAll(threads, "1 one,2 two,3 three,4 later; pop:iad,pop:fra", [...NAMES, "ns3"]);
 
-  // As a server of an earlier version, which does not write back.
+  // A server serves a later revision, and has not written it back.
   threads.tell("ns1", { kind: "loaded", revision: 9, inForce: true, reasons: [] });
   await until("ns2 knows", async () => {
     const { members } = await threads.ask("ns2", { kind: "fleet" });
@@ -142,7 +142,7 @@ test("refusals of etcd are reported, and lose no file", { skip }, async (t) => {
   assert.equal((await change(threads, "ns1", 1, "two")).kind, "accepted");
   await untilAll(threads, "1 one,2 two; ");
 
-  // Files that an earlier version has lost.
+  // etcd has lost the files.
   etcd.ctl("del", "--prefix", "/azimuth/files/");
   await threads.stop("ns1");
   for (const name of ["ns1", "ns3"]) threads.start(name);

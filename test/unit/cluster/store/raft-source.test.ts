@@ -14,15 +14,15 @@ function source(states: readonly Other["state"][], isNew = false, leader = "ns1"
 
 test("a shared store is copied from the server that is furthest ahead, unless all are behind", () => {
   assert.equal(source([file(true), file(true, 11), "away"]), "copy ns3");
-  assert.equal(source([file(true, 9), "earlier"]), "wait ");
+  assert.equal(source([file(true, 9)]), "wait ");
 });
 
 test("O1: no new store is created while an absent server may have one", () => {
   assert.equal(source(["away", file(false)]), "wait ns2");
   assert.equal(source(["away", file(false)], true), "begin");
   assert.equal(source(["silent", file(false)], true), "wait ns2");
-  assert.equal(source(["earlier", file(false, 9)]), "wait ");
-  assert.equal(source(["earlier", "earlier"]), "begin");
+  assert.equal(source([file(false, 9)]), "wait ");
+  assert.equal(source([]), "begin");
 });
 
 test("the cluster starts from the store with the highest version, and the leader's wins a tie", () => {

@@ -90,7 +90,7 @@ test("apply shows what it overrides, and needs --force for what it breaks", asyn
   const effects = { overridden: ["www.example.org. A"], broken: ["www needs the policy near"] };
   const preview: ClusterAccess["preview"] = async (changes) => {
     const missing = kept.length > 0 ? [] : [...changes.values()];
-    return { kind: "answer", value: { ...effects, missing } };
+    return { kind: "answer", value: { ...effects, losses: [], missing } };
   };
   const there = await runnerFor(t, view({ preview }));
   const refused = await there("apply --yes", actions);

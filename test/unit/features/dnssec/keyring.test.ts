@@ -40,7 +40,7 @@ function createWorld(t: TestContext, names: readonly string[] = []) {
     const servers = names.map((name) => ({ name }));
     const view = () => ({ name, servers, statuses, foreign: [], since: new Map() });
     const ask = async (to: string, question: VaultQuestion) =>
-      statuses.get(to) === "earlier" ? null : vaults.get(to)!.answer(name, question);
+      vaults.get(to)!.answer(name, question);
     vaults.set(name, openRaftVault(join(folder, name), view, ask));
   }
   const apply = (writes: readonly Write[]): void => {
@@ -128,8 +128,9 @@ test("a key needs a majority, and reaches a signer that was away", async (t) => 
   assert.equal(plain.isSigner(), false);
   assert.match(plain.warnings().join(), /no server of the cluster has node.signing.secretFile/);
   const ring = world.open("a", SECRET);
-  world.statuses.set("c", "earlier").delete("b");
-  const reason = /no majority .*\(b: it cannot be reached; c: it has an earlier version\)/;
+  world.statuses.delete("b");
+  world.statuses.delete("c");
+  const reason = /no majority .*\(b: it cannot be reached; c: it cannot be reached\)/;
   await assert.rejects(ring.add(APEX, [first]), reason);
   world.statuses.set("c", "present");
   await ring.add(APEX, [first]);

@@ -98,24 +98,9 @@ test("the reply says if none was ended, and which servers are not counted", () =
     /^No session was ended: asked this server, and found none/,
   );
 
-  const missing = [{ name: "ns2", reason: "it runs an earlier version" }];
+  const missing = [{ name: "ns2", reason: "it cannot be reached" }];
   const coverage = { counted: 2, missing, missingCount: 1 };
-  const [first, second, third] = describeSignOut({ ...none, ended: 2, coverage });
+  const [first, second] = describeSignOut({ ...none, ended: 2, coverage });
   assert.equal(first, "Ended 2 sessions of al on 2 of 3 servers.");
-  assert.equal(second, "Not counted: ns2 (it runs an earlier version).");
-  assert.match(third!, /matches only the name/);
-
-  const ofEarlier = describeSignOut({ user: "al", endedHere: 1, unserved: [] });
-  assert.deepEqual(ofEarlier, ["Ended 1 session of al on this server.", third]);
-});
-
-test("a revocation by subject is repeated by name for servers that were not counted", async () => {
-  const { voter, store, coverage, answerSurveys } = openServers();
-  const { person } = describeSignIn("alice", "ops");
-  voter.start({ ...person, aliases: ["alice", "4711"] }, "192.0.2.1");
-  answerSurveys();
-  coverage.missingCount = 1;
-
-  await voter.signOut("4711");
-  assert.notEqual(store.reader.get({ key: "alice" }), null);
+  assert.equal(second, "Not counted: ns2 (it cannot be reached).");
 });

@@ -16,18 +16,6 @@ test("reasons count only for the revision that they are about", () => {
   );
 });
 
-test("a server of release 0.2.0 counts as refusing a part if it lists an error beside the revision", () => {
-  const of = (reason: string) => assessRevisionProgress({ revision: 5, reasons: [reason] }, 5);
-  assert.equal(of("/zone error ZONE_UPDATES_EDITED the file has serial 1"), "refuses");
-  assert.equal(of("/zones/example.net error FILE_UNREADABLE no such file"), "serves");
-  assert.equal(
-    of(
-      "it has not confirmed 2 failures that the cluster reports, and probes these endpoints itself",
-    ),
-    "serves",
-  );
-});
-
 test("servers differ by drains of their own, unless all have the same", () => {
   const localForced = [{ subject: "pop:fra", state: "draining" } as const];
   const about = { name: "ns1", address: "", since: null, revision: 1, revisionSince: null };
