@@ -11,7 +11,7 @@ export function readProcessorSecs() {
   return ticks.reduce((sum, count) => sum + Number(count), 0) / TICKS_PER_SECOND;
 }
 
-const timesFile = process.env.AZIMUTH_TEST_TIMES;
+export const timesFile = process.env.AZIMUTH_TEST_TIMES;
 if (timesFile !== undefined) {
   // Threads and forked processes inherit this import, and are counted already.
   delete process.env.AZIMUTH_TEST_TIMES;
