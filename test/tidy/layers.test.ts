@@ -243,12 +243,12 @@ test("features see the core through its read-only view", () => {
   assert.deepEqual(wrong, []);
 });
 
-test("only one file uses a private module of Node.js, and none saves in V8's format alone", () => {
+test("no file uses a private module of Node.js, and none saves in V8's format alone", () => {
   const findUsers = (pattern: RegExp) =>
     sources().filter((path) => pattern.test(codeOf(read(path), true)));
 
   const privateUsers = findUsers(/"(node:)?_(http|tls|stream)_|process\.binding\b/);
-  assert.deepEqual(privateUsers, ["src/steering/plugins/http-parser.ts"]);
+  assert.deepEqual(privateUsers, []);
 
   const serializers = findUsers(/\b(serialize|Serializer)\b[^;]*"node:v8"/);
   const unportable = serializers.filter((path) => !read(path).includes("encodeValueFile("));

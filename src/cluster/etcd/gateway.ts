@@ -6,9 +6,9 @@
 
 import type { IncomingMessage } from "node:http";
 import { reasonOf } from "../../base/common/reason.ts";
+import { createConnectionPool, readBody, sendRequest } from "../../base/system/http-client.ts";
 import { readTextFile } from "../../base/system/text-file.ts";
 import { createTlsContextCache } from "../../runtime/net/authorities.ts";
-import { createConnectionPool, readBody, sendRequest } from "../../runtime/net/http-client.ts";
 
 /** As in `node.cluster.etcd`. */
 export interface EtcdSettings {

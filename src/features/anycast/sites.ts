@@ -10,7 +10,7 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { explainListenFailure } from "../../base/common/reason.ts";
-import { readBody, sendRequest } from "../../runtime/net/http-client.ts";
+import { readBody, sendRequest } from "../../base/system/http-client.ts";
 import type { AnycastConfig } from "../../state/config/node/anycast.ts";
 
 /**

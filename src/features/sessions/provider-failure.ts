@@ -4,7 +4,7 @@
  * tokens in their causes, so only these texts go to the browser and the log.
  */
 import { reasonOf } from "../../base/common/reason.ts";
-import { readProxyState } from "../../runtime/net/http-client.ts";
+import { readProxyState } from "../../base/system/http-client.ts";
 import type { OidcConfig } from "../../state/config/node/api.ts";
 
 export class SignInFailure extends Error {

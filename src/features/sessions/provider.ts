@@ -11,8 +11,8 @@
  */
 import { hash } from "node:crypto";
 import * as client from "openid-client";
+import { readBody, sendRequest } from "../../base/system/http-client.ts";
 import { createTlsContextCache } from "../../runtime/net/authorities.ts";
-import { readBody, sendRequest } from "../../runtime/net/http-client.ts";
 import type { OidcConfig } from "../../state/config/node/api.ts";
 import { hasAllNames, hasGroups, readPerson } from "./claims.ts";
 import type { Person } from "./person.ts";

@@ -4,12 +4,14 @@
  * requests a first report. The agent runs on an edge server, and reports its load and its clients'
  * latencies.
  */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { requireText, textOf } from "../../base/common/text.ts";
 import { KEYS_FOLDER } from "../../base/system/credentials.ts";
 import { makeFolder } from "../../base/system/folder.ts";
+import { readBody, sendRequest } from "../../base/system/http-client.ts";
 import { type Call, resolveArgumentPath } from "../../runtime/terminal/command.ts";
 import { printable } from "../../runtime/terminal/table.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
@@ -175,15 +177,16 @@ function startInBackground(
 
 /** Null if no agent with this token answers. */
 async function fetchAgentReport({ listen }: AgentOptions, token: string): Promise<Report | null> {
-  const host = listen.host.includes(":") ? `[${listen.host}]` : listen.host || "127.0.0.1";
   try {
-    const reply = await fetch(`http://${host}:${listen.port}/load`, {
+    const response = await sendRequest({
+      host: listen.host || "127.0.0.1",
+      port: listen.port,
+      path: "/load",
       headers: { authorization: `Bearer ${token}` },
       signal: AbortSignal.timeout(REQUEST_MS),
-      redirect: "error",
     });
-    const report = (await reply.json()) as Report;
-    return reply.ok && typeof report.load === "object" ? report : null;
+    const report = JSON.parse(String(await readBody(response))) as Report;
+    return response.statusCode === 200 && typeof report.load === "object" ? report : null;
   } catch {
     return null;
   }

@@ -13,7 +13,7 @@
 import type { IncomingMessage } from "node:http";
 import type { SecureContext } from "node:tls";
 import { reasonOf } from "../../base/common/reason.ts";
-import { readBody, sendRequest } from "./http-client.ts";
+import { readBody, sendRequest } from "../../base/system/http-client.ts";
 
 const REDIRECTS_MAX = 5;
 /** The longest wait for data. */

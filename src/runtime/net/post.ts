@@ -11,7 +11,7 @@
 import type { IncomingMessage } from "node:http";
 import type { SecureContext } from "node:tls";
 import { reasonOf } from "../../base/common/reason.ts";
-import { sendRequest } from "./http-client.ts";
+import { sendRequest } from "../../base/system/http-client.ts";
 
 const TIMEOUT_MS = 10_000;
 

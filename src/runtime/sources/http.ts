@@ -5,9 +5,9 @@
  */
 import type { IncomingMessage } from "node:http";
 import { requireText } from "../../base/common/text.ts";
+import { type HttpRequest, readBody, sendRequest } from "../../base/system/http-client.ts";
 import type { HttpSettings } from "../../steering/resource/listings.ts";
 import { createTlsContextCache } from "../net/authorities.ts";
-import { type HttpRequest, readBody, sendRequest } from "../net/http-client.ts";
 import { createTokenCache } from "../net/token-file.ts";
 import { DOCUMENT_SIZE_MAX, parseJson } from "./shapes.ts";
 
@@ -32,32 +32,28 @@ export async function exchange<T>(
   read: (response: IncomingMessage) => Promise<T>,
 ): Promise<T> {
   signal.throwIfAborted();
-  const controller = new AbortController();
-  const abort = (): void => controller.abort();
-  const timer = setTimeout(abort, timeoutMs);
-  signal.addEventListener("abort", abort);
+  const timeout = AbortSignal.timeout(timeoutMs);
+  const ended = AbortSignal.any([signal, timeout]);
 
   let response: IncomingMessage | undefined;
   try {
     response = await sendRequest({
       ...request,
       headers: { "user-agent": "azimuth", accept: "application/json", ...headers },
-      signal: controller.signal,
+      signal: ended,
     });
     const result = await read(response);
     // An abort looks like the normal end of a body without a length, so check for it.
-    controller.signal.throwIfAborted();
+    ended.throwIfAborted();
     return result;
   } catch (error) {
     const { host } = request.url;
-    if (controller.signal.aborted) {
+    if (timeout.aborted) {
       throw new Error(`${host}: no complete reply within ${timeoutMs / 1000} seconds`);
     }
     const description = describeConnectionError((error as NodeJS.ErrnoException).code);
     throw description === null ? error : new Error(`${host}: ${description}`, { cause: error });
   } finally {
-    clearTimeout(timer);
-    signal.removeEventListener("abort", abort);
     response?.destroy();
   }
 }

@@ -6,8 +6,8 @@
  * code.
  */
 import type { RequestOptions } from "node:https";
+import { readBody, sendRequest } from "../../base/system/http-client.ts";
 import { SOCKET_HEADER, USER_HEADER } from "../../state/documents/documents.ts";
-import { readBody, sendRequest } from "../net/http-client.ts";
 
 export type ServerReply =
   /** Status 2xx. For a page of a list, `next` is the path of the next page. */

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Sends the load to name servers that cannot reach this machine, for example because of NAT. */
+
 import { readFileSync } from "node:fs";
 import { reasonOf } from "../../base/common/reason.ts";
 import { requireText } from "../../base/common/text.ts";
+import { createConnectionPool, sendRequest } from "../../base/system/http-client.ts";
 import type { Report } from "./report.ts";
 
 export interface PushOptions {
@@ -20,6 +22,9 @@ export interface PushOptions {
 
 const REPLY_TIMEOUT_MS = 5000;
 
+/** Saves the name servers a TLS handshake for each report. */
+const pool = createConnectionPool({ mayUseProxy: true });
+
 /** Sends the report to all servers. Rejects with the reasons of those that did not accept it. */
 export async function pushReport(options: PushOptions, report: Report): Promise<void> {
   const { urls, endpoint, load: name, tokenFile } = options;
@@ -36,38 +41,31 @@ export async function pushReport(options: PushOptions, report: Report): Promise<
   });
 
   const token = tokenFile === "" ? "" : requireText(tokenFile, readFileSync(tokenFile)).trim();
-  const headers: Record<string, string> = token === "" ? {} : { authorization: `Bearer ${token}` };
 
   const { latencies, latencyProblem } = report;
   const resources = (options.resources ?? []).flatMap((name) => {
     const [load, capacity] = [report.load[name], report.capacity[name]];
     return load === undefined ? [] : [{ name, load, capacity }];
   });
-  // Older name servers refuse a body with `resources`, so it is left out when empty.
-  const details = { ...(latencies && { latencies }), ...(resources.length > 0 && { resources }) };
-
-  const send = async (url: string, document: object): Promise<number> => {
-    const body = Object.keys(document).length === 0 ? null : JSON.stringify(document);
-    const reply = await fetch(`${url.replace(/\/$/, "")}/api/v1/load?${query}`, {
-      method: "POST",
-      headers: body === null ? headers : { ...headers, "content-type": "application/json" },
-      body,
-      signal: AbortSignal.timeout(REPLY_TIMEOUT_MS),
-      // A redirect could leak the token to another host.
-      redirect: "error",
-    });
-    return reply.status;
+  const details = { latencies, latencyProblem, ...(resources.length > 0 && { resources }) };
+  const body = Object.values(details).some(Boolean) ? JSON.stringify(details) : undefined;
+  const headers = {
+    "user-agent": "azimuth-agent",
+    ...(token !== "" && { authorization: `Bearer ${token}` }),
+    ...(body !== undefined && { "content-type": "application/json" }),
   };
 
   const failures = await Promise.all(
-    urls.map(async (url) => {
+    urls.map(async (base) => {
+      const signal = AbortSignal.timeout(REPLY_TIMEOUT_MS);
       try {
-        let status = await send(url, { ...details, ...(latencyProblem && { latencyProblem }) });
-        // Name servers up to 0.5.0 refuse that field, and must still get the load.
-        if (status === 400 && latencyProblem !== undefined) status = await send(url, details);
-        return status === 200 ? "" : `${url}: status ${status}`;
+        const url = new URL(`${base.replace(/\/$/, "")}/api/v1/load?${query}`);
+        const response = await sendRequest({ url, method: "POST", headers, body, signal, pool });
+        // The connection is reused only after the end of the body.
+        response.resume();
+        return response.statusCode === 200 ? "" : `${base}: status ${response.statusCode}`;
       } catch (error) {
-        return `${url}: ${reasonOf((error as Error).cause ?? error)}`;
+        return `${base}: ${signal.aborted ? "no answer in time" : reasonOf(error)}`;
       }
     }),
   );

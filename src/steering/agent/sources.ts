@@ -6,10 +6,11 @@
  * Each source has a deadline and a maximum size. Text that is not a number is an error with a
  * reason. It is never guessed: `12 requests` could mean anything.
  */
+
 import { closeSync, openSync, readSync } from "node:fs";
-import type { IncomingMessage } from "node:http";
 import { parseSelector, sumSeries } from "../../base/common/prometheus.ts";
 import { reasonOf } from "../../base/common/reason.ts";
+import { readBody, sendRequest } from "../../base/system/http-client.ts";
 import type { Source } from "./options.ts";
 
 const SOURCE_TIMEOUT_MS = 2000;
@@ -84,34 +85,20 @@ export async function runShellCommand(
  * late.
  */
 export async function readPage(url: string, sizeMax = PAGE_SIZE_MAX): Promise<string> {
-  // Loaded without `import` to save memory; see server.ts.
-  const httpGet = process.getBuiltinModule(
-    url.startsWith("https:") ? "node:https" : "node:http",
-  ).get;
-  return new Promise((resolve, reject) => {
-    const onResponse = (response: IncomingMessage): void => {
-      const chunks: Buffer[] = [];
-      let size = 0;
-      const refuse = (reason: string): void => {
-        reject(new Error(reason));
-        request.destroy();
-      };
+  const signal = AbortSignal.timeout(SOURCE_TIMEOUT_MS);
+  const headers = { "accept-encoding": "identity", "user-agent": "azimuth-agent" };
 
-      response.on("error", reject);
-      response.on("data", (chunk: Buffer) => {
-        size += chunk.length;
-        if (size > sizeMax) refuse(`the page has more than ${sizeMax} bytes`);
-        else chunks.push(chunk);
-      });
-      response.on("end", () => resolve(Buffer.concat(chunks).toString("utf8")));
-      if (response.statusCode !== 200) refuse(`status ${response.statusCode}`);
-    };
-
-    const signal = AbortSignal.timeout(SOURCE_TIMEOUT_MS);
-    const headers = { "accept-encoding": "identity", "user-agent": "azimuth-agent" };
-    const request = httpGet(url, { agent: false, headers, signal }, onResponse);
-    request.on("error", (error) => {
-      reject(error.name === "AbortError" ? new Error("no answer in time") : error);
-    });
-  });
+  try {
+    const response = await sendRequest({ url: new URL(url), headers, signal });
+    if (response.statusCode !== 200) {
+      response.destroy();
+      throw new Error(`status ${response.statusCode}`);
+    }
+    const page = await readBody(response, sizeMax, `the page has more than ${sizeMax} bytes`);
+    // An abort looks like the normal end of a body without a length.
+    signal.throwIfAborted();
+    return page.toString("utf8");
+  } catch (error) {
+    throw signal.aborted ? new Error("no answer in time") : error;
+  }
 }

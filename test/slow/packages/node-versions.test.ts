@@ -134,13 +134,8 @@ async function runCluster(t: TestContext, program: Program): Promise<void> {
 }
 
 test("HTTP probes have the same results on other versions of Node.js", { skip }, async () => {
-  const files = [
-    "../../unit/steering/plugins/http-line.test.ts",
-    "../steering/probes-http-client.test.ts",
-  ];
-  for (const file of files.map((name) => join(import.meta.dirname, name))) {
-    for (const node of NODES) await promisify(execFile)(node, [file], { env: {} });
-  }
+  const file = join(import.meta.dirname, "../../unit/steering/plugins/http-line.test.ts");
+  for (const node of NODES) await promisify(execFile)(node, [file], { env: {} });
 });
 
 test("the installed package works on other versions of Node.js", { skip }, async (t) => {

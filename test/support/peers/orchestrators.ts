@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import type { TestContext } from "node:test";
 import { createSecureContext } from "node:tls";
-import { readBody, sendRequest } from "../../../src/runtime/net/http-client.ts";
+import { readBody, sendRequest } from "../../../src/base/system/http-client.ts";
 import { newAuthority } from "../authority.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../daemon.ts";
 import { ask } from "../daemon-client.ts";

@@ -5,9 +5,9 @@
  */
 import * as z from "zod";
 import { reasonOf } from "../../../base/common/reason.ts";
+import { createConnectionPool, readBody, sendRequest } from "../../../base/system/http-client.ts";
 import { readTextFile } from "../../../base/system/text-file.ts";
 import { loadAuthorities, systemAuthorities } from "../../../runtime/net/authorities.ts";
-import { createConnectionPool, readBody, sendRequest } from "../../../runtime/net/http-client.ts";
 import { type Draft, ImportError, note } from "../draft.ts";
 
 export interface PowerDnsSource {

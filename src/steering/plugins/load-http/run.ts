@@ -11,8 +11,8 @@ import {
   type HttpLine,
   isCompressed,
   type ResponseHead,
+  startHttpRequests,
 } from "../http-line.ts";
-import { startHttpRequests } from "../http-requests.ts";
 import type { ProbeRunner, ProbeTools, Settle } from "../probe.ts";
 import { headerAgeMs, readFigures } from "./read.ts";
 

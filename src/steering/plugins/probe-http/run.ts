@@ -6,8 +6,13 @@
 
 import type { ProbeTarget } from "../../health/types.ts";
 import type { RequestHeaders } from "../connection-pool.ts";
-import { type BodyReader, type HttpLine, isCompressed, type ResponseHead } from "../http-line.ts";
-import { startHttpRequests } from "../http-requests.ts";
+import {
+  type BodyReader,
+  type HttpLine,
+  isCompressed,
+  type ResponseHead,
+  startHttpRequests,
+} from "../http-line.ts";
 import type { ProbeRunner, ProbeTools, Settle } from "../probe.ts";
 import { findJsonCheckFailure } from "./json.ts";
 import type { HttpSettings } from "./row.ts";

@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import { connect } from "node:net";
 import { type TestContext, test } from "node:test";
+import { sendRequest } from "../../../../src/base/system/http-client.ts";
 import { beginFlow, finishFlow } from "../../../../src/features/sessions/provider.ts";
-import { sendRequest } from "../../../../src/runtime/net/http-client.ts";
 import { newCertificate, skipTls } from "../../../support/certificates.ts";
 import { createSite } from "../../../support/daemon.ts";
 import {

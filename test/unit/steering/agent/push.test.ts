@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { pushReport } from "../../../../src/steering/agent/push.ts";
 import { serveHttp } from "../plugins/servers.ts";
 
@@ -32,17 +34,25 @@ test("each name server gets the load, and one that refuses it is named", async (
   await assert.rejects(pushReport(other, report), /players is not measured/);
 });
 
-test("a name server that refuses the reason for missing latencies still gets the load", async (t) => {
+test("reports share one connection, and have the reason for missing latencies", async (t) => {
   const bodies: string[] = [];
+  const sockets = new Set<unknown>();
   const port = await serveHttp(t, async (request, response) => {
-    const body = (await request.toArray()).join("");
-    bodies.push(body);
-    response.writeHead(body.includes("latencyProblem") ? 400 : 200).end();
+    sockets.add(request.socket);
+    bodies.push((await request.toArray()).join(""));
+    response.end("{}");
   });
+  const options = {
+    endpoint: "www/fra1",
+    load: "cpu",
+    tokenFile: "",
+    urls: [`http://127.0.0.1:${port}`],
+  };
+  const report = { at: 1, draining: false, load: { cpu: 0.5 }, capacity: {} };
   const latencyProblem = { at: 5, reason: "no ss", mayBeIdle: false };
-  await pushReport(
-    { endpoint: "www/fra1", load: "cpu", tokenFile: "", urls: [`http://127.0.0.1:${port}`] },
-    { at: 1, draining: false, load: { cpu: 0.5 }, capacity: {}, latencyProblem },
-  );
-  assert.deepEqual(bodies, [JSON.stringify({ latencyProblem }), ""]);
+
+  await pushReport(options, { ...report, latencyProblem });
+  await nextTurn();
+  await pushReport(options, report);
+  assert.deepEqual([bodies, sockets.size], [[JSON.stringify({ latencyProblem }), ""], 1]);
 });

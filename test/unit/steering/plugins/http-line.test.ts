@@ -13,7 +13,7 @@ const CHUNKED = `${OK}Transfer-Encoding: chunked\r\n\r\n`;
 const PASSED = "status 200";
 const RESET = "connection reset";
 
-/** With what release 0.5.0 reports for a probe that expects "well". */
+/** With the reason of a probe that expects "well". */
 const RESPONSES = [
   [OK + BODY, PASSED],
   [`${OK}\r\nwell until the end`, PASSED],
@@ -43,7 +43,7 @@ const RESPONSES = [
   ["220 mail.example.org ESMTP\r\n", "HPE_INVALID_CONSTANT"],
 ] as const;
 
-test("requests and results are those of release 0.5.0, however a response is split", async (t) => {
+test("unusual responses have the same result, however they are split", async (t) => {
   let pieces: string[] = [];
   const requests = new Set<string>();
   const port = await serveStream(t, (socket) => {
@@ -69,17 +69,6 @@ test("requests and results are those of release 0.5.0, however a response is spl
       "GET /é?a=1 HTTP/1.1\r\nhost: example.org\r\nuser-agent: azimuth-probe\r\naccept-encoding: identity\r\ncookie: a=1\r\nx-empty: \r\nConnection: keep-alive\r\n\r\n",
     ],
   );
-});
-
-test("the private module is not loaded on a Node.js that would warn of it", async (t) => {
-  const loader = t.mock.method(process, "getBuiltinModule");
-  const real = Object.getOwnPropertyDescriptor(process.versions, "node")!;
-  Object.defineProperty(process.versions, "node", { ...real, value: "27.0.0" });
-  t.after(() => Object.defineProperty(process.versions, "node", real));
-
-  const port = await serveStream(t, (socket) => socket.on("data", () => socket.end(`${OK}\r\n`)));
-  assert.equal((await startProbe(t, probeHttp).run(target(port))).reason, PASSED);
-  assert.ok(!loader.mock.calls.some(({ arguments: [id] }) => id.includes("_http")));
 });
 
 test("own-response: a connection is reused only after one whole response that allows it", async (t) => {

@@ -8,7 +8,7 @@ import {
   createConnectionPool,
   readBody,
   sendRequest,
-} from "../../../../src/runtime/net/http-client.ts";
+} from "../../../../src/base/system/http-client.ts";
 
 async function serve(t: TestContext, listener: RequestListener) {
   const server = createServer(listener).listen(0, "127.0.0.1");

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sends HTTP requests: for downloads, webhooks, OTLP, etcd, the command line and anycast sites.
- * Probes and the agent have their own clients.
+ * Sends the HTTP requests of server, commands and agent. Probes open their own connections
+ * (src/steering/plugins/http-line.ts).
  *
- * It uses node:http, because `fetch` supports neither Unix sockets nor a TLS context. Errors are
- * passed on unchanged: each caller has its own words for them.
+ * It uses node:http. `fetch` supports neither Unix sockets nor a TLS context, and undici, which is
+ * behind it, takes 15 MiB more. Errors are passed on unchanged: each caller has its own words for them.
  *
  * Invariants
  *   H1  Redirects are not followed, because they could send a secret to another server.
@@ -17,7 +17,7 @@
 import type { Agent, IncomingMessage } from "node:http";
 import type { RequestOptions } from "node:https";
 import type { SecureContext } from "node:tls";
-import { requireRoom } from "../../base/system/budget/room.ts";
+import { requireRoom } from "./budget/room.ts";
 
 export interface HttpRequest extends Omit<RequestOptions, "agent" | "timeout"> {
   /** In place of `protocol`, `host`, `port` and `path`. */
@@ -34,10 +34,10 @@ export interface HttpRequest extends Omit<RequestOptions, "agent" | "timeout"> {
 
 /** Resolves when the headers have arrived. The caller reads the body, or destroys the response. */
 export function sendRequest(request: HttpRequest): Promise<IncomingMessage> {
-  const { url, body, pool, idle, mayUseProxy, ...rest } = request;
+  const { url, body, pool, idle, mayUseProxy = false, ...rest } = request;
   const isSecure = (url ?? rest).protocol === "https:";
   return new Promise((resolve, reject) => {
-    const agent = pool?.agent(isSecure) ?? (isSecure && mayUseProxy ? createProxyAgent() : false);
+    const agent = pool?.agent(isSecure) ?? createAgent(isSecure, { mayUseProxy });
     const options = { ...rest, agent, timeout: idle?.ms };
     const { request: startRequest } = loadHttpModule(isSecure);
     const outgoing = url === undefined ? startRequest(options) : startRequest(url, options);
@@ -60,12 +60,11 @@ export function readProxyState(): "none" | "ignored" | "used" {
   return env["NODE_USE_ENV_PROXY"] === "1" ? "used" : "ignored";
 }
 
-function createProxyAgent(): Agent | false {
-  if (readProxyState() !== "used") return false;
-
-  // Node.js knows this option since 22.21 and 24.5. Earlier versions connect directly.
-  const options = { keepAlive: false, proxyEnv: process.env };
-  return new (loadHttpModule(true).Agent)(options);
+function createAgent(isSecure: boolean, { keepAlive = false, mayUseProxy = false }): Agent {
+  const usesProxy = isSecure && mayUseProxy && readProxyState() === "used";
+  // Node.js knows `proxyEnv` since 22.21 and 24.5. Earlier versions connect directly.
+  const options = { keepAlive, ...(usesProxy && { proxyEnv: process.env }) };
+  return new (loadHttpModule(isSecure).Agent)(options);
 }
 
 /** The whole body. Rejects with the message `tooLarge` if it has more than `sizeMax` octets. */
@@ -98,12 +97,11 @@ export interface ConnectionPool {
   close(): void;
 }
 
-export function createConnectionPool(): ConnectionPool {
+export function createConnectionPool({ mayUseProxy = false } = {}): ConnectionPool {
   const agents = new Map<boolean, Agent>();
   return {
     agent(isSecure) {
-      const agent =
-        agents.get(isSecure) ?? new (loadHttpModule(isSecure).Agent)({ keepAlive: true });
+      const agent = agents.get(isSecure) ?? createAgent(isSecure, { keepAlive: true, mayUseProxy });
       agents.set(isSecure, agent);
       return agent;
     },
@@ -113,7 +111,9 @@ export function createConnectionPool(): ConnectionPool {
   };
 }
 
-/** Loads the module on first use (H3). */
-function loadHttpModule(isSecure: boolean): Pick<typeof import("node:http"), "request" | "Agent"> {
+/** Loads the module on first use (H3). An `import` would evaluate every export, and one loads undici. */
+export function loadHttpModule(
+  isSecure: boolean,
+): Pick<typeof import("node:http"), "request" | "Agent"> {
   return isSecure ? process.getBuiltinModule("node:https") : process.getBuiltinModule("node:http");
 }
