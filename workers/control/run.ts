@@ -10,8 +10,8 @@
  * compiles the configuration again, and equal segments keep their places.
  */
 
+import { withTimeout } from "../../src/base/system/timeout.ts";
 import { flushCompileCache } from "node:module";
-import { setTimeout as pause } from "node:timers/promises";
 import type { MessagePort } from "node:worker_threads";
 import { service as apiService, createControlView } from "../../src/app/api/service.ts";
 import { collectOnDemand } from "../../src/base/system/budget/collect.ts";
@@ -78,7 +78,7 @@ export async function runControl(
   const { takeCommands, handedOver } = deferCommands(host, onCommand);
   // The failover thread has been requested, but has not started yet.
   if (failover.isAwaited())
-    await Promise.race([handedOver, pause(HANDOVER_MS_MAX, null, { ref: false })]);
+    await withTimeout(handedOver, HANDOVER_MS_MAX, { ref: false });
 
   // Once there is a table, this thread lowers its priority in favour of the threads that answer queries.
   if (host.servesSaved) lowerThreadPriority(NICE_CONTROL);
@@ -89,7 +89,7 @@ export async function runControl(
   beginCompiling(host);
   // The main thread may now connect the transfer thread, although this one is not ready yet.
   post({ kind: "takes-transfers" });
-  await Promise.race([host.firstTable, pause(API_AFTER_MS)]);
+  await withTimeout(host.firstTable, API_AFTER_MS);
 
   const sendHeartbeat = createLifeSign(host.memory.control, post);
   sendHeartbeat();

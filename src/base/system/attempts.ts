@@ -3,9 +3,10 @@
  * A retry loop with random, growing pauses, for a change that may conflict with concurrent ones.
  * Use it as `for await (const _ of attempts({ count: 20 }))`, and leave the loop on success.
  */
+import { computeBackoff } from "../common/backoff.ts";
 import { setTimeout as pause } from "node:timers/promises";
 
-const PAUSE_MS_MAX = 100;
+const PAUSE_MS = { min: 2, max: 100 } as const;
 
 /**
  * Yields once for each attempt, until `count` attempts are made or `ms` have passed. The random
@@ -16,6 +17,10 @@ export async function* attempts({ count = Infinity, ms = Infinity }): AsyncGener
   for (let attempt = 1; ; attempt += 1) {
     yield;
     if (attempt >= count || performance.now() >= until) return;
-    await pause(Math.random() * Math.min(2 ** attempt, PAUSE_MS_MAX));
+    await pauseAfterConflicts(attempt);
   }
+}
+
+export function pauseAfterConflicts(count: number): Promise<void> {
+  return pause(Math.random() * computeBackoff(count, PAUSE_MS));
 }

@@ -5,6 +5,7 @@
  * Invariant
  *   R1  The upload is aborted if the client stops sending, sends too slowly, or sends without end.
  */
+import { withTimeout } from "./timeout.ts";
 import { createHash } from "node:crypto";
 import { open } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -63,22 +64,10 @@ async function* readWithinLimits(
   let size = 0;
   for (;;) {
     const part = await withTimeout(parts.next(), Math.min(idleMs, endAt - performance.now()));
+    if (part === null) throw new Error("the rest of the file did not arrive in time");
     if (part.done === true) return;
     size += part.value.length;
     if (size > sizeMax) throw new Error(`it has more than ${sizeMax} bytes`);
     yield part.value;
-  }
-}
-
-async function withTimeout<T>(promise: Promise<T>, ms: number): Promise<T> {
-  const timeout = Promise.withResolvers<never>();
-  const timer = setTimeout(
-    () => timeout.reject(new Error("the rest of the file did not arrive in time")),
-    ms,
-  );
-  try {
-    return await Promise.race([promise, timeout.promise]);
-  } finally {
-    clearTimeout(timer);
   }
 }

@@ -7,6 +7,7 @@
  * relay that has just started sends the messages from its disk. So a relay only counts as working
  * when it sends newer health than this server had when the connection was opened.
  */
+import { computeBackoff } from "../../base/common/backoff.ts";
 import type { NamedAddress } from "../../state/config/listen.ts";
 import type { FollowLink, FollowLinkOptions } from "./link.ts";
 
@@ -43,7 +44,7 @@ export function createRelayCheck(options: RelayCheckOptions): RelayCheck {
   const { relays, newerThanNow, onFound } = options;
   let link: FollowLink | null = null;
   let relayIndex = 0;
-  let pauseMs: number = PAUSE_MS.min;
+  let failures = 0;
   /**
    * When the next check begins, or the running one times out; null while there is nothing to check.
    */
@@ -57,8 +58,8 @@ export function createRelayCheck(options: RelayCheckOptions): RelayCheck {
 
   const scheduleNextCheck = (): void => {
     disconnect();
-    dueAt = performance.now() + pauseMs * (0.5 + Math.random());
-    pauseMs = Math.min(pauseMs * 2, PAUSE_MS.max);
+    failures += 1;
+    dueAt = performance.now() + computeBackoff(failures, PAUSE_MS) * (0.5 + Math.random());
   };
 
   const startCheck = (): void => {
@@ -82,7 +83,7 @@ export function createRelayCheck(options: RelayCheckOptions): RelayCheck {
       if (!isAway) {
         disconnect();
         dueAt = null;
-        pauseMs = PAUSE_MS.min;
+        failures = 0;
         return;
       }
 

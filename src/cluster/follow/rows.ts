@@ -4,7 +4,7 @@
  * thread. Pages of rows come from the followed server and go on to this server's own followers.
  * Reports of progress travel the other way.
  */
-import { setTimeout as pause } from "node:timers/promises";
+import { withTimeout } from "../../base/system/timeout.ts";
 import { decode } from "@msgpack/msgpack";
 import type { StoreSyncStatus } from "../../state/revision/served.ts";
 import { NO_PROGRESS, type Progress, servedUpTo } from "../../state/store/progress.ts";
@@ -116,5 +116,5 @@ export async function waitForEarlierRows(
   // A server that has no revision yet is not ready, and must not become so without the rows.
   if (inForce === 0) await rows.settled();
   else if (next !== inForce)
-    await Promise.race([rows.settled(), pause(ROWS_MS_MAX, undefined, { ref: false })]);
+    await withTimeout(rows.settled(), ROWS_MS_MAX, { ref: false });
 }

@@ -7,6 +7,7 @@
  * though the connection works, because that server may itself be cut off from the cluster. If all
  * are silent, the cluster has no leader, and the follower waits longer in each round.
  */
+import { computeBackoff } from "../../base/common/backoff.ts";
 import type { SecureContext } from "node:tls";
 import type { NamedAddress } from "../../state/config/listen.ts";
 import { type FollowLink, type FollowLinkOptions, openFollowLink } from "./link.ts";
@@ -51,7 +52,9 @@ export function openSources(options: SourcesOptions): Sources {
   // The timer of the next connection attempt.
   let timer: NodeJS.Timeout | null = null;
   let updatedAt = performance.now();
-  let waits = shortestWaits();
+  // Both are counted since the last update.
+  let failures = 0;
+  let round = 1;
   const reportTrouble = skipRepeats(options.onTrouble);
   /** Why each server was left since the last update, by name. */
   const reasons = new Map<string, string>();
@@ -83,8 +86,8 @@ export function openSources(options: SourcesOptions): Sources {
   // Leaves a server whose connection has failed. The pause varies by ±50 %, so that followers do
   // not return all at once.
   const fail = (reason: string): void => {
-    leave(reason, waits.againMs * (0.5 + Math.random()));
-    waits.againMs = Math.min(waits.againMs * 2, RECONNECT_MS.max);
+    failures += 1;
+    leave(reason, computeBackoff(failures, RECONNECT_MS) * (0.5 + Math.random()));
   };
 
   const openLink = createLinkOpener(options);
@@ -122,11 +125,10 @@ export function openSources(options: SourcesOptions): Sources {
     // The argument is true if this follower has relays, but uses a server of the cluster.
     relayCheck.poll(options.relays.length > 0 && current >= options.relays.length);
     if (isCatchingUp(updatedAt)) return;
-    if (link === null || performance.now() - updatedAt <= waits.silentMs) return;
+    if (link === null || performance.now() - updatedAt <= computeBackoff(round, SILENT_MS)) return;
 
     // The last candidate is silent too, so the next round waits twice as long.
-    if (current === candidates.length - 1)
-      waits.silentMs = Math.min(waits.silentMs * 2, SILENT_MS.max);
+    if (current === candidates.length - 1) round += 1;
     leave("it sends no updates", 0);
   }, POLL_MS);
 
@@ -135,7 +137,8 @@ export function openSources(options: SourcesOptions): Sources {
     link: () => (link?.isOpen() ? link : null),
     alive() {
       updatedAt = performance.now();
-      waits = shortestWaits();
+      failures = 0;
+      round = 1;
       reasons.clear();
       reportTrouble("");
     },
@@ -176,13 +179,6 @@ function describeTrouble(
   const byReason = Map.groupBy(names.sort(), (name) => reasons.get(name));
   const parts = Array.from(byReason, ([reason, servers]) => `${servers.join(", ")}: ${reason}`);
   return `no server of the cluster sends updates; ${parts.join("; ")}`;
-}
-
-/**
- * `silentMs`: how long a server may send nothing. `againMs`: the pause after a failed connection.
- */
-function shortestWaits(): { silentMs: number; againMs: number } {
-  return { silentMs: SILENT_MS.min, againMs: RECONNECT_MS.min };
 }
 
 function createLinkOpener({

@@ -2,6 +2,7 @@
 /**
  * Writes rows of the roster and of join tokens to the store, from the cluster thread of a voter.
  */
+import { attempts } from "../../base/system/attempts.ts";
 import { encodeRow, MEMBERS_SCOPE, type Member } from "../../state/store/member-rows.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import type { Write } from "../../state/store/transaction.ts";
@@ -44,7 +45,7 @@ export async function writeRows(
   { replica, reader, roster }: VoterContext,
   prepare: () => readonly Write[],
 ): Promise<void> {
-  for (let tries = 0; tries < TRIES; tries += 1) {
+  for await (const _ of attempts({ count: TRIES })) {
     await replica.confirm();
     const base = reader().head().version;
     roster.read(reader());

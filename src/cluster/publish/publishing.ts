@@ -5,7 +5,7 @@
  * up for Raft, and `publishByEtcd` for etcd. In documents and on the wire, a follower is called a
  * subscriber.
  */
-import { setTimeout as pause } from "node:timers/promises";
+import { withTimeout } from "../../base/system/timeout.ts";
 import type { RaftReport } from "../../runtime/threads/cluster-messages.ts";
 import type { EtcdCluster } from "../../state/config/node/cluster.ts";
 import { leads } from "../../state/raft/raft.ts";
@@ -211,7 +211,7 @@ function createAskOthers(peers: () => Peers | null): PublishingOptions["others"]
     const requests = Promise.allSettled(
       [...connections.statuses.keys()].map((name) => askOne(connections, name)),
     );
-    await Promise.race([requests, pause(ANSWER_MS, null, { ref: false })]);
+    await withTimeout(requests, ANSWER_MS, { ref: false });
     return [...connections.statuses.keys()].flatMap((name) => lastReplies.get(name) ?? []);
   };
 }

@@ -4,6 +4,7 @@
  * messages and requests, asks for the other server's status every second, and reconnects whenever
  * it ends. listener.ts handles the incoming connections.
  */
+import { computeBackoff } from "../../base/common/backoff.ts";
 import { connect, type SecureContext, type TLSSocket } from "node:tls";
 import { encodeFrame, receiveFrames, sendFrame } from "../../runtime/net/frames.ts";
 import { createPending, Disconnected } from "../../runtime/net/pending.ts";
@@ -124,7 +125,7 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
   let socket: TLSSocket | null = null;
   // The timer of the next attempt; null while a connection is open or being opened.
   let timer: NodeJS.Timeout | null = null;
-  let reconnectMs: number = RECONNECT_MS.min;
+  let failures = 0;
   let isClosed = false;
   const encodeMessage = createFramer();
   let trouble = "";
@@ -143,7 +144,7 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
   const pollStatus = (): void => {
     ask(options.statusQuestion).then(
       (status) => {
-        reconnectMs = RECONNECT_MS.min;
+        failures = 0;
         onStatus(name, status);
       },
       () => {},
@@ -224,8 +225,8 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
 
   const scheduleReconnect = (): void => {
     if (isClosed) return;
-    timer = setTimeout(openConnection, reconnectMs);
-    reconnectMs = Math.min(reconnectMs * 2, RECONNECT_MS.max);
+    failures += 1;
+    timer = setTimeout(openConnection, computeBackoff(failures, RECONNECT_MS));
   };
 
   openConnection();

@@ -5,7 +5,7 @@
  * the leader (`createLeadership`).
  */
 
-import { setTimeout as pause } from "node:timers/promises";
+import { withTimeout } from "../../base/system/timeout.ts";
 import { decode } from "@msgpack/msgpack";
 import { serverOf } from "../../state/raft/members.ts";
 import type { Entry } from "../../state/raft/types.ts";
@@ -132,7 +132,7 @@ export function createLeadership(
       const index = await read(leader);
       if (index === null) return false;
       const applied = driver.appliedUpTo(index).then(() => true);
-      return Promise.race([applied, pause(CATCH_UP_MS, false)]);
+      return (await withTimeout(applied, CATCH_UP_MS)) ?? false;
     },
   };
 }

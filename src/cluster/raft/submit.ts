@@ -4,6 +4,7 @@
  * commands to the current leader, waits until this server has applied them, and resends them if the
  * leader changes.
  */
+import { withTimeout } from "../../base/system/timeout.ts";
 import { setTimeout as pause } from "node:timers/promises";
 import { encode } from "@msgpack/msgpack";
 import {
@@ -108,7 +109,7 @@ export function createSubmitter(
 
         isSent = true;
         if (!(await proposeCommands(leadership, leader, commands, base))) continue;
-        const result = await Promise.race([outcome, pause(RESEND_MS, null)]);
+        const result = await withTimeout(outcome, RESEND_MS);
         if (result === null) continue;
         if (result.kind !== "incomplete") return result;
         outcome = awaitOutcome();

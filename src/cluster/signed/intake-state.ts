@@ -47,8 +47,8 @@ export interface IntakeState extends IntakeOptions {
   /** The trouble that the source has reported of itself, and the revision that it had then. */
   sourceTrouble: string;
   sourceRevision: number;
-  /** The earliest time of the next switch to another source, and the pause before it (T3). */
-  nextSwitch: { readonly at: number; readonly waitMs: number } | null;
+  /** The earliest time of the next switch to another source, and the switches in a row (T3). */
+  nextSwitch: { readonly at: number; readonly count: number } | null;
   /**
    * By apex: the earliest time at which the basis of the zone is requested again. The basis is the
    * data against which changes of the zone are prepared.

@@ -4,6 +4,7 @@
  * (T3). The head of intake.ts explains "failure" and "trouble", and has the invariants.
  */
 
+import { computeBackoff } from "../../base/common/backoff.ts";
 import type { Fault } from "../../base/common/faults.ts";
 import { listText } from "../../base/common/list-text.ts";
 import { reasonOf } from "../../base/common/reason.ts";
@@ -41,11 +42,9 @@ export function judgeSource(state: IntakeState): void {
 function switchSource(state: IntakeState): void {
   if (state.nextSwitch !== null && state.now() < state.nextSwitch.at) return;
 
-  const waitMs = Math.min(
-    state.nextSwitch === null ? TIMES.switchMin : 2 * state.nextSwitch.waitMs,
-    TIMES.switchMax,
-  );
-  state.nextSwitch = { at: state.now() + waitMs, waitMs };
+  const count = (state.nextSwitch?.count ?? 0) + 1;
+  const waitMs = computeBackoff(count, { min: TIMES.switchMin, max: TIMES.switchMax });
+  state.nextSwitch = { at: state.now() + waitMs, count };
   // "turn" asks for the next source.
   state.ask({ kind: "turn" }).catch(() => {});
 }

@@ -5,7 +5,7 @@
  * share them, and supplies this server's own answer.
  */
 
-import { setTimeout as pause } from "node:timers/promises";
+import { withTimeout } from "../../base/system/timeout.ts";
 import { REST_OF_CLUSTER } from "../../base/common/coverage-text.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { Survey, SurveyQuestion } from "../../state/documents/survey.ts";
@@ -42,7 +42,7 @@ export function openSurveys({ data, stateFolder, services }: Host) {
 
   const runSurvey = async (question: SurveyQuestion): Promise<Survey> => {
     const request = (line.ask(question) as Promise<Surveyed>).catch(() => null);
-    const result = await Promise.race([request, pause(WAIT_MS, null, { ref: false })]);
+    const result = await withTimeout(request, WAIT_MS, { ref: false });
     return buildSurvey(result ?? (await surveyOnlyThisServer(question)));
   };
 

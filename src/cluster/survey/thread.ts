@@ -9,6 +9,7 @@
  *   ends-in-time  Each level waits less than the one above, so a silent follower hides no other.
  */
 
+import { withTimeout } from "../../base/system/timeout.ts";
 import { REST_OF_CLUSTER } from "../../base/common/coverage-text.ts";
 import { Disconnected } from "../../runtime/net/pending.ts";
 import type { SurveyPart, SurveyQuestion } from "../../state/documents/survey.ts";
@@ -163,8 +164,9 @@ export function openFollowerSurveys(
   // can use `ownBranch`.
   const ownBranch = openBranch(server, followers, async (question) => {
     try {
-      const tally = decodeTally(await withTimeout(UPWARD_MS, upward({ kind: "survey", question })));
-      return { tally, pauseMs: 0 };
+      const encoded = await withTimeout(upward({ kind: "survey", question }), UPWARD_MS, { ref: false });
+      if (encoded === null) throw new Error(LATE);
+      return { tally: decodeTally(encoded), pauseMs: 0 };
     } catch (error) {
       // The cluster did not answer, so survey at least this server and its followers.
       const { message } = error as Error;
@@ -234,7 +236,8 @@ async function gatherAnswers(pending: readonly PendingAnswer[], waitMs: number) 
   // `behind` names the followers that this answer would cover.
   const take = async ({ name, tally: answer, behind = [] }: PendingAnswer): Promise<void> => {
     try {
-      const encoded = await withTimeout(waitMs, answer);
+      const encoded = await withTimeout(answer, waitMs, { ref: false });
+      if (encoded === null) throw new Error(LATE);
       mergeTally(tally, decodeTally(encoded));
       octets += (encoded as Uint8Array).length;
     } catch (error) {
@@ -247,11 +250,4 @@ async function gatherAnswers(pending: readonly PendingAnswer[], waitMs: number) 
 
   await Promise.all(pending.map(take));
   return { tally, octets };
-}
-
-function withTimeout<T>(ms: number, work: Promise<T>): Promise<T> {
-  const { promise, resolve, reject } = Promise.withResolvers<T>();
-  const timer = setTimeout(() => reject(new Error(LATE)), ms).unref();
-  work.then(resolve, reject);
-  return promise.finally(() => clearTimeout(timer));
 }

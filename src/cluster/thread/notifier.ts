@@ -5,7 +5,7 @@
  * place, where the server loads them ("shows" it). While a server catches up, it announces only the
  * latest state. `store` holds the revisions; "rows" are the changes made at run time.
  */
-import { setTimeout as pause } from "node:timers/promises";
+import { withTimeout } from "../../base/system/timeout.ts";
 import type {
   RaftReport,
   RevisionLoaded,
@@ -62,7 +62,7 @@ const ROWS_MS_MAX = 5000;
  */
 async function showAfterRows(store: Store, rows?: UpToDate): Promise<boolean> {
   if (rows !== undefined && currentRevisionNumber(store.state) > store.shown()) {
-    await Promise.race([rows().catch(() => {}), pause(ROWS_MS_MAX, null, { ref: false })]);
+    await withTimeout(rows().catch(() => {}), ROWS_MS_MAX, { ref: false });
   }
   return store.show();
 }

@@ -7,6 +7,7 @@
  * process is killed, the route stays, and the next process continues from there. If it is stopped
  * in an orderly way, it withdraws the prefixes, since the server is no longer tested.
  */
+import { withTimeout } from "../../base/system/timeout.ts";
 import { setTimeout as pause } from "node:timers/promises";
 import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";
 import { askServer } from "../../runtime/terminal/client.ts";
@@ -179,7 +180,7 @@ async function exchangeWithServer(state: State): Promise<void> {
   const request = sendReports(state).finally(() => {
     state.isAsking = false;
   });
-  await Promise.race([request, pause(ROUND_MS / 2)]);
+  await withTimeout(request, ROUND_MS / 2);
 }
 
 async function sendReports(state: State): Promise<void> {

@@ -3,6 +3,7 @@
  * Starts, instructs and restarts the worker thread `discovery` from the control thread. The worker
  * runs only while there are lookups.
  */
+import { computeBackoff } from "../../base/common/backoff.ts";
 import { Worker } from "node:worker_threads";
 import { reasonOf } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
@@ -28,8 +29,7 @@ export interface LinkOptions {
   readonly onDeath: (reason: string, count: number) => void;
 }
 
-const RESTART_MS_MIN = 250;
-const RESTART_MS_MAX = 30_000;
+const RESTART_MS = { min: 250, max: 30_000 } as const;
 /**
  * After a thread has run for this long, the delay of restarts begins at its minimum again.
  * Milliseconds.
@@ -60,7 +60,7 @@ export function createLink({ entry, contextOf, onReports, onDeath }: LinkOptions
       if (worker !== thread) return;
       worker = null;
       deaths = performance.now() - startedAt > STABLE_MS ? 1 : deaths + 1;
-      restart = setTimeout(start, Math.min(RESTART_MS_MIN * 2 ** (deaths - 1), RESTART_MS_MAX));
+      restart = setTimeout(start, computeBackoff(deaths, RESTART_MS));
       onDeath(reason, deaths);
     });
 

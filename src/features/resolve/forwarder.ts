@@ -14,6 +14,7 @@
  *       next query on to this thread, which empties the cache if the upstreams have changed.
  */
 
+import { withTimeout } from "../../base/system/timeout.ts";
 import { randomInt } from "node:crypto";
 import {
   COUNTER_FORWARD_ASKED,
@@ -253,13 +254,3 @@ function questionToKey({ name, type, class: cls, dnssecOk, cd }: UpstreamQuery):
   return String.fromCharCode(type, cls, flags, ...lowerName(name));
 }
 
-/** Resolves to null if the promise takes longer than `ms`. */
-async function withTimeout<T>(promise: Promise<T>, ms: number): Promise<T | null> {
-  let timer: NodeJS.Timeout | undefined;
-  const timeout = new Promise<null>((resolve) => {
-    timer = setTimeout(resolve, ms, null);
-  });
-  const result = await Promise.race([promise, timeout]);
-  clearTimeout(timer);
-  return result;
-}

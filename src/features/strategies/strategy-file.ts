@@ -12,6 +12,7 @@
  *       intervals, since the cause may be temporary.
  *   G4  A failure is reported when it begins and when it ends, not with each round.
  */
+import { computeBackoff } from "../../base/common/backoff.ts";
 import { hash } from "node:crypto";
 import { basename } from "node:path";
 import type { Worker } from "node:worker_threads";
@@ -22,8 +23,7 @@ import type { StrategyQuestion } from "../../steering/planning/strategies.ts";
 import type { StrategyAnswer } from "../../steering/plugins/strategy.ts";
 
 /** The first and the longest delay before a retry (G3). Milliseconds. */
-const RETRY_MS = 5000;
-const RETRY_MS_MAX = 60_000;
+const RETRY_MS = { min: 5000, max: 60_000 } as const;
 
 /** What a strategy file needs from the service. */
 export interface StrategyHost {
@@ -225,10 +225,10 @@ function handleScores(
 function failRunner(file: StrategyFile, runner: Runner, reason: string): void {
   if (runner !== file.current && runner !== file.next) return;
   void endRunner(file, runner);
-  file.retryAt = file.host.now() + Math.min(RETRY_MS_MAX, RETRY_MS * 2 ** file.failures);
   // Only the first failure in a row is reported (G4).
   const mustReport = file.refusal === null || file.failures === 0;
   file.failures += 1;
+  file.retryAt = file.host.now() + computeBackoff(file.failures, RETRY_MS);
 
   const effect =
     file.current === null

@@ -9,6 +9,7 @@
  * of a majority would take out all endpoints that send heartbeats.
  */
 
+import { withTimeout } from "../../base/system/timeout.ts";
 import { plainId } from "../../base/common/staged-id.ts";
 import { getCluster } from "../../cluster/access.ts";
 import {
@@ -127,8 +128,7 @@ export const service = defineService("verdicts", (host): VerdictService => {
     metrics: () => (core.desired.probes.some(isPush) ? [buildVerdictMetric(verdictsInForce)] : []),
     async close() {
       if (writer === undefined) return;
-      const limit = new Promise((resolve) => setTimeout(resolve, FLUSH_MS).unref());
-      await Promise.race([writer.flush(), limit]);
+      await withTimeout(writer.flush(), FLUSH_MS, { ref: false });
     },
     hasProbe: (id) =>
       core.desired.probes.some((probe) => isPush(probe) && plainId(probe.id) === id),

@@ -12,6 +12,7 @@
  * repairs a NOTIFY that one of them has missed.
  */
 
+import { computeBackoff } from "../../base/common/backoff.ts";
 import { hashText, mixHash } from "../../base/common/hash.ts";
 import { serialNewer } from "../../dns/zone/serial.ts";
 import type { NotifiedZones, SecondaryStatus } from "../../runtime/dataplane/transfer-link.ts";
@@ -108,7 +109,7 @@ export class SerialComparison {
   #checkAt = 0;
   /** When the pause after the last comparison ends. A changed digest ends it at once. */
   #compareAt = 0;
-  #pauseMs = CHECK_MS;
+  #comparisons = 0;
   /** The earliest time of the next comparison that the cost of the last one allows. */
   #notBefore = 0;
   /** The bucket whose turn is next; see `#chooseBuckets`. */
@@ -146,7 +147,7 @@ export class SerialComparison {
     if (digests === this.#digests) return;
     this.#digests = digests;
     this.#compareAt = 0;
-    this.#pauseMs = CHECK_MS;
+    this.#comparisons = 0;
   }
 
   /** Runs the two surveys, and has the zones with lasting differences refreshed. */
@@ -171,8 +172,8 @@ export class SerialComparison {
     wakeAll(this.lasting.map((difference) => [difference.zone, difference.serials[0]!.serial]));
 
     this.#notBefore = now() + digests.freshMs + (serials?.freshMs ?? 0);
-    this.#compareAt = now() + this.#pauseMs;
-    this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS_MAX);
+    this.#comparisons += 1;
+    this.#compareAt = now() + computeBackoff(this.#comparisons, { min: CHECK_MS, max: PAUSE_MS_MAX });
   }
 
   /**

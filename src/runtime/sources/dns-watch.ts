@@ -5,6 +5,7 @@
  * NXDOMAIN, and limits how often changes are reported.
  */
 
+import { computeBackoff } from "../../base/common/backoff.ts";
 import { monotonicMs } from "../../base/system/clock.ts";
 import type { LookupFacts, Sink, SourceContext, Target } from "../../steering/discovery/types.ts";
 import type { Answered, Resolve } from "../net/resolver.ts";
@@ -171,7 +172,7 @@ function computeWaitMs(timing: readonly Records[], failures: number): number {
   const waits = timing.map(({ fullTtlSecs, ttls }) =>
     Math.min(fullTtlSecs * 750, ((ttls.at(-1)! + 1) * 1000) / (1 - SPREAD_RATIO)),
   );
-  if (failures > 0) waits.push(Math.min(RETRY_MAX_MS, ASK_MIN_MS * 2 ** (failures - 1)));
+  if (failures > 0) waits.push(computeBackoff(failures, { min: ASK_MIN_MS, max: RETRY_MAX_MS }));
   return Math.min(ASK_MAX_MS, ...waits);
 }
 

@@ -3,10 +3,11 @@
  * The polling loop of the discovery sources that query a server, with exponential backoff after
  * failures.
  */
+import { computeBackoff } from "../../base/common/backoff.ts";
 import { setTimeout as pause } from "node:timers/promises";
 import { reasonOf } from "../../base/common/reason.ts";
 
-const BACKOFF_MS = { first: 500, max: 15_000 };
+const BACKOFF_MS = { min: 500, max: 15_000 } as const;
 /** The longest Retry-After that is honoured. */
 const RETRY_AFTER_MS_MAX = 300_000;
 
@@ -26,7 +27,7 @@ export class RefusalError extends Error {
  * not retry together.
  */
 export function backoffMs(failures: number, random: number = Math.random()): number {
-  return (Math.min(BACKOFF_MS.first * 2 ** (failures - 1), BACKOFF_MS.max) * (1 + random)) / 2;
+  return (computeBackoff(failures, BACKOFF_MS) * (1 + random)) / 2;
 }
 
 /**

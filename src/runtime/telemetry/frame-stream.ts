@@ -11,6 +11,7 @@
  *   F2  A lost receiver is tried again, at growing intervals, for as long as the thread lives. The
  *       retries never keep the thread alive.
  */
+import { computeBackoff } from "../../base/common/backoff.ts";
 import { connect, type NetConnectOpts, type Socket } from "node:net";
 
 const ACCEPT = 1;
@@ -21,7 +22,7 @@ const CONTENT_TYPE_FIELD = 1;
 const CONTROL_SIZE_MAX = 512;
 /** With more unsent octets than this, the receiver is too slow and frames are refused. */
 export const UNREAD_MAX = 1 << 20;
-const RETRY_MS = { first: 500, most: 30_000 };
+const RETRY_MS = { min: 500, max: 30_000 } as const;
 
 export interface FrameStream {
   /** Returns false if no stream is open, or too much data is unsent (F1). */
@@ -33,7 +34,7 @@ export function openFrameStream(target: NetConnectOpts, contentType: string): Fr
   let socket: Socket | null = null;
   let isOpen = false;
   let isClosed = false;
-  let retryMs = RETRY_MS.first;
+  let failures = 0;
 
   const open = (): void => {
     if (isClosed) return;
@@ -55,12 +56,12 @@ export function openFrameStream(target: NetConnectOpts, contentType: string): Fr
 
       connection.write(encodeControlFrame(START, contentType));
       isOpen = true;
-      retryMs = RETRY_MS.first;
+      failures = 0;
     });
     connection.on("close", () => {
       isOpen = false;
-      setTimeout(open, retryMs).unref();
-      retryMs = Math.min(retryMs * 2, RETRY_MS.most);
+      failures += 1;
+      setTimeout(open, computeBackoff(failures, RETRY_MS)).unref();
     });
   };
   open();

@@ -9,6 +9,7 @@
  *   O2  It never keeps a thread alive.
  *   O3  Spans are sent again only if the protocol allows it, so one bad batch never blocks the next.
  */
+import { computeBackoff } from "../../base/common/backoff.ts";
 import { createTlsContextCache } from "../net/authorities.ts";
 import { exchangeJson } from "../net/post.ts";
 import { createTokenCache } from "../net/token-file.ts";
@@ -64,8 +65,9 @@ export function createOtlpSender(
     nextAtMs = 0;
     if (!refusal?.isRetryable) return;
     queuedSpans = [...spans, ...queuedSpans].slice(0, WAITING_MAX);
-    const backoffMs = Math.min(flushMs * (2 ** (failures - 1) - 1), BACKOFF_MS_MAX);
-    nextAtMs = performance.now() + backoffMs;
+    // The wait for the next flush is a part of the backoff.
+    const backoffMs = computeBackoff(failures, { min: flushMs, max: flushMs + BACKOFF_MS_MAX });
+    nextAtMs = performance.now() + backoffMs - flushMs;
   };
   const timer = setInterval(() => void flush(), flushMs);
   timer.unref();

@@ -12,6 +12,7 @@
  *       block the others.
  *   W3  At most WAITING_MAX transitions wait, and the oldest are dropped first. All are in the log.
  */
+import { computeBackoff } from "../../base/common/backoff.ts";
 import { type Family, single } from "./metrics.ts";
 import type { Transition, TransitionKind } from "./transitions.ts";
 
@@ -20,7 +21,7 @@ export const WAITING_MAX = 1000;
 export const BATCH_MAX = 100;
 /** With the pauses between them, these attempts take about half an hour. */
 export const TRIES_MAX = 14;
-const WAIT_MS_MAX = 300_000;
+const RETRY_MS = { min: 1000, max: 300_000 } as const;
 
 export interface WebhookQueue {
   push(transition: Transition): void;
@@ -128,7 +129,7 @@ async function sendBatch(queue: QueueState): Promise<void> {
     queue.tries += 1;
     queue.onFailure(reason, TRIES_MAX - queue.tries);
     if (queue.tries < TRIES_MAX) {
-      scheduleSend(queue, (queue.waitMs ?? computeBackoffMs)(queue.tries));
+      scheduleSend(queue, queue.waitMs?.(queue.tries) ?? computeBackoff(queue.tries, RETRY_MS));
       return;
     }
     queue.dropped += queue.batch.length;
@@ -137,10 +138,6 @@ async function sendBatch(queue: QueueState): Promise<void> {
   queue.batch = [];
   queue.tries = 0;
   if (queue.waiting.length > 0) scheduleSend(queue, 0);
-}
-
-function computeBackoffMs(tries: number): number {
-  return Math.min(1000 * 2 ** (tries - 1), WAIT_MS_MAX);
 }
 
 function buildMetricFamilies({

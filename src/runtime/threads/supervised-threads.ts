@@ -4,13 +4,13 @@
  *
  * This file does not depend on what the threads do.
  */
+import { computeBackoff } from "../../base/common/backoff.ts";
 import type { Worker } from "node:worker_threads";
 import type { ThreadReport } from "../dataplane/threads.ts";
 import type { Log } from "../telemetry/log.ts";
 
 /** The delay before a restart doubles between these bounds while a thread keeps dying. */
-const RESTART_MS_MIN = 20;
-const RESTART_MS_MAX = 5000;
+const RESTART_MS = { min: 20, max: 5000 } as const;
 /** After a thread has lived this long, its restart delay is reset. */
 const STABLE_MS = 10_000;
 const STOP_MS_MAX = 5000;
@@ -34,8 +34,8 @@ export interface SupervisedThread {
   state: ThreadReport["state"];
   restarts: number;
   startedAt: number;
-  /** The delay before the last restart. */
-  delayMs: number;
+  /** Restarts since it last lived for STABLE_MS. */
+  failures: number;
   /** Stopped by `hold`, and not restarted until `release`. */
   isHeld: boolean;
 }
@@ -119,8 +119,7 @@ export function createSupervisedThreads(
         state: "starting",
         restarts: 0,
         startedAt: 0,
-        /** Half, because the first restart doubles it. */
-        delayMs: RESTART_MS_MIN / 2,
+        failures: 0,
         isHeld: false,
       };
       supervised.set(name, thread);
@@ -184,11 +183,11 @@ function restartLater(state: State, thread: SupervisedThread): number {
   thread.state = "restarting";
   thread.restarts += 1;
   const livedMs = performance.now() - thread.startedAt;
-  thread.delayMs =
-    livedMs > STABLE_MS ? RESTART_MS_MIN : Math.min(thread.delayMs * 2, RESTART_MS_MAX);
+  thread.failures = livedMs > STABLE_MS ? 1 : thread.failures + 1;
+  const delayMs = computeBackoff(thread.failures, RESTART_MS);
   state.report();
-  setTimeout(() => restart(state, thread), thread.delayMs);
-  return thread.delayMs;
+  setTimeout(() => restart(state, thread), delayMs);
+  return delayMs;
 }
 
 /**

@@ -3,6 +3,7 @@
  * Computes from the timers of the SOA when the next round of a secondary zone begins, and when the
  * zone expires. secondary.ts has the invariants (B1, B2).
  */
+import { computeBackoff } from "../../base/common/backoff.ts";
 import type { Moment, Secondary, SecsLeft, SoaTimes } from "./secondary-state.ts";
 
 /**
@@ -15,8 +16,7 @@ const RETRY_SECS_MIN = 1;
 const RETRY_SECS_MAX = 1_209_600;
 
 /** Without data, the first retries come quickly: a new server's primary may not know it yet. */
-const EMPTY_RETRY_SECS = 2;
-const EMPTY_RETRY_SECS_MAX = 600;
+const EMPTY_RETRY_MS = { min: 2000, max: 600_000 } as const;
 
 /**
  * Moves the next round to a random earlier time, so that zones that started together are not
@@ -66,8 +66,7 @@ export function refreshAt({ times, expiresAt }: Secondary, moment: Moment): numb
  */
 export function retryAt({ times, rounds }: Secondary, moment: Moment): number {
   if (times !== null) return timeAfterJittered(retryMs(times), moment);
-  const secs = EMPTY_RETRY_SECS * 2 ** Math.min(rounds - 1, 16);
-  return timeAfterJittered(Math.min(secs, EMPTY_RETRY_SECS_MAX) * 1000, moment);
+  return timeAfterJittered(computeBackoff(rounds, EMPTY_RETRY_MS), moment);
 }
 
 /** Up to a tenth earlier, so that zones with equal times drift apart. */

@@ -6,7 +6,8 @@
  * The first TCP thread binds before the first UDP thread: a client that gets a truncated answer, or a
  * secondary that has read the serial, connects at once and must not be refused.
  */
-import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
+import { withTimeout } from "../../../base/system/timeout.ts";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Worker } from "node:worker_threads";
 import type { BoundAddress } from "../../../base/system/address.ts";
 import { lowerEnginePriority } from "../../../base/system/priority.ts";
@@ -84,7 +85,7 @@ export async function startReaders(
     ? Promise.resolve()
     : verifyOrWithdraw(loading, savedTable, options);
   const othersMayStart = hasNothingToServe
-    ? firstThreadsUp.then(() => Promise.race([serving, pause(OTHERS_AFTER_MS)]))
+    ? firstThreadsUp.then(() => withTimeout(serving, OTHERS_AFTER_MS))
     : nextTurn();
 
   const listBound = (role: keyof ReturnType<Listeners["addresses"]>): readonly BoundAddress[] =>

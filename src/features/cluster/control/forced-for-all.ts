@@ -3,6 +3,7 @@
  * Runs a command about a forced state for all servers: checks it against the guards of each one,
  * and proposes it to the cluster. The invariants are listed in shared-forced.ts.
  */
+import { attempts } from "../../../base/system/attempts.ts";
 import { describeUnreachable } from "../../../base/common/absent-text.ts";
 import type { ForcedReply } from "../../../state/documents/documents.ts";
 import type { ClusterAnswers, ClusterQuestion } from "../../../state/revision/documents.ts";
@@ -32,7 +33,7 @@ const TRIES_MAX = 50;
  */
 export async function orderForAll(context: Context, request: ForcedRequest): Promise<ForcedReply> {
   const { core, forced, ask, common } = context;
-  for (let tries = 0; tries < TRIES_MAX; tries += 1) {
+  for await (const _ of attempts({ count: TRIES_MAX })) {
     const listReply = await ask({ kind: "forced-list" });
     if (listReply.kind !== "answer") return orderAlone(context, request, listReply.detail);
     // `others` has the local states of the other servers.

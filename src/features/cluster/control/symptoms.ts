@@ -5,9 +5,9 @@
  * "fleet" and "rollout".
  */
 
+import { withTimeout } from "../../../base/system/timeout.ts";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as pause } from "node:timers/promises";
 import type { Host } from "../../../reconciler/service-host/service.ts";
 import { countZonesByState } from "../../../reconciler/service-host/zone-counts.ts";
 import { type Symptom, symptomsFromWarnings } from "../../../state/documents/symptom.ts";
@@ -69,7 +69,7 @@ export function watchFleet(
   return async () => {
     if (host.now() >= dueAt) {
       pendingRefresh ??= refresh();
-      await Promise.race([pendingRefresh, pause(WAIT_MS, null, { ref: false })]);
+      await withTimeout(pendingRefresh, WAIT_MS, { ref: false });
     }
     return pendingRefresh !== null && host.now() > askedAt + SILENT_MS ? SILENT : symptoms;
   };

@@ -3,6 +3,7 @@
  * Finds the name servers of a zone's parent through a recursive resolver, so that they can be
  * queried for the DS. Results are cached, and zones with the same parent share a lookup.
  */
+import { withTimeout } from "../../../base/system/timeout.ts";
 import { Resolver } from "node:dns/promises";
 import { nameFromText, nameToText, parentName } from "../../../dns/protocol/names.ts";
 import { createAddressLookup } from "../../../runtime/net/address-lookup.ts";
@@ -80,11 +81,10 @@ export function createParentServers(
     if (performance.now() < silentUntil) return Promise.resolve(describeFailedLookup(zone));
 
     const resolver = new Resolver({ timeout: 1000, tries: 3 });
-    const timeout = Promise.withResolvers<string>();
-    const timer = setTimeout(timeout.resolve, LOOKUP_MS, describeFailedLookup(zone)).unref();
     running.add(resolver);
-    const found = Promise.race([lookUp(zone, resolver), timeout.promise]).then((result) => {
-      clearTimeout(timer);
+    const lookup = lookUp(zone, resolver).then((servers) => ({ servers }));
+    const found = withTimeout(lookup, LOOKUP_MS, { ref: false }).then((inTime) => {
+      const result = inTime === null ? describeFailedLookup(zone) : inTime.servers;
       running.delete(resolver);
       resolver.cancel();
       // Only servers that all have an address are kept for long. A failure, or a name that is no

@@ -13,7 +13,8 @@
  *       being stored share the next transaction.
  */
 
-import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
+import { pauseAfterConflicts } from "../../../base/system/attempts.ts";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { reasonOf } from "../../../base/common/reason.ts";
 import {
   COUNTER_UPDATE_APPENDED,
@@ -315,8 +316,7 @@ async function storeWithRetries(
     // least three tries are made.
     if (tries > 1 && performance.now() > deadline)
       throw new Error(explainTimeout(context, prepared));
-    // A random pause keeps two writers from conflicting again and again.
-    if (tries > 0) await pause(Math.random() * Math.min(2 ** tries, 100));
+    if (tries > 0) await pauseAfterConflicts(tries);
     await storeLog.confirm();
     isConfirmed = true;
   }
