@@ -3,8 +3,8 @@
 
 /** Packages that the core may import: they are pure functions of their arguments. */
 export const corePackages: Readonly<Record<string, readonly string[]>> = {
-  // Deferred objects, decoding and YAML, which several parts share.
-  "base/common": ["zod", "@exodus", "js-yaml"],
+  // Deferred objects, decoding, YAML and caches without a TTL, which several parts share.
+  "base/common": ["zod", "@exodus", "js-yaml", "lru-cache"],
   // Shapes of resources, and through them the reference page and the editor's schema.
   "steering/resource": ["zod"],
   // Schemas of the documents of the API. The core itself uses only their types.

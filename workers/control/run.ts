@@ -10,7 +10,6 @@
  * compiles the configuration again, and equal segments keep their places.
  */
 
-import { withTimeout } from "../../src/base/system/timeout.ts";
 import { flushCompileCache } from "node:module";
 import type { MessagePort } from "node:worker_threads";
 import { service as apiService, createControlView } from "../../src/app/api/service.ts";
@@ -22,6 +21,7 @@ import {
   NICE_CONTROL,
   readOwnTaskId,
 } from "../../src/base/system/priority.ts";
+import { withTimeout } from "../../src/base/system/timeout.ts";
 import { services as featureServices } from "../../src/features/gen/service.ts";
 import {
   defineService,
@@ -77,8 +77,7 @@ export async function runControl(
   failover.setProber(data.prober);
   const { takeCommands, handedOver } = deferCommands(host, onCommand);
   // The failover thread has been requested, but has not started yet.
-  if (failover.isAwaited())
-    await withTimeout(handedOver, HANDOVER_MS_MAX, { ref: false });
+  if (failover.isAwaited()) await withTimeout(handedOver, HANDOVER_MS_MAX, { ref: false });
 
   // Once there is a table, this thread lowers its priority in favour of the threads that answer queries.
   if (host.servesSaved) lowerThreadPriority(NICE_CONTROL);

@@ -5,6 +5,7 @@
  * An IPv6 client can use any address of a /64, so a /64 counts as one network. When there are too
  * many buckets, the least recently used ones are removed; by then they are usually full.
  */
+import { createCache } from "../../base/common/cache.ts";
 import { parseAddress } from "../../steering/geo/prefix.ts";
 
 export interface Pace {
@@ -26,9 +27,9 @@ export interface PaceOptions {
 const NETWORKS_MAX = 10_000;
 
 export function createPace({ rate, size, now = seconds }: PaceOptions): Pace {
-  const buckets = new Map<string, { left: number; at: number }>();
+  const buckets = createCache<{ left: number; at: number }>(NETWORKS_MAX);
   const countTokens = (network: string): number => {
-    const bucket = buckets.get(network);
+    const bucket = buckets.peek(network);
     return bucket === undefined
       ? size()
       : Math.min(size(), bucket.left + (now() - bucket.at) * rate());
@@ -42,15 +43,7 @@ export function createPace({ rate, size, now = seconds }: PaceOptions): Pace {
     take(peer) {
       const network = networkOf(peer);
       const left = Math.max(0, countTokens(network) - 1);
-      // Inserting it again keeps the map in the order of last use.
-      buckets.delete(network);
       buckets.set(network, { left, at: now() });
-
-      if (buckets.size <= NETWORKS_MAX) return;
-      for (const [oldest] of buckets) {
-        buckets.delete(oldest);
-        return;
-      }
     },
   };
 }

@@ -3,8 +3,9 @@
  * A retry loop with random, growing pauses, for a change that may conflict with concurrent ones.
  * Use it as `for await (const _ of attempts({ count: 20 }))`, and leave the loop on success.
  */
-import { computeBackoff } from "../common/backoff.ts";
+
 import { setTimeout as pause } from "node:timers/promises";
+import { computeBackoff } from "../common/backoff.ts";
 
 const PAUSE_MS = { min: 2, max: 100 } as const;
 

@@ -5,13 +5,14 @@
  * Invariant
  *   R1  The upload is aborted if the client stops sending, sends too slowly, or sends without end.
  */
-import { withTimeout } from "./timeout.ts";
+
 import { createHash } from "node:crypto";
 import { open } from "node:fs/promises";
 import { dirname } from "node:path";
 import { reasonOf } from "../common/reason.ts";
 import { FILE_SIZE_MAX } from "./file.ts";
 import { makeFolder } from "./folder.ts";
+import { withTimeout } from "./timeout.ts";
 
 export interface ReceiveLimits {
   readonly sizeMax: number;

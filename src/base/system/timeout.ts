@@ -8,7 +8,11 @@
  * Resolves to null if `work` takes longer than `ms`. The work goes on, and its later failure is ignored.
  * With `ref: false`, the wait does not keep the thread alive.
  */
-export function withTimeout<T>(work: PromiseLike<T>, ms: number, { ref = true } = {}): Promise<T | null> {
+export function withTimeout<T>(
+  work: PromiseLike<T>,
+  ms: number,
+  { ref = true } = {},
+): Promise<T | null> {
   const { promise, resolve, reject } = Promise.withResolvers<T | null>();
   const timer = setTimeout(resolve, ms, null);
   if (!ref) timer.unref();

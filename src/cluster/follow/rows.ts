@@ -4,8 +4,9 @@
  * thread. Pages of rows come from the followed server and go on to this server's own followers.
  * Reports of progress travel the other way.
  */
-import { withTimeout } from "../../base/system/timeout.ts";
+
 import { decode } from "@msgpack/msgpack";
+import { withTimeout } from "../../base/system/timeout.ts";
 import type { StoreSyncStatus } from "../../state/revision/served.ts";
 import { NO_PROGRESS, type Progress, servedUpTo } from "../../state/store/progress.ts";
 import type { BoardOptions } from "../publish/follower-connection.ts";
@@ -115,6 +116,5 @@ export async function waitForEarlierRows(
 ): Promise<void> {
   // A server that has no revision yet is not ready, and must not become so without the rows.
   if (inForce === 0) await rows.settled();
-  else if (next !== inForce)
-    await withTimeout(rows.settled(), ROWS_MS_MAX, { ref: false });
+  else if (next !== inForce) await withTimeout(rows.settled(), ROWS_MS_MAX, { ref: false });
 }

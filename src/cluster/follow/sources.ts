@@ -7,8 +7,9 @@
  * though the connection works, because that server may itself be cut off from the cluster. If all
  * are silent, the cluster has no leader, and the follower waits longer in each round.
  */
-import { computeBackoff } from "../../base/common/backoff.ts";
+
 import type { SecureContext } from "node:tls";
+import { computeBackoff } from "../../base/common/backoff.ts";
 import type { NamedAddress } from "../../state/config/listen.ts";
 import { type FollowLink, type FollowLinkOptions, openFollowLink } from "./link.ts";
 import { createRelayCheck, type RelayCheckOptions } from "./relay-check.ts";

@@ -4,7 +4,9 @@
  * request the same pages, so each is read and signed once, and crosses the connection of a relay
  * once.
  */
+
 import { setImmediate as turn } from "node:timers/promises";
+import { createCache } from "../../base/common/cache.ts";
 import type { Cursor } from "../../state/store/reader.ts";
 import type { PageQuestion, PageUpdate, Signed } from "../follow/frames.ts";
 import { createTurns } from "../thread/notifier.ts";
@@ -21,7 +23,7 @@ const KEPT_MS = 10_000;
 export function createPageCache(
   fetch: (question: PageQuestion) => PageUpdate | Promise<PageUpdate>,
 ): (question: PageQuestion) => Promise<Signed> {
-  const pages = new Map<string, PageUpdate>();
+  const pages = createCache<PageUpdate>(PAGES_MAX);
   const inTurn = createTurns();
   let timer: NodeJS.Timeout | undefined;
 
@@ -41,9 +43,7 @@ export function createPageCache(
       await turn();
       const page = await fetch(question);
 
-      pages.delete(key);
       pages.set(key, page);
-      if (pages.size > PAGES_MAX) pages.delete(pages.keys().next().value!);
       clearTimeout(timer);
       timer = setTimeout(() => pages.clear(), KEPT_MS).unref();
       return page.signed;

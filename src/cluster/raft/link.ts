@@ -4,8 +4,9 @@
  * messages and requests, asks for the other server's status every second, and reconnects whenever
  * it ends. listener.ts handles the incoming connections.
  */
-import { computeBackoff } from "../../base/common/backoff.ts";
+
 import { connect, type SecureContext, type TLSSocket } from "node:tls";
+import { computeBackoff } from "../../base/common/backoff.ts";
 import { encodeFrame, receiveFrames, sendFrame } from "../../runtime/net/frames.ts";
 import { createPending, Disconnected } from "../../runtime/net/pending.ts";
 import { checkMemberIdentity } from "../../runtime/net/tls-files.ts";

@@ -5,8 +5,8 @@
  * the leader (`createLeadership`).
  */
 
-import { withTimeout } from "../../base/system/timeout.ts";
 import { decode } from "@msgpack/msgpack";
+import { withTimeout } from "../../base/system/timeout.ts";
 import { serverOf } from "../../state/raft/members.ts";
 import type { Entry } from "../../state/raft/types.ts";
 import { type Command, type SavedCluster, toSavedCluster } from "../../state/revision/changes.ts";

@@ -4,9 +4,10 @@
  * commands to the current leader, waits until this server has applied them, and resends them if the
  * leader changes.
  */
-import { withTimeout } from "../../base/system/timeout.ts";
+
 import { setTimeout as pause } from "node:timers/promises";
 import { encode } from "@msgpack/msgpack";
+import { withTimeout } from "../../base/system/timeout.ts";
 import {
   type ClusterState,
   type Command,

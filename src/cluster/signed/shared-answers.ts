@@ -4,8 +4,10 @@
  * data. Each reply is built once and crosses the connection of a relay once. The control thread
  * gets one request for pieces at a time, however many followers wait.
  */
+
 import { hash } from "node:crypto";
 import { encode } from "@msgpack/msgpack";
+import { LRUCache } from "lru-cache";
 import { createTurns } from "../thread/notifier.ts";
 
 /** The most cached replies, of about 256 KiB each. */
@@ -20,14 +22,12 @@ export function shareAnswers<Question extends { readonly kind: string }>(
   ask: (question: Question) => Promise<unknown>,
 ): typeof ask {
   const inFlight = new Map<string, Promise<unknown>>();
-  const cache = new Map<string, Promise<unknown>>();
+  const cache = new LRUCache<string, Promise<unknown>>({
+    max: ANSWERS_MAX,
+    ttl: KEPT_MS,
+    ttlAutopurge: true,
+  });
   const inTurn = createTurns();
-
-  const addToCache = (key: string, answer: Promise<unknown>): void => {
-    cache.set(key, answer);
-    if (cache.size > ANSWERS_MAX) cache.delete(cache.keys().next().value!);
-    setTimeout(() => cache.get(key) === answer && cache.delete(key), KEPT_MS).unref();
-  };
 
   return async (question) => {
     const key = hash("sha256", encode(question));
@@ -37,7 +37,7 @@ export function shareAnswers<Question extends { readonly kind: string }>(
     const answer = question.kind === "zone-pieces" ? inTurn(() => ask(question)) : ask(question);
     inFlight.set(key, answer);
     await answer.finally(() => inFlight.delete(key));
-    addToCache(key, answer);
+    cache.set(key, answer);
     return answer;
   };
 }

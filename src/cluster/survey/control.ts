@@ -5,8 +5,8 @@
  * share them, and supplies this server's own answer.
  */
 
-import { withTimeout } from "../../base/system/timeout.ts";
 import { REST_OF_CLUSTER } from "../../base/common/coverage-text.ts";
+import { withTimeout } from "../../base/system/timeout.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { Survey, SurveyQuestion } from "../../state/documents/survey.ts";
 import { openLine } from "../signed/line.ts";

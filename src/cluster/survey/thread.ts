@@ -9,8 +9,8 @@
  *   ends-in-time  Each level waits less than the one above, so a silent follower hides no other.
  */
 
-import { withTimeout } from "../../base/system/timeout.ts";
 import { REST_OF_CLUSTER } from "../../base/common/coverage-text.ts";
+import { withTimeout } from "../../base/system/timeout.ts";
 import { Disconnected } from "../../runtime/net/pending.ts";
 import type { SurveyPart, SurveyQuestion } from "../../state/documents/survey.ts";
 import type { ClusterDocument } from "../../state/revision/documents.ts";
@@ -164,7 +164,9 @@ export function openFollowerSurveys(
   // can use `ownBranch`.
   const ownBranch = openBranch(server, followers, async (question) => {
     try {
-      const encoded = await withTimeout(upward({ kind: "survey", question }), UPWARD_MS, { ref: false });
+      const encoded = await withTimeout(upward({ kind: "survey", question }), UPWARD_MS, {
+        ref: false,
+      });
       if (encoded === null) throw new Error(LATE);
       return { tally: decodeTally(encoded), pauseMs: 0 };
     } catch (error) {

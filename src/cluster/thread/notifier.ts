@@ -62,7 +62,11 @@ const ROWS_MS_MAX = 5000;
  */
 async function showAfterRows(store: Store, rows?: UpToDate): Promise<boolean> {
   if (rows !== undefined && currentRevisionNumber(store.state) > store.shown()) {
-    await withTimeout(rows().catch(() => {}), ROWS_MS_MAX, { ref: false });
+    await withTimeout(
+      rows().catch(() => {}),
+      ROWS_MS_MAX,
+      { ref: false },
+    );
   }
   return store.show();
 }

@@ -7,8 +7,9 @@
  * process is killed, the route stays, and the next process continues from there. If it is stopped
  * in an orderly way, it withdraws the prefixes, since the server is no longer tested.
  */
-import { withTimeout } from "../../base/system/timeout.ts";
+
 import { setTimeout as pause } from "node:timers/promises";
+import { withTimeout } from "../../base/system/timeout.ts";
 import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";
 import { askServer } from "../../runtime/terminal/client.ts";
 import type { AnycastConfig } from "../../state/config/node/anycast.ts";

@@ -7,7 +7,9 @@
  * a query is joined from two prepared parts: the head has the question, and the tail the subnet. A
  * reply is parsed only if it differs from earlier ones in more than its id and subnet.
  */
+
 import { setTimeout as pause } from "node:timers/promises";
+import { createCache } from "../../base/common/cache.ts";
 import { getOrCompute } from "../../base/common/remembered.ts";
 import { composeQuery } from "../../dns/protocol/compose.ts";
 import { isMessage, readMessage } from "../../dns/protocol/message.ts";
@@ -162,12 +164,11 @@ const ROOT_HEAD_SIZE = composeQuery({ name: ".", type: 1, edns: {} }).length - L
 
 /** The most cached query endings. They take a few megabytes. */
 const TAILS_MAX = 50_000;
-const tails = new Map<string, Uint8Array>();
+const tails = createCache<Uint8Array>(TAILS_MAX);
 
 /** Returns the end of a query: the RDLENGTH of OPT, and the client subnet option. */
 function encodeSubnet(subnet: string): Uint8Array {
-  if (tails.size === TAILS_MAX) tails.clear();
-  return getOrCompute(tails, subnet, (ecs) =>
+  return getOrCompute<string, Uint8Array>(tails, subnet, (ecs) =>
     composeQuery({ name: ".", type: 1, ecs }).slice(ROOT_HEAD_SIZE),
   );
 }

@@ -12,8 +12,8 @@
  *   D3  Servers poll at different times. In a cluster the earliest one polls for all (sharing.ts).
  */
 
-import { computeBackoff } from "../../base/common/backoff.ts";
 import { rm } from "node:fs/promises";
+import { computeBackoff } from "../../base/common/backoff.ts";
 import { hashLabel, mixHash, NAME_HASH_ROOT } from "../../base/common/hash.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
 import { receiveFile } from "../../base/system/receive-file.ts";
@@ -102,7 +102,9 @@ export function nextPollAt(
 ): number {
   if (lookedAt === 0) return 0;
   const usual = everyMs * (1 - SPREAD * jitter);
-  return lookedAt + (failures === 0 ? usual : computeBackoff(failures, { min: RETRY_MS, max: usual }));
+  return (
+    lookedAt + (failures === 0 ? usual : computeBackoff(failures, { min: RETRY_MS, max: usual }))
+  );
 }
 
 export const service = defineService("databases", (host) => {

@@ -3,8 +3,9 @@
  * Starts, instructs and restarts the worker thread `discovery` from the control thread. The worker
  * runs only while there are lookups.
  */
-import { computeBackoff } from "../../base/common/backoff.ts";
+
 import { Worker } from "node:worker_threads";
+import { computeBackoff } from "../../base/common/backoff.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { sizeHeap } from "../../base/system/heap.ts";

@@ -20,6 +20,7 @@ import type { Service } from "../../reconciler/service-host/service.ts";
 import { type Family, family, single } from "../../runtime/telemetry/metrics.ts";
 import {
   countSample,
+  createTallies,
   type Decision,
   decideReachability,
   type Figures,
@@ -115,7 +116,7 @@ export function createReachability(host: ReachabilityHost): ReachabilityService 
   const state: State = {
     host,
     leases,
-    tallies: new Map(),
+    tallies: createTallies(),
     key: randomUUID(),
     rules: new Map(),
     nextRoundAt: 0,

@@ -9,6 +9,7 @@
  * do not change, so only the last few are requested again while the same servers respond.
  */
 
+import { LRUCache } from "lru-cache";
 import {
   addRow,
   breakdownKey,
@@ -129,7 +130,11 @@ interface CachedHistory extends Pick<Survey, "sums" | "counted" | "coverage"> {
 export function createClusterHistory(
   surveyServers: (question: HistoryQuestion) => Promise<Survey>,
 ) {
-  const cache = new Map<string, { known: Promise<CachedHistory>; timer: NodeJS.Timeout }>();
+  const cache = new LRUCache<string, Promise<CachedHistory>>({
+    max: KEPT_MAX,
+    ttl: KEPT_MS,
+    ttlAutopurge: true,
+  });
 
   // Returns `cached` while it is fresh and the clock was not set back. Otherwise it fetches the
   // last steps, and keeps the older ones. With `cached` null, it fetches all steps.
@@ -167,19 +172,12 @@ export function createClusterHistory(
     return { sums, counted, coverage, toMs, staleAtMs: Date.now() + freshMs };
   };
 
-  // Requests for the same span and POP run one after another. The least recently used entry is
-  // evicted.
+  // Requests for the same span and POP run one after another.
   const readCached = (span: HistorySpan, pop: string): Promise<CachedHistory> => {
     const key = `${span} ${pop}`;
-    const entry = cache.get(key);
-    const known = (entry?.known.catch(() => null) ?? Promise.resolve(null)).then((cached) =>
-      refresh(span, pop, cached),
-    );
-
-    clearTimeout(entry?.timer);
-    cache.delete(key);
-    cache.set(key, { known, timer: setTimeout(() => cache.delete(key), KEPT_MS).unref() });
-    if (cache.size > KEPT_MAX) cache.delete(cache.keys().next().value!);
+    const previous = cache.get(key)?.catch(() => null) ?? Promise.resolve(null);
+    const known = previous.then((cached) => refresh(span, pop, cached));
+    cache.set(key, known);
     return known;
   };
 

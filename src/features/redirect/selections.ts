@@ -9,7 +9,7 @@
  *   C2  There are at most SELECTIONS_MAX entries. The least recently used one is evicted.
  */
 
-import { createOrder, createOrderPlace, type Place } from "../../base/common/order.ts";
+import { createCache } from "../../base/common/cache.ts";
 import type { SelectDocument } from "../../state/documents/documents.ts";
 
 /** Enough for the clients of several busy sites. Each entry takes about a kilobyte. */
@@ -26,52 +26,25 @@ export interface SelectionOptions {
 }
 
 interface CacheEntry {
-  readonly key: string;
   readonly found: SelectDocument;
   readonly untilMs: number;
 }
 
 export function rememberSelections({ select, version, now }: SelectionOptions): Select {
-  const entries = new Map<string, Place<CacheEntry>>();
-  // The order of use is a list of its own. A Map is ordered too, but finding its first key scans
-  // all keys that were deleted before it.
-  let order = createOrder<CacheEntry>();
+  const entries = createCache<CacheEntry>(SELECTIONS_MAX);
   let cachedVersion = Number.NaN;
-
-  const evict = (place: Place<CacheEntry>): void => {
-    order.remove(place);
-    entries.delete(place.value.key);
-  };
 
   return (name, client, type) => {
     const current = version();
-    if (current !== cachedVersion) {
-      entries.clear();
-      order = createOrder();
-    }
+    if (current !== cachedVersion) entries.clear();
     cachedVersion = current;
 
     const key = `${name} ${client} ${type}`;
     const cached = entries.get(key);
-    if (cached !== undefined) {
-      if (now() < cached.value.untilMs) {
-        order.toEnd(cached);
-        return cached.value.found;
-      }
-      evict(cached);
-    }
+    if (cached !== undefined && now() < cached.untilMs) return cached.found;
 
     const found = select(name, client, type);
-    if (found === null) return null;
-
-    const place = createOrderPlace<CacheEntry>({
-      key,
-      found,
-      untilMs: now() + found.ttlSecs * 1000,
-    });
-    entries.set(key, place);
-    order.toEnd(place);
-    if (entries.size > SELECTIONS_MAX) evict(entries.get(order.first!.key)!);
+    if (found !== null) entries.set(key, { found, untilMs: now() + found.ttlSecs * 1000 });
     return found;
   };
 }

@@ -14,7 +14,6 @@
  *       next query on to this thread, which empties the cache if the upstreams have changed.
  */
 
-import { withTimeout } from "../../base/system/timeout.ts";
 import { randomInt } from "node:crypto";
 import {
   COUNTER_FORWARD_ASKED,
@@ -24,6 +23,7 @@ import {
   COUNTER_FORWARD_STALE,
 } from "../../base/layout/gen/counters.ts";
 import { monotonicMs } from "../../base/system/clock.ts";
+import { withTimeout } from "../../base/system/timeout.ts";
 import { Rcode, Type } from "../../dns/protocol/iana.ts";
 import type { Message } from "../../dns/protocol/message.ts";
 import { labelCount, lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
@@ -253,4 +253,3 @@ function questionToKey({ name, type, class: cls, dnssecOk, cd }: UpstreamQuery):
   const flags = (dnssecOk ? 1 : 0) | (cd ? 2 : 0);
   return String.fromCharCode(type, cls, flags, ...lowerName(name));
 }
-

@@ -10,6 +10,7 @@
  */
 
 import { randomUUID } from "node:crypto";
+import { createCache } from "../../base/common/cache.ts";
 import { getCluster } from "../../cluster/access.ts";
 import type { Committed } from "../../reconciler/desired/store.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
@@ -52,7 +53,7 @@ export const service = defineService("sessions", (host): SessionService => {
   const readSecret = createTokenCache(readClientSecret);
   let config: OidcConfig | null = null;
   // How many sessions each order has ended on this server, oldest order first.
-  const endedByMark = new Map<string, number>();
+  const endedByMark = createCache<number>(COUNTED_ORDERS_MAX);
 
   // Passes the present sign-in configuration to the table, and returns it. This also runs at each
   // use, because a server that waits for its first revision has an API, but gets no `configured`
@@ -67,7 +68,6 @@ export const service = defineService("sessions", (host): SessionService => {
   const endByOrder = (session: Session, mark: string): void => {
     table.end((other) => other === session);
     endedByMark.set(mark, (endedByMark.get(mark) ?? 0) + 1);
-    if (endedByMark.size > COUNTED_ORDERS_MAX) endedByMark.delete(endedByMark.keys().next().value!);
   };
 
   return {

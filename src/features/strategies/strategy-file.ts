@@ -12,10 +12,11 @@
  *       intervals, since the cause may be temporary.
  *   G4  A failure is reported when it begins and when it ends, not with each round.
  */
-import { computeBackoff } from "../../base/common/backoff.ts";
+
 import { hash } from "node:crypto";
 import { basename } from "node:path";
 import type { Worker } from "node:worker_threads";
+import { computeBackoff } from "../../base/common/backoff.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { readRegular } from "../../base/system/file.ts";
 import { type StrategyReport, startStrategyThread } from "../../runtime/threads/strategy-thread.ts";

@@ -7,6 +7,7 @@
  */
 
 import { isHidden } from "../../base/common/alias-id.ts";
+import { type Cache, createCache } from "../../base/common/cache.ts";
 import { planStates } from "../../base/layout/plan.ts";
 import type { CoreView } from "../../reconciler/core/state.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
@@ -268,18 +269,17 @@ function* sumAffectedByCountry(
 type Names = Pick<Clients, "names" | "nameCount" | "zones" | "zoneCount">;
 
 /** A cache by the ids of the policies, so that a million names are not scanned for each request. */
-const namesCache = new WeakMap<DesiredState["zones"], Map<string, Names>>();
+const namesCache = new WeakMap<DesiredState["zones"], Cache<Names>>();
 const CACHED_MAX = 32;
 
 function* listNamesCached(
   state: DesiredState,
   policies: ReadonlySet<string>,
 ): Generator<void, Names> {
-  const cache = namesCache.get(state.zones) ?? new Map<string, Names>();
+  const cache = namesCache.get(state.zones) ?? createCache<Names>(CACHED_MAX);
   namesCache.set(state.zones, cache);
   const key = [...policies].join(" ");
   const names = cache.get(key) ?? (yield* listSteeredNames(state, policies, () => true));
-  if (cache.size >= CACHED_MAX) cache.clear();
   cache.set(key, names);
   return names;
 }

@@ -9,8 +9,8 @@
  * of a majority would take out all endpoints that send heartbeats.
  */
 
-import { withTimeout } from "../../base/system/timeout.ts";
 import { plainId } from "../../base/common/staged-id.ts";
+import { withTimeout } from "../../base/system/timeout.ts";
 import { getCluster } from "../../cluster/access.ts";
 import {
   createLeaseHost,

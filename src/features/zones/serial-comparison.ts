@@ -173,7 +173,8 @@ export class SerialComparison {
 
     this.#notBefore = now() + digests.freshMs + (serials?.freshMs ?? 0);
     this.#comparisons += 1;
-    this.#compareAt = now() + computeBackoff(this.#comparisons, { min: CHECK_MS, max: PAUSE_MS_MAX });
+    this.#compareAt =
+      now() + computeBackoff(this.#comparisons, { min: CHECK_MS, max: PAUSE_MS_MAX });
   }
 
   /**

@@ -5,7 +5,9 @@
  *
  * It uses c-ares and not getaddrinfo, whose few threads also write the files of this process.
  */
+
 import type { Resolver } from "node:dns/promises";
+import { createCache } from "../../base/common/cache.ts";
 import { parseServer, type ServerAddress } from "../../steering/resource/server-address.ts";
 
 export interface AddressLookup {
@@ -35,7 +37,7 @@ interface Entry {
 }
 
 export function createAddressLookup(now = () => performance.now()): AddressLookup {
-  const cache = new Map<string, Entry>();
+  const cache = createCache<Entry>(CACHE_ENTRIES_MAX);
   const running = new Set<Resolver>();
   const waiting = new Set<() => void>();
   let freeSlots = RUNNING_MAX;
@@ -76,7 +78,6 @@ export function createAddressLookup(now = () => performance.now()): AddressLooku
         return records.map(({ address }) => address);
       });
       const entry: Entry = { hosts, until: Number.POSITIVE_INFINITY };
-      if (cache.size >= CACHE_ENTRIES_MAX) cache.clear();
       cache.set(key, entry);
       return hosts;
     },

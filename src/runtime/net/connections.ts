@@ -16,9 +16,11 @@
  *   ports return  Only a connection that has been idle is closed in the ordinary way. All others are
  *                 reset, which frees their ports at once.
  */
+
 import { hash } from "node:crypto";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
+import { createCache } from "../../base/common/cache.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { resetSocket } from "../../base/common/reset.ts";
 import { readRegular } from "../../base/system/file.ts";
@@ -218,11 +220,9 @@ export function openServerConnection(
 
 /**
  * Contexts that trust the system's authorities, by the digest of the client certificate ("" for
- * none).
+ * none). Each renewal of a client certificate leaves an unused context behind.
  */
-const systemContexts = new Map<string, SecureContext>();
-/** Each renewal of a client certificate leaves an unused context behind. */
-const SYSTEM_CONTEXTS_MAX = 16;
+const systemContexts = createCache<SecureContext>(16);
 
 /**
  * Contexts with the system's authorities are cached, because creating one costs more than a
@@ -233,7 +233,6 @@ function provideSecureContext({ hostname: _, ...files }: RouteTls): SecureContex
 
   const id = files.cert === undefined ? "" : hash("sha256", files.cert);
   if (!systemContexts.has(id)) {
-    if (systemContexts.size >= SYSTEM_CONTEXTS_MAX) systemContexts.clear();
     const options = { minVersion: "TLSv1.3", ...systemAuthorities(), ...files } as const;
     systemContexts.set(id, createSecureContext(options));
   }

@@ -3,8 +3,9 @@
  * The polling loop of the discovery sources that query a server, with exponential backoff after
  * failures.
  */
-import { computeBackoff } from "../../base/common/backoff.ts";
+
 import { setTimeout as pause } from "node:timers/promises";
+import { computeBackoff } from "../../base/common/backoff.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 
 const BACKOFF_MS = { min: 500, max: 15_000 } as const;

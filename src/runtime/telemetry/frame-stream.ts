@@ -11,8 +11,9 @@
  *   F2  A lost receiver is tried again, at growing intervals, for as long as the thread lives. The
  *       retries never keep the thread alive.
  */
-import { computeBackoff } from "../../base/common/backoff.ts";
+
 import { connect, type NetConnectOpts, type Socket } from "node:net";
+import { computeBackoff } from "../../base/common/backoff.ts";
 
 const ACCEPT = 1;
 const START = 2;

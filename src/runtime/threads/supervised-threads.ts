@@ -4,8 +4,9 @@
  *
  * This file does not depend on what the threads do.
  */
-import { computeBackoff } from "../../base/common/backoff.ts";
+
 import type { Worker } from "node:worker_threads";
+import { computeBackoff } from "../../base/common/backoff.ts";
 import type { ThreadReport } from "../dataplane/threads.ts";
 import type { Log } from "../telemetry/log.ts";
 

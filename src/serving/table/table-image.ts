@@ -13,6 +13,7 @@
  *       the changes that led there. So a loaded table can be patched like one that was built.
  *   P2  Every segment is reached by one path only, so a replaced segment can be retired at once.
  */
+import { createCache } from "../../base/common/cache.ts";
 import { nameHash } from "../../base/common/hash.ts";
 import type { Ref } from "../../base/common/units.ts";
 import {
@@ -251,8 +252,7 @@ export function segmentRefs(header: Pick<ZoneHeader, "shardRefs" | "denialRefs">
  * A cache of the digests of large zones' segments, by the digest of their header, which covers
  * them.
  */
-const recentDigests = new Map<string, Uint8Array>();
-const RECENT_LISTS_MAX = 8;
+const recentDigests = createCache<Uint8Array>(8);
 /** A zone with fewer segments is not cached. */
 const RECENT_REFS_MIN = 512;
 
@@ -272,9 +272,6 @@ function readChildDigests(
   const key = `${list} ${digestText(segmentDigestAt(views, zone))}`;
   const digests = recentDigests.get(key) ?? digestsAt(views, refs);
   recentDigests.set(key, digests);
-  // Drops the oldest entry: a Map keeps the order of insertion.
-  if (recentDigests.size > RECENT_LISTS_MAX)
-    recentDigests.delete(recentDigests.keys().next().value!);
   return digests.slice();
 }
 

@@ -17,6 +17,7 @@
  *   R4  At most `popsMax` destinations of a region are left out, in at most `regionsMaxRatio` of the regions.
  *       Those that are out already keep their place; among the others the worst come first.
  */
+import { type Cache, createCache } from "../../base/common/cache.ts";
 import type { Reachability } from "../resource/types.ts";
 
 export const SLOTS = 64;
@@ -51,8 +52,10 @@ interface Tally extends Pair {
   endsAt: number;
 }
 
-/** Mutable, with one owner. It is ordered by the time of the last report, the newest last. */
-export type Tallies = Map<string, Tally>;
+/** Mutable, with one owner. When it is full, the pair with the oldest last report is dropped. */
+export type Tallies = Cache<Tally>;
+
+export const createTallies = (): Tallies => createCache(PAIRS_MAX);
 
 export interface Sample {
   /** Keyed checksum of the client's network. */
@@ -102,9 +105,7 @@ export function countSample(
     times: new Float64Array(SLOTS).fill(Number.NEGATIVE_INFINITY),
     endsAt: 0,
   };
-  tallies.delete(key);
   tallies.set(key, tally);
-  if (tallies.size > PAIRS_MAX) tallies.delete(tallies.keys().next().value!);
 
   const { networks, results, times } = tally;
   const isTaken = times[slot]! > now - windowMs;
@@ -132,7 +133,9 @@ export function summarizeTallies(
   const summaries: PairSummary[] = [];
   const codes: number[] = [];
 
-  for (const [key, { map, region, destination, results, times, endsAt }] of tallies) {
+  for (const [key, { map, region, destination, results, times, endsAt }] of [
+    ...tallies,
+  ].reverse()) {
     const since = now - windowMsOf(map);
     // A window of 0 also drops the pair.
     if (endsAt <= now || since === now) {

@@ -17,7 +17,9 @@
  * `spread` nearest. With order `weight`, and for a region without coordinates, the whole pool is
  * one rank.
  */
+
 import { assert } from "../../base/common/assert.ts";
+import { type Cache, createCache } from "../../base/common/cache.ts";
 import { remembered } from "../../base/common/remembered.ts";
 import { listRegionMatchNames } from "../geo/location.ts";
 import type { Region } from "../geo/types.ts";
@@ -166,7 +168,7 @@ export function slowStartOf({ picker, slowStartSecs }: Policy): number {
 const MATCHED_MAX = 4096;
 
 /** By the regions of a map, and by the locations of a policy's rows: the row of each region. */
-const matched = new WeakMap<readonly Region[], Map<string, Uint16Array>>();
+const matched = new WeakMap<readonly Region[], Cache<Uint16Array>>();
 
 /**
  * Cached, because each dynamic record with subnets has other locations, so a map is matched a
@@ -182,7 +184,7 @@ const listMatchNames = remembered((regions: readonly Region[]) =>
  * and a changed TTL adds none.
  */
 function matchRegions({ id, match }: Policy, regions: readonly Region[]): Uint16Array {
-  const known = matched.get(regions) ?? new Map<string, Uint16Array>();
+  const known = matched.get(regions) ?? createCache<Uint16Array>(MATCHED_MAX);
   matched.set(regions, known);
   const key = JSON.stringify(match.map(({ location }) => location));
   const cached = known.get(key);
@@ -197,7 +199,6 @@ function matchRegions({ id, match }: Policy, regions: readonly Region[]): Uint16
     lineOf[region] = rows.get(name)!;
   }
 
-  if (known.size >= MATCHED_MAX) known.clear();
   known.set(key, lineOf);
   return lineOf;
 }

@@ -6,11 +6,12 @@
  * The first TCP thread binds before the first UDP thread: a client that gets a truncated answer, or a
  * secondary that has read the serial, connects at once and must not be refused.
  */
-import { withTimeout } from "../../../base/system/timeout.ts";
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Worker } from "node:worker_threads";
 import type { BoundAddress } from "../../../base/system/address.ts";
 import { lowerEnginePriority } from "../../../base/system/priority.ts";
+import { withTimeout } from "../../../base/system/timeout.ts";
 import { reservePorts } from "../../../runtime/dataplane/reserve.ts";
 import { publishTable, type TableRead } from "../../../runtime/dataplane/saved/saved.ts";
 import { startSpareThread } from "../../../runtime/threads/entries.ts";

@@ -3,8 +3,9 @@
  * Runs a command about a forced state for all servers: checks it against the guards of each one,
  * and proposes it to the cluster. The invariants are listed in shared-forced.ts.
  */
-import { attempts } from "../../../base/system/attempts.ts";
+
 import { describeUnreachable } from "../../../base/common/absent-text.ts";
+import { attempts } from "../../../base/system/attempts.ts";
 import type { ForcedReply } from "../../../state/documents/documents.ts";
 import type { ClusterAnswers, ClusterQuestion } from "../../../state/revision/documents.ts";
 import type { ForcedState } from "../../../steering/health/verdict.ts";

@@ -5,9 +5,9 @@
  * "fleet" and "rollout".
  */
 
-import { withTimeout } from "../../../base/system/timeout.ts";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { withTimeout } from "../../../base/system/timeout.ts";
 import type { Host } from "../../../reconciler/service-host/service.ts";
 import { countZonesByState } from "../../../reconciler/service-host/zone-counts.ts";
 import { type Symptom, symptomsFromWarnings } from "../../../state/documents/symptom.ts";

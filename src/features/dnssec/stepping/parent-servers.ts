@@ -3,8 +3,10 @@
  * Finds the name servers of a zone's parent through a recursive resolver, so that they can be
  * queried for the DS. Results are cached, and zones with the same parent share a lookup.
  */
-import { withTimeout } from "../../../base/system/timeout.ts";
+
 import { Resolver } from "node:dns/promises";
+import { createCache } from "../../../base/common/cache.ts";
+import { withTimeout } from "../../../base/system/timeout.ts";
 import { nameFromText, nameToText, parentName } from "../../../dns/protocol/names.ts";
 import { createAddressLookup } from "../../../runtime/net/address-lookup.ts";
 import type { ServerAddress } from "../../../steering/resource/server-address.ts";
@@ -40,7 +42,9 @@ export function createParentServers(
 ): ParentServers {
   const addresses = createAddressLookup();
   const running = new Set<Resolver>();
-  const cache = new Map<string, { found: Promise<NamedServer[] | string | null>; until: number }>();
+  const cache = createCache<{ found: Promise<NamedServer[] | string | null>; until: number }>(
+    NAMES_KEPT_MAX,
+  );
   /** After a timeout of the resolver, lookups fail at once until this time. */
   let silentUntil = 0;
 
@@ -96,7 +100,6 @@ export function createParentServers(
     });
 
     const entry = { found, until: Number.POSITIVE_INFINITY };
-    if (cache.size >= NAMES_KEPT_MAX) cache.clear();
     cache.set(zone, entry);
     return found;
   };

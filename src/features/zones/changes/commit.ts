@@ -13,7 +13,6 @@
  *       being stored share the next transaction.
  */
 
-import { pauseAfterConflicts } from "../../../base/system/attempts.ts";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { reasonOf } from "../../../base/common/reason.ts";
 import {
@@ -21,6 +20,7 @@ import {
   COUNTER_UPDATE_FAILED,
   COUNTER_UPDATE_FOLDED,
 } from "../../../base/layout/gen/counters.ts";
+import { pauseAfterConflicts } from "../../../base/system/attempts.ts";
 import { estimateChange } from "../../../base/system/budget/estimates.ts";
 import { findRefusal, SMALL_NEED } from "../../../base/system/budget/room.ts";
 import { orderChange, withWork } from "../../../base/system/budget/work.ts";

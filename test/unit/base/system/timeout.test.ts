@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { withTimeout } from "../../../../src/base/system/timeout.ts";
 
-const countTimers = () => process.getActiveResourcesInfo().filter((kind) => kind === "Timeout").length;
+const countTimers = () =>
+  process.getActiveResourcesInfo().filter((kind) => kind === "Timeout").length;
 
 test("a result or an error in time is passed on, and leaves no timer", async () => {
   const before = countTimers();

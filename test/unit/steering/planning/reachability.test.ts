@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   countSample,
+  createTallies,
   decideReachability,
   type Figures,
   listSuspectRegions,
   mergeSummaries,
   summarizeTallies,
-  type Tallies,
 } from "../../../../src/steering/planning/reachability.ts";
 
 const PAIR = { map: "m", region: "EU/DE", destination: "fra" };
@@ -24,7 +24,7 @@ const RULE = {
 type Sent = readonly [network: number, failed: boolean, at?: number];
 
 function summaryOf(sent: readonly Sent[], now = 0) {
-  const tallies: Tallies = new Map();
+  const tallies = createTallies();
   for (const [network, failed, at = 0] of sent) {
     countSample(tallies, PAIR, { network, slot: network % 64, failed }, at, 1000);
   }
