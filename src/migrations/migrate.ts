@@ -11,14 +11,12 @@
  * Only the first two need space, and they leave the folder as it is. An interrupted migration is
  * never continued, but begun anew: after a failed upgrade the previous server goes on with the
  * folder, so a draft may be outdated. For the same reason an upgrade finishes only when this
- * program has taken over.
+ * program answers.
  */
 import { closeSync, existsSync, fsyncSync, openSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { reasonOf } from "../base/common/reason.ts";
 import { makeFolder } from "../base/system/folder.ts";
-import { CONTROL_SOCKET_NAME } from "../runtime/http/socket.ts";
-import { claimFolder } from "../runtime/threads/claim.ts";
 import { FORMAT_FILE, readFormat, STATE_FORMAT, writeFormat } from "../state/files/format.ts";
 import { syncFolder } from "../state/files/write-file.ts";
 import { checkpointStore, listReplacedStores, STORE_FILE } from "../state/store/database.ts";
@@ -40,13 +38,12 @@ interface Changes {
   readonly removed: readonly string[];
 }
 
-/** Locks the folder while it works. Rejects with a message for the operator. */
+/** The caller has locked the folder. Rejects with a message for the operator. */
 export async function migrate(server: Server): Promise<Migration> {
   const { stateFolder } = server;
   const work = join(stateFolder, "migration");
   const backup = join(stateFolder, `before-upgrade-${new Date().toISOString().replace(/\W/g, "")}`);
 
-  const release = await claimFolder(stateFolder, CONTROL_SOCKET_NAME);
   try {
     rmSync(work, { recursive: true, force: true });
     const changes = await convertCopy({ ...server, folder: join(work, "draft") });
@@ -61,9 +58,17 @@ export async function migrate(server: Server): Promise<Migration> {
       `${stateFolder} cannot be migrated to format ${STATE_FORMAT}, and nothing is lost: ${reasonOf(error)}`,
       { cause: error },
     );
-  } finally {
-    release();
   }
+}
+
+/** Keeps no copy of the old state, since the backup is one. Resolves with warnings. */
+export async function migrateRestored(configFile: string, stateFolder: string): Promise<string[]> {
+  const warnings: string[] = [];
+  const warn = (text: string): void => void warnings.push(text);
+  const { backup, finish } = await migrate({ configFile, stateFolder, warn });
+  finish();
+  rmSync(backup, { recursive: true });
+  return warnings;
 }
 
 async function convertCopy(draft: Draft): Promise<Changes> {

@@ -9,6 +9,7 @@ import { Type } from "../../src/dns/protocol/iana.ts";
 import { readMessage } from "../../src/dns/protocol/message.ts";
 import { nameFromText } from "../../src/dns/protocol/names.ts";
 import { rdatasFromText } from "../../src/dns/protocol/rdata-text.ts";
+import { readUpdates } from "../../src/migrations/journals/log.ts";
 import { isHelloWhole } from "../../src/runtime/dataplane/stream/client-hello.ts";
 import { readProxyHeader } from "../../src/runtime/dataplane/stream/proxy-header.ts";
 import { encodeFrame, receiveFrames } from "../../src/runtime/net/frames.ts";
@@ -19,9 +20,9 @@ import {
   JOURNAL_HEAD,
   readJournal,
 } from "../../src/serving/transfer/journal.ts";
-import { encodeUpdatesHead, readUpdates } from "../../src/serving/transfer/updates.ts";
 import { decodeResponse } from "../../src/steering/plugins/probe-grpc/message.ts";
 import type { FuzzCase } from "../support/fuzz.ts";
+import { encodeUpdatesHead } from "../support/zones/journals.ts";
 
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(" ", ""), "hex");
 /** Sizes at their limits. */

@@ -105,7 +105,7 @@ export const SLOW_UNITS: readonly string[] = [
   "unit/base/system/garbage.test.ts",
   "unit/serving/table/build/build-denial.test.ts",
   "unit/serving/table/build/build-zone.test.ts",
-  "unit/serving/table/migrate.test.ts",
+  "unit/migrations/table.test.ts",
   "unit/runtime/threads/supervised-threads.test.ts",
   "unit/serving/transfer/pack-shard.test.ts",
   "unit/serving/transfer/zone-view.test.ts",

@@ -327,6 +327,8 @@ export function createActions(early: Early | null): Actions {
     program: { script: resolve(process.argv[1] ?? ""), node: process.execPath },
     readers: async () => (await import("../../runtime/http/schemas.ts")).readers,
     serve: (config) => serve(config, early),
+    migrateRestored: async (config, stateFolder) =>
+      (await import("../../migrations/migrate.ts")).migrateRestored(config, stateFolder),
     apiAddress: async (config) => {
       const { salvageNode } = await import("../../state/config/salvage.ts");
       const { api = null } = salvageNode(config) ?? {};

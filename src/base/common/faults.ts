@@ -865,11 +865,6 @@ export const faults = {
     severity: "error",
     text: "the store, which holds the records that were changed at run time, must be readable",
   },
-  ZONE_UPDATES_BROKEN: {
-    severity: "error",
-    text: "the journal of accepted updates must be complete and readable",
-    see: "RFC 2136 §3.5",
-  },
   ZONE_STEERED_OUTSIDE: {
     severity: "error",
     text: "a steered name must be inside its zone",

@@ -245,8 +245,7 @@ function buildOffer(state: OffersState, apex: string, sequence: number): Offer {
   const rebase = served?.rebase?.isLarge ? undefined : served?.rebase;
   const status: OfferStatus = {
     ...state.troubles.get(apex),
-    // The journal is left out, because it is a file of this server.
-    basis: served === null ? undefined : ({ ...served, rebase, journal: undefined } as never),
+    basis: served === null ? undefined : ({ ...served, rebase } as never),
     faults: errorsFirst(record?.faults ?? []).slice(0, FAULTS_MAX),
   };
   return { apex, sequence, outline, status: JSON.stringify(status) };

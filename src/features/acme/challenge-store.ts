@@ -26,7 +26,6 @@ import {
 import { checkChangeServed } from "../../state/store/progress.ts";
 import type { Write } from "../../state/store/transaction.ts";
 import { zoneScope } from "../../state/store/zone-rows.ts";
-import type { OldChallenges } from "./file.ts";
 
 /** A change that conflicts with those of other servers is retried for this long. Milliseconds. */
 const CONFLICTS_MS_MAX = 20_000;
@@ -36,11 +35,6 @@ export interface AcmeState {
   readonly host: Host;
   /** The rows of the store by key, as of `host.store.head()`. */
   readonly rows: Map<string, Challenge>;
-  /**
-   * The challenges in the file of an earlier version. `waiting` lists those that `takeOver` has not
-   * moved into the store yet.
-   */
-  readonly old: OldChallenges;
   /**
    * Runs the changes of one zone one after the other, so that those of this server do not conflict.
    */
@@ -181,9 +175,8 @@ export function retryOnConflict(
 /**
  * Brings `rows` up to date with all acknowledged changes, and returns that version of the store.
  */
-export async function catchUp({ host, old }: AcmeState): Promise<number> {
+export async function catchUp({ host }: AcmeState): Promise<number> {
   await host.transfer.store({ method: "confirm" });
-  await old.takeOver();
   host.store.poll();
   return host.store.head().version;
 }

@@ -43,7 +43,6 @@ import {
   readRows,
   retryOnConflict,
 } from "./challenge-store.ts";
-import { openOldChallenges } from "./file.ts";
 import { type NoPlace, placeChallenge } from "./place.ts";
 
 /** The pause after expired challenges could not be removed. Milliseconds. */
@@ -65,12 +64,8 @@ export interface ChallengeService extends Service {
 export const service = defineService("acme", (host): ChallengeService => {
   const { cluster = null } = host.data.node;
   const isFollower = cluster !== null && "follow" in cluster;
-  const old = openOldChallenges(host, isFollower);
-  const state: AcmeState = { host, rows: new Map(), old, inTurn: createTurns(), offsetMs: 0 };
-  const listAll = (): Challenge[] => [
-    ...state.rows.values(),
-    ...old.waiting().filter((challenge) => !state.rows.has(challengeRowKey(challenge))),
-  ];
+  const state: AcmeState = { host, rows: new Map(), inTurn: createTurns(), offsetMs: 0 };
+  const listAll = (): Challenge[] => [...state.rows.values()];
 
   readRows(state, null);
   // The earliest time of the next removal. Infinity while one runs.
@@ -93,7 +88,7 @@ export const service = defineService("acme", (host): ChallengeService => {
       const expired = isFollower
         ? []
         : [...state.rows.values()].filter((challenge) => isExpired(state, challenge));
-      if (expired.length + old.waiting().length === 0) return;
+      if (expired.length === 0) return;
       nextTryAt = Number.POSITIVE_INFINITY;
       void removeExpired(state, expired).then((isDone) => {
         nextTryAt = isDone ? 0 : performance.now() + RETRY_MS;
@@ -162,13 +157,6 @@ async function removeChallenge(
     "refusal" in candidate ? [] : challengeRowKey(candidate),
   );
   if (keys.length > 0) await catchUp(state);
-  if (state.old.waiting().some((challenge) => keys.includes(challengeRowKey(challenge)))) {
-    return errorToReply(
-      new Error(
-        "the zone's journal from an earlier version is not moved into the store yet: try again",
-      ),
-    );
-  }
 
   // A stored challenge comes first. Without one, the reply uses a form of the name that the caller
   // may write.
@@ -193,9 +181,8 @@ function checkRights(
   return refusal === null ? null : { refusal, outcome: "denied" };
 }
 
-/** Migrates old challenges, and removes the expired ones. Returns false if any work is left. */
+/** Returns false if any work is left. */
 async function removeExpired(state: AcmeState, expired: readonly Challenge[]): Promise<boolean> {
-  await state.old.takeOver();
   // The expiry is checked again, because the challenge may have been renewed meanwhile. "its end"
   // is the author in the log.
   const removals = expired.map((challenge) =>
@@ -204,7 +191,7 @@ async function removeExpired(state: AcmeState, expired: readonly Challenge[]): P
     ),
   );
   const replies = await Promise.all(removals);
-  return state.old.waiting().length === 0 && replies.every((reply) => "challenge" in reply);
+  return replies.every((reply) => "challenge" in reply);
 }
 
 /**

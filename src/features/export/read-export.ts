@@ -24,6 +24,7 @@ import { readConfig } from "../../state/config/read-text.ts";
 import { extractNodeText, readSharedStamp, withoutNode } from "../../state/config/shared.ts";
 import { parseYaml } from "../../state/config/yaml.ts";
 import { editYaml } from "../../state/config/yaml-edit.ts";
+import { explainOtherFormat } from "../../state/files/format.ts";
 import { describeSteeringConflicts } from "../../state/merge/steering/merge.ts";
 import {
   isSafeRelativePath,
@@ -92,6 +93,9 @@ export function readExport(config: string, form: Form, needsMerged: boolean): Ex
     };
 
   const { stateFolder, cluster } = loaded.node;
+  const error = explainOtherFormat(stateFolder);
+  if (error !== "") return { error };
+
   // A checkout gets no section `node`, and a single server its own.
   let nodeFile: string | null = null;
   if (form !== "checkout") nodeFile = cluster ? form.nodeFrom : file;

@@ -18,7 +18,6 @@ import { readChangedZone } from "../../reconciler/compile/unbuilt-zone.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { type FileBounds } from "../../state/config/file-bounds.ts";
 import { expandFolders, zoneOfFile } from "../../state/config/folders.ts";
-import { createUpdatesFinder } from "../../state/files/updates-file.ts";
 import {
   EXPORTED_FOLDER,
   formatZoneExportLine,
@@ -92,7 +91,6 @@ export function buildExportedZoneFiles(
     const read = readChangedZone({
       ...zone,
       bounds: sources.bounds,
-      updates: survey.findUpdateJournal(zone),
       store: { stateFolder: sources.stateFolder },
     });
     if (read.zone === null)
@@ -115,11 +113,6 @@ type ReadZone = ReturnType<typeof readChangedZone>;
 
 /** The facts about all zones that decide how each one is exported. */
 interface Survey {
-  /**
-   * Finds the journal in which an earlier version has kept the updates of a zone; null if there is
-   * none.
-   */
-  readonly findUpdateJournal: ReturnType<typeof createUpdatesFinder>;
   /** Returns an RRset without the records of ACME challenges. */
   readonly dropChallenges: (apex: string, rrset: RRset) => RRset;
   readonly zonesByFile: ReadonlyMap<string, readonly Zone[]>;
@@ -136,9 +129,7 @@ interface Survey {
 
 /** Finds the changed zones and the shared files. It also limits `draft` to local zone folders. */
 function surveyZones(zones: readonly Zone[], sources: ZoneSources, draft: Draft): Survey {
-  const { stateFolder, reader } = sources;
-  const findUpdateJournal = createUpdatesFinder(stateFolder);
-
+  const { reader } = sources;
   const zonesByFile = Map.groupBy(zones, ({ file }) => file);
   const folderFiles = keepLocalZoneFolders(sources, draft);
   const isInZoneFolder = ({ apex, file }: Zone): boolean =>
@@ -152,11 +143,9 @@ function surveyZones(zones: readonly Zone[], sources: ZoneSources, draft: Draft)
       if (baseOf(dropChallenges(apex, row)) !== row.base) return true;
     return false;
   };
-  const changed = new Set(
-    zones.filter((zone) => hasChangedRows(zone) || findUpdateJournal(zone) !== null),
-  );
+  const changed = new Set(zones.filter(hasChangedRows));
   const rewritten = new Set([...changed].filter(isInZoneFolder).map(({ file }) => file));
-  return { findUpdateJournal, dropChallenges, zonesByFile, isInZoneFolder, changed, rewritten };
+  return { dropChallenges, zonesByFile, isInZoneFolder, changed, rewritten };
 }
 
 /**

@@ -3,9 +3,8 @@
  * `azimuth backup`: writes all that a server needs into one file (archive.ts). It reads the files
  * directly, so the server may be running or stopped.
  *
- * A running server moves records from journals into the store, and from the store into zone files.
- * These are read in the same order, so a record that moves during the backup is in it twice, and is
- * never missing.
+ * A running server moves records from the store into zone files. These are read in the same order,
+ * so a record that moves during the backup is in it twice, and is never missing.
  */
 
 import { createReadStream, existsSync, mkdtempSync, renameSync, rmSync, statSync } from "node:fs";
@@ -21,6 +20,8 @@ import { markBackup } from "../../runtime/keys/backup-mark.ts";
 import { KEYS_FOLDER } from "../../runtime/keys/key-folder.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { loadConfig } from "../../state/config/load.ts";
+import { readStateFolder } from "../../state/config/node/written.ts";
+import { explainOtherFormat } from "../../state/files/format.ts";
 import { syncFolder } from "../../state/files/write-file.ts";
 import { isSafeRelativePath } from "../../state/revision/revision.ts";
 import { openForReading, STORE_FILE } from "../../state/store/database.ts";
@@ -58,6 +59,8 @@ export async function makeBackup(
   overwrites: boolean,
 ): Promise<BackupReport | Refusal> {
   if (!overwrites && existsSync(file)) return { error: `${file} exists; --force replaces it` };
+  const error = explainOtherFormat(readStateFolder(config));
+  if (error !== "") return { error };
 
   for (let tries = 1; ; tries += 1) {
     const options = { defaultCountryFile: defaultCountryFile(), served: true };
@@ -201,7 +204,7 @@ function createCollector(
     markOptional: (file: string) => void contents.optional.push(memberName(chooseArea(file))),
     /**
      * Adds a file, and returns its content. Null if it is in the backup already, or does not exist.
-     * `isAppendedTo`: the file is a log or journal, and may grow while it is read.
+     * `isAppendedTo`: the file is a log, and may grow while it is read.
      */
     async copy(file: string, isAppendedTo = false): Promise<Uint8Array | null> {
       if (taken.has(file)) return null;
@@ -223,13 +226,7 @@ function createCollector(
   };
 }
 
-/**
- * Adds the state folder: first the journals, then the store, then the revisions, then all other
- * files.
- */
 async function addState(folder: string, scratch: string, { copy, put }: Collector): Promise<void> {
-  for (const file of listFilesAt(join(folder, "updates"))) await copy(file, true);
-
   const store = join(scratch, STORE_FILE);
   if (copyStoreTo(folder, store)) {
     await put(join(folder, STORE_FILE), statSync(store).size, createReadStream(store));

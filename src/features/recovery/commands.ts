@@ -182,6 +182,7 @@ function runRestoreCommand(call: Call<Options>): Promise<Outcome> {
       address: options.address,
       from: options.from,
       isDryRun,
+      migrate: call.actions.migrateRestored,
     });
     if ("error" in result) return refuse(call, result);
     if (!isDryRun) {

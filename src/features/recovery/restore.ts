@@ -23,10 +23,11 @@ import { makeFolder } from "../../base/system/folder.ts";
 import { showRevision } from "../../cluster/saved-revisions.ts";
 import { RESTORED_NAME } from "../../reconciler/reload/first-start.ts";
 import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";
-import type { Refusal } from "../../runtime/terminal/actions.ts";
+import type { Actions, Refusal } from "../../runtime/terminal/actions.ts";
 import { claimFolder, findServerPid } from "../../runtime/threads/claim.ts";
 import { loadConfig } from "../../state/config/load.ts";
 import { readStateFolder, readStateOption } from "../../state/config/node/written.ts";
+import { needsMigration } from "../../state/files/format.ts";
 import { raiseSerials } from "../../state/store/raise-serials.ts";
 import {
   planRenumbering,
@@ -66,6 +67,7 @@ export interface RestoreOptions extends SerialOptions {
   readonly address?: string | undefined;
   readonly from?: string | undefined;
   readonly isDryRun: boolean;
+  readonly migrate: Actions["migrateRestored"];
 }
 
 export interface RestoreReport extends Access, Pick<Manifest, "name" | "madeAt" | "version"> {
@@ -309,10 +311,19 @@ async function writeRestoredFiles(
       // Writes the files of the cluster's revision in force, if there is one, so that the
       // configuration can be loaded.
       await showRevision(stateFolder);
+      const warnings = needsMigration(stateFolder)
+        ? await options.migrate(options.config, stateFolder)
+        : [];
       const adjusted = await adjustRestoredState(options);
       // Without a `role` the configuration has errors, and its address stays as it is.
       const moved = move && adjusted.role ? saveRenumbering(options.config, move) : [];
-      return { replaced, moved, ...readValidTokens(stateFolder), ...adjusted };
+      return {
+        replaced,
+        moved,
+        ...readValidTokens(stateFolder),
+        ...adjusted,
+        warnings: [...warnings, ...(adjusted.warnings ?? [])],
+      };
     } finally {
       // The owner of an existing state folder wins over the one in the backup.
       giveToOwner(stateFolder, earlierOwner ?? owner);

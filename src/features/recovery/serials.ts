@@ -4,13 +4,11 @@
  * serials, and a secondary that has seen a later serial would never transfer the zone again.
  */
 
-import { existsSync } from "node:fs";
 import { Type } from "../../dns/protocol/iana.ts";
 import { serialAdd, serialNewer, soaSerial } from "../../dns/zone/serial.ts";
 import { readZone } from "../../reconciler/compile/unbuilt-zone.ts";
 import { createStoredZones } from "../../reconciler/desired/stored-zones.ts";
 import type { Loaded } from "../../state/config/load.ts";
-import { updatesPath } from "../../state/files/updates-file.ts";
 import {
   computeServedSerial,
   isSignedFile,
@@ -158,7 +156,7 @@ async function findSerials(
  * cannot be raised, or "".
  */
 function readPresentSerial(
-  { node, revision }: Loaded,
+  { revision }: Loaded,
   reader: StoreReader,
   apex: string,
   zone: Zone | null,
@@ -190,10 +188,5 @@ function readPresentSerial(
     };
   }
 
-  // A raised serial creates rows in the store, which would take the place of the journal.
-  const hasJournal = head.file === null && existsSync(updatesPath(node.stateFolder, apex));
-  const obstacle = hasJournal
-    ? "it has a journal of updates from an earlier version of Azimuth: give its file a higher serial"
-    : "";
-  return { serial: computeServedSerial(head, file), file, obstacle };
+  return { serial: computeServedSerial(head, file), file, obstacle: "" };
 }

@@ -13,8 +13,8 @@ import { KEYS_FOLDER } from "../../runtime/keys/key-folder.ts";
  * separately.
  */
 const COPIED = [
-  /^(updates|updates\.taken|unmerged|zones|identity|cluster\.joined)$/,
-  /^(forced|delays|challenges|catalogs|latencies|regulars|followers|moves)\.json$/,
+  /^(format|unmerged|zones|identity|cluster\.joined)$/,
+  /^(forced|delays|catalogs|latencies|regulars|followers|moves)\.json$/,
   /^builtin\.mmdb(\.json|\.previous)?$/,
   /^api\.(crt|key)$/,
   /^store\.replaced(\.\d+)?\.db$/,

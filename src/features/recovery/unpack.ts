@@ -23,6 +23,7 @@ import { reasonOf } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { KEYS_FOLDER } from "../../base/system/credentials.ts";
 import { makeFolder } from "../../base/system/folder.ts";
+import { readFormat } from "../../state/files/format.ts";
 import { syncFolder } from "../../state/files/write-file.ts";
 import { openForReading } from "../../state/store/database.ts";
 import { BadArchive, type Content, type Manifest, memberName, readArchive } from "./archive.ts";
@@ -107,7 +108,7 @@ export async function unpackBackup(
 
     if (!sameValue(manifest.digests, digests))
       throw new BadArchive("the backup changed while it was being read");
-    checkStore(aside);
+    checkState(aside);
     return { replaced: replaceAll(stateFolder, moves), owner };
   } finally {
     for (const { from } of moves) rmSync(from, { force: true });
@@ -163,9 +164,10 @@ async function writeMember(file: string, member: Rights, content: Content): Prom
   }
 }
 
-/** Refuses a store of a later version, which has the right digest but cannot be opened. */
-function checkStore(folder: string): void {
+/** Refuses a state that has the right digests but cannot be opened, such as one of a later format. */
+function checkState(folder: string): void {
   try {
+    readFormat(folder, "it");
     openForReading(folder)?.close();
   } catch (error) {
     throw new BadArchive(reasonOf(error));

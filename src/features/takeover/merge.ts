@@ -6,10 +6,19 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { TSIG_SCOPE } from "../../reconciler/desired/stored-keys.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import type { Transaction } from "../../state/store/transaction.ts";
-import type { Takeover } from "./journals.ts";
+import type { Unmerged } from "./unmerged.ts";
+
+export interface Takeover {
+  readonly host: Host;
+  readonly unmerged: Unmerged;
+  readonly isFollower: boolean;
+  /** On a follower, by zone: the serial that the cluster has to exceed. */
+  readonly serials: Map<string, number>;
+}
 
 export interface Merge extends Takeover {
   /** The file name of the replaced store. `old` is its reader. */

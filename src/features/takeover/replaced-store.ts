@@ -29,7 +29,6 @@ import { mergeSteering } from "../../state/merge/steering/merge.ts";
 import { CATALOGS_SCOPE, writesOfLaterSerial } from "../../state/store/catalog-rows.ts";
 import { CHALLENGE_SCOPE } from "../../state/store/challenge-rows.ts";
 import { HISTORY_SCOPE, PIECES_SCOPE } from "../../state/store/history-rows.ts";
-import { MARK_SCOPE } from "../../state/store/journal-rows.ts";
 import { KEY_SCOPES } from "../../state/store/key-rows.ts";
 import { LOOKUP_SCOPE } from "../../state/store/lookup-rows.ts";
 import { INVITATIONS_SCOPE, MEMBERS_SCOPE } from "../../state/store/member-rows.ts";
@@ -48,8 +47,7 @@ import { LAST_SERIALS_SCOPE, ZONE_SCOPES } from "../../state/store/zone-rows.ts"
 import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
-import type { Takeover } from "./journals.ts";
-import { commitMergeStep, type Merge, noteLost, type Step } from "./merge.ts";
+import { commitMergeStep, type Merge, noteLost, type Step, type Takeover } from "./merge.ts";
 import { takeZones } from "./replaced-zones.ts";
 
 const UNMERGED_HEADING = [
@@ -270,13 +268,10 @@ async function takeCatalogs(merging: Merge, state: DesiredState): Promise<void> 
   }
 }
 
-/**
- * ACME challenges are merged so that they still expire, and the marks of journals so that no journal is
- * imported twice. Rows of any other scope are only listed for the operator.
- */
+/** ACME challenges are merged so that they still expire. Rows of any other scope are only listed. */
 async function takeOtherScope(merging: Merge, scope: string): Promise<void> {
   const rows = merging.old.list(scope);
-  if (scope !== CHALLENGE_SCOPE && scope !== MARK_SCOPE) {
+  if (scope !== CHALLENGE_SCOPE) {
     for (const { key } of rows) noteLost(merging, scope, key);
     await turn();
   } else if (!merging.isFollower) {

@@ -5,14 +5,13 @@
  * removes it.
  */
 import { hash } from "node:crypto";
-import { existsSync, readdirSync, rmSync } from "node:fs";
+import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { makeFolder } from "../../base/system/folder.ts";
 import { typeText } from "../../dns/protocol/iana.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
 import { rrsetToLines } from "../../dns/zone/master.ts";
 import type { RRset } from "../../dns/zone/records.ts";
-import type { Log } from "../../runtime/telemetry/log.ts";
 import { writePieces } from "../../state/files/write-file.ts";
 
 const FOLDER = "unmerged";
@@ -26,13 +25,12 @@ export interface Unmerged {
    * errors of the file system.
    */
   write(name: string, comment: readonly string[], lines: readonly string[]): void;
-  has(name: string): boolean;
   /** Looks for files that were removed. */
   poll(): void;
   warnings(): readonly string[];
 }
 
-export function openUnmerged(stateFolder: string, log: Log): Unmerged {
+export function openUnmerged(stateFolder: string, log: { warn(text: string): void }): Unmerged {
   const folder = join(stateFolder, FOLDER);
   const pathOf = (name: string): string => join(folder, `${name}${ENDING}`);
   const listPaths = (): string[] => {
@@ -72,7 +70,6 @@ export function openUnmerged(stateFolder: string, log: Log): Unmerged {
       paths = [...paths, path];
       log.warn(describeUnmergedFile(path));
     },
-    has: (name) => existsSync(pathOf(name)),
     poll() {
       if (paths.length > 0) paths = listPaths();
     },

@@ -37,7 +37,7 @@ import { readStoredTexts, type StoredText } from "./stored-texts.ts";
 import { compileQuick, type ZoneResult } from "./zone.ts";
 import { QUICK_SIZE_MAX } from "./zone-job.ts";
 
-/** Zones that are not steered, strict or updatable, and have no journal. */
+/** Zones that are not steered, strict or updatable. */
 export interface PackJob {
   /** In text form with a trailing dot. */
   readonly apexes: readonly string[];

@@ -103,7 +103,7 @@ function compareStores(
 
   return {
     base: reader.head().version,
-    served: isSigned ? null : { digest: basis!.file!, serial: basis!.serial },
+    served: isSigned ? null : { digest: basis!.file, serial: basis!.serial },
     owners: [...taken].map((ownerRows) => ownerRows.map(({ row }) => row)),
     lost,
   };

@@ -101,7 +101,7 @@ function findZonemdFault({ zone, faults }: Scanned, { file }: ZoneJob): Fault | 
 }
 
 /**
- * Applies the rows and the journal to a scanned zone. A zone that has errors, or that neither has
+ * Applies the rows to a scanned zone. A zone that has errors, or that neither has
  * nor may get changes, is returned as it is.
  */
 function addRunTimeChanges(

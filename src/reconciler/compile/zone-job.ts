@@ -36,8 +36,6 @@ export interface ZoneJob extends AliasJob {
   readonly isFromStore?: boolean;
   /** The store, if it may have rows of the zone. */
   readonly store?: StoreJob | undefined;
-  /** The path of an earlier release's journal, which applies until the store has its records. */
-  readonly updates?: string | null;
   /** The zone may be changed at run time, so the result needs a `basis`. */
   readonly updatable?: boolean;
   /** A longer text counts as slow. The default is QUICK_SIZE_MAX. Octets. */

@@ -7,7 +7,7 @@
  * Everything that a job needs is in its argument, and its result is plain data, so any thread can
  * do it. Two threads share a large zone (shared-work.ts). A zone with an error gives no segments,
  * and its previous version stays in service. Its names are spread over segments called shards. Its
- * run-time changes are its rows in the store, and any journal of an earlier release.
+ * run-time changes are its rows in the store.
  * `requireRoom` throws if the server lacks the memory for the next step.
  */
 
@@ -124,7 +124,7 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
 
   // An edit of the kept text (the source) does not check the whole zone, and assumes that it is
   // served as written.
-  const isAsWritten = !changes.hasRows && changes.journal === null && !scanned.hasCovered;
+  const isAsWritten = !changes.hasRows && !scanned.hasCovered;
   const needsWholeCheck = faults.length > 0 || strict || job.verifiesZonemd;
   const keepsSource = isAsWritten && !needsWholeCheck;
   const compiled = { file: job.file, text: reading.text, checkpoints, zone, index, built };

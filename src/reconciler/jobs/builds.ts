@@ -16,7 +16,6 @@
 import type { Fault } from "../../base/common/faults.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import { type FileBounds, isOutside } from "../../state/config/file-bounds.ts";
-import { createUpdatesFinder } from "../../state/files/updates-file.ts";
 import {
   hasOwnFile,
   isPrimary,
@@ -121,7 +120,7 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
       parts.queue.begin(work, "check");
       // A job in the compilers passes its own `job`. The default is for the edit below, which has
       // none.
-      const done: Build["done"] = (result, job = makeZoneJob(parts, zone, null)) => {
+      const done: Build["done"] = (result, job = makeZoneJob(parts, zone)) => {
         // A check is never interrupted.
         if (parts.queue.end(work)) checkResults.keep(job, result!);
         zone.check!.done(result!);
@@ -157,7 +156,6 @@ function compileWithoutJob(
 }
 
 function makeBuildOptions(parts: RowParts, isUrgent: boolean, backlog: number): BuildOptions {
-  const findUpdates = createUpdatesFinder(parts.stateFolder);
   const { shared, control } = parts.publisher.memory;
   return {
     isUrgent,
@@ -165,15 +163,14 @@ function makeBuildOptions(parts: RowParts, isUrgent: boolean, backlog: number): 
     // The largest zone that this thread builds itself. Before the first table (root 0) it has
     // nothing else to do, so the limit is higher.
     ownSizeMax: currentRoot(control) === 0 ? HELPER_SIZE_MIN - 1 : QUICK_SIZE_MAX,
-    jobOf: (zone) => makeZoneJob(parts, zone, findUpdates(zone)),
+    jobOf: (zone) => makeZoneJob(parts, zone),
     common: { ...commonStoreJob(parts), tableOctets: shared.table.byteLength },
     // Whether the zone can be built in a pack, with the settings in `common`. It cannot if it needs
-    // its own store settings, has a ZONEMD to verify, or has a journal of an earlier release. A
+    // its own store settings or has a ZONEMD to verify. A
     // pack does not check file bounds either, and leaves zones with includes to their own jobs.
     isCommon: (zone) =>
       hasCommonJob(parts, zone) &&
       !verifiesZonemd(zone) &&
-      findUpdates(zone) === null &&
       !isOutside(findBounds(parts, zone), zone.file),
   };
 }
@@ -186,8 +183,7 @@ function findBounds(parts: RowParts, zone: Zone): FileBounds | undefined {
   return hasOwnFile(zone) ? parts.bounds?.() : undefined;
 }
 
-/** `updates` is the path of the zone's journal from an earlier release, or null if it has none. */
-function makeZoneJob(parts: RowParts, zone: ZoneToCompile, updates: string | null): ZoneJob {
+function makeZoneJob(parts: RowParts, zone: ZoneToCompile): ZoneJob {
   const { apex, file, steered, aliases, strict = false } = zone;
   const text = getZoneTextOrFile(zone);
   return {
@@ -199,7 +195,6 @@ function makeZoneJob(parts: RowParts, zone: ZoneToCompile, updates: string | nul
     isSecondary: !isPrimary(zone),
     strict,
     verifiesZonemd: verifiesZonemd(zone),
-    updates,
     ...makeStoreJob(parts, zone),
     ...(zone.isFromStore ? { isFromStore: true } : {}),
     ...(typeof text === "string" ? { text } : { octets: text }),

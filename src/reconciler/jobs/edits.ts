@@ -13,7 +13,6 @@
 import { Breach } from "../../base/common/assert.ts";
 import { sha256 } from "../../base/system/digest.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
-import { createUpdatesFinder } from "../../state/files/updates-file.ts";
 import { verifiesZonemd } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { CompiledZone } from "../compile/batches.ts";
@@ -94,9 +93,7 @@ function editByFiles(
   const { apex, file } = zone;
   const text = getZoneTextOrFile(zone);
   // A string is the path of a file, and anything else is a text in memory, which cannot be edited.
-  // Nor can a zone with the journal of an earlier release.
-  if (typeof text !== "string" || createUpdatesFinder(parts.stateFolder)(zone) !== null)
-    return null;
+  if (typeof text !== "string") return null;
 
   // A ZONEMD covers the whole text, so only a full build can verify it.
   if (verifiesZonemd(zone)) return null;

@@ -30,7 +30,6 @@ import {
   readKnownZones,
   writeKnownZones,
 } from "../../state/files/known-zones.ts";
-import { createUpdatesFinder } from "../../state/files/updates-file.ts";
 import { openStoreReader, type StoreReader } from "../../state/store/reader.ts";
 import { readZoneHeads, type ZoneHead, zoneScope } from "../../state/store/zone-rows.ts";
 import { apexOf } from "../../steering/resource/changes.ts";
@@ -89,7 +88,6 @@ export function createKnownZones(
         zones,
         found: new Uint32Array(zones.length),
         next: 0,
-        stateFolder,
         store,
         image,
       };
@@ -121,7 +119,7 @@ export function createKnownZones(
 
       publicationsAtLastSave = last.publications;
       const listRows = (records: Iterable<ZoneRecord>) =>
-        listKnownZoneRows(records, loop, image, stateFolder);
+        listKnownZoneRows(records, loop, image);
       // Only the zones whose record has changed (`touched`) are appended. If they are too many, or
       // that fails, the file is rewritten.
       appendableRows -= core.zones.touched.size;
@@ -150,7 +148,6 @@ interface Search {
   readonly found: Uint32Array;
   /** The index to try first, since most rows are in the order of the zones. */
   next: number;
-  readonly stateFolder: string;
   readonly store: StoreReader;
   readonly image: () => TableImage;
 }
@@ -161,7 +158,6 @@ interface Search {
  */
 function findUnchanged(search: Search, rows: readonly KnownZone[]): readonly UnchangedZone[] {
   const { zones, store, image } = search;
-  const findJournal = createUpdatesFinder(search.stateFolder);
 
   // Returns a list of one candidate, or an empty list if the row does not match its zone. `head` is
   // the zone's state in the store, and `resets` counts how often the store was replaced by a copy.
@@ -174,8 +170,7 @@ function findUnchanged(search: Search, rows: readonly KnownZone[]): readonly Unc
     if (zone?.apex !== row.apex || row.digest !== readZoneDigest(image(), zone.apex)) return [];
 
     const basis = head && isPrimary(zone) ? storedBasis(head, resets) : undefined;
-    if (row.settings !== serializeSettings(zone, basis, row) || findJournal(zone) !== null)
-      return [];
+    if (row.settings !== serializeSettings(zone, basis, row)) return [];
 
     const files = row.files.map((stamp) => replacePath(stamp, "", zone.file));
     return [{ at: zoneIndex, zone, files, basis, owners: row.owners, faults: row.faults }];
@@ -228,9 +223,7 @@ function* listKnownZoneRows(
   records: Iterable<ZoneRecord>,
   { filesRead, rows }: Pick<Loop, "filesRead" | "rows">,
   image: () => TableImage,
-  stateFolder: string,
 ): Generator<KnownZone> {
-  const findJournal = createUpdatesFinder(stateFolder);
   for (const record of records) {
     const { zone, owners, faults } = record;
     const { apex } = zone;
@@ -240,9 +233,8 @@ function* listKnownZoneRows(
     const files = filesRead.zones.get(apex) ?? [];
     const digest = readZoneDigest(image(), apex);
     const basis = rows.served(apex) ?? undefined;
-    // A zone must be compiled again if it has the journal of an earlier release, or if its changes
-    // in the store are still to be rewritten for a new file (`rebase`).
-    if (digest === null || findJournal(zone) !== null || basis?.rebase !== undefined) continue;
+    // With a `rebase`, the zone's rows are still to be rewritten for a new file.
+    if (digest === null || basis?.rebase !== undefined) continue;
     // Large files get no row, since a start must read their text anyway.
     if (!zone.isFromStore && !areSmall(files)) continue;
 

@@ -25,7 +25,7 @@ export interface Surroundings {
   readonly publisher: Publisher;
   readonly log: Log;
   readonly now: () => number;
-  /** The folder of the store and of the journals of earlier releases. Without it there are none. */
+  /** Without it there is no store. */
   readonly stateFolder?: string;
   /** In a cluster: the revision in force. */
   readonly revision?: () => number | undefined;

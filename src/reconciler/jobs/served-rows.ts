@@ -63,10 +63,7 @@ export interface ServedRows {
 
 /** How long a change waits for its basis. A build of the whole zone may take seconds. Milliseconds. */
 const BASIS_MS_MAX = 25_000;
-/**
- * How long a change waits for an old journal or a revision. These come within some ticks, or much later.
- * Milliseconds.
- */
+/** How long a change waits for a revision, which comes within some ticks or much later. */
 const AWAITED_MS_MAX = 3000;
 /** Up to this size, building a zone is quicker than waiting for the comparison with the saved table. */
 const QUICK_OWNERS_MAX = 5000;
@@ -206,8 +203,7 @@ function findBasis(parts: RowParts, apex: string, waitedMs: number): ZoneBasis |
     return "this server is not a primary for the zone";
 
   const work = parts.queue.works.get(apex);
-  const hasWaitedLong = waitedMs > AWAITED_MS_MAX;
-  const awaitsRevision = awaitsLaterRevision(work) && !hasWaitedLong;
+  const awaitsRevision = awaitsLaterRevision(work) && waitedMs <= AWAITED_MS_MAX;
   if (record.compiling || isReplaced(work) || awaitsRevision) return null;
 
   const served = parts.bases.served.get(apex);
@@ -236,7 +232,7 @@ function findBasis(parts: RowParts, apex: string, waitedMs: number): ZoneBasis |
   if (waiting && waiting.file !== served?.file)
     return listZoneRefusalFaults(parts.core, apex)[0]?.detail ?? null;
 
-  return completeBasis(parts, { record, work, served, isReceived }, hasWaitedLong);
+  return completeBasis(parts, { record, work, served, isReceived });
 }
 
 interface ZoneStatus {
@@ -248,25 +244,18 @@ interface ZoneStatus {
 
 /**
  * The last step of `findBasis`, with the same kinds of result, once no build or publication has to
- * come first. It adds the server's present state to the served basis. After a long wait, an old
- * journal is a reason and no longer awaited.
+ * come first. It adds the server's present state to the served basis.
  */
 function completeBasis(
   parts: RowParts,
   { record, work, served, isReceived }: ZoneStatus,
-  hasWaitedLong: boolean,
-): ZoneBasis | string | null {
+): ZoneBasis | string {
   const isGood = record.phase === "loaded";
   // In a cluster the other servers may have loaded the file that fails here.
   const revision = parts.revision?.();
   if (served && !isGood && revision !== undefined)
     return `${uncompiledText(record.faults)}; apply corrected files, or roll back`;
   if (!served) return uncompiledText(record.faults);
-  // A null `file` means that the journal of an earlier release is still on top of the file.
-  if (served.file === null)
-    return hasWaitedLong
-      ? "the zone's journal from an earlier Azimuth release is still being imported: try again later"
-      : null;
 
   const whyRowsLag =
     work?.rows && (isReceived ? describeLag(parts, work).reason : findFailure(parts, work));

@@ -216,8 +216,7 @@ export function createRowFacts(parts: RowParts): RowFacts {
         (served !== undefined || !core.zones.waiting.has(apex))
       );
     },
-    /** The basis must name a file. It has null while an old journal is on top of the file. */
-    canEditRows: (apex) => typeof bases.served.get(apex)?.file === "string",
+    canEditRows: (apex) => bases.served.get(apex) !== undefined,
     awaitsFile: (apex) => classifyFileOfRows(parts, apex) !== "own",
   };
 }
@@ -230,7 +229,7 @@ export function createRowFacts(parts: RowParts): RowFacts {
  */
 export function classifyFileOfRows(parts: RowParts, apex: string): "own" | "later" | "other" {
   const [revision, served] = [parts.revision?.(), parts.bases.served.get(apex)];
-  if (revision === undefined || served === undefined || served.file === null) return "own";
+  if (revision === undefined || served === undefined) return "own";
 
   const fileOfRows = tryReadZoneHead(parts, apex)?.file;
   if (fileOfRows?.revision === undefined || fileOfRows.digest === served.file) return "own";
@@ -288,15 +287,14 @@ export function mayHaveRows(parts: RowParts, zone: Zone): boolean {
  * Creates the function that tells an edit of steered names
  * (src/reconciler/compile/steering-edit.ts) whether it may ignore the store. `owners` are the names
  * that the edit touches. The function returns the served basis if the zone has no unserved rows,
- * failure, old journal or rebase, and none of `owners` has a row. Otherwise it returns null, and
+ * failure or rebase, and none of `owners` has a row. Otherwise it returns null, and
  * the zone is built.
  */
 export const settledBasis =
   (parts: RowParts): SettledBasis =>
   (apex, owners) => {
     const [served, work] = [parts.bases.served.get(apex), parts.queue.works.get(apex)];
-    if (work?.rows || work?.blocked || !served || served.file === null || served.rebase)
-      return null;
+    if (work?.rows || work?.blocked || !served || served.rebase) return null;
 
     const head = tryReadZoneHead(parts, apex);
     if (head === null || !isBasisCurrent(parts, served, head.version)) return null;

@@ -19,7 +19,6 @@ import { isCheckoutFile } from "../../state/config/checkout.ts";
 import { type FileBounds } from "../../state/config/file-bounds.ts";
 import { type Loaded, loadConfig } from "../../state/config/load.ts";
 import { signingOf } from "../../state/config/node/section.ts";
-import { createUpdatesFinder } from "../../state/files/updates-file.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
 import { withAddressFilter } from "../../steering/discovery/addresses.ts";
 import { applyPeriods, listPlannedEnds } from "../../steering/resource/periods.ts";
@@ -162,10 +161,8 @@ export function compileLoaded(
   const memory = createMemory(loaded.node.limits.tableMiB);
   const publisher = createPublisher(memory);
   const core = createCore();
-  const updatesOf = createUpdatesFinder(loaded.node.stateFolder);
   const sources = {
     store: zoneText ? undefined : findStore(options.stateFolder ?? loaded.node.stateFolder),
-    updatesOf,
     isCheck,
     zoneText,
     bounds: options.bounds,

@@ -9,7 +9,6 @@ import type { Fault } from "../../base/common/faults.ts";
 import { writePlans } from "../../runtime/dataplane/plan-writer.ts";
 import type { Publisher } from "../../runtime/dataplane/publisher.ts";
 import type { FileBounds } from "../../state/config/file-bounds.ts";
-import type { UpdatesFinder } from "../../state/files/updates-file.ts";
 import type { PlaceOf } from "../../steering/resource/place.ts";
 import { hasOwnFile, isPrimary, verifiesZonemd } from "../../steering/resource/roles.ts";
 import type { GeoMap } from "../../steering/resource/types.ts";
@@ -27,7 +26,6 @@ interface Sources {
   /** Undefined if no rows of the store are to be applied. */
   readonly store: StoreJob | undefined;
   /** Finds the file with the saved dynamic updates of a zone. */
-  readonly updatesOf: UpdatesFinder;
   readonly isCheck: boolean;
   readonly zoneText: Uint8Array | undefined;
   readonly bounds: FileBounds | undefined;
@@ -44,7 +42,7 @@ export function runEffect(
   core: ControlCore,
   publisher: Publisher,
   effect: ControlEffect,
-  { store, updatesOf, isCheck, zoneText, bounds, placeOf, databases }: Sources,
+  { store, isCheck, zoneText, bounds, placeOf, databases }: Sources,
   faults: Fault[],
 ): ControlEvent[] {
   if (effect.kind === "compile-zones") {
@@ -59,7 +57,6 @@ export function runEffect(
         /** No earlier version of the zone is in the table, so the result must be complete. */
         known: null,
         store: isPrimary(zone) ? store : undefined,
-        updates: updatesOf(zone),
         tableOctets: publisher.memory.shared.table.byteLength,
       });
       if (!isAwaitingFirstTransfer(core, result)) append(faults, result.faults);

@@ -8,7 +8,6 @@ import type { ResourceRecord } from "../../dns/protocol/message.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import type { Room } from "../../serving/table/room.ts";
 import type { Author } from "../../state/store/history-rows.ts";
-import type { FoundJournal } from "../../state/store/journal-rows.ts";
 import type { Transaction } from "../../state/store/transaction.ts";
 import type { Rights, SteeredNames } from "../../steering/resource/types.ts";
 
@@ -58,14 +57,11 @@ export interface ZoneChange {
 
 /**
  * What a version of a zone was made from: its file, and the changes on top of it, which are rows of
- * the store. Earlier releases kept such changes in a journal file instead.
+ * the store.
  */
 export interface ZoneBasis {
-  /**
-   * Digest of its file, as the store has it; null if a journal of an earlier release is on top of
-   * it.
-   */
-  readonly file: string | null;
+  /** Digest of its file, as the store has it. */
+  readonly file: string;
   /** The version of the store that had last changed the zone; 0 for none. */
   readonly version: number;
   /**
@@ -77,8 +73,6 @@ export interface ZoneBasis {
   readonly counter: number | null;
   /** The serial of this version of the zone. */
   readonly serial: number;
-  /** A journal of an earlier release that has not been moved away. */
-  readonly journal?: FoundJournal;
   /** Set if the zone's rows in the store were written for another file, or for another serial. */
   readonly rebase?: Rebase;
   /**

@@ -81,6 +81,8 @@ export interface Actions {
   readers(): Promise<Readers>;
   /** Runs the server until it is stopped; resolves with the exit code of the process. */
   serve(config: string): Promise<number>;
+  /** Migrates a restored state folder, which the caller has locked. Resolves with warnings. */
+  migrateRestored(config: string, stateFolder: string): Promise<readonly string[]>;
   /** Path of the control socket of the server that runs with `config`; null if it is not known. */
   controlSocket(config: string): Promise<string | null>;
   /** Loopback address of the API of that server; null if it has none, or if it is not known. */

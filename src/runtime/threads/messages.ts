@@ -111,12 +111,7 @@ export type ControlCommand =
   | ProberChannel
   | { readonly kind: "xdp"; readonly status: XdpStatus }
   | ({ readonly kind: "listening" } & ListeningReport)
-  /** The state of the last upgrade. `isOnTrial`: the previous program would continue if this one failed. */
-  | {
-      readonly kind: "upgrade";
-      readonly status: UpgradeStatus;
-      readonly isOnTrial?: boolean;
-    }
+  | { readonly kind: "upgrade"; readonly status: UpgradeStatus }
   /** The forced states of the whole cluster. */
   | ({ readonly kind: "shared-forced" } & AgreedForced)
   | ClusterClockReport

@@ -71,7 +71,7 @@ export interface ImageHeader {
   readonly version: number;
   /** UNIX time of saving, in seconds: the data is at least that old. */
   readonly savedAtSecs: number;
-  /** TABLE_FINGERPRINT, or an earlier one that migrate.ts can convert. */
+  /** The fingerprint of the layout. */
   readonly layout: number;
   readonly digest: Uint8Array;
 }
@@ -144,15 +144,11 @@ function encodeHeaderFields(
   return header;
 }
 
-/**
- * Reads the header of a file of `fileSize` octets. Faults: TABLE_IMAGE, TABLE_FINGERPRINT.
- * `earlier` lists the layouts of other releases that the caller can convert; their plan rows have
- * the present size.
- */
+/** Reads the header of a file of `fileSize` octets. Faults: TABLE_IMAGE, TABLE_FINGERPRINT. */
 export function readImageHeader(
   octets: Uint8Array,
   fileSize: number,
-  earlier: readonly number[] = [],
+  layout: number = TABLE_FINGERPRINT,
 ): Result<ImageHeader> {
   const refuse = (detail: string): Result<ImageHeader> => bad([imageFault("TABLE_IMAGE", detail)]);
   if (octets.length < IMAGE_HEADER_SIZE) return refuse("the header is cut off");
@@ -163,7 +159,7 @@ export function readImageHeader(
     return refuse("it does not begin like a saved table");
   if (!READ_VERSIONS.includes(word(VERSION)) || word(SPARE) !== 0)
     return refuse("its format version is not supported");
-  if (word(LAYOUT) !== TABLE_FINGERPRINT && !earlier.includes(word(LAYOUT))) {
+  if (word(LAYOUT) !== layout) {
     return bad([imageFault("TABLE_FINGERPRINT", `its layout is ${word(LAYOUT).toString(16)}`)]);
   }
 
@@ -232,9 +228,4 @@ export function imageFault(
   detail: string,
 ): Fault {
   return fault(key, { file: "", line: 0, column: 0 }, detail);
-}
-
-/** The fingerprint in a header, which is not checked. */
-export function readImageLayout(header: Uint8Array): number {
-  return new DataView(header.buffer, header.byteOffset).getUint32(LAYOUT, true);
 }

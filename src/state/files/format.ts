@@ -2,19 +2,27 @@
 /** The one number that says in which format a state folder is. src/migrations raises it. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { reasonOf } from "../../base/common/reason.ts";
 import { writePieces } from "./write-file.ts";
 
 export const STATE_FORMAT = 7;
 export const FORMAT_FILE = "format";
 
 /** Each folder that a server has used, or a restore has filled, has one of these. */
-const TRACES = ["table.azimuth", "configuration.last", "store.db", "cluster", "restored"];
+const TRACES = [
+  "table.azimuth",
+  "configuration.last",
+  "store.db",
+  "updates",
+  "cluster",
+  "restored",
+];
 
 /**
  * A used folder without a number may have files of any earlier format, so it counts as the first.
  * Throws if this program cannot open the folder.
  */
-export function readFormat(folder: string): number {
+export function readFormat(folder: string, subject = folder): number {
   const file = join(folder, FORMAT_FILE);
   if (!existsSync(file))
     return TRACES.some((name) => existsSync(join(folder, name))) ? 1 : STATE_FORMAT;
@@ -24,7 +32,7 @@ export function readFormat(folder: string): number {
     throw new Error(`${file} is damaged: remove it, and the next start checks all files`);
   if (Number(text) > STATE_FORMAT) {
     throw new Error(
-      `${folder} has format ${text}, and this version of Azimuth reads formats up to ${STATE_FORMAT}: use a later version, or the copy of the folder from before the upgrade`,
+      `${subject} has format ${text}, and this version of Azimuth reads formats up to ${STATE_FORMAT}: use a later version, or a backup from before the upgrade`,
     );
   }
   return Number(text);
@@ -32,6 +40,17 @@ export function readFormat(folder: string): number {
 
 export function needsMigration(folder: string): boolean {
   return readFormat(folder) < STATE_FORMAT;
+}
+
+/** For commands that read the state themselves: why they cannot, or "". */
+export function explainOtherFormat(folder: string | null): string {
+  try {
+    return folder !== null && needsMigration(folder)
+      ? `${folder} has the format of an earlier version of Azimuth: use that version's command, or upgrade the server first`
+      : "";
+  } catch (error) {
+    return reasonOf(error);
+  }
 }
 
 export function writeFormat(folder: string): void {

@@ -2,8 +2,12 @@
 /** Journals of updates, as releases 0.1.0 and 0.2.0 wrote them. */
 import { sha256 } from "../../../src/base/system/digest.ts";
 import { encodeEntry, MARK_SIZE } from "../../../src/serving/transfer/journal.ts";
-import { encodeUpdatesHead } from "../../../src/serving/transfer/updates.ts";
 import { recordOf } from "./transfers.ts";
+
+export function encodeUpdatesHead(base: Uint8Array, flushed: Uint8Array | null, checksum = sha256) {
+  const head = Buffer.concat([Buffer.from("AZUPD01\n"), base, flushed ?? new Uint8Array(32)]);
+  return Buffer.concat([head, checksum(head).subarray(0, 8)]);
+}
 
 /**
  * The journal of a zone whose file is `text`, from `zoneText`. Each update is a list of lines such as

@@ -207,7 +207,6 @@ export const CASES: Record<
   DNSSEC_TIMES: "is about the configuration",
   ZONE_DIFFERENCES: "is about the state folder",
   ZONE_STORE_UNREADABLE: "is about the state folder",
-  ZONE_UPDATES_BROKEN: "is about the state folder",
   ZONE_AWAITS_REVISION: "is about a cluster",
   DNSSEC_NOT_RECEIVED: "is about a cluster",
   DNSSEC_FAILED: "is about a thread",

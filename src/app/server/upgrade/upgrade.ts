@@ -105,11 +105,8 @@ export function createUpgrader(options: DaemonOptions, resources: ServerResource
   const { control, readers } = resources;
   let status = noUpgrade;
   let successor: Successor | null = null;
-  // True while this server is the new program of an upgrade, and could still be ended by the old
-  // one.
-  let isOnTrial = predecessor !== null;
 
-  const sendStatus = (): void => control.send({ kind: "upgrade", status, isOnTrial });
+  const sendStatus = (): void => control.send({ kind: "upgrade", status });
   const setStatus = (next: Partial<UpgradeStatus>): void => {
     status = { ...status, ...next };
     sendStatus();
@@ -129,7 +126,6 @@ export function createUpgrader(options: DaemonOptions, resources: ServerResource
       const { id, version: from } = predecessor.offer;
       const ended = predecessor.relieve();
       resources.storeDescriptors();
-      isOnTrial = false;
       status = { state: "done", id, from, to: version, reason: "" };
       sendStatus();
 

@@ -145,7 +145,7 @@ function prepareFromSnapshot(
   const isPinned = !changeContext.isSigned && accepted.some(({ pin }) => pin);
   if (head.file === null && (changeCount > 0 || isPinned)) {
     // The first rows of a zone record the file that they belong to.
-    const file = putFile(scope, { digest: basis.file!, serial: oldSerial, revision });
+    const file = putFile(scope, { digest: basis.file, serial: oldSerial, revision });
     writes.push(file, putSerial(scope, stored.serial()));
   } else if (changeCount > 0) {
     writes.push(...raiseSerial(scope, stored, changeCount, writes.length));
@@ -306,7 +306,7 @@ function prepareRebase(scope: string, basis: ZoneBasis): Omit<Transaction, "base
     (prefix): Write => ({ kind: "clear", scope, prefix }),
   );
   const file = putFile(scope, {
-    digest: basis.file!,
+    digest: basis.file,
     serial: fileSerial,
     revision: basis.revision,
   });

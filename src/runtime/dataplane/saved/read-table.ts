@@ -11,6 +11,7 @@ import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { join } from "node:path";
 import type { Fault } from "../../../base/common/faults.ts";
 import { reasonOf } from "../../../base/common/reason.ts";
+import { TABLE_FINGERPRINT } from "../../../base/layout/gen/enums.ts";
 import { sha256 } from "../../../base/system/digest.ts";
 import {
   checkImage,
@@ -27,7 +28,6 @@ import {
   readHeaderAfterIncrement,
   readIncrementSize,
 } from "../../../serving/table/increment.ts";
-import { EARLIER_LAYOUTS, migrateTable } from "../../../serving/table/migrate.ts";
 import type { Memory } from "../memory.ts";
 import { clearTable, type TableRead, viewImageParts, viewTableMemories } from "./saved.ts";
 import { SAVED_TABLE_NAME } from "./saved-name.ts";
@@ -49,6 +49,7 @@ export function readTableFile(
   memory: Memory,
   file: string,
   untilSecs = Number.POSITIVE_INFINITY,
+  layout: number = TABLE_FINGERPRINT,
 ): TableRead {
   let fd: number;
   try {
@@ -64,7 +65,7 @@ export function readTableFile(
     const head = new Uint8Array(IMAGE_HEADER_SIZE);
     const readAndHash = (octets: Uint8Array): Uint8Array => readHashed(fd, octets);
     readFully(fd, head);
-    const { value: header, faults } = readImageHeader(head, size, EARLIER_LAYOUTS);
+    const { value: header, faults } = readImageHeader(head, size, layout);
     if (header === null) return { header, faults };
 
     const sizeFault = checkImageFits(header, memory.table, memory.plans);
@@ -79,12 +80,10 @@ export function readTableFile(
     // the fault of an increment, or null.
     const incrementOctets = damage === null ? size - imageSize(header) : 0;
     const { last, wrong = damage } = readIncrements(fd, incrementOctets, memory, header, untilSecs);
-    const currentHeader = wrong === null ? migrateIfOld(memory, last) : null;
-    if (currentHeader !== null) return { header: currentHeader, octets: size };
+    if (wrong === null) return { header: last, octets: size };
 
     clearTable(memory, last);
-    // If nothing was wrong with the file, its old layout could not be converted.
-    return { header: null, faults: [wrong ?? createLayoutFault(header)] };
+    return { header: null, faults: [wrong] };
   } finally {
     closeSync(fd);
   }
@@ -130,20 +129,6 @@ function readIncrements(
     if (!applyIncrement(octets, next, viewTableMemories(memory))) return reportDamage();
   }
   return { last };
-}
-
-/**
- * Converts a table of an earlier layout in place. Returns its header, or null if it cannot be
- * converted.
- */
-function migrateIfOld(memory: Memory, header: ImageHeader): ImageHeader | null {
-  if (!EARLIER_LAYOUTS.includes(header.layout)) return header;
-  return migrateTable(header, memory.table, memory.plans);
-}
-
-function createLayoutFault({ layout }: ImageHeader): Fault {
-  const detail = `its layout ${layout.toString(16)} is not supported by this version`;
-  return imageFault("TABLE_FINGERPRINT", detail);
 }
 
 /** Fills `octets` from the file, and returns their SHA-256. */

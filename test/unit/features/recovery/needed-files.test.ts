@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { makeBackup } from "../../../../src/features/recovery/backup.ts";
 import { restoreBackup } from "../../../../src/features/recovery/restore.ts";
+import { migrateRestored } from "../../../../src/migrations/migrate.ts";
 import { formatBackupReport, formatRestoreReport } from "../../../../src/features/recovery/text.ts";
 import { createFolder } from "../../../support/control.ts";
 import { createSite } from "../../../support/daemon.ts";
@@ -57,7 +58,7 @@ clusters: [{ name: a, cluster: { server: "https://kube.invalid", certificate-aut
   const restore = async (isForced: boolean) => {
     const flags = { overwrites: isForced, writesOutside: isForced, isDryRun: false };
     const config = join(fresh, "azimuth.yaml");
-    const report = await restoreBackup(made.file, { config, servers: [], step: 0, ...flags });
+    const report = await restoreBackup(made.file, { config, servers: [], step: 0, migrate: migrateRestored, ...flags });
     assert.ok(!("error" in report), JSON.stringify(report));
     return report;
   };

@@ -11,6 +11,7 @@ import { generateKey } from "../../../../src/runtime/keys/key-pair.ts";
 import { claimFolder } from "../../../../src/runtime/threads/claim.ts";
 import { createFirstKeyState } from "../../../../src/serving/sign/key-state.ts";
 import { keyRowWrite } from "../../../../src/state/store/key-rows.ts";
+import { writeFormat } from "../../../../src/state/files/format.ts";
 import { openStoreReader } from "../../../../src/state/store/reader.ts";
 import { openStoreWriter } from "../../../../src/state/store/writer.ts";
 import { DEFAULT_SIGNING } from "../../../../src/steering/resource/signing.ts";
@@ -26,6 +27,7 @@ async function setUp(t: TestContext) {
   });
   site.write("z/org", zoneText(1, "$INCLUDE hosts"));
   site.write("z/hosts", "www A 192.0.2.1\n");
+  writeFormat(site.path("state"));
   for (const name of ["forced.json", "audit.jsonl", "table.azimuth"])
     site.write(`state/${name}`, "then");
   const writer = openStoreWriter(site.path("state"), false);
@@ -33,7 +35,7 @@ async function setUp(t: TestContext) {
   const archive = join(elsewhere.folder, "backup.tar");
   const made = await makeBackup(site.configFile, archive, false);
   writer.close();
-  assert.deepEqual(made, { ...made, files: 7, warnings: [] });
+  assert.deepEqual(made, { ...made, files: 8, warnings: [] });
   const restore = async (config: string, options: Partial<RestoreOptions> = {}) => {
     const flags = { overwrites: false, writesOutside: false, isDryRun: false };
     const result = await restoreBackup(archive, {
@@ -60,6 +62,7 @@ test("a new machine gets the configuration, included files, the store and the st
   assert.deepEqual(readdirSync(join(fresh, "state")), [
     "audit.jsonl",
     "forced.json",
+    "format",
     "restored",
     "store.db",
   ]);

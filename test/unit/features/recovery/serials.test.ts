@@ -9,12 +9,12 @@ import { createSite, zoneText } from "../../../support/daemon.ts";
 import { freePort } from "../../../support/ports.ts";
 
 test("a serial is raised above a known later one, or by a step; unknown serials are reported", async (t) => {
-  const names = ["same", "behind", "wraps", "journal"];
+  const names = ["same", "behind", "wraps"];
   const site = createSite(t, {
     zones: Object.fromEntries(names.map((one) => [one, { file: one }])),
   });
   for (const name of names) site.write(name, zoneText(name === "wraps" ? 0xffff_fff0 : 10));
-  for (const name of ["updates/journal.jnl", "replaced-1/x"]) site.write(`state/${name}`, "");
+  site.write("state/replaced-1/x", "");
   const store = (folder: string, serials: Readonly<Record<string, number>>): void => {
     const file = { digest: NO_FILE, serial: 1 };
     const rows = Object.entries(serials).map(([name, serial]) => ({
@@ -25,7 +25,7 @@ test("a serial is raised above a known later one, or by a step; unknown serials 
     raiseSerials(site.path(folder), rows);
   };
   store("state", { api: 3 });
-  store("state/replaced-1", { same: 10, behind: 20, wraps: 5, journal: 30, api: 4 });
+  store("state/replaced-1", { same: 10, behind: 20, wraps: 5, api: 4 });
   const loaded = loadConfig(site.configFile, { defaultCountryFile: "" }).value!;
   const plan = async (step: number, servers: { host: string; port: number }[] = []) => {
     const { raises, warnings } = await planSerials(loaded, { servers, step });
@@ -33,10 +33,7 @@ test("a serial is raised above a known later one, or by a step; unknown serials 
   };
   const { raises, warnings } = await plan(0, [{ host: "127.0.0.1", port: await freePort() }]);
   assert.deepEqual(raises, ["api.5", "behind.21", "wraps.6"]);
-  assert.match(
-    warnings.join("\n"),
-    /^127\.0\.0\.1:\d+ does not answer.*\njournal\. had the serial 30/,
-  );
+  assert.match(warnings.join("\n"), /^127\.0\.0\.1:\d+ does not answer/);
   assert.deepEqual((await plan(100)).raises, ["api.103", "behind.110", "same.110", "wraps.84"]);
 });
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { openUnmerged } from "../../../../src/features/takeover/unmerged.ts";
@@ -12,7 +12,7 @@ test("a file that the operator has removed is written again only if its text dif
   unmerged.write("a", [], ["one\n"]);
   rmSync(join(folder, "unmerged/a.txt"));
   unmerged.write("a", [], ["one\n"]);
-  assert.equal(unmerged.has("a"), false);
+  assert.equal(existsSync(join(folder, "unmerged/a.txt")), false);
   unmerged.write("a", [], ["two\n"]);
-  assert.equal(unmerged.has("a"), true);
+  assert.equal(existsSync(join(folder, "unmerged/a.txt")), true);
 });

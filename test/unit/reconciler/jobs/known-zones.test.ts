@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { indexZone, iterateRRsets } from "../../../../src/dns/zone/owner-index.ts";
@@ -13,7 +13,6 @@ import { createLog } from "../../../../src/runtime/telemetry/log.ts";
 import { createTransitionRing } from "../../../../src/runtime/telemetry/transitions.ts";
 import { currentRoot } from "../../../../src/serving/table/publish.ts";
 import { KNOWN_ZONES_NAME } from "../../../../src/state/files/known-zones.ts";
-import { updatesPath } from "../../../../src/state/files/updates-file.ts";
 import { openStoreReader } from "../../../../src/state/store/reader.ts";
 import { openStoreWriter } from "../../../../src/state/store/writer.ts";
 import { writesOfNewZone } from "../../../../src/state/store/zone-rows.ts";
@@ -84,25 +83,21 @@ test("a start on a saved table compiles the zones that have changed, and no othe
   const fileOf = (i: number): string => join(folder, `z${i}.zone`);
 
   // An edit of the same size, whose modification time is put back; a file that is only touched; options;
-  // accepted updates; a zone that is new.
+  // a zone that is new.
   const at = new Date("2026-01-01T00:00:00Z");
   writeFileSync(fileOf(3), readFileSync(fileOf(3), "utf8").replace("192.0.2.3", "192.0.2.9"));
   utimesSync(fileOf(3), at, at);
-  const journal = updatesPath(folder, "z5.example.");
-  mkdirSync(join(journal, ".."), { recursive: true });
-  writeFileSync(journal, "");
   const next = zones.map((zone) => (zone.file === fileOf(4) ? { ...zone, strict: true } : zone));
   next.unshift({ ...zones[0]!, apex: "new.example." });
   const taken = createKnownZones(folder, compilerEntry, () => first.loop.publisher.image, log());
   const { known, other } = await split(taken, next);
   assert.deepEqual(
     other.map(({ apex }) => apex),
-    ["new.example.", "z3.example.", "z4.example.", "z5.example."],
+    ["new.example.", "z3.example.", "z4.example."],
   );
-  assert.equal(known.length, COUNT - 3);
+  assert.equal(known.length, COUNT - 2);
   assert.equal((await split(taken, next)).known.length, 0, "later changes are those of files");
 
-  rmSync(journal);
   const second = await startOn(t, folder, zones, first.memory);
   assert.deepEqual(second.compiled, ["z3.example."]);
   const { core, filesRead, publisher } = second.loop;

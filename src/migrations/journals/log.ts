@@ -1,24 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the journal of accepted updates that releases 0.1.0 and 0.2.0 wrote: the changes of a zone
- * relative to its master file. It is only read, to import those changes after an upgrade
- * (src/features/takeover).
+ * Reads a journal of updates: the changes of a zone relative to its master file.
  *
- *   AZUPD01\n │ base 32 │ flushed 32 │ checksum 8 │ entry entry …      entries as in journal.ts
+ *   AZUPD01\n │ base 32 │ flushed 32 │ checksum 8 │ entry entry …      entries as for IXFR
  *
  * `base` is the digest of the master file to which the first entry applies. It shows whether the
  * file was edited by hand since. `flushed` is the digest of a file that already contains all entries;
  * zeros mean that there is none.
  */
 import { sameOctets } from "../../base/common/octets.ts";
-import { concat } from "../../dns/protocol/message.ts";
 import { SERIAL_STEP_MAX, serialAdd, serialNewer, soaSerial } from "../../dns/zone/serial.ts";
-import { type Checksum, decodeEntry, isTorn, readEntries } from "./journal.ts";
-import type { TransferStep } from "./receive.ts";
+import { type Checksum, decodeEntry, isTorn, readEntries } from "../../serving/transfer/journal.ts";
+import type { TransferStep } from "../../serving/transfer/receive.ts";
 
 /** "AZUPD01\n" in ASCII. */
 const MAGIC: Uint8Array = new Uint8Array([65, 90, 85, 80, 68, 48, 49, 10]);
-export const DIGEST_SIZE = 32;
+const DIGEST_SIZE = 32;
 /** The part of the head that its checksum, of 8 octets, covers. */
 const SUMMED_SIZE = MAGIC.length + 2 * DIGEST_SIZE;
 export const UPDATES_HEAD_SIZE: number = SUMMED_SIZE + 8;
@@ -31,15 +28,6 @@ export interface UpdateLog {
   readonly steps: readonly TransferStep[];
   /** The end of the last valid entry. Anything behind it is an interrupted write. */
   readonly size: number;
-}
-
-export function encodeUpdatesHead(
-  base: Uint8Array,
-  flushed: Uint8Array | null,
-  checksum: Checksum,
-): Uint8Array {
-  const head = concat([MAGIC, base, flushed ?? new Uint8Array(DIGEST_SIZE)]);
-  return concat([head, checksum(head).subarray(0, 8)]);
 }
 
 /**
@@ -78,10 +66,10 @@ export function readUpdates(octets: Uint8Array, checksum: Checksum): UpdateLog |
 }
 
 /**
- * The serial that those releases served for a journal with entries. `digest` and `serial` are those
+ * The serial that was served for a journal with entries. `digest` and `serial` are those
  * of the present master file. If the file was edited, its gain in serial adds to that of the
- * journal: a journal from 10 to 13 and a file with 15 give 18. Those releases refused an edit
- * without a newer serial; here it gets the journal's last serial plus 1.
+ * journal: a journal from 10 to 13 and a file with 15 give 18. An edit
+ * without a newer serial gets the journal's last serial plus 1.
  */
 export function serialWithUpdates(
   { base, steps }: UpdateLog,

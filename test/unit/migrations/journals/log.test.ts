@@ -6,15 +6,15 @@ import { Type } from "../../../../src/dns/protocol/iana.ts";
 import { nameFromText } from "../../../../src/dns/protocol/names.ts";
 import type { RRset } from "../../../../src/dns/zone/records.ts";
 import { soaWithSerial } from "../../../../src/dns/zone/serial.ts";
-import { encodeEntry } from "../../../../src/serving/transfer/journal.ts";
-import type { TransferRecord, TransferStep } from "../../../../src/serving/transfer/receive.ts";
 import {
-  encodeUpdatesHead,
   readUpdates,
   serialWithUpdates,
   UPDATES_HEAD_SIZE,
   type UpdateLog,
-} from "../../../../src/serving/transfer/updates.ts";
+} from "../../../../src/migrations/journals/log.ts";
+import { encodeEntry } from "../../../../src/serving/transfer/journal.ts";
+import type { TransferRecord, TransferStep } from "../../../../src/serving/transfer/receive.ts";
+import { encodeUpdatesHead } from "../../../support/zones/journals.ts";
 
 const apex = nameFromText("example.org.")!;
 const base = new Uint8Array(sha256(new Uint8Array([1])));

@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Merges the dynamic updates in the journal of an earlier release with a zone's file and its rows
- * in the store. The two sides of the merge are the journal and the rows.
+ * Merges the changes of one name in a journal with the zone file and with the rows in the store.
  *
  * Records that either side has added are added, and those that either has removed are removed. The
  * sides conflict if both have replaced the same record, or if the sum is not a valid RRset. Then
- * one side keeps its RRset, and that of the other is reported as lost.
+ * the journal wins, since it was written after a return to its release, and the row is reported as
+ * lost. The file wins over both.
  */
 import { Type } from "../../dns/protocol/iana.ts";
 import { equalName } from "../../dns/protocol/names.ts";
 import { equalRdata } from "../../dns/protocol/rdata.ts";
 import { excludes } from "../../dns/zone/exclusion.ts";
 import type { RRset } from "../../dns/zone/records.ts";
-import { baseOf, type RRsetRow } from "./zone-rows.ts";
+import { baseOf, type RRsetRow } from "../../state/store/zone-rows.ts";
 
 /** The net effect of a journal on one RRset. Serials of a SOA are zero. */
 export interface RRsetChange {
@@ -40,15 +40,11 @@ const SINGLE_RECORD_TYPES: readonly number[] = [Type.SOA, Type.CNAME, Type.DNAME
 
 const isSingleType = (type: number): boolean => SINGLE_RECORD_TYPES.includes(type);
 
-/**
- * Merges the journal's changes of one owner name. `stored` has the rows of this owner that apply. `journalWins`
- * decides conflicts with them; the file always wins.
- */
+/** `stored` has the rows of this owner that apply. */
 export function mergeOwner(
   apex: Uint8Array,
   { owner, inFile, changes }: OwnerChanges,
   stored: readonly RRsetRow[],
-  journalWins: boolean,
 ): Merged {
   const before = new Map<number, RRset>([...inFile, ...stored].map((rrset) => [rrset.type, rrset]));
   const after = new Map(before);
@@ -60,10 +56,7 @@ export function mergeOwner(
     const { type } = change;
     const row = stored.find((rrset) => rrset.type === type);
     const isRequired = equalName(owner, apex) && (type === Type.NS || type === Type.SOA);
-    const { merged, loser } = mergeRRsetChange(change, findInFile(type), row, {
-      isRequired,
-      journalWins,
-    });
+    const { merged, loser } = mergeRRsetChange(change, findInFile(type), row, isRequired);
     if (loser !== undefined) lost.push(loser);
     if (merged !== undefined) after.set(type, merged);
   }
@@ -92,7 +85,7 @@ function mergeRRsetChange(
   change: RRsetChange,
   file: RRset,
   row: RRsetRow | undefined,
-  { isRequired, journalWins }: { readonly isRequired: boolean; readonly journalWins: boolean },
+  isRequired: boolean,
 ): { readonly merged?: RRset; readonly loser?: RRset } {
   const { type } = change;
   // `inJournal` is the file with the journal's change alone, and `sum` the row with that change.
@@ -106,16 +99,10 @@ function mergeRRsetChange(
     // The records combine, but both sides have set a different TTL.
     const hasTtlConflict =
       row && row.ttl !== sum.ttl && row.ttl !== file.ttl && row.rdatas.length > 0;
-    if (!hasTtlConflict) return { merged: sum };
-    return journalWins
-      ? { merged: sum, loser: row }
-      : { merged: { ...sum, ttl: row.ttl }, loser: inJournal };
+    return hasTtlConflict ? { merged: sum, loser: row } : { merged: sum };
   }
 
-  // The sides conflict. The journal's RRset is used only if it may win and is valid. Otherwise it
-  // is reported as lost.
-  if (row !== undefined && journalWins && isValid(inJournal))
-    return { merged: inJournal, loser: row };
+  if (row !== undefined && isValid(inJournal)) return { merged: inJournal, loser: row };
   return { loser: isSingleType(type) ? { ...inJournal, rdatas: change.added } : inJournal };
 }
 

@@ -5,20 +5,27 @@ import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { TABLE_FINGERPRINT } from "../../../../src/base/layout/gen/enums.ts";
-import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
-import { readTable } from "../../../../src/runtime/dataplane/saved/read-table.ts";
-import { SAVED_TABLE_NAME } from "../../../../src/runtime/dataplane/saved/saved-name.ts";
-import { readGroup } from "../../../../src/serving/table/groups.ts";
-import { IMAGE_HEADER_SIZE, readImageHeader } from "../../../../src/serving/table/image.ts";
-import { EARLIER_LAYOUTS, migrateTable } from "../../../../src/serving/table/migrate.ts";
-import { verifyImage } from "../../../../src/serving/table/open/open-image.ts";
-import { PLAN_ROW_WORDS, readPlan } from "../../../../src/serving/table/plans.ts";
-import { tableViews } from "../../../../src/serving/table/reader.ts";
-import { restoreImage } from "../../../../src/serving/table/restore-image.ts";
-import { allHeaders, readZoneHeader } from "../../../../src/serving/table/table-image.ts";
+import { TABLE_FINGERPRINT } from "../../../src/base/layout/gen/enums.ts";
+import { tableStep } from "../../../src/migrations/table.ts";
+import { convertLayout } from "../../../src/migrations/table-layouts.ts";
+import { createMemory } from "../../../src/runtime/dataplane/memory.ts";
+import { readTable } from "../../../src/runtime/dataplane/saved/read-table.ts";
+import { SAVED_TABLE_NAME } from "../../../src/runtime/dataplane/saved/saved-name.ts";
+import { readGroup } from "../../../src/serving/table/groups.ts";
+import { IMAGE_HEADER_SIZE, readImageHeader } from "../../../src/serving/table/image.ts";
+import { verifyImage } from "../../../src/serving/table/open/open-image.ts";
+import { PLAN_ROW_WORDS, readPlan } from "../../../src/serving/table/plans.ts";
+import { tableViews } from "../../../src/serving/table/reader.ts";
+import { restoreImage } from "../../../src/serving/table/restore-image.ts";
+import { allHeaders, readZoneHeader } from "../../../src/serving/table/table-image.ts";
 
-const RELEASED = join(import.meta.dirname, "../../../golden/released/1.bin");
+const RELEASED = join(import.meta.dirname, "../../golden/released/1.bin");
+
+function readMigrated(memory: ReturnType<typeof createMemory>, folder: string) {
+  assert.equal(readTable(createMemory(16), folder).header, null, "only the step knows the layout");
+  void tableStep.run({ folder, stateFolder: folder, configFile: "", warn() {} });
+  return readTable(memory, folder);
+}
 
 /** Groups of a row as "families: endpoint×weight …". */
 function servingAt(words: Int32Array, row: number): string[] {
@@ -34,7 +41,7 @@ test("the table of release 0.1.0 is read and verified, and keeps its content", (
   t.after(() => rmSync(folder, { recursive: true }));
   copyFileSync(RELEASED, join(folder, SAVED_TABLE_NAME));
   const memory = createMemory(16);
-  const { header, ...rest } = readTable(memory, folder);
+  const { header, ...rest } = readMigrated(memory, folder);
   assert.ok(header !== null, JSON.stringify(rest));
   assert.deepEqual(verifyImage(header, memory.table, memory.plans), []);
   const image = restoreImage(memory.table.u8, header.root);
@@ -70,9 +77,8 @@ test("a table without records of endpoints is taken as it is", (t) => {
   const file = readFileSync(RELEASED.replace("1.bin", "2.bin"));
   writeFileSync(join(folder, SAVED_TABLE_NAME), file);
   const memory = createMemory(16);
-  const { header, ...rest } = readTable(memory, folder);
+  const { header, ...rest } = readMigrated(memory, folder);
   assert.ok(header !== null, JSON.stringify(rest));
-  assert.notEqual(header.layout, TABLE_FINGERPRINT);
   assert.deepEqual(verifyImage(header, memory.table, memory.plans), []);
   const saved = new Int32Array(
     Uint8Array.from(file.subarray(IMAGE_HEADER_SIZE + header.used)).buffer,
@@ -89,7 +95,7 @@ test("zones of a table without zone counters share one counter", (t) => {
   t.after(() => rmSync(folder, { recursive: true }));
   copyFileSync(RELEASED.replace("1.bin", "3.bin"), join(folder, SAVED_TABLE_NAME));
   const memory = createMemory(16);
-  const { header, ...rest } = readTable(memory, folder);
+  const { header, ...rest } = readMigrated(memory, folder);
   assert.ok(header !== null, JSON.stringify(rest));
   assert.deepEqual(verifyImage(header, memory.table, memory.plans), []);
   const zones = [...allHeaders(restoreImage(memory.table.u8, header.root))];
@@ -108,16 +114,15 @@ for (const [file, before] of [
     t.after(() => rmSync(folder, { recursive: true }));
     copyFileSync(RELEASED.replace("1.bin", file), join(folder, SAVED_TABLE_NAME));
     const memory = createMemory(16);
-    const { header, ...rest } = readTable(memory, folder);
+    const { header, ...rest } = readMigrated(memory, folder);
     assert.ok(header !== null, JSON.stringify(rest));
-    assert.notEqual(header.layout, TABLE_FINGERPRINT);
     assert.deepEqual(verifyImage(header, memory.table, memory.plans), []);
   });
 }
 
 test("H1: an inconsistent table is refused without an exception", () => {
   const file = readFileSync(RELEASED);
-  const { value: header } = readImageHeader(file, file.length, EARLIER_LAYOUTS);
+  const { value: header } = readImageHeader(file, file.length, file.readUInt32LE(12));
   assert.notEqual(header!.layout, TABLE_FINGERPRINT);
   const views = tableViews(new ArrayBuffer(header!.used));
   const rows = file.subarray(IMAGE_HEADER_SIZE + header!.used);
@@ -127,13 +132,13 @@ test("H1: an inconsistent table is refused without an exception", () => {
     new Uint8Array(words.buffer).set(rows);
     return words;
   };
-  assert.equal(migrateTable(header!, views, load(rows.length / 4)), null, "no room for groups");
+  assert.equal(convertLayout(header!, views, load(rows.length / 4)), null, "no room for groups");
   let refused = 0;
   for (let word = 0; word < 6 * PLAN_ROW_WORDS; word += 1) {
     for (const value of [-1, 0x7fffffff, 0xff000000 | 0]) {
       const words = load(1000 * PLAN_ROW_WORDS);
       words[word] = value;
-      const migrated = migrateTable(header!, views, words);
+      const migrated = convertLayout(header!, views, words);
       if (migrated === null) refused += 1;
       else verifyImage(migrated, views, words);
     }
@@ -142,7 +147,7 @@ test("H1: an inconsistent table is refused without an exception", () => {
   for (let at: number = header!.root; at < header!.root + 200; at += 4) {
     const words = load(1000 * PLAN_ROW_WORDS);
     views.u32[at >> 2] = 0xfffffff0;
-    migrateTable(header!, views, words);
+    convertLayout(header!, views, words);
   }
 });
 
@@ -152,7 +157,7 @@ test("a table that cannot be brought up to date is refused with its layout", (t)
   const file = readFileSync(RELEASED);
   file.writeUInt32LE(0x12345678, 12);
   writeFileSync(join(folder, SAVED_TABLE_NAME), file);
-  const read = readTable(createMemory(16), folder);
+  const read = readMigrated(createMemory(16), folder);
   assert.ok(read.header === null);
   assert.equal(read.faults[0]?.key, "TABLE_FINGERPRINT");
   assert.match(read.faults[0].detail, /12345678/);

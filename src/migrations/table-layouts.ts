@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Converts a saved table of an earlier release to the present layout, in place, so that the first
- * start after an upgrade answers as soon as any other. Layouts are identified by their
- * fingerprints:
+ * Converts a table to the present layout, in place. Layouts are identified by their fingerprints:
  *
  * | layout | release | what is different |
  * |---|---|---|
@@ -23,20 +21,20 @@
  *   H1  No input makes it throw or loop. Inconsistent data gives null, and the table is refused
  *       like any other of an unknown layout. The result is verified like any other table, too.
  */
-import { PLAN_STATE_ALL_DOWN, TABLE_FINGERPRINT } from "../../base/layout/gen/enums.ts";
-import * as layout from "../../base/layout/gen/table.ts";
+import { PLAN_STATE_ALL_DOWN, TABLE_FINGERPRINT } from "../base/layout/gen/enums.ts";
+import * as layout from "../base/layout/gen/table.ts";
 import {
   ENDPOINTS_MAX,
   PLAN_FAMILIES,
   PLAN_PART_ALL,
   RAMP_STEPS,
   WEIGHT_MAX,
-} from "../../base/layout/limits.ts";
-import { type GroupMember } from "../../steering/rules/row-values.ts";
-import { formGroup, groupWords, setGroup, shapeGroup } from "./groups.ts";
-import type { ImageHeader } from "./image.ts";
-import { PLAN_ROW_WORDS, type PlanEntry, type Plans, setPlan } from "./plans.ts";
-import type { TableViews } from "./reader.ts";
+} from "../base/layout/limits.ts";
+import { formGroup, groupWords, setGroup, shapeGroup } from "../serving/table/groups.ts";
+import type { ImageHeader } from "../serving/table/image.ts";
+import { PLAN_ROW_WORDS, type PlanEntry, type Plans, setPlan } from "../serving/table/plans.ts";
+import type { TableViews } from "../serving/table/reader.ts";
+import { type GroupMember } from "../steering/rules/row-values.ts";
 
 /**
  * A plan row of release 0.1.0 has the present size. It lists up to 8 endpoints ("candidates"), from
@@ -50,7 +48,7 @@ export const EARLIER_LAYOUTS: readonly number[] = [
   0xf6072020, 0x7dbfd90b, 0x9e216045, 0x5d70730c, 0xbc037558, 0x1190e833,
 ];
 /** The layout of release 0.1.0, the only one whose plan rows need converting. */
-export const LAYOUT_OF_CANDIDATES = 0xf6072020;
+const LAYOUT_OF_CANDIDATES = 0xf6072020;
 
 interface Migration {
   readonly plans: Pick<Plans, "words">;
@@ -69,7 +67,7 @@ interface Migration {
  * Converts the table in `views` and the plan memory in `words`. Returns the new header; null if
  * they cannot be converted.
  */
-export function migrateTable(
+export function convertLayout(
   header: ImageHeader,
   views: TableViews,
   words: Int32Array,

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Type, typeText } from "../../../../src/dns/protocol/iana.ts";
 import { nameFromText } from "../../../../src/dns/protocol/names.ts";
 import type { RRset } from "../../../../src/dns/zone/records.ts";
-import { mergeOwner } from "../../../../src/state/store/journal-merge.ts";
+import { mergeOwner } from "../../../../src/migrations/journals/merge-owner.ts";
 import { baseOf } from "../../../../src/state/store/zone-rows.ts";
 
 const APEX = nameFromText("example.org.")!;
@@ -20,7 +20,6 @@ interface Case {
   readonly rowType?: number;
   readonly owner?: Uint8Array;
   readonly ttls?: readonly [row: number, journal: number];
-  readonly journalWins?: boolean;
 }
 
 /** The rows that change, and the losses. */
@@ -42,7 +41,6 @@ function merge(given: Case): string {
     APEX,
     { owner, inFile: given.file === "" ? [] : [file], changes },
     given.row === undefined ? [] : [row],
-    given.journalWins ?? false,
   );
   for (const one of rows) assert.equal(one.base, baseOf(file));
   const text = ({ type, ttl, rdatas }: RRset): string =>
@@ -55,7 +53,7 @@ test("without a row the journal is applied to the file, also to an edited one", 
   assert.equal(merge({ file: "a", removed: "a" }), "TXT 60 -");
   assert.equal(merge({ file: "c", removed: "a", added: "b" }), "TXT 60 cb");
   assert.equal(merge({ file: "b", removed: "a", added: "b" }), "");
-  const cname = { file: "c", removed: "a", added: "b", type: Type.CNAME, journalWins: true };
+  const cname = { file: "c", removed: "a", added: "b", type: Type.CNAME };
   assert.equal(merge(cname), "lost CNAME 60 b");
 });
 
@@ -73,12 +71,14 @@ test("changes that do not contradict each other are united", () => {
 
 test("of two contradictory changes one is kept, and the other is reported as lost", () => {
   const twice = { file: "a", row: "b", removed: "a", added: "c" };
-  assert.equal(merge(twice), "lost TXT 60 c");
-  assert.equal(merge({ ...twice, journalWins: true }), "TXT 60 c, lost TXT 60 b");
-  assert.equal(merge({ ...twice, row: "" }), "lost TXT 60 c");
-  assert.equal(merge({ file: "", row: "a", added: "b", type: Type.CNAME }), "lost CNAME 60 b");
+  assert.equal(merge(twice), "TXT 60 c, lost TXT 60 b");
+  assert.equal(merge({ ...twice, row: "" }), "TXT 60 c, lost TXT 60 -");
+  assert.equal(
+    merge({ file: "", row: "a", added: "b", type: Type.CNAME }),
+    "CNAME 60 b, lost CNAME 60 a",
+  );
   assert.equal(merge({ file: "", row: "a", rowType: Type.CNAME, added: "b" }), "lost TXT 60 b");
-  assert.equal(merge({ file: "", row: "a", added: "b", ttls: [7, 9] }), "TXT 7 ab, lost TXT 9 b");
+  assert.equal(merge({ file: "", row: "a", added: "b", ttls: [7, 9] }), "TXT 9 ab, lost TXT 7 a");
   const servers = { file: "ab", row: "b", removed: "b", type: Type.NS, owner: APEX };
-  assert.equal(merge(servers), "lost NS 60 a");
+  assert.equal(merge(servers), "NS 60 a, lost NS 60 b");
 });
