@@ -81,7 +81,6 @@ export async function configurePop({ run, write }: Guest): Promise<void> {
 const quoteWithToken = (start: string): string =>
   quoteLine("load.md", start).replace("TOKEN", () => "$(cat /etc/azimuth/keys/load)");
 
-/** `isEarlier`: a release before 0.5.0 is installed, where the agent is set up by hand. */
 export async function enableAgentAndAnnouncer({ run }: Guest) {
   assert.match(await run(quoteWithToken("azimuth install-agent")), /reports load and latencies/);
   await run(quoteLine("anycast.md", "systemctl enable"));

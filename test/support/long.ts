@@ -13,7 +13,7 @@ export function rounds(short: number, long: number): number {
   return isLong ? long : short;
 }
 
-/** For a costly case of a feature that other tests cover: with etcd, an older release, or at a large size. */
+/** For a costly case of a feature that other tests cover: with etcd, or at a large size. */
 export const longTest = isLong
   ? test
   : (name: string, ..._: unknown[]) => test(name, { skip: skipUnlessLong }, () => {});

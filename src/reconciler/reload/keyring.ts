@@ -263,7 +263,6 @@ function readTsigSecret({ secret, secretFile, algorithm }: TsigKey): string | Se
   const text = readText(secretFile);
   if (typeof text !== "string") return text;
   const parsed = parseTsigSecret(text, algorithm);
-  // A text of Base64 characters alone is accepted even if truncated, as release 0.1.0 did.
   return typeof parsed === "string" ? parsed : (parseBareSecret(text) ?? parsed);
 }
 

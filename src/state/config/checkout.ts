@@ -36,10 +36,7 @@ export function isCheckoutFile(file: string): boolean {
   return typeof text === "string" && MARK_LINE.test(text) && !NODE_KEY.test(text);
 }
 
-/**
- * Whether a server has run with this state folder. The state folder in an export of release 0.4.0
- * contains only links.
- */
+/** Whether a server has run with this state folder. One with only links and folders is unused. */
 export function isUsedStateFolder(folder: string | null): boolean {
   if (folder === null) return false;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The last good configuration and the saved steering across versions of Node.js, and across releases. */
+/** The last good configuration and the saved steering across versions of Node.js. */
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -7,24 +7,17 @@ import { type TestContext, test } from "node:test";
 import { readSavedSteeringRules } from "../../../src/reconciler/service-host/saved-steering.ts";
 import { createSite, type Site, startProcess, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
-import {
-  earlierProgram,
-  lacksCommit,
-  RELEASES,
-  startEarlier,
-} from "../../support/packages/earlier-version.ts";
 import { freePort } from "../../support/ports.ts";
 import { runVerb } from "../../support/verbs.ts";
 
-const RELEASE_0_5 = RELEASES["0.5.0"];
 const FILES = ["state/configuration.last", "state/steering.last"];
 
-function configure(site: Site, port: number, v4: string): void {
+function configure(site: Site, port: number): void {
   site.configure({
     node: { listen: [`127.0.0.1:${port}`], log: { level: "info" } },
     pops: { fra: { latitude: 50, longitude: 8 } },
     maps: { world: { default: "EU" } },
-    pools: { web: { endpoints: { one: { pop: "fra", v4 } } } },
+    pools: { web: { endpoints: { one: { pop: "fra", v4: "192.0.2.1" } } } },
     policies: { web: { map: "world", pool: "web" } },
     zones: { "a.test": { file: "a.zone", steer: { www: "web" } } },
   });
@@ -49,13 +42,12 @@ async function stop(site: Site): Promise<void> {
 
 async function prepareSite(t: TestContext) {
   const site = createSite(t, {});
-  const address = { host: "127.0.0.1", port: await freePort() };
-  configure(site, address.port, "192.0.2.1");
+  configure(site, await freePort());
   site.write("a.zone", zoneText(1));
   await untilEditIsServed(site, (await startProcess(site)).v4, 2);
   await stop(site);
   breakConfiguration(site);
-  return { site, address };
+  return site;
 }
 
 /** The second octet is the version of V8's format, and V8 refuses a later one than its own. */
@@ -65,7 +57,7 @@ function imitateNewerNode(site: Site, end?: number): void {
 }
 
 test("files of a newer Node.js are read, and unreadable ones are reported", async (t) => {
-  const { site } = await prepareSite(t);
+  const site = await prepareSite(t);
   imitateNewerNode(site);
   assert.equal(readSavedSteeringRules(site.path("state")).length, 1);
   assert.equal(await untilEditIsServed(site, (await startProcess(site)).v4, 3), "192.0.2.1");
@@ -78,24 +70,4 @@ test("files of a newer Node.js are read, and unreadable ones are reported", asyn
     const problem = new RegExp(`${name} cannot be read: .* newer Node\\.js`);
     await until(`${name} is reported`, () => problem.test(server.stderr()));
   }
-});
-
-test("release 0.5.0 and this one each serve the configuration that the other has saved last", {
-  skip: lacksCommit(RELEASE_0_5),
-}, async (t) => {
-  const { site, address: released } = await prepareSite(t);
-  // It listens where the last good configuration says.
-  await startEarlier(earlierProgram(RELEASE_0_5), site);
-  assert.equal(await untilEditIsServed(site, released, 3), "192.0.2.1");
-
-  configure(site, released.port, "192.0.2.2");
-  await until("it reloads", async () => (await ask(released, "www.a.test"))[0] === "192.0.2.2");
-  await stop(site);
-
-  breakConfiguration(site);
-  assert.equal(
-    readSavedSteeringRules(site.path("state"))[0]!.pools[0]!.endpoints[0]!.v4,
-    "192.0.2.2",
-  );
-  assert.equal(await untilEditIsServed(site, (await startProcess(site)).v4, 4), "192.0.2.2");
 });

@@ -45,7 +45,7 @@ test("more ALIAS records than shares can number do not disable all steering", ()
 const different = (count: number, record = "ALIAS ns1"): string[] =>
   Array.from({ length: count }, (_, i) => `n${i} ${i} ${record}`);
 
-test("beyond the limit a zone is refused, unless an earlier release could read it", () => {
+test("beyond the limit a zone is refused, unless its records may be private data", () => {
   const check = (lines: readonly string[]) => {
     const octets = new TextEncoder().encode(zoneText(1, ...lines));
     const job = { apex: "a.test.", file: "zone", octets, steered: [], known: null };

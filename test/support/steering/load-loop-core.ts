@@ -28,12 +28,9 @@ const THIS_VERSION = { createCore, createSavedHealth, desiredState, drive };
 /** What is under test; it may come from another version. */
 export type LoopProgram = typeof THIS_VERSION;
 
-/** Version 0.2.0 has neither `recall` nor `close`. */
-type Kept = Pick<SavedHealth, "earlier" | "tick"> & Partial<SavedHealth>;
-
 interface Running {
   readonly core: ControlCore;
-  readonly kept: Kept;
+  readonly kept: SavedHealth;
   readonly startedSecs: number;
   /** By policy and region. */
   readonly answers: Map<string, Float64Array>;
@@ -62,8 +59,8 @@ export async function openLoopCore(
   const start = async (): Promise<void> => {
     const core = program.createCore();
     const loop = { core, feed: (event: ControlEvent) => void program.drive(core, event) };
-    const kept: Kept = program.createSavedHealth({ loop, stateFolder, log, now, unixNow: now });
-    const remembered = { earlier: kept.earlier, recalled: kept.recall?.() ?? null };
+    const kept = program.createSavedHealth({ loop, stateFolder, log, now, unixNow: now });
+    const remembered = { earlier: kept.earlier, recalled: kept.recall() };
     loop.feed({
       kind: "configured",
       now: now(),
@@ -77,7 +74,7 @@ export async function openLoopCore(
   return {
     start,
     async stop() {
-      await (running?.kept.close?.() ?? running?.kept.tick());
+      await running?.kept.close();
       running = null;
     },
     async reach(next) {

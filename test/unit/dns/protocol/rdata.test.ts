@@ -352,7 +352,7 @@ test("valid RDATA with one changed octet still prints as text that reads back", 
   );
 });
 
-test("CLA, IPN, docpath and pvd are read by name, and printed as earlier releases read them", () => {
+test("CLA, IPN, docpath and pvd are read by name, and printed by number", () => {
   const print = (type: string, text: string): string =>
     `${typeText(typeNumber(type))} ${rdataToText(typeNumber(type), bytes(type, text))}`;
 

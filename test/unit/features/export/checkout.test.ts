@@ -131,7 +131,7 @@ test("a local export follows only links that stay in the checkout", (t) => {
   assert.equal(readFileSync(outside, "utf8"), "untouched");
 });
 
-test("a download replaces the link to a geofeed that release 0.4.0 has made", (t) => {
+test("a download replaces the link to a geofeed that a local export has made", (t) => {
   const { folder, write } = createFolder(t);
   const feed = write("server/feed.csv", "untouched");
   write(
@@ -201,7 +201,7 @@ test("secrets stay out of a checkout, also in comments, and a whole export warns
   assert.match(String(exportFiles(config, folder, true).warnings), /has TSIG secrets/);
 });
 
-test("an export on a server has the node section, secrets and links, as in release 0.4.0", (t) => {
+test("an export on a server has the node section, secrets and links", (t) => {
   const { folder, write } = createFolder(t);
   const text = `${NODE}${INLINE_KEY}zones: {}\n`;
   write("k", "a private key");

@@ -59,7 +59,7 @@ test("steered answers are counted by the region of the client", async (t) => {
   ]);
 });
 
-test("answer series are limited to as many as release 0.4.0 could count, and the busiest are kept", () => {
+test("answer series are limited, and the busiest are kept", () => {
   const tallies = createTallies(createMemory(16).shared);
   const byPop = new Map(Array.from({ length: 512 }, (_, i) => [`pop${i}`, 2]));
   tallies.past.set("quiet", new Map([["pop0", 1]]));

@@ -74,7 +74,7 @@ test("lines may end as in a zone file", () => {
     assert.equal(made({ text: text.replaceAll("\n", end) }), made({ text }));
 });
 
-test("OPT is refused, but an unassigned meta type is accepted as in 0.4.0", () => {
+test("OPT is refused, but an unassigned meta type is accepted", () => {
   const owner = nameFromText("www.a.example.");
   const withType = (type: number) =>
     made({ sets: [{ owner, type, ttl: 60, rdatas: [Uint8Array.of(1)] }] });

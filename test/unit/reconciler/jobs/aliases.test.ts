@@ -90,7 +90,7 @@ test("the hidden POP does not count as a second POP for failover", (t) => {
   assert.deepEqual(listAdvice({ ...desired, pools }, maps, placeNowhere("")), []);
 });
 
-test("a record that does not fit is an error, unless an earlier release could read it", () => {
+test("a record that does not fit is an error, unless it may be private data", () => {
   const check = (lines: string, more = {}): string => {
     const octets = new TextEncoder().encode(`${HEAD}${lines}\n`);
     const steered = [{ owner: "s.a.test.", types: ["AAAA"], policy: "web" }];

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Files that release 0.1.0 served: a server warns, and only `check` refuses them. */
+/** Likely mistakes of which a server warns, and that only `check` refuses. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hasError } from "../../../../src/base/common/faults.ts";
@@ -36,7 +36,7 @@ test("the host of an HTTP probe is sent as it is written", async (t) => {
   );
 });
 
-test("a strict zone is served with warnings that 0.1.0 did not have", async (t) => {
+test("a strict zone is served with warnings about likely typing errors", async (t) => {
   const { write } = createFolder(t);
   const head = (mailbox = "h", ttl = "$TTL 300") =>
     `${ttl}\n@ SOA ns1 ${mailbox} 1 7200 1800 1209600 300\n@ NS ns1\nns1 A 192.0.2.1\n`;
