@@ -17,6 +17,9 @@ async function treats(server: Server, token: string, isValid: boolean): Promise<
     : null;
 }
 
+/** A program of an earlier release has no stored tokens. */
+const hasTokens = async (server: Server) => (await api(server, "GET", PATH)).status === 200;
+
 /** When the troubles have ended. A restore may lose a token, but not its revocation. */
 export async function revokedTokensStayRevoked({ model, servers }: World): Promise<void> {
   await eventually("D1", "a revoked token is refused", () =>
@@ -37,7 +40,9 @@ async function change(world: World, server: Server, method: string, path: string
 }
 
 async function expect(servers: readonly Server[], token: string, isValid: boolean): Promise<void> {
-  const objection = await forAll(servers, (one) => treats(one, token, isValid));
+  const objection = await forAll(servers, async (one) =>
+    (await hasTokens(one)) ? treats(one, token, isValid) : null,
+  );
   if (objection !== null) throw new Broken("D2", "a change of tokens is in force", objection);
 }
 

@@ -205,6 +205,17 @@ async function failHandovers(guest: Guest): Promise<void> {
   await run("systemctl stop other");
 }
 
+/** It can neither renew the XDP program nor store descriptors, so it must leave none behind. */
+async function upgradeWithoutAddon(guest: Guest): Promise<void> {
+  const { run } = guest;
+  await run("cp -rH /usr/lib/azimuth/current /opt/bare; rm -r /opt/bare/native");
+  await assertNoLoss(guest, "/srv/node /opt/bare/bin/azimuth.mjs upgrade");
+
+  await waitForOutput(guest, "ip link show eth0 | grep xdp", /^$/);
+  await untilPasses("the store is empty", async () => assert.equal(await countStored(guest), 0));
+  assert.equal(await run(DIG), ANSWER);
+}
+
 async function boot(t: TestContext): Promise<Guest> {
   const [root, present, earlier] = await Promise.all([
     buildRoot(),
@@ -232,6 +243,7 @@ test("sockets and XDP outlive the server", { skip }, async (t) => {
     ["XDP answers without a server, but not after ten seconds", endLease, noXdp],
     ["a stop releases sockets and interface", stop, false],
     ["after a failed upgrade, XDP and the store are back", failHandovers, noXdp],
+    ["a program without the addon takes over from one with XDP", upgradeWithoutAddon, noXdp],
   ] as const;
 
   for (const [title, step, skip] of steps) {
