@@ -11,6 +11,7 @@
  */
 
 import { ENCODING_HELP } from "../../base/common/text.ts";
+import { readYamlStrings } from "../../base/common/yaml.ts";
 import { ROOT_NAME } from "../protocol/names.ts";
 import { escapeHighOctets } from "../zone/encoding.ts";
 import { scanZone } from "../zone/scan.ts";
@@ -30,7 +31,6 @@ import { repairZoneFile } from "./repair.ts";
 import { readRoute53Sets } from "./route53.ts";
 import { flattenRoute53Sets } from "./route53-plain.ts";
 import { readTinydnsRecords } from "./tinydns.ts";
-import { parseYamlDocuments } from "./yaml.ts";
 
 export interface Export {
   readonly text: string;
@@ -144,7 +144,17 @@ function* readForeignFormat(
   if (encoding !== undefined && /[\x80-\xff]/.test(text))
     throw new Unreadable(`cannot be decoded: ${ENCODING_HELP}`);
   if (isJson) return readDocuments([parseJson(text)], "JSON");
-  return readDocuments(yield* parseYamlDocuments(text), "YAML");
+
+  const documents = readYamlStrings(text);
+  if (!Array.isArray(documents))
+    throw new Unreadable(
+      `is YAML that is truncated or damaged: line ${documents.line}: ${documents.reason}`,
+    );
+  yield;
+  return readDocuments(
+    documents.filter((value) => value !== ""),
+    "YAML",
+  );
 }
 
 /** Recognises the provider by the keys of the parsed JSON or YAML, and reads the records. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The handlers of the commands for steering resources. */
-import { parse, stringify } from "yaml";
+import { stringify } from "yaml";
 import { normaliseAddress } from "../../base/common/address.ts";
 import { hasError } from "../../base/common/faults.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
@@ -139,14 +139,12 @@ export function parseFieldPatch(pairs: readonly string[]): Written | string {
       parent = parent[key] as typeof patch;
     }
 
-    try {
-      // YAML would read an IPv6 address that ends with a colon as the key of a mapping.
-      parent[keys.at(-1)!] = /^[\da-f:]+:$/i.test(text!)
-        ? text
-        : parse(text!, { logLevel: "error" });
-    } catch {
-      return `the value of ${path} is not valid YAML`;
-    }
+    // YAML would read an IPv6 address that ends with a colon as the key of a mapping.
+    const { value, faults } = /^[\da-f:]+:$/i.test(text!)
+      ? { value: text, faults: [] }
+      : parseYaml(path!, Buffer.from(text!));
+    if (hasError(faults)) return `the value of ${path} is not valid YAML`;
+    parent[keys.at(-1)!] = value;
   }
   return patch;
 }

@@ -6,9 +6,9 @@
  * path may lead to a secret, and every reader of the status sees the message.
  */
 
-import { parse } from "yaml";
 import { reasonOf } from "../../base/common/reason.ts";
 import { decodeText } from "../../base/common/text.ts";
+import { readYamlStrings } from "../../base/common/yaml.ts";
 import { normaliseVerdictSubject, type Verdict } from "../../steering/health/outside.ts";
 import { isPlainText, REASON_MAX } from "../../steering/planning/forced-order.ts";
 import { redactParserMessage } from "../../steering/resource/secrets.ts";
@@ -18,7 +18,7 @@ export type Verdicts = ReadonlyMap<string, Verdict>;
 
 type Entries = Iterable<readonly [unknown, unknown]>;
 
-/** The most characters of YAML. Its parser is slow, and blocks the probes. */
+/** The most characters of YAML. Its parser is slower than that of JSON, and blocks the probes. */
 const YAML_MAX = 128 * 1024;
 
 /** The verdicts, or why the file is refused. */
@@ -37,7 +37,7 @@ export function parseVerdicts(octets: Uint8Array): Verdicts | string {
       if (verdicts.get(subject)?.state !== "down") verdicts.set(subject, verdict);
     }
   } catch (error) {
-    return redactParserMessage(reasonOf(error).split("\n")[0]!.replace(/:$/, ""));
+    return redactParserMessage(reasonOf(error));
   }
   return verdicts;
 }
@@ -72,7 +72,11 @@ function parseJson(text: string): unknown {
 
 function parseYaml(text: string): unknown {
   if (text.length > YAML_MAX) throw new Error("it is not valid JSON, and too large for YAML");
-  return parse(text, { schema: "failsafe", logLevel: "error" });
+
+  const documents = readYamlStrings(text);
+  if (!Array.isArray(documents)) throw new Error(`line ${documents.line}: ${documents.reason}`);
+  if (documents.length > 1) throw new Error("it has several YAML documents");
+  return documents[0] ?? "";
 }
 
 /**

@@ -227,7 +227,7 @@ function parseCut(file: string, text: Buffer, blocks: readonly FoundBlock[]): Pa
   keep(from, text.length);
 
   const shortened = Buffer.concat(pieces);
-  const { openBrackets, ...parsed } = parseYaml(file, shortened);
+  const { hasOpenBracket, ...parsed } = parseYaml(file, shortened);
   // A block is real if the parser finds `zones.ZONE.steer` on the line where the scan found it.
   const isZoneSteerBlock = ({ zone }: FoundBlock, i: number): boolean =>
     parsed.placeOf(["zones", zone, "steer"], "key").line === keyLines[i];
@@ -239,8 +239,7 @@ function parseCut(file: string, text: Buffer, blocks: readonly FoundBlock[]): Pa
   // The parser reports an unclosed bracket at the next entry. In the original text, that is the
   // first entry of a gap.
   const relocateFault = (finding: Fault): Fault => {
-    const isAtGap = openBrackets?.has(finding) === true;
-    const line = isAtGap
+    const line = hasOpenBracket
       ? toOriginalPlace({ ...finding.place, line: finding.place.line - 1 }).line + 1
       : null;
     return {

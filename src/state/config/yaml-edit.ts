@@ -26,7 +26,7 @@ export function editYaml(text: string, before: Written, after: Written): string 
   if (isSame(before, after)) return text;
 
   const document = parseDocument(text, { merge: true });
-  if (isMap(document.contents)) {
+  if (isMap(document.contents) && document.errors.length === 0) {
     editMap({ document, aliases: collectAliases(document) }, document.contents, before, after);
     const edited = document.toString(STYLE);
     if (isSame(parseYaml("", Buffer.from(edited)).value, after)) return edited;

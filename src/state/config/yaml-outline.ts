@@ -4,7 +4,7 @@
  * line and column). It converts paths of keys to offsets, and offsets to places.
  *
  * The place of a fault is that of its value. If the value is empty, or a block that begins on the next line,
- * the parsers give the place of the key, where people look first. Aliases and merge keys are followed to the
+ * it is the place of the key, where people look first. Aliases and merge keys are followed to the
  * original text, since that is the line to edit.
  *
  * An outline lives as long as its configuration, so it is a flat array of numbers instead of a tree
@@ -168,9 +168,7 @@ export class Outline {
 }
 
 /**
- * Returns a function that converts an offset to a line and column. The library's line counter is
- * not used, because it misses line ends in text that it could not parse, which is where places
- * matter.
+ * Returns a function that converts an offset to a line and column.
  */
 export function createOffsetLocator(file: string, text: string): (offset: number) => Place {
   const lineStarts = [0];

@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Converts the nodes of a YAML text to plain data. Either parser lists the nodes, but only this file
- * decides what aliases, merge keys and duplicate keys mean, and enforces the limits.
- *
- * The libraries' own conversions are not used, because they do not record the places of values, and
- * report duplicate keys and aliases that expand too far without a place, or by throwing.
+ * Converts the nodes of a YAML text to plain data: decides what aliases, merge keys and duplicate
+ * keys mean, and enforces the limits. The library's own conversion does not record the places of
+ * values, and stops at the first fault.
  *
  * Two invariants of yaml.ts are enforced here: the number of visited nodes is limited (Y2), and
  * mappings have no prototype (Y3).
@@ -33,16 +31,16 @@ export interface Parsed {
   readonly nodes?: number;
   /** An alias names an anchor that the text lacks, so the value has null in its place. */
   readonly lacksAnchor?: true;
-  /** Those of `faults` that report an unclosed bracket. Their place is that of the next entry. */
-  readonly openBrackets?: ReadonlySet<Fault>;
+  /** The fault may be an unclosed bracket. Its place is then that of the next entry. */
+  readonly hasOpenBracket?: true;
 }
 
 export type Scalar = string | number | boolean | null;
 
 export type Content =
   | Scalar
-  /** "absent" follows a key without a colon. It is null, but does not count as a node. */
-  | { readonly kind: "list" | "mapping" | "absent" }
+  /** "ignored" is the value of a key that cannot be used. */
+  | { readonly kind: "list" | "mapping" | "ignored" }
   | { readonly kind: "alias"; readonly name: string }
   /** A slip is a typo that has produced keys which the author did not mean. */
   | { readonly kind: "badValue" | "badKey" | "slip"; readonly detail: string };
@@ -51,7 +49,7 @@ export const LIST: Content = { kind: "list" };
 export const MAPPING: Content = { kind: "mapping" };
 
 /**
- * The nodes that a parser has found, indexed by entry of the outline. Only the outline outlives the
+ * The nodes of a text, indexed by entry of the outline. Only the outline outlives the
  * conversion.
  */
 export class NodeList {
@@ -59,11 +57,9 @@ export class NodeList {
   readonly contents: Content[] = [];
   /** The name of the anchor of each entry that defines one. */
   readonly anchors = new Map<number, string>();
-  /** Offsets of the nodes whose place in the outline is that of their key. */
-  readonly starts = new Map<number, number>();
 
   /** `nodesExpected` is at least 1. A good guess lowers the peak of memory, since growing makes copies. */
-  constructor(file: string, text: string, nodesExpected = 64) {
+  constructor(file: string, text: string, nodesExpected: number) {
     this.outline = new Outline(file, text, nodesExpected);
   }
 
@@ -75,11 +71,11 @@ export class NodeList {
 }
 
 /**
- * Converts the nodes to plain data. `warnings` come from the parser. After an exceeded limit or a
- * slip there is no value; other faults are returned with the value.
+ * Converts the nodes to plain data. After an exceeded limit or a slip there is no value; other
+ * faults are returned with the value.
  */
-export function convertNodes(list: NodeList, warnings: readonly Fault[] = []): Parsed {
-  const converter = new Converter(list, warnings);
+export function convertNodes(list: NodeList): Parsed {
+  const converter = new Converter(list);
   // Start with entry 0, the whole document, at depth 0. It is no copy.
   const value = list.contents.length === 0 ? null : converter.convertNode(0, 0, false);
 
@@ -99,7 +95,7 @@ const isTooLarge = ({ key }: Fault): boolean => key === "CONFIG_TOO_LARGE";
 type Mapping = Record<string, unknown>;
 
 class Converter {
-  readonly faults: Fault[];
+  readonly faults: Fault[] = [];
   nodes = 0;
   hasSlip = false;
   lacksAnchor = false;
@@ -109,8 +105,7 @@ class Converter {
   /** Anchors seen so far; a later one of the same name replaces an earlier one (YAML §7.1). */
   readonly #anchored = new Map<string, number>();
 
-  constructor(list: NodeList, warnings: readonly Fault[]) {
-    this.faults = [...warnings];
+  constructor(list: NodeList) {
     this.#list = list;
     this.#outline = list.outline;
   }
@@ -123,8 +118,6 @@ class Converter {
   convertNode(entry: number, depth: number, isCopy: boolean): unknown {
     const content = this.#list.contents[entry]!;
     const isScalar = typeof content !== "object" || content === null;
-    if (!isScalar && content.kind === "absent") return null;
-
     this.nodes += 1;
     if (this.nodes > NODES_MAX || depth > DEPTH_MAX) return this.#reportExcess(entry, depth);
 
@@ -197,6 +190,7 @@ class Converter {
   #checkKey(entry: number, isCopy: boolean): boolean {
     const content = this.#list.contents[entry]!;
     if (typeof content !== "object" || content === null) return true;
+    if (content.kind === "ignored") return false;
     if (content.kind !== "badKey" && content.kind !== "slip") return true;
 
     this.hasSlip ||= content.kind === "slip";
@@ -212,22 +206,18 @@ class Converter {
       depth > DEPTH_MAX
         ? `nested more than ${DEPTH_MAX} levels deep`
         : `the file has more than ${NODES_MAX} YAML nodes`;
-    const place = this.#outline.locate(this.#findStart(entry));
+    const place = this.#outline.locate(this.#outline.readValueAt(entry));
     this.faults.push(fault("CONFIG_TOO_LARGE", place, detail));
     return null;
   }
 
   #report(entry: number, detail: string): null {
-    this.#addFault("CONFIG_YAML", this.#findStart(entry), detail);
+    this.#addFault("CONFIG_YAML", this.#outline.readValueAt(entry), detail);
     return null;
   }
 
   #addFault(key: FaultKey, offset: number, detail: string): void {
     if (this.faults.length >= FAULTS_MAX) return;
     this.faults.push(fault(key, this.#outline.locate(offset), detail));
-  }
-
-  #findStart(entry: number): number {
-    return this.#list.starts.get(entry) ?? this.#outline.readValueAt(entry);
   }
 }

@@ -2,10 +2,8 @@
 /**
  * Converts YAML text to plain data, with the place of every path.
  *
- *   text ─► yaml-events.ts ─┬► yaml-values.ts: plain data
- *        └► yaml-tree.ts   ─┴► yaml-outline.ts: places
- *
- * The first parser is fast, but declines a text with any fault. The second one explains the faults.
+ *   text ─► base/common/yaml.ts ─► yaml-nodes.ts ─┬► yaml-values.ts: plain data
+ *                                                 └► yaml-outline.ts: places
  *
  * Invariants
  *   Y1  Nothing is thrown for any input. Every error becomes a fault.
@@ -21,16 +19,18 @@
 
 import { type FaultKey, fault, type Place } from "../../base/common/faults.ts";
 import { decodeText } from "../../base/common/text.ts";
-import { estimateConfiguration, estimateYamlTree } from "../../base/system/budget/estimates.ts";
+import { parseYamlEvents, type YamlError } from "../../base/common/yaml.ts";
+import { estimateConfiguration } from "../../base/system/budget/estimates.ts";
 import { explainShortage } from "../../base/system/budget/room.ts";
+import { redactParserMessage } from "../../steering/resource/secrets.ts";
+import { findSlip } from "../../steering/resource/slips.ts";
 import { PARSED_SIZE_MAX } from "./read-text.ts";
-import { parseYamlByEvents } from "./yaml-events.ts";
-import { parseYamlByTree } from "./yaml-tree.ts";
-import { DEPTH_MAX, type Parsed, refuseText } from "./yaml-values.ts";
+import { listYamlNodes } from "./yaml-nodes.ts";
+import { convertNodes, NodeList, type Parsed, refuseText } from "./yaml-values.ts";
 
 /**
- * Parses one document. After a syntax error or an exceeded limit there is no value; other faults
- * are returned with the value.
+ * Parses one document. After the first syntax error or an exceeded limit there is no value; other
+ * faults are returned with the value.
  */
 export function parseYaml(file: string, octets: Uint8Array): Parsed {
   const wholeFile: Place = { file, line: 0, column: 0 };
@@ -51,31 +51,38 @@ export function parseYaml(file: string, octets: Uint8Array): Parsed {
   if (typeof text !== "string")
     return refuse("CONFIG_YAML", text.reason, { file, line: text.line, column: text.column });
 
-  if (measureBracketDepth(text) > DEPTH_MAX * 8) {
-    return refuse("CONFIG_TOO_LARGE", `brackets are nested more than ${DEPTH_MAX * 8} levels deep`);
-  }
-
-  const parsed = parseYamlByEvents(file, text);
-  if (parsed !== null) return parsed;
-
-  const treeShortage = explainShortage(estimateYamlTree(octets.length));
-  if (treeShortage === null) return parseYamlByTree(file, text);
-  return refuse(
-    "MEMORY_SHORT",
-    `the text has an error or unusual YAML, and to look at that ${treeShortage}; \`azimuth check\` does it outside the server`,
-  );
+  const nodes = listNodes(file, text);
+  return nodes instanceof NodeList ? convertNodes(nodes) : nodes;
 }
 
-/**
- * Returns the deepest nesting of `[` and `{`, even within quotes. It bounds the parser's recursion.
- */
-function measureBracketDepth(text: string): number {
-  let depth = 0;
-  let deepest = 0;
-  for (let i = 0; i < text.length; i += 1) {
-    const code = text.charCodeAt(i);
-    if (code === 0x5b || code === 0x7b) deepest = Math.max(deepest, (depth += 1));
-    else if ((code === 0x5d || code === 0x7d) && depth > 0) depth -= 1;
+/** This is a separate function, so that the events are garbage before the values are built. */
+function listNodes(file: string, text: string): NodeList | Parsed {
+  const parsed = parseYamlEvents(text);
+  if ("kind" in parsed) return explainSyntaxError(file, text, parsed);
+
+  const nodes = listYamlNodes(file, parsed);
+  return nodes instanceof NodeList ? nodes : refuseText(file, [nodes]);
+}
+
+/** This many characters of a line are searched for the cause of an error. */
+const LINE_SIZE_MAX = 1000;
+
+function explainSyntaxError(file: string, text: string, error: YamlError): Parsed {
+  const { kind, reason, line, column } = error;
+  const place = { file, line, column };
+  if (kind === "depth") return refuseText(file, [fault("CONFIG_TOO_LARGE", place, reason)]);
+
+  // A line such as `a:1` is valid text, which the parser continues up to the next line with a key.
+  const lines = text.split("\n", line).map((content) => content.slice(0, LINE_SIZE_MAX));
+  const hasKey = (content: string): boolean => /^[^#]*:(?:[ \t\r]|$)/.test(content);
+  const first = lines.slice(0, -1).findLastIndex(hasKey) + 1;
+  for (let i = first; i < lines.length; i += 1) {
+    const slip = findSlip(lines[i]!.replace(/\r$/, ""));
+    if (slip === null) continue;
+    const slipPlace = { file, line: i + 1, column: slip.at + 1 };
+    return refuseText(file, [fault("CONFIG_YAML", slipPlace, slip.text)]);
   }
-  return deepest;
+
+  const refused = refuseText(file, [fault("CONFIG_YAML", place, redactParserMessage(reason))]);
+  return kind === "bracket" ? { ...refused, hasOpenBracket: true } : refused;
 }

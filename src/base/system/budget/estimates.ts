@@ -64,9 +64,6 @@ export const estimateRequest = (bodyOctets: number) => ({
 /** Parsing and checking a configuration. */
 export const estimateConfiguration = (textOctets: number): number => 35 * textOctets;
 
-/** The slower parser, which finds the places of errors. */
-export const estimateYamlTree = (textOctets: number): number => 110 * textOctets;
-
 /**
  * Adding this many zones, however small: the state that the threads keep for each, and the work of
  * adding it.

@@ -5,8 +5,8 @@
  * (`%cc` is its country), a template names the records that the client gets.
  */
 import { resolve } from "node:path";
-import { parseDocument } from "yaml";
 import * as z from "zod";
+import { readYamlStrings } from "../../../base/common/yaml.ts";
 import { ImportError, normalizeImportedName, noteZoneLeftOut, type Place } from "../draft.ts";
 import { readIncluded } from "../includes.ts";
 import { readText } from "../read.ts";
@@ -62,24 +62,15 @@ export type GeoDomain = z.infer<typeof domainShape> & { readonly at: Place };
 function readYaml<T>(file: string, shape: z.ZodType<T>): T {
   const at = { file, line: 0 };
   const text = readIncluded(file, readText, 0, at);
-  const document = parseDocument(text, { schema: "failsafe", uniqueKeys: false });
-
-  const [broken] = document.errors;
-  if (broken !== undefined) {
-    const line = broken.linePos?.[0].line ?? 0;
-    throw new ImportError({ file, line }, broken.message.replace(/ at line \d.*/s, ""));
-  }
+  const documents = readYamlStrings(text, { lastKeyWins: true });
+  if (!Array.isArray(documents))
+    throw new ImportError({ file, line: documents.line }, documents.reason);
 
   const failure = (why: string) =>
     new ImportError(at, `it is not a file of the geoip backend: ${why}`);
-  let value: unknown;
-  try {
-    // Real files use hundreds of aliases, whose values are shared and not copied.
-    value = document.toJS({ maxAliasCount: -1 }) || {};
-  } catch (error) {
-    throw failure((error as Error).message);
-  }
+  if (documents.length > 1) throw failure("it has several documents");
 
+  const value = documents[0] || {};
   const { data, error } = shape.safeParse(value);
   if (error === undefined) return data;
   throw failure(`${error.issues[0]!.path.join(".") || "its top level"} is missing or wrong`);

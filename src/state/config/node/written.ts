@@ -8,14 +8,12 @@
  * each option is parsed alone.
  */
 import { dirname, resolve } from "node:path";
-import { type Document, isMap, isNode, isSeq } from "yaml";
 import { textOf } from "../../../base/common/text.ts";
 import type { PlaceOf } from "../../../steering/resource/place.ts";
 import { suggest } from "../../../steering/resource/suggest.ts";
-import { PARSED_SIZE_MAX, readConfig } from "../read-text.ts";
+import { readConfig } from "../read-text.ts";
 import { fileFields, nodeFields } from "../schema.ts";
 import { parseConfig } from "../steer-cut.ts";
-import { parseYamlDocument } from "../yaml-tree.ts";
 import { extractNodeSection, STATE_DEFAULT } from "./section.ts";
 
 export type Options = Readonly<Record<string, unknown>>;
@@ -67,7 +65,7 @@ export function readWrittenNode(file: string, octets: Uint8Array): WrittenNode {
 
   // The error is in the section itself. Keep the options that can be parsed alone.
   const parts = splitIntoOptions(section).map((part) => parseMapping(file, part));
-  const state = recoverStateOption(text) ?? recoverStateOption(section);
+  const state = recoverStateOption(section, text);
   return {
     options: Object.assign(state === null ? {} : { state }, ...parts),
     isWhole: false,
@@ -103,15 +101,7 @@ function searchNodeSection(text: string): string {
   if (key === null) return "";
 
   const rest = text.slice(key.index + key[0].length);
-  if (rest.trimStart().startsWith("{")) {
-    // Parsed as the first item of a list, the mapping ends at its own closing brace. If a colon
-    // follows, the parser takes it for a key.
-    const list = parseDespiteErrors(`[${rest}`)?.contents;
-    const item = isSeq(list) ? list.items[0] : undefined;
-    const firstKey = isMap(item) ? item.items[0]?.key : undefined;
-    const end = (isMap(firstKey) ? firstKey : item)?.range?.[1];
-    return `{ node: ${`[${rest}`.slice(1, end)} }`;
-  }
+  if (rest.trimStart().startsWith("{")) return `{ node: ${cutFlowMapping(rest)} }`;
 
   // The section is a block. Remove the indent of its key from all lines, so that it looks like a
   // top-level section.
@@ -119,29 +109,33 @@ function searchNodeSection(text: string): string {
   return extractNodeSection(`node:${rest.replaceAll(`\n${indent}`, "\n")}`);
 }
 
-/**
- * Returns `node.state` from a text with a syntax error. The `yaml` library continues after an
- * error, and its tree has everything that the error did not affect.
- */
-function recoverStateOption(text: string): string | null {
-  const document = parseDespiteErrors(text);
-  const node = document?.get("node", true);
-  try {
-    const state = isNode(node) ? asMapping(node.toJS(document!))?.["state"] : null;
-    return typeof state === "string" ? state : null;
-  } catch {
-    // An alias has no anchor, or expands too far.
-    return null;
+/** Far more than any section `node` needs. Characters. */
+const SECTION_SIZE_MAX = 64 * 1024;
+/** Quoted text and comments, whose braces do not count, or a brace, or a top-level key. */
+const FLOW_TOKEN = /"(?:[^"\\\n]|\\.)*"|'[^'\n]*'|(?<=\s)#.*|[{}]|\n(?=\w+:)/g;
+
+/** Returns the text up to the brace that closes its first one, or else up to the next section. */
+function cutFlowMapping(text: string): string {
+  let depth = 0;
+  for (const { 0: token, index } of text.slice(0, SECTION_SIZE_MAX).matchAll(FLOW_TOKEN)) {
+    if (token === "{") depth += 1;
+    else if (token === "}") depth -= 1;
+    if (token === "\n" || (token === "}" && depth === 0)) return text.slice(0, index + 1);
   }
+  return text.slice(0, SECTION_SIZE_MAX);
 }
 
-function parseDespiteErrors(text: string): Document.Parsed | null {
-  try {
-    return parseYamlDocument(text.slice(0, PARSED_SIZE_MAX));
-  } catch {
-    // The text is nested so deeply that the stack is exhausted.
-    return null;
-  }
+/** A scalar on one line, in a block or in braces. */
+const SCALAR = String.raw`[ \t]+("(?:[^"\\\n]|\\.)*"|'[^\n]*?'(?!')|[^\n,}]+)`;
+
+/** Finds `state` in a section with a syntax error. The anchor of an alias may be anywhere in `text`. */
+function recoverStateOption(section: string, text: string): string | null {
+  const code = section.replace(/^\s*#.*/gm, "").replaceAll('"state":', "state: ");
+  const written = new RegExp(`[\\s{,]state:${SCALAR}`).exec(code)?.[1] ?? "";
+  const anchor = /^\*([\w-]+)/.exec(written)?.[1];
+  const scalar = anchor ? new RegExp(`&${anchor}${SCALAR}`).exec(text)?.[1] : written;
+  const state = parseMapping("", `state: ${scalar ?? ""}`)?.["state"];
+  return typeof state === "string" ? state : null;
 }
 
 /**

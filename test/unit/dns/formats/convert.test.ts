@@ -210,6 +210,7 @@ test("an unknown or truncated export is refused in one line", async () => {
     [octodns.text.slice(0, -5), /YAML that is truncated/],
     [`${octodns.text}more: !include more.yaml\n`, /line 2\d: .*!include/],
     [`${octodns.text}no: *same\n`, /appears twice/],
+    [`${octodns.text}loop: &loop [*loop, *loop]\n`, /aliases expand too far/],
     [octodns.text.replace("type: MX", "type: XM"), /XM does not take/],
     [`${tinydns.text}+cut`, /line 14 is truncated/],
     [cli53.text.slice(0, -28), /line 10 is truncated/],

@@ -31,7 +31,7 @@ test("malformed text is a fault at its place", () => {
   assert.deepEqual(keys("a: 'x"), ["1:6 CONFIG_YAML"]);
   const nested = parse("a: [\n  - {{\n").faults.map((f) => f.place.column + f.detail);
   assert.deepEqual(nested, [...new Set(nested)]);
-  assert.deepEqual(keys("a: !thing x"), ["1:4 CONFIG_YAML"]);
+  assert.deepEqual(keys("a: !thing x"), ["1:11 CONFIG_YAML"]);
   assert.deepEqual(keys("? [a]\n: 1\n"), ["1:3 CONFIG_YAML"]);
 });
 

@@ -4,31 +4,27 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
 import fc from "fast-check";
-import { stringify } from "yaml";
-import { parseYamlByEvents } from "../../../../src/state/config/yaml-events.ts";
-import { parseYamlByTree } from "../../../../src/state/config/yaml-tree.ts";
+import { isScalar, parseDocument, stringify, visit } from "yaml";
+import { parseYaml } from "../../../../src/state/config/yaml.ts";
 import { rounds } from "../../../support/long.ts";
 
-/** False if the text is declined. */
-function compareWithTree(text: string): boolean {
-  const quick = parseYamlByEvents("f", text);
-  if (quick === null) return false;
+const parse = (text: string) => parseYaml("f", Buffer.from(text));
+const tell = (text: string) =>
+  parse(text).faults.map(({ place, detail }) => `${place.line}:${place.column} ${detail}`);
 
-  const tree = parseYamlByTree("f", text);
-  assert.deepEqual(tree.faults, []);
-  assert.deepEqual([quick.value, quick.nodes], [tree.value, tree.nodes]);
-  assert.equal(JSON.stringify(quick.value), JSON.stringify(tree.value), "the order of keys");
+/** The package `yaml` edits the texts that are read here, so both must see the same. False if either refuses. */
+function compareWithEditor(text: string): boolean {
+  const { value, faults } = parse(text);
+  const document = parseDocument(text, { merge: true });
+  if (faults.length + document.errors.length > 0) return false;
 
-  const comparePlaces = (value: unknown, path: readonly string[]): void => {
-    for (const part of [undefined, "key"] as const) {
-      assert.deepEqual(quick.placeOf(path, part), tree.placeOf(path, part), path.join());
-    }
-    if (typeof value !== "object" || value === null) return;
-    for (const name of [...Object.keys(value), "nowhere"]) {
-      comparePlaces((value as Record<string, unknown>)[name], [...path, name]);
-    }
-  };
-  comparePlaces(quick.value, []);
+  // Keys are compared as they are written.
+  visit(document, {
+    Pair(_, { key }) {
+      if (isScalar(key) && typeof key.value !== "symbol") key.value = key.source;
+    },
+  });
+  assert.deepEqual(JSON.parse(JSON.stringify(value)), JSON.parse(JSON.stringify(document.toJS())), text);
   return true;
 }
 
@@ -42,50 +38,51 @@ const STYLES = [
   'a: |\n  one\n\n  two\nb: >- # folded\n  one\n  two\nc: one\n  two\nd: "one\n  two"\n',
   "%YAML 1.2\n---\n# numbers\na: [0x1f, 0o7, 1e3, -.inf, +1, 1., ~, no]\n...\n",
   '{\n\t"zones": {\n\t\t"a": {"file":"a", "list": [1, null]}\n\t}\n}\n',
+  'a:\t{ b:\t1,\tc: "x\ty",\td: [x\ty] }\t# aligned by tabs\n',
+  "a: [\n  b\n]\nc: |\n  {\n  }\nd: !!int '1'\ne: !!map { ? f : 1 }\n",
 ];
 
-test("usual styles need no syntax tree, with either line end", () => {
+test("usual styles are read, with either line end", () => {
   for (const text of STYLES) {
-    assert.ok(compareWithTree(text), text);
-    assert.ok(compareWithTree(text.replaceAll("\n", "\r\n")), text);
+    assert.ok(compareWithEditor(text), text);
+    assert.ok(compareWithEditor(text.replaceAll("\n", "\r\n")), text);
   }
 });
 
-test("examples and released configurations need no syntax tree, however a program writes them", () => {
+test("examples and released configurations are read, however a program writes them", () => {
   const root = join(import.meta.dirname, "../../../..");
   const files = globSync(`${root}/{examples,test/released}/**/azimuth.yaml`);
   assert.ok(files.length > 0);
 
   for (const file of files) {
     const text = readFileSync(file, "utf8");
-    const { value } = parseYamlByTree(file, text);
+    const { value } = parse(text);
     const forms = [text, stringify(value), stringify(value, { collectionStyle: "flow" })];
-    for (const form of forms) assert.ok(compareWithTree(form), file);
+    for (const form of forms) assert.ok(compareWithEditor(form), file);
   }
 });
 
-test("faults and rare syntax fall back to the syntax tree", () => {
-  for (const text of [
-    "a: 1\na: 2\n",
-    "a: *b\n",
-    "a:\n- {}b:\n",
-    "? |\n a\nb:\n",
-    'a: "\\\n\n "\n',
-    "%OTHER\n---\na: 1\n",
-    "a: &a [*a]\n",
-    "a: { b: 50,11 }\n",
-    "a: { b:1 }\n",
-    "a: { <<: 1 }\n",
-    "a: 1\n---\nb: 2\n",
-    "%YAML 1.1\n---\na: no\n",
-    "a: !!binary aGk=\n",
-    "a: [\n  b\n]\nc: |\n  {\n  }\n",
-  ]) {
-    assert.equal(compareWithTree(text), false, text);
+test("YAML that would not mean what it seems to is a fault at its place", () => {
+  for (const [text, fault] of [
+    ["# old\n%YAML 1.1\n---\na: 010\n", /^2:1 only YAML 1.2/],
+    ["a: !!binary aGk=\n", /^1:13 the tag !!binary/],
+    ["a: !!int x\n", /^1:10 the tag !!int/],
+    ["a: !5ec2e75ec2e75ec2e75ec2e7\n", /^1:1 the tag \(not shown\)/],
+    ["a:\n- &b: c\n", /^2:7 a key that begins with &/],
+    ["a: 1\n: 2\n", /^2:1 a key must be plain text/],
+    ["a: &a 1\n*a : 2\n", /^2:1 a key must be plain text/],
+    ["a: [\n  b\n]\nc: { d: 1\ne: 2\n", /^5:1 a bracket or quote is not closed/],
+  ] as const) {
+    assert.match(tell(text).join("\n"), fault);
   }
 });
 
-test("same-as-tree: texts with typos are read as the syntax tree reads them", () => {
+test("an empty item of a list has the place of its dash", () => {
+  const { placeOf } = parse("a:\n  - x # -\n  # ---\n  -\n  - # none\n");
+  assert.deepEqual([1, 2].map((i) => placeOf(["a", i])), [4, 5].map((line) => ({ file: "f", line, column: 3 })));
+});
+
+test("texts with typos are read as the editor reads them", () => {
   const typed = fc.constantFrom("", "\n  ", ": ", "- ", ..." \n\t:,-#[]{}&*!|>?%'\"\\a1");
   const slips = fc.array(fc.tuple(fc.nat(200), fc.nat(2), typed), { minLength: 1, maxLength: 3 });
   fc.assert(
@@ -95,7 +92,7 @@ test("same-as-tree: texts with typos are read as the syntax tree reads them", ()
         const at = place % text.length;
         text = text.slice(0, at) + added + text.slice(at + removed);
       }
-      compareWithTree(text);
+      compareWithEditor(text);
     }),
     { numRuns: rounds(500, 5000), seed: 1 },
   );
@@ -174,10 +171,10 @@ const section = fc
   .tuple(fc.constantFrom("zones", "pools", "maps"), fc.array(line, { maxLength: 6 }))
   .map(([name, lines]) => `${[`${name}:`, ...lines].join("\n")}\n`);
 
-test("same-as-tree: random rows are read as the syntax tree reads them", () => {
+test("random rows are read as the editor reads them", () => {
   fc.assert(
     fc.property(fc.array(section, { maxLength: 3 }), (sections) => {
-      compareWithTree(sections.join(""));
+      compareWithEditor(sections.join(""));
     }),
     { numRuns: rounds(250, 2000) },
   );
