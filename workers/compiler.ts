@@ -12,6 +12,7 @@ import { isMainThread, workerData } from "node:worker_threads";
 import { move, transferableSymbol, valueSymbol } from "piscina";
 import { fault } from "../src/base/common/faults.ts";
 import { FINGERPRINT } from "../src/base/layout/gen/enums.ts";
+import { readFileStamp } from "../src/base/system/file-stamp.ts";
 import { collectGarbage } from "../src/base/system/garbage.ts";
 import { lowerThreadPriority, NICE_COMPILE } from "../src/base/system/priority.ts";
 import type { RevisionTask } from "../src/features/cluster/revision-jobs.ts";
@@ -38,7 +39,6 @@ import {
 } from "../src/reconciler/compile/shared-work.ts";
 import type { SignAnswer, SignTask } from "../src/reconciler/compile/sign-pool.ts";
 import type { StagedZone, StagedZoneJob } from "../src/reconciler/compile/staged-zone.ts";
-import { readFileStamp } from "../src/reconciler/compile/stamps.ts";
 import {
   compileZone,
   estimateWrittenSize,

@@ -73,7 +73,9 @@ function restoreBlockScalars({ text, events }: YamlEvents): string {
 function parseStrictly(text: string): YamlEvents | YamlError {
   // js-yaml takes a tab between brackets for indentation. The events hold only offsets, so the values
   // keep their tabs.
-  const spaced = text.includes("\t") ? text.replace(/(?<=\S) *\t[ \t]*/g, (run) => " ".repeat(run.length)) : text;
+  const spaced = text.includes("\t")
+    ? text.replace(/(?<=\S) *\t[ \t]*/g, (run) => " ".repeat(run.length))
+    : text;
   try {
     return { text, events: parseEvents(spaced, {}) };
   } catch (error) {

@@ -15,6 +15,7 @@
 import { statSync } from "node:fs";
 import { reasonOf } from "../../base/common/reason.ts";
 import { readRegular } from "../../base/system/file.ts";
+import { stampText } from "../../base/system/file-stamp.ts";
 import { findDecidingVerdict } from "../../steering/health/outside.ts";
 import type { ProbeTarget } from "../../steering/health/types.ts";
 import { parseVerdicts, type Verdicts } from "./file-text.ts";
@@ -79,11 +80,15 @@ function startWatching(path: string, now: number): WatchedFile {
 
 function pollFile(path: string, file: WatchedFile, now: number, isFirst = false): void {
   try {
-    const { ino, size, mtimeMs, ctimeMs } = statSync(path);
-    const stamp = `${ino} ${size} ${mtimeMs} ${ctimeMs}`;
+    const stats = statSync(path, { bigint: true });
+    const stamp = stampText(stats);
     if (stamp !== file.stamp) {
       // At the first poll the age comes from the file's time (F4).
-      readContent(path, file, isFirst ? now - Math.max(0, Date.now() - mtimeMs) : now);
+      readContent(
+        path,
+        file,
+        isFirst ? now - Math.max(0, Date.now() - Number(stats.mtimeMs)) : now,
+      );
       file.stamp = stamp;
     }
   } catch (error) {

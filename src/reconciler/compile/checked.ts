@@ -13,13 +13,14 @@
  *       idle thread runs no further one.
  */
 import { sameOctets } from "../../base/common/octets.ts";
+import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { collectIfLarge } from "../../base/system/garbage.ts";
 import { valueSize } from "../../dns/zone/records.ts";
 import { trimMemory } from "../../runtime/dataplane/spare-memory.ts";
 import { verifiesZonemd } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { CompiledZone } from "./batches.ts";
-import { isSameText, readFileStamp } from "./stamps.ts";
+import { isSameText } from "./stamps.ts";
 import type { ZoneJob } from "./zone-job.ts";
 import type { ZoneInForce } from "./zone-source.ts";
 

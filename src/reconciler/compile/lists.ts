@@ -16,9 +16,10 @@ import { decodeText, textOf } from "../../base/common/text.ts";
 import { estimateList } from "../../base/system/budget/estimates.ts";
 import { explainShortage } from "../../base/system/budget/room.ts";
 import { readRegular, sizeOf } from "../../base/system/file.ts";
+import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { type FileBounds, isOutside } from "../../state/config/file-bounds.ts";
 import { writePieces } from "../../state/files/write-file.ts";
-import { type FileStamp, readFileStamp } from "./stamps.ts";
+import type { FileStamp } from "./stamps.ts";
 
 /** The number of lines that could not be used, and the line number of the first. */
 interface SkippedLines {

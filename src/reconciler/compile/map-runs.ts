@@ -9,11 +9,12 @@ import type { Piscina } from "piscina";
 import { estimateMap } from "../../base/system/budget/estimates.ts";
 import type { RunningWork } from "../../base/system/budget/work.ts";
 import { sizeOf } from "../../base/system/file.ts";
+import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { isQuickMap } from "./folded-file.ts";
 import { compilerFault } from "./job-faults.ts";
 import type { MapJob, MapResult } from "./map.ts";
 import { growPool, type Pools, type Task } from "./pool.ts";
-import { type FileStamp, readFileStamp } from "./stamps.ts";
+import type { FileStamp } from "./stamps.ts";
 
 export interface MapState {
   readonly pools: Pools;

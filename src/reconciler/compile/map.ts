@@ -10,6 +10,7 @@ import { existsSync } from "node:fs";
 import { basename } from "node:path";
 import { type Fault, fault, type Place } from "../../base/common/faults.ts";
 import { sha256 } from "../../base/system/digest.ts";
+import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { freeBuffers } from "../../base/system/garbage.ts";
 import { type BuiltMap, buildMap } from "../../serving/table/build/build-map.ts";
 import { type FileBounds } from "../../state/config/file-bounds.ts";
@@ -34,7 +35,7 @@ import type { GeoMap, Pop } from "../../steering/resource/types.ts";
 import { chooseBuiltinDatabase, downloadedFile } from "./builtin-map.ts";
 import { canUsePackagedFolding, readFolded } from "./folded-file.ts";
 import { type ListKind, type MapFindings, readList, savedListFile } from "./lists.ts";
-import { type FileStamp, readFileStamp } from "./stamps.ts";
+import type { FileStamp } from "./stamps.ts";
 import { createStateCodeLookup } from "./state-codes.ts";
 
 export interface MapJob {

@@ -13,6 +13,7 @@ import { append } from "../../base/common/append.ts";
 import type { ChainEnd, Repointed } from "../../base/common/chain-end.ts";
 import type { Fault } from "../../base/common/faults.ts";
 import { readRegular } from "../../base/system/file.ts";
+import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { rdataToText } from "../../dns/protocol/rdata.ts";
 import { refusesZone } from "../../dns/zone/strict.ts";
 import { openSource, type Source } from "../../serving/sign/source.ts";
@@ -43,7 +44,7 @@ import {
   type ServedTable,
 } from "./next-zone.ts";
 import { fetchZone, openNextRevision } from "./revision-files.ts";
-import { type FileStamp, readFileStamp } from "./stamps.ts";
+import type { FileStamp } from "./stamps.ts";
 import { buildIndexOfSteeredNames } from "./steered-owners.ts";
 import { createUnexportedTest } from "./stored-rows.ts";
 import { readZone } from "./unbuilt-zone.ts";

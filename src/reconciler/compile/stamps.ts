@@ -1,20 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Makes and compares file stamps: short strings of metadata, which change when the file does. */
-import { type BigIntStats, statSync } from "node:fs";
-import { currentAddon } from "../../runtime/dataplane/native-sources.ts";
+/** Reads the stamps of many files (src/base/system/file-stamp.ts), and compares stamps. */
 
-/**
- * Returns modification time, size, change time and inode, or "" if the file cannot be examined. The
- * change time cannot be set, so it reveals an edit after which the modification time was put back.
- */
-export function readFileStamp(file: string): string {
-  try {
-    const stats = statSync(file, { bigint: true, throwIfNoEntry: false });
-    return stats === undefined ? "" : stampText(stats);
-  } catch {
-    return "";
-  }
-}
+import { readFileStamp } from "../../base/system/file-stamp.ts";
+import { currentAddon } from "../../runtime/dataplane/native-sources.ts";
 
 /** Fewer files are not worth loading the addon. */
 export const MANY_FILES = 32;
@@ -26,11 +14,6 @@ export const MANY_FILES = 32;
 export function readFileStamps(files: readonly string[]): string[] {
   const nativeStamps = files.length < MANY_FILES ? undefined : currentAddon()?.stampFiles(files);
   return files.map((file, i) => nativeStamps?.[i] || readFileStamp(file));
-}
-
-/** Joined and not concatenated: a concatenated string keeps its parts, at five times the memory. */
-export function stampText({ mtimeNs, size, ctimeNs, ino }: BigIntStats): string {
-  return [mtimeNs, size, ctimeNs, ino].join("-");
 }
 
 /** A file and its stamp at the time of reading. `stamp` is "" if the file could not be read. */
@@ -63,3 +46,5 @@ export function isSameText(a: string, b: string): boolean {
 export function hasGrown(before: string, after: string): boolean {
   return before.split("-")[3] === after.split("-")[3] && sizeOfStamp(after) > sizeOfStamp(before);
 }
+
+export { readFileStamp };

@@ -10,11 +10,11 @@
  */
 
 import { sha256 } from "../../base/system/digest.ts";
+import { readFileStamp } from "../../base/system/file-stamp.ts";
 import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import type { Children } from "../../serving/table/edit/edit-tree.ts";
 import { editZone } from "../../serving/table/edit/edit-zone.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import { readFileStamp } from "./stamps.ts";
 import { listSteeringEdits } from "./steering-diff.ts";
 import type { ZoneResult } from "./zone.ts";
 import type { ZoneInForce } from "./zone-source.ts";

@@ -13,6 +13,7 @@ import { estimateBuild, estimateScan } from "../../base/system/budget/estimates.
 import { requireRoom } from "../../base/system/budget/room.ts";
 import { sha256 } from "../../base/system/digest.ts";
 import { FILE_SIZE_MAX, readRegular, sizeOf } from "../../base/system/file.ts";
+import { readFileStamp, stampText } from "../../base/system/file-stamp.ts";
 import { lowerName, nameFromText } from "../../dns/protocol/names.ts";
 import { estimateDirectiveOutput } from "../../dns/zone/ahead.ts";
 import { decodeMasterFile, findZoneFileRefusal } from "../../dns/zone/encoding.ts";
@@ -22,7 +23,7 @@ import { refuseFile } from "../../state/config/file-bounds.ts";
 import { isFault } from "./job-faults.ts";
 import { HELPER_SIZE_MIN } from "./pool.ts";
 import type { WorkLink } from "./shared-work.ts";
-import { type FileStamp, readFileStamp, stampText } from "./stamps.ts";
+import type { FileStamp } from "./stamps.ts";
 import { steeredSize } from "./steered-owners.ts";
 import { QUICK_SIZE_MAX, type ZoneJob } from "./zone-job.ts";
 import { LINE_FEED, readInto } from "./zone-text.ts";

@@ -17,6 +17,7 @@ import type { Fault } from "../../base/common/faults.ts";
 import { isTransient, TRANSIENT_RETRY_MS } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { readRegular } from "../../base/system/file.ts";
+import { readFileStamp } from "../../base/system/file-stamp.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
 import { listCredentialFiles } from "../../state/config/credential-files.ts";
 import { listMapFiles } from "../../state/config/load.ts";
@@ -24,7 +25,7 @@ import { SHARED_FOLDER, SHARED_INCOMPLETE, SHARED_LOADED } from "../../state/rev
 import { diffZones } from "../../steering/resource/changes.ts";
 import { hasOwnFile, isSecondary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import { type FileStamp, hasGrown, readFileStamp } from "../compile/stamps.ts";
+import { type FileStamp, hasGrown } from "../compile/stamps.ts";
 import type { Loop } from "../jobs/loop.ts";
 import { type Configuration, reloadAfterShortage } from "./configuration.ts";
 import type { Members } from "./folder-events.ts";

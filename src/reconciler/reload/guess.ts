@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Guesses a few options of the node, for threads that start before the configuration is parsed
+ * Guesses a few options of the node, for threads that start before the configuration is checked
  * (src/app/server/early.ts). A start waits for this file, so it imports little.
  *
- * A guess is wrong for JSON and anchors. It may only begin work that is discarded unless the parser agrees.
+ * A guess is wrong for JSON and anchors. It may only begin work that is discarded unless the loader agrees.
  */
 import { statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { textOf } from "../../base/common/text.ts";
+import { readYamlStrings } from "../../base/common/yaml.ts";
 import { hasSavedTable } from "../../runtime/dataplane/saved/saved-name.ts";
 import { CONFIG_PLACES } from "../../runtime/terminal/verb-rows.ts";
 import { extractNodeSection, STATE_DEFAULT, TABLE_MIB } from "../../state/config/node/section.ts";
@@ -22,38 +23,35 @@ export interface NodeGuess {
   readonly hasXdp: boolean;
 }
 
+/** What the file is assumed to hold. Nothing has checked it yet. */
+interface WrittenFile {
+  readonly node?: { state?: string; limits?: { tableMiB?: string }; xdp?: unknown };
+}
+
 /**
- * Reads the options without a parser, whose import takes longer than the early work. Null if the
- * file cannot be read.
+ * Parses only the section `node`, and not with the schema, whose import takes longer than the early
+ * work. Null if the file cannot be read.
  */
 export function guessNode(args: readonly string[]): NodeGuess | null {
   const fileArgument = args.find((arg, i) => !arg.startsWith("-") || args[i - 1] === "--config");
   try {
     const file = fileArgument === undefined ? findDefaultConfig() : resolve(fileArgument);
-    const text = extractNodeSection(textOf(readConfig(file))).replace(/(^|\s)#.*/g, "$1");
-    const folder = resolve(dirname(file), findYamlValue(text, "state") ?? STATE_DEFAULT);
+    const documents = readYamlStrings(extractNodeSection(textOf(readConfig(file))));
+    const written = Array.isArray(documents)
+      ? (documents[0] as WrittenFile | undefined)
+      : undefined;
+    const { state, limits, xdp } = written?.node ?? {};
+    const folder = resolve(dirname(file), state ?? STATE_DEFAULT);
 
-    const written = Number(findYamlValue(text, "tableMiB"));
-    const isPossible =
-      Number.isInteger(written) && written >= TABLE_MIB.min && written <= TABLE_MIB.max;
-    const tableMiB = isPossible ? written : TABLE_MIB.default;
+    const size = Number(limits?.tableMiB);
+    const isPossible = Number.isInteger(size) && size >= TABLE_MIB.min && size <= TABLE_MIB.max;
+    const tableMiB = isPossible ? size : TABLE_MIB.default;
 
-    const hasXdp = findYamlValue(text, "xdp") !== null;
-    return { file, folder, tableMiB, hasTable: hasSavedTable(folder), hasXdp };
+    return { file, folder, tableMiB, hasTable: hasSavedTable(folder), hasXdp: xdp !== undefined };
   } catch {
     // The full loader reports the error.
     return null;
   }
-}
-
-/**
- * Finds the value of a key without a parser. Null if the key is missing, and "" if nothing follows
- * it on its line.
- */
-function findYamlValue(text: string, key: string): string | null {
-  const value = `[ \\t]*(?:"([^"\\n]*)"|'([^'\\n]*)'|([^\\s,}#'"]*))`;
-  const match = new RegExp(`(?:^|[\\s{,])["']?${key}["']?:${value}`).exec(text);
-  return match?.slice(1).find((group) => group !== undefined) ?? null;
 }
 
 function findDefaultConfig(): string {

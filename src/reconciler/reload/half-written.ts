@@ -5,7 +5,7 @@
  */
 
 import { dirname } from "node:path";
-import { readFileStamp } from "../compile/stamps.ts";
+import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { endsLine, inodeOf, type Known, type WatchState } from "./watch-state.ts";
 
 /**

@@ -5,7 +5,8 @@
  */
 
 import { lstatSync } from "node:fs";
-import { type FileStamp, readFileStamp } from "../compile/stamps.ts";
+import { readFileStamp } from "../../base/system/file-stamp.ts";
+import type { FileStamp } from "../compile/stamps.ts";
 import { CUT_MS, computeWaitMs } from "./half-written.ts";
 import { SLICE_FILES, sweepFileStamps } from "./sweep.ts";
 import { AWAITED, inodeOf, readKnown, type WatchState } from "./watch-state.ts";

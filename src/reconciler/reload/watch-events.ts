@@ -5,7 +5,7 @@
  */
 
 import { join } from "node:path";
-import { readFileStamp } from "../compile/stamps.ts";
+import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { QUIET_MS } from "./half-written.ts";
 import { AWAITED, inodeOf, type Known, readKnown, type WatchState } from "./watch-state.ts";
 import { QUIET_RENAME_MS } from "./watch-timers.ts";

@@ -37,7 +37,11 @@
  *   W11 In the folder of received zones, events for unwatched files are ignored, because each
  *       refresh writes timers there.
  */
-import { type FileStamp, readFileStamp } from "../compile/stamps.ts";
+
+import { dirname, sep } from "node:path";
+import { readFileStamp } from "../../base/system/file-stamp.ts";
+import { createFolderWatch } from "../../base/system/folder-watch.ts";
+import type { FileStamp } from "../compile/stamps.ts";
 import { createFolderEvents } from "./folder-events.ts";
 import { checkLateStamps, checkOnRequest, checkOnTimer } from "./watch-checks.ts";
 import { onEvent } from "./watch-events.ts";
@@ -51,7 +55,6 @@ import {
   type WatchState,
 } from "./watch-state.ts";
 import { createTimers } from "./watch-timers.ts";
-import { createWatchedPlaces, listParentFolders } from "./watched-places.ts";
 
 export interface Watcher {
   /**
@@ -123,7 +126,7 @@ export function createWatcher(
 
   // A "place" is a watched folder. After a gap in its watch, any member may have changed.
   const onGap = (place: string) => state.folderNames.has(place) && state.events.note(null);
-  const places = createWatchedPlaces(
+  const places = createFolderWatch(
     active,
     (place, event, name) => onEvent(state, place, event, name),
     onGap,
@@ -232,4 +235,20 @@ function addFile(state: WatchState, reported: FileStamp): void {
   if (!hasChanged) return;
   state.touched?.add(file);
   state.timers.soon();
+}
+
+/**
+ * The folders of these files. Consecutive files are mostly in the same folder, which is then not
+ * computed again.
+ */
+function listParentFolders(list: readonly FileStamp[]): ReadonlySet<string> {
+  const places = new Set<string>();
+  let last = "";
+  for (const { file } of list) {
+    if (last !== "" && file.startsWith(last) && file.indexOf(sep, last.length) < 0) continue;
+    const place = dirname(file);
+    places.add(place);
+    last = place.endsWith(sep) ? place : `${place}${sep}`;
+  }
+  return places;
 }

@@ -5,9 +5,9 @@
  */
 
 import { sameOctets } from "../../base/common/octets.ts";
+import { readFileStamp } from "../../base/system/file-stamp.ts";
 import type { ReceivedEdit } from "../../runtime/dataplane/transfer-link.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
-import { readFileStamp } from "../compile/stamps.ts";
 import type { TransferHandlers, TransferNotice } from "../desired/transfer.ts";
 import type { Loop } from "../jobs/loop.ts";
 import type { Host } from "./service.ts";

@@ -7,9 +7,9 @@
  * its file has changed. While the new content is unusable, the last good context stays in use.
  */
 import { X509Certificate } from "node:crypto";
-import { statSync } from "node:fs";
 import type { SecureContext } from "node:tls";
 import { readRegular } from "../../base/system/file.ts";
+import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { PEM_SIZE_MAX, tls } from "./tls-files.ts";
 
 /**
@@ -91,11 +91,4 @@ export function loadAuthorities(ca: string): SecureContext | string {
   } catch {
     return `${ca} has no PEM certificate`;
   }
-}
-
-function readFileStamp(file: string): string {
-  const stats = statSync(file, { throwIfNoEntry: false });
-  return stats === undefined
-    ? "none"
-    : `${stats.ino} ${stats.size} ${stats.mtimeMs} ${stats.ctimeMs}`;
 }

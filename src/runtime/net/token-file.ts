@@ -4,8 +4,8 @@
  * again when it has changed. No error contains any part of it.
  */
 
-import { statSync } from "node:fs";
 import type { SecretHeader } from "../../base/common/probe.ts";
+import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { readTextFile } from "../../base/system/text-file.ts";
 
 const TOKEN = /^[A-Za-z0-9._~+/-]+=*$/;
@@ -77,14 +77,4 @@ export function readClientSecret(file: string): string | Error {
   if (typeof text !== "string") return new Error(`the secret cannot be read: ${text.reason}`);
   const secret = text.trim();
   return /^[ -~]+$/.test(secret) ? secret : new Error("the file must have one line of ASCII text");
-}
-
-function readFileStamp(file: string): string {
-  try {
-    const { ino, size, mtimeMs, ctimeMs } = statSync(file);
-    return `${ino} ${size} ${mtimeMs} ${ctimeMs}`;
-  } catch {
-    // The attempt to read the file will report the reason.
-    return "none";
-  }
 }

@@ -3,9 +3,6 @@
  * Discovers endpoints (targets) from files in the format of Prometheus's `file_sd_configs`, and
  * follows their changes.
  *
- * Folders are watched, not files: tools replace a file by a rename, and Kubernetes swaps a link beside
- * it. Some file systems report nothing, so the files are also examined at an interval.
- *
  * Invariants
  *   F1  A file that is unreadable or wrong keeps its last targets. Changes of other files still count.
  *   F2  Valid JSON is known to be complete, and applies at once. Anything else (YAML, an error, a
@@ -13,13 +10,15 @@
  *       for SETTLE_MS.
  */
 
-import { type FSWatcher, readdirSync, realpathSync, statSync, watch } from "node:fs";
+import { readdirSync, realpathSync } from "node:fs";
 import { basename, dirname, join, matchesGlob } from "node:path";
 import { severityOf } from "../../base/common/faults.ts";
 import { isTransientCode, reasonOf } from "../../base/common/reason.ts";
 import { decodeText, textOf } from "../../base/common/text.ts";
 import { ENDPOINTS_MAX } from "../../base/layout/limits.ts";
 import { tryReadRegular } from "../../base/system/file.ts";
+import { readFileStamp } from "../../base/system/file-stamp.ts";
+import { createFolderWatch } from "../../base/system/folder-watch.ts";
 import { parseYaml } from "../../state/config/yaml.ts";
 import type { Sink, Source, Target } from "../../steering/discovery/types.ts";
 import type { FileLookup } from "../../steering/resource/listings.ts";
@@ -36,7 +35,7 @@ const GLOB = /[*?[{]/;
 
 /** The result of reading one version of a file: either `targets` or an `error`. */
 interface Reading {
-  /** Identifies the version, by inode, size and times (`readFileStamp`). */
+  /** Identifies the version. It is "" for a missing file. */
   readonly stamp: string;
   readonly targets?: readonly Target[];
   readonly error?: string;
@@ -69,7 +68,7 @@ export const watchFiles: Source<FileLookup> = (lookup, sink, signal) => {
   const scanSoon = (): void => {
     timer ??= setTimeout(scan, GATHER_MS);
   };
-  const folders = createFolderWatch(scanSoon);
+  const folders = createFolderWatch(true, scanSoon, () => {});
   // A version of a file was accepted since the last report.
   let hasChanged = true;
   // A complete list of targets has been reported, with `sink.replace`.
@@ -79,10 +78,9 @@ export const watchFiles: Source<FileLookup> = (lookup, sink, signal) => {
   function scan(): void {
     timer = null;
     const nowMs = performance.now();
-    folders.set(
-      lookup.paths.map((path) => dirname(path)),
-      [...files.keys()],
-    );
+    const watched = listWatchedFolders(lookup.paths, [...files.keys()]);
+    folders.retain(watched);
+    folders.add(watched);
 
     const { names, error } = listFiles(lookup.paths);
     for (const name of names) {
@@ -110,11 +108,15 @@ export const watchFiles: Source<FileLookup> = (lookup, sink, signal) => {
     lastProblem = problem;
   }
 
-  const poll = setInterval(scanSoon, lookup.intervalMs);
+  const poll = setInterval(() => {
+    // No event shows that a parent of a folder was replaced, so the scan watches all of them anew.
+    folders.close();
+    scanSoon();
+  }, lookup.intervalMs);
   signal.addEventListener("abort", () => {
     clearInterval(poll);
     if (timer !== null) clearTimeout(timer);
-    folders.set([], []);
+    folders.close();
   });
   scan();
 };
@@ -170,20 +172,11 @@ function updateFileState(
   const { reading, atMs } = file.waiting;
   if (!reading.isComplete && nowMs - atMs < SETTLE_MS) return false;
 
-  // Clearing the stamp makes the next scan read the file again after a transient error.
-  file.accepted = reading.isTransient ? { ...reading, stamp: "" } : reading;
+  // A stamp that no file has makes the next scan read the file again after a transient error.
+  file.accepted = reading.isTransient ? { ...reading, stamp: "retry" } : reading;
   file.targets = reading.targets ?? file.targets;
   file.waiting = null;
   return true;
-}
-
-function readFileStamp(name: string): string {
-  try {
-    const { ino, size, mtimeMs, ctimeMs } = statSync(name);
-    return `${ino} ${size} ${mtimeMs} ${ctimeMs}`;
-  } catch (error) {
-    return reasonOf(error);
-  }
 }
 
 function readTargets(name: string, labels: readonly string[]): Omit<Reading, "stamp"> {
@@ -268,39 +261,17 @@ function createReporter(sink: Sink) {
   };
 }
 
-/** Watches folders, and those that the links among `files` lead to. */
-function createFolderWatch(onEvent: () => void) {
-  /** Keyed by inode and path, so that a recreated folder gets a new watcher. */
-  const watchers = new Map<string, FSWatcher>();
-  return {
-    set(folders: readonly string[], files: readonly string[]): void {
-      const linked = files.flatMap(
-        (file) => attempt(() => dirname(realpathSync.native(file))) ?? [],
-      );
-      const wanted = new Set<string>();
-      for (const folder of new Set([...folders, ...linked])) {
-        attempt(() => {
-          const { ino, birthtimeMs } = statSync(folder);
-          const key = `${ino} ${birthtimeMs} ${folder}`;
-          wanted.add(key);
-          if (!watchers.has(key)) watchers.set(key, watch(folder, onEvent).on("error", onEvent));
-        });
-      }
-
-      for (const [key, watcher] of watchers) {
-        if (wanted.has(key)) continue;
-        watcher.close();
-        watchers.delete(key);
-      }
-    },
+/**
+ * Returns the folders of the paths, and those that the links among `files` lead to. A path that
+ * cannot be resolved is still polled.
+ */
+function listWatchedFolders(paths: readonly string[], files: readonly string[]): Set<string> {
+  const follow = (path: string): string[] => {
+    try {
+      return [realpathSync.native(path)];
+    } catch {
+      return [];
+    }
   };
-}
-
-/** Ignores errors, because a path that cannot be watched is still polled. */
-function attempt<T>(work: () => T): T | undefined {
-  try {
-    return work();
-  } catch {
-    return undefined;
-  }
+  return new Set([...paths.map(dirname).flatMap(follow), ...files.flatMap(follow).map(dirname)]);
 }

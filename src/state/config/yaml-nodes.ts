@@ -31,7 +31,10 @@ type NodeEvent = ScalarEvent | SequenceEvent | MappingEvent;
 /** Replaces an unusable key in the outline, so that no path leads to it. */
 const NO_KEY = "\0";
 
-const ANCHOR_AS_KEY: Content = { kind: "badValue", detail: "a key that begins with & needs quotes" };
+const ANCHOR_AS_KEY: Content = {
+  kind: "badValue",
+  detail: "a key that begins with & needs quotes",
+};
 
 class EventReader {
   readonly #list: NodeList;

@@ -7,7 +7,8 @@
  * `fetchCheck: [ -s "$FILE" ]` would be a list, and `! grep -q bad "$FILE"` would lose its `!`. So
  * a file of only unindented lines is first read line by line, and then as YAML.
  */
-import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument } from "yaml";
+import { EVENT_ID, type Event, getScalarValue, SCALAR_STYLE, type ScalarEvent } from "js-yaml";
+import { parseYamlEvents, type YamlEvents } from "../../base/common/yaml.ts";
 
 export interface AgentFault {
   /** 0 for the file as a whole. */
@@ -34,61 +35,93 @@ const GROUP_KEYS: readonly string[] = ["number", "capacity"];
 const LINE = /^([A-Za-z][\w.-]*)\s*:(?:\s+(.*))?$/;
 
 /** Parses the text in each way that applies. The caller uses the first reading without an error. */
-export function parseAgentReadings(written: string): readonly Reading[] {
-  const text = written.replace(/^\uFEFF/, "");
+export function parseAgentReadings(text: string): readonly Reading[] {
   const lines = text.split(/\r?\n/);
   const isFlat = lines.every((line) => /^(?:[A-Za-z]|$)/.test(withoutComment(line)));
   return isFlat ? [readLines(lines), readYaml(text)] : [readYaml(text)];
 }
 
 function readYaml(text: string): Reading {
-  const lineCounter = new LineCounter();
-  const lineAt = (offset = 0): number => lineCounter.linePos(offset).line;
   // YAML would read `*:8080` as an alias and `[::1]:8080` as a list, so the address is quoted
   // first.
   const quoted = text.replace(/^(listen: +)((?:\*|\[[\w:.]+\]):\d+)/m, '$1"$2"');
-  const document = parseDocument(quoted, { lineCounter, prettyErrors: false, uniqueKeys: false });
-  const faults = document.errors.map(({ pos, message }) => ({
-    line: lineAt(pos[0]),
-    text: message,
-  }));
+  const parsed = parseYamlEvents(quoted);
+  if ("kind" in parsed)
+    return { entries: [], faults: [{ line: parsed.line, text: parsed.reason }] };
 
   const entries: Entry[] = [];
-  const resolveAlias = (node: unknown): unknown => (isAlias(node) ? node.resolve(document) : node);
-
-  const readMapping = (mapping: unknown, prefix: string): void => {
-    if (!isMap(mapping))
-      return void faults.push({
-        line: 0,
-        text: "the file must consist of lines of the form `key: value`",
-      });
-    for (const pair of mapping.items) {
-      const key = `${prefix}${scalarText(pair.key) ?? "?"}`;
-      const line = lineAt(isScalar(pair.key) ? pair.key.range?.[0] : 0);
-      const node = resolveAlias(pair.value);
-      if (GROUP_KEYS.includes(key) && isMap(node)) {
+  const faults: AgentFault[] = [];
+  const readMapping = ({ children }: YamlNode, prefix: string): void => {
+    for (let i = 0; i < children.length; i += 2) {
+      const [name, node] = [children[i]!, children[i + 1]!];
+      const key = `${prefix}${name.text ?? "?"}`;
+      const line = parsed.text.slice(0, name.at).split("\n").length;
+      if (GROUP_KEYS.includes(key) && node.type === EVENT_ID.MAPPING) {
         readMapping(node, `${key}.`);
         continue;
       }
 
       const isList = LIST_KEYS.includes(key);
-      const texts = (isList && isSeq(node) ? node.items.map(resolveAlias) : [node]).map(scalarText);
+      const items = isList && node.type === EVENT_ID.SEQUENCE ? node.children : [node];
+      const texts = items.map((item) => item.text);
       const expected = isList ? "a list of values" : "one value; put it in quotes";
       if (texts.includes(null)) faults.push({ line, text: `${key}: must be ${expected}` });
       else entries.push({ key, line, value: texts.join(" ") });
     }
   };
 
-  if (faults.length === 0 && scalarText(document.contents) !== "")
-    readMapping(document.contents, "");
+  const [root, ...others] = buildNodes(parsed).flatMap(({ children }) => children);
+  if (others.length === 0 && root?.type === EVENT_ID.MAPPING) readMapping(root, "");
+  else if (others.length > 0 || (root !== undefined && root.text !== ""))
+    faults.push({ line: 0, text: "the file must consist of lines of the form `key: value`" });
   return { entries, faults };
 }
 
-/** Returns a scalar as written, so that a name such as `1e3` stays a name. Null for other nodes. */
-function scalarText(node: unknown): string | null {
-  if (node === null) return "";
-  if (!isScalar(node)) return null;
-  return node.value === null ? "" : (node.source ?? String(node.value)).trim();
+interface YamlNode {
+  readonly type: Event["type"];
+  /** A scalar as written, so that a name such as `1e3` stays a name. Null for other nodes. */
+  readonly text: string | null;
+  /** The offset of a scalar. */
+  readonly at: number;
+  /** In a mapping, keys and values alternate. */
+  readonly children: YamlNode[];
+}
+
+/** Returns the documents. An alias is replaced by the node of its anchor, if there is one. */
+function buildNodes({ text, events }: YamlEvents): YamlNode[] {
+  const documents: YamlNode[] = [];
+  const open = [documents];
+  const anchors = new Map<string, YamlNode>();
+  for (const event of events) {
+    if (event.type === EVENT_ID.POP) {
+      open.pop();
+      continue;
+    }
+
+    const isScalar = event.type === EVENT_ID.SCALAR;
+    const node: YamlNode = {
+      type: event.type,
+      text: isScalar ? readScalar(text, event) : null,
+      at: isScalar ? Math.max(0, event.valueStart) : 0,
+      children: [],
+    };
+    const anchor = "anchorStart" in event ? text.slice(event.anchorStart, event.anchorEnd) : "";
+    if (event.type === EVENT_ID.ALIAS) {
+      open.at(-1)!.push(anchors.get(anchor) ?? node);
+      continue;
+    }
+
+    anchors.set(anchor, node);
+    open.at(-1)!.push(node);
+    if (!isScalar) open.push(node.children);
+  }
+  return documents;
+}
+
+function readScalar(text: string, event: ScalarEvent): string {
+  const value = getScalarValue(text, event);
+  const isNull = event.style === SCALAR_STYLE.PLAIN && /^(?:~|null|Null|NULL)$/.test(value);
+  return isNull ? "" : value.trim();
 }
 
 function readLines(lines: readonly string[]): Reading {

@@ -9,11 +9,12 @@
  *   H2  The comparison of tokens takes the same time for all wrong ones.
  */
 import { createHash, timingSafeEqual } from "node:crypto";
-import { readFileSync, statSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
 import type { Server as TlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { explainListenFailure } from "../../base/common/reason.ts";
+import { readFileStamp } from "../../base/system/file-stamp.ts";
 import type { AgentOptions } from "./options.ts";
 import { type Report, reportToJson, reportToMetrics } from "./report.ts";
 
@@ -122,11 +123,11 @@ export async function openAgentServer(
 
   // The modification times of the certificate files at the last attempt to load them. Without TLS
   // it is always "", so `renew` does nothing.
-  let stamp = readFileStamp(options);
+  let stamp = readCertificateStamp(options);
   return {
     port: (server.address() as AddressInfo).port,
     renew() {
-      const next = readFileStamp(options);
+      const next = readCertificateStamp(options);
       if (next === stamp) return;
       stamp = next;
       (server as TlsServer).setSecureContext(readTlsOptions(options));
@@ -146,7 +147,7 @@ function readTlsOptions({ certificate, key, clientCa }: AgentServerOptions) {
 }
 
 /** Returns a text that changes when one of the certificate files is modified. */
-function readFileStamp({ certificate, key, clientCa }: AgentServerOptions): string {
+function readCertificateStamp({ certificate, key, clientCa }: AgentServerOptions): string {
   const files = [certificate, key, clientCa].filter((file) => file !== "");
-  return files.map((file) => statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0).join();
+  return files.map(readFileStamp).join();
 }

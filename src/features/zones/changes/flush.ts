@@ -16,9 +16,9 @@ import {
   COUNTER_UPDATE_FAILED,
   COUNTER_UPDATE_FLUSHED,
 } from "../../../base/layout/gen/counters.ts";
+import { readFileStamp } from "../../../base/system/file-stamp.ts";
 import { nameFromText } from "../../../dns/protocol/names.ts";
 import { generateMasterFile } from "../../../dns/zone/master.ts";
-import { readFileStamp } from "../../../reconciler/compile/stamps.ts";
 import { digestOfFiles } from "../../../reconciler/compile/zone-digest.ts";
 import type { WantedZone } from "../../../runtime/dataplane/transfer-wanted.ts";
 import type { TransferContext } from "../../../runtime/threads/transfer/context.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Defaults and helpers for the section `node` that a starting server needs before it has loaded the
- * YAML parser and the schema. This file imports nothing, because it runs first.
+ * schema. This file imports nothing, because it runs first.
  */
 
 export const STATE_DEFAULT = "./state";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { utimesSync } from "node:fs";
 import { test } from "node:test";
+import { readFileStamp } from "../../../../src/base/system/file-stamp.ts";
 import { createNativeZones } from "../../../../src/reconciler/compile/native-zones.ts";
-import { readFileStamp } from "../../../../src/reconciler/compile/stamps.ts";
 import { createWriter } from "../../../../src/serving/table/build/writer.ts";
 import { createFolder } from "../../../support/control.ts";
 import { zoneText } from "../../../support/daemon.ts";

@@ -3,11 +3,8 @@ import assert from "node:assert/strict";
 import { symlinkSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import {
-  MANY_FILES,
-  readFileStamp,
-  readFileStamps,
-} from "../../../../src/reconciler/compile/stamps.ts";
+import { readFileStamp } from "../../../../src/base/system/file-stamp.ts";
+import { MANY_FILES, readFileStamps } from "../../../../src/reconciler/compile/stamps.ts";
 import { createFolder } from "../../../support/control.ts";
 
 test("stamps read in bulk equal the stamps read one by one", (t) => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { readFileStamp } from "../../../../src/reconciler/compile/stamps.ts";
+import { readFileStamp } from "../../../../src/base/system/file-stamp.ts";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
 import { createFilesRead } from "../../../../src/reconciler/jobs/files-read.ts";
 import type { Loop } from "../../../../src/reconciler/jobs/loop.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { readFileStamp } from "../../../../src/reconciler/compile/stamps.ts";
+import { readFileStamp } from "../../../../src/base/system/file-stamp.ts";
 import { SLICE_FILES } from "../../../../src/reconciler/reload/sweep.ts";
 import { createWatcher } from "../../../../src/reconciler/reload/watch.ts";
 import { createFolder } from "../../../support/control.ts";

@@ -14,7 +14,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { readFileStamp } from "../../../../src/reconciler/compile/stamps.ts";
+import { readFileStamp } from "../../../../src/base/system/file-stamp.ts";
 import { createWatcher } from "../../../../src/reconciler/reload/watch.ts";
 import { AWAITED } from "../../../../src/reconciler/reload/watch-state.ts";
 import { createFolder } from "../../../support/control.ts";

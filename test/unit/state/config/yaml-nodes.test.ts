@@ -24,7 +24,11 @@ function compareWithEditor(text: string): boolean {
       if (isScalar(key) && typeof key.value !== "symbol") key.value = key.source;
     },
   });
-  assert.deepEqual(JSON.parse(JSON.stringify(value)), JSON.parse(JSON.stringify(document.toJS())), text);
+  assert.deepEqual(
+    JSON.parse(JSON.stringify(value)),
+    JSON.parse(JSON.stringify(document.toJS())),
+    text,
+  );
   return true;
 }
 
@@ -79,7 +83,10 @@ test("YAML that would not mean what it seems to is a fault at its place", () => 
 
 test("an empty item of a list has the place of its dash", () => {
   const { placeOf } = parse("a:\n  - x # -\n  # ---\n  -\n  - # none\n");
-  assert.deepEqual([1, 2].map((i) => placeOf(["a", i])), [4, 5].map((line) => ({ file: "f", line, column: 3 })));
+  assert.deepEqual(
+    [1, 2].map((i) => placeOf(["a", i])),
+    [4, 5].map((line) => ({ file: "f", line, column: 3 })),
+  );
 });
 
 test("texts with typos are read as the editor reads them", () => {

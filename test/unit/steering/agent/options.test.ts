@@ -30,7 +30,7 @@ test("an empty file gives all defaults, and only the local machine can connect",
 });
 
 test("sources, comments, quotes and multiple values are parsed", () => {
-  const options = good(`\uFEFF# The agent of fra1
+  const options = good(`# The agent of fra1
 listen: "[::1]:9000"   # inside
 ports: 80, 8443
 interfaces: eth0 eth1\r
