@@ -24,7 +24,7 @@ const SHARED_PROCESSES = {
 };
 
 /** These take minutes. Started late, they would keep the run waiting while a processor is idle. */
-const STARTED_FIRST = /drill|sanitized|slow\/pop\./;
+const STARTED_FIRST = /drill|sanitized|slow\/pop\.|tidy\/tools\./;
 
 /**
  * In the long suite these go before all others. Their random histories, large inputs and other
