@@ -11,9 +11,9 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { apiCall } from "../../src/base/common/api.ts";
 import { CONTROL_SOCKET_NAME } from "../../src/runtime/http/socket.ts";
 import { askServer } from "../../src/runtime/terminal/client.ts";
-import type { UpgradeStatus } from "../../src/state/documents/documents.ts";
 import { buildLoad, type LoadReport, runLoad } from "../load/load.ts";
 import { writeQuestions } from "../load/questions.ts";
 import { inFolder, logLine, median, round, storeResults, tableText } from "../support/kit.ts";
@@ -93,15 +93,15 @@ function* questionsOf() {
 /** Milliseconds until the new program has taken over. */
 async function upgrade(socket: string, program: string): Promise<number> {
   const startedAt = performance.now();
-  const path = "/api/v1/upgrade";
-  const begun = await askServer(socket, "POST", `${path}?program=${program}`);
+
+  const begun = await askServer(socket, apiCall("upgrade", { query: { program } }));
   if (begun.kind !== "document") throw new Error(JSON.stringify(begun));
-  const { id } = begun.document as UpgradeStatus;
+  const { id } = begun.document;
   for (;;) {
     await pause(POLL_MS);
-    const reply = await askServer(socket, "GET", path);
+    const reply = await askServer(socket, apiCall("upgradeStatus"));
     if (reply.kind !== "document") continue;
-    const status = reply.document as UpgradeStatus;
+    const status = reply.document;
     if (status.id !== id || status.state === "running") continue;
     if (status.state === "done") return performance.now() - startedAt;
     throw new Error(status.reason);

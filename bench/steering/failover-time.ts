@@ -16,10 +16,10 @@ import { loadavg } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { type ApiCall, apiCall } from "../../src/base/common/api.ts";
 import { isMessage, readMessage } from "../../src/dns/protocol/message.ts";
 import { CONTROL_SOCKET_NAME } from "../../src/runtime/http/socket.ts";
-import { askServer, type Method } from "../../src/runtime/terminal/client.ts";
-import type { EndpointStatus } from "../../src/state/documents/documents.ts";
+import { askServer } from "../../src/runtime/terminal/client.ts";
 import { inFolder, logLine, percentile, round, storeResults, tableText } from "../support/kit.ts";
 import { compileProgram, startAzimuth } from "../support/server.ts";
 import { APEX, createChance, hostName, queryOctets, writeZone } from "../support/zones.ts";
@@ -61,9 +61,9 @@ async function measure(program: string, folder: string, loss: Loss): Promise<rea
   const server = await startAzimuth({ folder, program, resources, probe: hostName(0) });
   const answers = watchAnswers(server.port);
   const socket = join(folder, "state", CONTROL_SOCKET_NAME);
-  const api = async (method: Method, path: string): Promise<unknown> => {
-    const reply = await askServer(socket, method, path);
-    if (reply.kind !== "document") throw new Error(`${path}: ${JSON.stringify(reply)}`);
+  const api = async <T>(call: ApiCall<T>): Promise<T> => {
+    const reply = await askServer(socket, call);
+    if (reply.kind !== "document") throw new Error(`${call.path}: ${JSON.stringify(reply)}`);
     return reply.document;
   };
   const lose = async (pop: number): Promise<readonly string[]> => {
@@ -72,14 +72,14 @@ async function measure(program: string, folder: string, loss: Loss): Promise<rea
     const subject = isPop ? `p${pop}` : `web/p${pop}-0`;
     if (loss.how === "refuses") lost.forEach(machines.stop);
     else if (loss.how === "hangs") lost.forEach(machines.hang);
-    else await api("POST", `/api/v1/forced/drain?subject=${subject}`);
+    else await api(apiCall("drain", { query: { subject } }));
     return lost;
   };
   try {
     // The first answer can come before the control socket is open.
     await until("the control socket is open", async () => existsSync(socket));
     await until("all machines are up and named", async () => {
-      const endpoints = (await api("GET", "/api/v1/endpoints")) as readonly EndpointStatus[];
+      const endpoints = await api(apiCall("listEndpoints"));
       const isUp = endpoints.every(({ status }) => status === "up");
       return isUp && popIndexes.flatMap(machinesOf).every((one) => answers.lastAt(one) > 0);
     });

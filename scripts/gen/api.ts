@@ -70,13 +70,15 @@ function writeSignature({ parameters = [], requestBody, responses }: Operation):
   const inQuery = parameters.filter((parameter) => parameter.in === "query");
   const params = inPath.map(({ name }) => writeField(name, true, "string | number"));
   const query = inQuery.map((row) => writeField(row.name, row.required, writeQueryType(row)));
-  const needsQuery = inQuery.some(({ required }) => required);
+  const takesTag = parameters.some(({ name }) => name === "If-Match");
+const needsQuery = inQuery.some(({ required }) => required);
 
   // `never` refuses a part that the operation does not have, also if it comes from a variable.
   const input = [
     writeField("params", params.length > 0, params.length > 0 ? writeObject(params) : "never"),
     writeField("query", needsQuery, query.length > 0 ? writeObject(query) : "never"),
     writeField("body", requestBody?.required === true, writeContent(requestBody?.content)),
+ writeField("ifMatch", false, takesTag ? "string" : "never"),
   ];
   const replies = Object.entries(responses)
     .filter(([status]) => status.startsWith("2"))
@@ -90,11 +92,11 @@ function writeQueryType({ schema }: Parameter): string {
   return isFlag ? "boolean" : writeType(schema);
 }
 
+/** The first media type is the one that we ask for: JSON, if there is a choice. */
 function writeContent(content: Content = {}): string {
-  const types = Object.values(content).map(({ schema }) =>
-    schema === undefined ? "Uint8Array" : writeType(schema),
-  );
-  return writeUnion(types);
+  const [first] = Object.values(content);
+  if (first === undefined) return "never";
+  return first.schema === undefined ? "Uint8Array" : writeType(first.schema);
 }
 
 function writeType(schema: Schema): string {

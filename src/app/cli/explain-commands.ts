@@ -4,6 +4,7 @@
  * server, from the configuration (--offline), or from the table at another time (--at).
  */
 
+import { apiCall } from "../../base/common/api.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import {
   addressCheck,
@@ -156,10 +157,5 @@ function explainLocally(
 }
 
 function runExplain(context: ServerContext, query: ExplainQuery): Promise<number> {
-  return ask(context, {
-    path: `/api/v1/explain?${new URLSearchParams({ ...query } as Record<string, string>)}`,
-    /** Picks the function that checks the server's reply. */
-    read: ({ explain }) => explain,
-    print: explainText,
-  });
+  return ask(context, apiCall("explain", { query }), { print: explainText });
 }

@@ -2,6 +2,7 @@
 /** The commands that start, reload and stop a process: serve, install-service, agent, reload, stop. */
 
 import { dirname } from "node:path";
+import { apiCall } from "../../base/common/api.ts";
 import { guardThread } from "../../runtime/telemetry/guard.ts";
 import { writeStderr } from "../../runtime/telemetry/stderr.ts";
 import {
@@ -125,10 +126,7 @@ const verbs: readonly Verb<ProcessActions>[] = [
 export const processCommands: Commands = { heading: "Run", verbs: withActions(handlers, verbs) };
 
 function runReload(context: ServerContext): Promise<number> {
-  return ask(context, {
-    method: "POST",
-    path: "/api/v1/reload",
-    read: ({ condition }) => condition,
+  return ask(context, apiCall("reload"), {
     print: ({ warnings = [] }) =>
       ["The configuration is in force.", ...warnings, ""].map(printable).join("\n"),
     code: ({ ok }) => (ok ? exitCodes.GOOD : exitCodes.NEGATIVE),
@@ -142,8 +140,8 @@ async function runStop(context: ServerContext<ProcessActions>): Promise<number> 
   const pid = remote === null ? findServerPid(dirname(socketPath)) : null;
   const isService = pid !== null && isServiceProcess(pid);
 
-  const reply = await fetchDocument(context, "/api/v1/stop", "POST");
-  // The request has failed, and `code` is the exit code.
+  const reply = await fetchDocument(context, apiCall("stop"));
+
   if ("code" in reply) return reply.code;
   if (remote !== null) {
     // Its end cannot be seen from here: another server may answer at the same address.

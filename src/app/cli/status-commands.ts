@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands that show a running server as a whole: status, transitions, audit. */
 
+import { apiCall } from "../../base/common/api.ts";
 import { formatForcedStates } from "../../features/drain/forced-text.ts";
 import { must } from "../../runtime/terminal/checks.ts";
 import { type Call, type Commands, type Verb, withServer } from "../../runtime/terminal/command.ts";
@@ -53,9 +54,7 @@ const verbs: readonly Verb[] = [
 export const statusCommands: Commands = { heading: "Observe", verbs };
 
 function runStatus(context: ServerContext): Promise<number> {
-  return ask(context, {
-    path: "/api/v1/status",
-    read: ({ status }) => status,
+  return ask(context, apiCall("getStatus"), {
     print: (status, colour) =>
       statusText(status, colour) + formatForcedStates(status.forced, Date.now(), colour),
     code: ({ ready }) => (ready.ok ? exitCodes.GOOD : exitCodes.NEGATIVE),
@@ -63,17 +62,13 @@ function runStatus(context: ServerContext): Promise<number> {
 }
 
 function runTransitions(context: ServerContext, limit: number): Promise<number> {
-  return ask(context, {
-    path: `/api/v1/transitions?limit=${limit}`,
-    read: ({ transitions }) => transitions,
+  return ask(context, apiCall("listTransitions", { query: { limit } }), {
     print: transitionsText,
   });
 }
 
 function runAudit(context: ServerContext, limit: number): Promise<number> {
-  return ask(context, {
-    path: `/api/v1/audit?limit=${limit}`,
-    read: ({ audit }) => audit,
+  return ask(context, apiCall("listAudit", { query: { limit } }), {
     print: auditText,
   });
 }

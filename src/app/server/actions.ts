@@ -39,7 +39,7 @@ import type { NodeConfig } from "../../state/config/node.ts";
 import type { UpgradeStatus } from "../../state/documents/documents.ts";
 import { needsMigration } from "../../state/files/format.ts";
 import type { Early } from "./early.ts";
-import { type DaemonOptions } from "./options.ts";
+import type { DaemonOptions } from "./options.ts";
 import { type Daemon, startDaemon } from "./supervisor.ts";
 import type { ServiceManager } from "./systemd.ts";
 import type { Predecessor } from "./upgrade/handover.ts";
@@ -325,7 +325,7 @@ export function createActions(early: Early | null): Actions {
   return {
     version,
     program: { script: resolve(process.argv[1] ?? ""), node: process.execPath },
-    readers: async () => (await import("../../runtime/http/schemas.ts")).readers,
+
     serve: (config) => serve(config, early),
     migrateRestored: async (config, stateFolder) =>
       (await import("../../migrations/migrate.ts")).migrateRestored(config, stateFolder),

@@ -22,9 +22,21 @@ export interface ApiCall<Reply = unknown> {
   readonly path: string;
   /** Octets are sent as they are, and any other object as JSON. */
   readonly body?: object | undefined;
+  /** The change is made only if the resource still has this ETag. */
+  readonly ifMatch?: string | undefined;
   /** Never set. It carries the type of the reply to the function that sends the request. */
   readonly reply?: Reply;
 }
+
+/** The operation of each action on a forced state. */
+export const FORCED_OPERATIONS = {
+  drain: "drain",
+  undrain: "undrain",
+  resume: "resume",
+  down: "forceDown",
+  up: "forceUp",
+  auto: "forceAuto",
+} as const;
 
 export type Query = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
@@ -32,6 +44,7 @@ interface Input {
   readonly params?: Readonly<Record<string, string | number>>;
   readonly query?: Query;
   readonly body?: object;
+  readonly ifMatch?: string;
 }
 
 /** `apiCall("getZone", { params: { zone }, query: { steeredMax: 0 } })`. */
@@ -39,10 +52,10 @@ export function apiCall<Id extends OperationId>(
   id: Id,
   ...[input]: object extends InputOf<Id> ? [InputOf<Id>?] : [InputOf<Id>]
 ): ApiCall<ReplyOf<Id>> {
-  const { params = {}, query = {}, body }: Input = input ?? {};
+  const { params = {}, query = {}, body, ifMatch }: Input = input ?? {};
   const [method, pattern] = apiPaths[id];
   const path = pattern.replaceAll(/\{(\w+)\}/g, (_, name) => encodeParameter(name, params[name]!));
-  return { method, path: path + queryText(query), body };
+  return { method, path: path + queryText(query), body, ifMatch };
 }
 
 /** Browsers and proxies remove the segment `.` from a path, so the API takes `@` for the root zone. */
@@ -55,7 +68,9 @@ export function queryText(query: Query): string {
   const given = Object.entries(query).filter(
     ([, value]) => (value ?? "") !== "" && value !== false,
   );
-  const text = new URLSearchParams(given.map(([key, value]): [string, string] => [key, String(value)])).toString();
+  const text = new URLSearchParams(
+    given.map(([key, value]): [string, string] => [key, String(value)]),
+  ).toString();
   return text === "" ? "" : `?${text}`;
 }
 

@@ -2,6 +2,7 @@
 /** The commands for ACME challenges: `azimuth acme <verb>`. */
 
 import { describeAbsentServers } from "../../base/common/absent-text.ts";
+import { apiCall } from "../../base/common/api.ts";
 import { durationCheck, nameCheck } from "../../runtime/terminal/checks.ts";
 import { type Call, type Commands, type Verb, withServer } from "../../runtime/terminal/command.ts";
 import { ask, type ServerContext } from "../../runtime/terminal/request.ts";
@@ -9,8 +10,6 @@ import { cell, printable, tableText } from "../../runtime/terminal/table.ts";
 import { type ArgumentRow, type GroupRow, ofServer } from "../../runtime/terminal/verb-rows.ts";
 import { toChallengeOwner } from "../../state/documents/challenge-name.ts";
 import type { ChallengeStatus } from "../../state/documents/documents.ts";
-
-const PATH = "/api/v1/acme";
 
 const group: GroupRow = {
   name: "acme",
@@ -111,11 +110,8 @@ function runAcmeAdd(
   value: string,
   duration: string,
 ): Promise<number> {
-  return ask(context, {
-    method: "POST",
-    path: `${PATH}/present`,
-    body: { fqdn: toChallengeOwner(name), value, for: duration },
-    read: ({ challenge }) => challenge,
+  const body = { fqdn: toChallengeOwner(name), value, for: duration };
+  return ask(context, apiCall("presentChallenge", { body }), {
     print: ({ name, until, warnings = [], ...servers }) => {
       const lines = [
         [`${name} is served until ${until}.`, ...describeAbsentServers(servers)].join(" "),
@@ -127,11 +123,8 @@ function runAcmeAdd(
 }
 
 function runAcmeRemove(context: ServerContext, name: string, value: string): Promise<number> {
-  return ask(context, {
-    method: "POST",
-    path: `${PATH}/cleanup`,
-    body: { fqdn: toChallengeOwner(name), value },
-    read: ({ challenge }) => challenge,
+  const body = { fqdn: toChallengeOwner(name), value };
+  return ask(context, apiCall("cleanupChallenge", { body }), {
     print: ({ name, missing = false }) => {
       const result = missing
         ? "has no such value: nothing was removed"
@@ -142,9 +135,7 @@ function runAcmeRemove(context: ServerContext, name: string, value: string): Pro
 }
 
 function runAcmeList(context: ServerContext): Promise<number> {
-  return ask(context, {
-    path: PATH,
-    read: ({ challenges }) => challenges,
+  return ask(context, apiCall("listChallenges"), {
     print: formatChallenges,
   });
 }

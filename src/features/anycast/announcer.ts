@@ -9,6 +9,7 @@
  */
 
 import { setTimeout as pause } from "node:timers/promises";
+import { apiCall } from "../../base/common/api.ts";
 import { withTimeout } from "../../base/system/timeout.ts";
 import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";
 import { askServer } from "../../runtime/terminal/client.ts";
@@ -187,11 +188,10 @@ async function exchangeWithServer(state: State): Promise<void> {
 async function sendReports(state: State): Promise<void> {
   const socket = `${state.node.stateFolder}/${CONTROL_SOCKET_NAME}`;
   for (const report of state.keeper.takeReports()) {
-    // null and "": the request has no API address and no user.
-    const reply = await askServer(socket, "POST", "/api/v1/anycast", null, "", report);
+    const reply = await askServer(socket, apiCall("reportAnycast", { body: report }));
     state.silence = reply.kind === "unreachable" ? reply.reason : "";
     if (reply.kind === "document") {
-      const order = reply.document as AnycastOrder;
+      const order = reply.document;
       // A reply without a zone to query keeps the zone of the earlier reply.
       const { ask, mayRefuse = false } = order.ask === null ? (state.order ?? order) : order;
       state.order = { ...order, ask, mayRefuse };

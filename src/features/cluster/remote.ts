@@ -3,54 +3,43 @@
  * Sends cluster commands over the API of a server on another machine, instead of the cluster's
  * local socket.
  */
+
 import { hash } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import type { Readers } from "../../runtime/terminal/actions.ts";
-import {
-  askRemote,
-  type Method,
-  type RemoteServer,
-  type ServerReply,
-} from "../../runtime/terminal/client.ts";
+import { type ApiCall, apiCall } from "../../base/common/api.ts";
+import { askRemote, type RemoteServer, type ServerReply } from "../../runtime/terminal/client.ts";
 import { PART_MAX } from "../../state/revision/changes.ts";
-import {
-  type ChangeResult,
-  type ClusterQuestion,
-  type ClusterReply,
-  type HistoryRow,
-  type RevisionDocument,
-  type RevisionFiles,
+import type {
+  ChangeResult,
+  ClusterQuestion,
+  ClusterReply,
+  HistoryRow,
+  RevisionDocument,
+  RevisionFiles,
 } from "../../state/revision/documents.ts";
 import type { FileDigest, Revision } from "../../state/revision/revision.ts";
 
-type Ask = (
-  method: Method,
-  path: string,
-  body?: object,
-  headers?: Readonly<Record<string, string>>,
-) => Promise<ServerReply>;
+type Ask = <T>(call: ApiCall<T>) => Promise<ServerReply<T>>;
 
 /** How long to wait before a retry after status 429 (too many requests). Milliseconds. */
 const RETRY_MS = 1000;
 const TRIES = 10;
 
-/** `readers` check the documents in the replies, and return null for one that cannot be read. */
 export async function askClusterRemote(
   server: RemoteServer,
   question: ClusterQuestion,
-  readers: Readers,
 ): Promise<ClusterReply> {
   const user = "author" in question ? question.author : "";
-  const ask: Ask = async (method, path, body, headers) => {
+  const ask: Ask = async (call) => {
     for (let triesLeft = TRIES; ; triesLeft -= 1) {
-      const reply = await askRemote(server, method, path, user, body, headers);
+      const reply = await askRemote(server, call, user);
       if (reply.kind !== "problem" || reply.status !== 429 || triesLeft === 0) return reply;
       await pause(RETRY_MS);
     }
   };
 
   try {
-    return { kind: "answer", value: await askByApi(ask, question, readers) };
+    return { kind: "answer", value: await askByApi(ask, question) };
   } catch (error) {
     if (error instanceof Refused) return error.reply;
     throw error;
@@ -70,16 +59,16 @@ class Refused extends Error {
  * Translates a question for the cluster into requests of the API, and their replies into its
  * answer.
  */
-async function askByApi(ask: Ask, question: ClusterQuestion, readers: Readers): Promise<unknown> {
+async function askByApi(ask: Ask, question: ClusterQuestion): Promise<unknown> {
   switch (question.kind) {
     case "fleet":
-      return parseReply(await ask("GET", "/api/v1/fleet"), readers.fleet);
+      return parseReply(await ask(apiCall("getFleet")));
     case "history": {
-      const revisions = parseReply(await ask("GET", "/api/v1/revisions"), readers.revisions);
+      const revisions = parseReply(await ask(apiCall("listRevisions")));
       return revisions.map(documentToHistoryRow);
     }
     case "rollout":
-      return parseReply(await ask("GET", "/api/v1/rollout"), readers.rollout);
+      return parseReply(await ask(apiCall("getRollout")));
     case "move": {
       // A move changes the stage of a rollout. `percent` 0 withdraws the revision.
       const { percent, after, revision, force, author, reason } = question;
@@ -88,29 +77,29 @@ async function askByApi(ask: Ask, question: ClusterQuestion, readers: Readers): 
       const request = { author, reason, ...(percent && { percent }), ...(after && { after }) };
       const reply =
         percent === 0
-          ? await ask("DELETE", `/api/v1/rollout?${new URLSearchParams({ author, reason })}`)
-          : await ask("POST", "/api/v1/rollout", { ...request, revision, force });
-      return parseReply(reply, readers.rollout);
+          ? await ask(apiCall("abortRollout", { query: { author, reason } }))
+          : await ask(apiCall("promoteRollout", { body: { ...request, revision, force } }));
+      return parseReply(reply);
     }
     case "files": {
-      const path = `/api/v1/revisions/${question.revision ?? "latest"}`;
-      return documentToFiles(parseReply(await ask("GET", path), readers.revision));
+      const params = { revision: question.revision ?? "latest" };
+      return documentToFiles(parseReply(await ask(apiCall("getRevision", { params }))));
     }
     /** "content" reads whole files by digest, and "change" makes a new revision. */
     case "content":
-      return Promise.all(question.digests.map((digest) => fetchFile(ask, digest, readers)));
+      return Promise.all(question.digests.map((digest) => fetchFile(ask, digest)));
     case "change":
       for (const octets of question.contents) await sendFile(ask, octets);
-      return postRevision(ask, question, readers);
+      return postRevision(ask, question);
     /** "server" adds a server, changes its address, or removes it. */
     case "server": {
       const { name, address, author, removed } = question;
-      const path = `/api/v1/fleet/${encodeURIComponent(name)}`;
+      const params = { server: name };
       const reply = removed
-        ? await ask("DELETE", `${path}?${new URLSearchParams({ author })}`)
-        : await ask("PUT", path, { address, author });
+        ? await ask(apiCall("removeServer", { params, query: { author } }))
+        : await ask(apiCall("addServer", { params, body: { address, author } }));
       // The reply is parsed only to throw if it is a refusal.
-      parseReply(reply, readers.condition);
+      parseReply(reply);
       return { kind: "done" };
     }
     case "keep":
@@ -124,7 +113,7 @@ async function askByApi(ask: Ask, question: ClusterQuestion, readers: Readers): 
 }
 
 /** Returns the document of a successful reply. Otherwise throws `Refused`. */
-function parseReply<T>(reply: ServerReply, reader: (value: unknown) => T | null): T {
+function parseReply<T>(reply: ServerReply<T>): T {
   if (reply.kind === "unreachable") {
     throw new Refused({ kind: "unreachable", detail: `no server answers: ${reply.reason}` });
   }
@@ -133,12 +122,7 @@ function parseReply<T>(reply: ServerReply, reader: (value: unknown) => T | null)
     throw new Refused({ kind: "refused", detail });
   }
 
-  const document = reader(reply.document);
-  if (document !== null) return document;
-  throw new Refused({
-    kind: "refused",
-    detail: "the reply cannot be read: use the same version of azimuth as the server",
-  });
+  return reply.document;
 }
 
 /**
@@ -159,11 +143,11 @@ function documentToFiles(document: RevisionDocument): RevisionFiles {
 }
 
 /** Fetches a file in parts. The first reply gives its size. */
-async function fetchFile(ask: Ask, digest: FileDigest, readers: Readers): Promise<Uint8Array> {
+async function fetchFile(ask: Ask, digest: FileDigest): Promise<Uint8Array> {
   let octets = new Uint8Array(0);
   for (let offset = 0; offset === 0 || offset < octets.length; offset += PART_MAX) {
-    const reply = await ask("GET", `/api/v1/revisions/files/${digest}?offset=${offset}`);
-    const { size, data } = parseReply(reply, readers.filePart);
+    const reply = await ask(apiCall("getFile", { params: { digest }, query: { offset } }));
+    const { size, data } = parseReply(reply);
     if (offset === 0) octets = new Uint8Array(size);
     octets.set(Buffer.from(data, "base64"), offset);
   }
@@ -172,11 +156,11 @@ async function fetchFile(ask: Ask, digest: FileDigest, readers: Readers): Promis
 
 /** Sends a file in parts. An empty file is one empty part. */
 async function sendFile(ask: Ask, octets: Uint8Array): Promise<void> {
-  const path = `/api/v1/revisions/files/${hash("sha256", octets)}`;
+  const params = { digest: hash("sha256", octets) };
   const size = octets.length;
   for (let offset = 0; offset === 0 || offset < size; offset += PART_MAX) {
     const data = Buffer.from(octets.subarray(offset, offset + PART_MAX)).toString("base64");
-    parseReply(await ask("PUT", path, { size, offset, data }), (done) => done);
+    parseReply(await ask(apiCall("putFile", { params, body: { size, offset, data } })));
   }
 }
 
@@ -190,15 +174,16 @@ async function postRevision(
     staged,
     force,
   }: Extract<ClusterQuestion, { readonly kind: "change" }>,
-  readers: Readers,
 ): Promise<ChangeResult> {
   const rows = files.map(([path, digest]) => ({ path, digest }));
   const body = { author, reason, files: rows, ...(staged && { staged }), ...(force && { force }) };
-  const reply = await ask("POST", "/api/v1/revisions", body, { "if-match": `"${base}"` });
+  const reply = await ask(apiCall("createRevision", { body, ifMatch: `"${base}"` }));
   // 412: `base` is no longer the latest revision.
   if (reply.kind === "problem" && reply.status === 412) {
-    const latest = parseReply(await ask("GET", "/api/v1/revisions/latest"), readers.revision);
+    const latest = parseReply(
+      await ask(apiCall("getRevision", { params: { revision: "latest" } })),
+    );
     return { kind: "conflict", current: latest.number };
   }
-  return { kind: "accepted", revision: documentToRevision(parseReply(reply, readers.revision)) };
+  return { kind: "accepted", revision: documentToRevision(parseReply(reply)) };
 }

@@ -8,6 +8,7 @@
  * given.
  */
 
+import {  apiCall } from "../../base/common/api.ts";
 import type { Fault } from "../../base/common/faults.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { request } from "../../runtime/terminal/request.ts";
@@ -163,22 +164,21 @@ function dropPrintedFindings(
   });
 }
 
+
 /** Asks the server for its review, and sends it the files that it needs for that. */
 async function requestPreview(
   context: ClusterContext,
   { before, after, read }: Revisions,
 ): Promise<Preview> {
   const { files, removed } = listChangedFiles(before, after);
-  const readers = await context.actions.readers();
 
   for (let round = 0; round < ROUNDS_MAX; round += 1) {
-    const reply = await request(context, "/api/v1/revisions/preview", "POST", { files, removed });
+    const reply = await request(context, apiCall("previewRevision", { body: { files, removed } }));
     if (reply.kind === "unreachable") return reply.reason;
     if (reply.kind === "problem") return reply.detail;
 
     // `missing` has the digests of the files that the server needs first. "keep" sends one.
-    const preview = readers.preview(reply.document);
-    if (preview === null) return "the reply cannot be read";
+    const preview = reply.document;
     if (preview.missing.length === 0) return preview;
 
     for (const digest of preview.missing) {

@@ -56,7 +56,7 @@ export async function tryAskCluster(
 ): Promise<ClusterReply> {
   return remote === null
     ? actions.askCluster(socketPath, question)
-    : askClusterRemote(remote, question, await actions.readers());
+    : askClusterRemote(remote, question);
 }
 
 /** Runs a command, and returns its exit code, also if a failed question has ended it early. */

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The handlers of `azimuth rollout`. Changes of the configuration are in run.ts. */
 
+import { apiCall } from "../../base/common/api.ts";
 import { type ChangeFlags, confirmWarnings } from "../../runtime/terminal/confirm.ts";
 import { printDocument } from "../../runtime/terminal/context.ts";
-import { request } from "../../runtime/terminal/request.ts";
 import { printable } from "../../runtime/terminal/table.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import type { MoveRequest } from "../../state/revision/documents.ts";
@@ -37,9 +37,9 @@ export function runRolloutMove(
     const targetPercent = percent ?? next?.percent ?? null;
 
     // Before all clients get the revision, the operator must accept the warnings of a new review.
-    const requestReview = () => request(context, "/api/v1/rollout/preview", "POST");
+    const review = apiCall("previewPromotion");
     const acceptedWarnings =
-      (targetPercent ?? 100) === 100 ? await confirmWarnings(context, flags, requestReview) : [];
+      (targetPercent ?? 100) === 100 ? await confirmWarnings(context, flags, review) : [];
     if (acceptedWarnings === null) return exitCodes.NEGATIVE;
 
     const options = { ...flags, ...(acceptedWarnings.length > 0 && { force: true, revision }) };

@@ -3,7 +3,9 @@
  * Runs the verbs of `azimuth database`, on local files or through the API of a server, and prints
  * the results.
  */
+
 import { hash } from "node:crypto";
+import { type ApiCall, apiCall } from "../../base/common/api.ts";
 import { formatWhatIfReport } from "../../reconciler/what-if/text.ts";
 import { lazy } from "../../runtime/terminal/command.ts";
 import {
@@ -12,12 +14,7 @@ import {
   refuse,
   type VerbContext,
 } from "../../runtime/terminal/context.ts";
-import {
-  ask,
-  fetchDocument,
-  printUnreadable,
-  type ServerContext,
-} from "../../runtime/terminal/request.ts";
+import { ask, fetchDocument, type ServerContext } from "../../runtime/terminal/request.ts";
 import { type Cell, cell, printable, tableText } from "../../runtime/terminal/table.ts";
 import { isColoured } from "../../runtime/terminal/terminal.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
@@ -59,9 +56,7 @@ export async function runDatabaseChange(
 
 /** `azimuth database list` through the API of a server, which reads its own configuration. */
 export function listRemoteDatabases(server: ServerContext): Promise<number> {
-  return ask(server, {
-    path: PATH,
-    read: ({ databases }) => databases,
+  return ask(server, apiCall("listDatabases"), {
     print: listText,
   });
 }
@@ -71,29 +66,24 @@ export async function changeRemoteDatabase(
   request: DatabaseRequest,
 ): Promise<number> {
   const { id, action, force, dryRun } = request;
-  const path = `${PATH}/${encodeURIComponent(id)}`;
-  const query = new URLSearchParams({ force: String(force), dryRun: String(dryRun) });
+  const [params, query] = [{ database: id }, { force, dryRun }];
 
-  let reply: Awaited<ReturnType<typeof fetchDocument>>;
+  let call: ApiCall<DatabaseChange>;
   if (action === "put") {
-    const octets = await server.actions.readFile(request.file ?? null);
-    if (typeof octets === "string") return refuse(server, { error: octets });
-    query.set("sha256", hash("sha256", octets));
-    reply = await fetchDocument(server, `${path}?${query}`, "PUT", octets);
-  } else {
-    const subpath = action === "update" ? `update?${query}` : "rollback";
-    reply = await fetchDocument(server, `${path}/${subpath}`, "POST");
-  }
-  // A failed request has already been reported, and gives the exit code.
+    const body = await server.actions.readFile(request.file ?? null);
+    if (typeof body === "string") return refuse(server, { error: body });
+    call = apiCall("putDatabase", {
+      params,
+      query: { ...query, sha256: hash("sha256", body) },
+      body,
+    });
+  } else if (action === "update") call = apiCall("updateDatabase", { params, query });
+  else call = apiCall("rollbackDatabase", { params });
+
+  const reply = await fetchDocument(server, call);
   if ("code" in reply) return reply.code;
-
-  const change = (await server.actions.readers()).databaseChange(reply.document);
-  return change === null
-    ? printUnreadable(server)
-    : printOutcome(server, request, changeToOutcome(change));
+  return printOutcome(server, request, changeToOutcome(reply.document));
 }
-
-const PATH = "/api/v1/databases";
 
 /**
  * Expands the API's reply to a `what-if` report for printing. An update leaves the policies the

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for sources of endpoints: `azimuth sources` and `azimuth source <verb>`. */
+import { apiCall } from "../../base/common/api.ts";
 import {
   type Commands,
   lazy,
@@ -11,10 +12,7 @@ import {
 import { printDocument, refuse } from "../../runtime/terminal/context.ts";
 import { ask } from "../../runtime/terminal/request.ts";
 import { color, config, exitCodes, json, ofServer } from "../../runtime/terminal/verb-rows.ts";
-import type { SourceStatus } from "./schemas.ts";
 import { formatSources, formatTriedSource } from "./text.ts";
-
-const PATH = "/api/v1/sources";
 
 const ownActions = { trySource: lazy(async () => (await import("./try.ts")).trySource) };
 export type SourceActions = typeof ownActions;
@@ -32,9 +30,7 @@ const verbs: readonly Verb<SourceActions>[] = [
     examples: [{ line: "azimuth sources", doc: "all sources" }],
     run: (call) =>
       withServer(call, (server) =>
-        ask(server, {
-          path: PATH,
-          read: () => (document) => (Array.isArray(document) ? (document as SourceStatus[]) : null),
+        ask(server, apiCall("listSources"), {
           print: formatSources,
         }),
       ),
@@ -49,10 +45,7 @@ const verbs: readonly Verb<SourceActions>[] = [
     examples: [{ line: "azimuth source accept eu", doc: "after a large scale-down" }],
     run: (call) =>
       withServer(call, (server) =>
-        ask(server, {
-          method: "POST",
-          path: `${PATH}/${encodeURIComponent(call.args[0]!)}/accept`,
-          read: () => (document) => document as SourceStatus,
+        ask(server, apiCall("acceptSource", { params: { source: call.args[0]! } }), {
           print: (source, colour) => formatSources([source], colour),
         }),
       ),

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents of the API about sources and lookups. */
+
 import * as z from "zod";
+import type { ApiDocument } from "../../base/common/api.ts";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";
 import { phases } from "../../steering/discovery/types.ts";
 
@@ -58,5 +60,5 @@ export const lookupShape = deferLooseObject(() => ({
     .describe("The targets as the source reported them, before addresses are filtered."),
 }));
 
-export type SourceStatus = z.infer<typeof sourceShape>;
+export type SourceStatus = ApiDocument<"Source">;
 export type LookupStatus = z.infer<typeof lookupShape>;

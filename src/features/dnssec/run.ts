@@ -3,6 +3,7 @@
  * The handlers of the commands `azimuth dnssec ...`, except `import`. Each sends a request to the
  * server's API and prints the reply; only `export --private` reads the state folder.
  */
+import { type ApiCall, apiCall, type BodyOf } from "../../base/common/api.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import {
   type Call,
@@ -12,15 +13,10 @@ import {
   withServer,
 } from "../../runtime/terminal/command.ts";
 import { printDocument, refuse } from "../../runtime/terminal/context.ts";
-import {
-  ask,
-  fetchDocument,
-  printUnreadable,
-  type Question,
-} from "../../runtime/terminal/request.ts";
+import { ask, fetchDocument } from "../../runtime/terminal/request.ts";
 import { printable } from "../../runtime/terminal/table.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
-import { type DnssecDocument, dnssecDocument } from "./schemas.ts";
+import type { DnssecDocument } from "./schemas.ts";
 import {
   formatDsRecords,
   formatPublicKeyRecords,
@@ -29,13 +25,6 @@ import {
   whyNoDs,
 } from "./text.ts";
 
-const { shape } = dnssecDocument;
-/**
- * For `ask`, which takes a function that returns the reader. The reader gives null for a reply of
- * another shape.
- */
-const read = () => (value: unknown) => shape.safeParse(value).data ?? null;
-const zonePath = (zone: string): string => `/api/v1/zones/${encodeURIComponent(zone)}/dnssec`;
 const joinLines = (lines: readonly string[]): string =>
   lines.map((line) => `${printable(line)}\n`).join("");
 
@@ -46,16 +35,12 @@ export function runStatus(call: Call): Promise<Outcome> {
   const [zone] = call.args;
   return withServer(call, (server) => {
     if (zone !== undefined) {
-      return ask(server, {
-        path: zonePath(zone),
-        read,
+      return ask(server, apiCall("getDnssec", { params: { zone } }), {
         print: formatSignedZone,
         code: chooseExitCode,
       });
     }
-    return ask(server, {
-      path: "/api/v1/dnssec",
-      read: () => (value) => shape.array().safeParse(value).data ?? null,
+    return ask(server, apiCall("listDnssec"), {
       print: formatSignedZones,
       code: (zones) =>
         zones.reduce((code, document) => Math.max(code, chooseExitCode(document)), 0),
@@ -68,21 +53,18 @@ export function runDs(call: Call): Promise<Outcome> {
 }
 
 export function runRoll(call: Call): Promise<Outcome> {
-  const [zone, key] = call.args;
-  return postZoneChange(call, { path: `${zonePath(zone!)}/roll`, body: { key } });
+  const [zone, key] = call.args as [string, BodyOf<"rollKey">["key"]];
+  return postZoneChange(call, apiCall("rollKey", { params: { zone }, body: { key } }));
 }
 
 export function runAbort(call: Call): Promise<Outcome> {
-  return postZoneChange(call, { path: `${zonePath(call.args[0]!)}/abort` });
+  return postZoneChange(call, apiCall("abortRollover", { params: { zone: call.args[0]! } }));
 }
 
 export function runForget(call: Call<{ readonly force?: boolean }>): Promise<Outcome> {
   const zone = call.args[0]!;
   return withServer(call, (server) =>
-    ask(server, {
-      method: "POST",
-      path: `${zonePath(zone)}/forget${call.options.force ? "?force=true" : ""}`,
-      read: (readers) => readers.condition,
+    ask(server, apiCall("forgetKeys", { params: { zone }, query: { force: call.options.force } }), {
       print: () => joinLines([`The keys of ${zone} are retired. Its DS is left as it is.`]),
     }),
   );
@@ -94,8 +76,11 @@ export function runConfirm(call: Call<{ readonly ttl?: string }>): Outcome | Pro
   if (statement === "ds" || statement === "no-ds") {
     if (name === undefined || nameFromText(name) === null)
       return { misuse: `\`confirm ${statement}\` needs the name of a zone` };
-    const body = { ds: statement === "ds" ? "seen" : "gone", ...(ttl && { ttlSecs: Number(ttl) }) };
-    return postZoneChange(call, { path: `${zonePath(name)}/confirm`, body });
+    const body = {
+      ds: statement === "ds" ? "seen" : "gone",
+      ...(ttl && { ttlSecs: Number(ttl) }),
+    } as const;
+    return postZoneChange(call, apiCall("confirmDs", { params: { zone: name }, body }));
   }
 
   if (ttl !== undefined) return { misuse: "--ttl is allowed only with ds and no-ds" };
@@ -112,14 +97,12 @@ export function runConfirm(call: Call<{ readonly ttl?: string }>): Outcome | Pro
   const message = name
     ? `Key rollovers no longer wait for ${name}.`
     : "The clock is trusted for signing.";
+  const confirmation =
+    name === undefined
+      ? apiCall("confirmClock")
+      : apiCall("confirmAbsent", { body: { server: name } });
   return withServer(call, (server) =>
-    ask(server, {
-      method: "POST",
-      path: `/api/v1/dnssec/${statement}`,
-      ...(name !== undefined && { body: { server: name } }),
-      read: (readers) => readers.condition,
-      print: () => joinLines([message]),
-    }),
+    ask(server, confirmation, { print: () => joinLines([message]) }),
   );
 }
 
@@ -146,13 +129,8 @@ export function runExport(call: Call<{ readonly private?: string }>): Outcome | 
   });
 }
 
-function postZoneChange(
-  call: Call,
-  request: Pick<Question<unknown>, "path" | "body">,
-): Promise<Outcome> {
-  return withServer(call, (server) =>
-    ask(server, { ...request, method: "POST", read, print: formatSignedZone }),
-  );
+function postZoneChange(call: Call, change: ApiCall<DnssecDocument>): Promise<Outcome> {
+  return withServer(call, (server) => ask(server, change, { print: formatSignedZone }));
 }
 
 /**
@@ -165,13 +143,13 @@ function printRecords(
   whyNone: (zone: DnssecDocument) => string,
 ): Promise<Outcome> {
   return withServer(call, async (server) => {
-    const reply = await fetchDocument(server, zonePath(call.args[0]!));
-    // The request has failed, and this is the exit code.
+    const reply = await fetchDocument(
+      server,
+      apiCall("getDnssec", { params: { zone: call.args[0]! } }),
+    );
     if ("code" in reply) return reply.code;
 
-    const zone = read()(reply.document);
-    if (zone === null) return printUnreadable(server);
-
+    const zone = reply.document;
     const records = selectRecords(zone);
     printDocument(call, { zone: zone.zone, records }, () => joinLines(records));
     call.terminal.err(joinLines(zone.problems.map((text) => `warning: ${text}`)));

@@ -3,7 +3,9 @@
  * The schemas of the JSON documents that the DNSSEC routes return: the status of a signed zone, and
  * the result of a key import. The command line reads replies with them.
  */
+
 import * as z from "zod";
+import type { ApiDocument } from "../../base/common/api.ts";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";
 import { ROLES } from "../../serving/sign/key-state.ts";
 import { CONDITIONS, ZONE_PHASES } from "./summary.ts";
@@ -60,7 +62,7 @@ export const dnssecDocument = {
   })),
 };
 
-export type DnssecDocument = z.infer<typeof dnssecDocument.shape>;
+export type DnssecDocument = ApiDocument<"Dnssec">;
 
 export const importDocument = {
   name: "DnssecImport",
@@ -83,4 +85,4 @@ export const importDocument = {
   })),
 };
 
-export type ImportDocument = z.infer<typeof importDocument.shape>;
+export type ImportDocument = ApiDocument<"DnssecImport">;

@@ -2,16 +2,13 @@
 /** The commands that show the health of endpoints, take them out of service, or override their health. */
 
 import { normaliseAddress } from "../../base/common/address.ts";
+import { apiCall, FORCED_OPERATIONS } from "../../base/common/api.ts";
+
 import { plainId } from "../../base/common/staged-id.ts";
 import { durationCheck, must, reasonCheck } from "../../runtime/terminal/checks.ts";
 import { type Call, type Commands, type Verb, withServer } from "../../runtime/terminal/command.ts";
 import { jsonText } from "../../runtime/terminal/context.ts";
-import {
-  ask,
-  fetchDocument,
-  printUnreadable,
-  type ServerContext,
-} from "../../runtime/terminal/request.ts";
+import { ask, fetchDocument, type ServerContext } from "../../runtime/terminal/request.ts";
 import { printable } from "../../runtime/terminal/table.ts";
 import { isColoured } from "../../runtime/terminal/terminal.ts";
 import {
@@ -24,7 +21,7 @@ import {
 import type { EndpointStatus } from "../../state/documents/documents.ts";
 import { type ForcedSubject, subjectText } from "../../steering/planning/forced.ts";
 import { parseRate, RATE_WORDS } from "../../steering/planning/forced-durations.ts";
-import { type ForcedAction } from "../../steering/planning/forced-order.ts";
+import type { ForcedAction } from "../../steering/planning/forced-order.ts";
 import { findSubject, isSubjectOrAddress } from "../../steering/planning/forced-subjects.ts";
 import { formatForcedResult } from "./forced-text.ts";
 import { formatEndpointList, formatEndpointSummary } from "./text.ts";
@@ -196,21 +193,15 @@ async function runEndpoints(
   name: string | undefined,
   all: boolean,
 ): Promise<number> {
-  const path = "/api/v1/endpoints";
+  const call = apiCall("listEndpoints");
   if (name === undefined)
-    return ask(context, {
-      path,
-      read: ({ endpoints }) => endpoints,
-      print: all ? formatEndpointList : formatEndpointSummary,
-    });
+    return ask(context, call, { print: all ? formatEndpointList : formatEndpointSummary });
 
   const { terminal } = context;
-  const reply = await fetchDocument(context, path);
+  const reply = await fetchDocument(context, call);
   if ("code" in reply) return reply.code;
-  const endpoints = (await context.actions.readers()).endpoints(reply.document);
-  if (endpoints === null) return printUnreadable(context);
 
-  const selected = selectEndpoints(endpoints, name);
+  const selected = selectEndpoints(reply.document, name);
   if ("refusal" in selected) {
     terminal.err(`azimuth: ${printable(selected.refusal)}\n`);
     return exitCodes.NEGATIVE;
@@ -281,21 +272,14 @@ function runForced(
   options: ForcedOptions,
 ): Promise<number> {
   const { for: duration, reason, rate, force, dryRun } = options;
-  const query = new URLSearchParams({
-    ...(subject === null ? { all: "true" } : { subject }),
-    author: context.terminal.user(),
-    ...(duration === undefined ? {} : { for: duration }),
-    ...(reason === undefined ? {} : { reason }),
-    ...(rate === undefined ? {} : { rate }),
-    ...(force === undefined ? {} : { force: "true" }),
-    ...(dryRun === undefined ? {} : { dryRun: "true" }),
-  });
+  const terms = { author: context.terminal.user(), for: duration, reason, rate, force, dryRun };
+  const call =
+    subject === null
+      ? apiCall("forceAuto", { query: { all: true, ...terms } })
+      : apiCall(FORCED_OPERATIONS[action], { query: { subject, ...terms } });
 
   const endsState = action === "undrain" || action === "auto";
-  return ask(context, {
-    method: "POST",
-    path: `/api/v1/forced/${action}?${query}`,
-    read: ({ forced }) => forced,
+  return ask(context, call, {
     print: formatForcedResult,
     /**
      * The exit code. `lastLiving` lists the policies whose clients would lose their last endpoint,

@@ -4,7 +4,9 @@
  * server it reads the state folder (export.ts). With a remote server it downloads the files by API
  * (download.ts).
  */
+
 import { dirname } from "node:path";
+import { apiCall } from "../../base/common/api.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import {
   type Call,
@@ -112,7 +114,7 @@ async function downloadExport(
   const refusal = await server.actions.refuseFullFolder(folder, force);
   if (refusal !== null) return refuse(server, refusal);
 
-  const reply = await request(server, "/api/v1/export", "POST");
+  const reply = await request(server, apiCall("exportFiles"));
   if (reply.kind !== "document") return printRefusal(server, reply);
 
   return printReport(server, await server.actions.saveDownload(reply.document, folder));

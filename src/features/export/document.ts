@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The schema of the reply to an export by API: the files in base64, with counts and warnings. */
+
 import * as z from "zod";
+import type { ApiDocument } from "../../base/common/api.ts";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";
 
 /**
@@ -22,4 +24,4 @@ export const exportShape = deferLooseObject(() => ({
     .describe("`azimuth.yaml`, zone files and geofeeds."),
 }));
 
-export type ExportDocument = z.infer<typeof exportShape>;
+export type ExportDocument = ApiDocument<"Export">;

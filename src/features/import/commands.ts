@@ -221,7 +221,7 @@ async function runCopy(call: Call<Options, ImportActions>, config: string): Prom
   return withServer({ ...call, options: { config } }, async (server) => {
     const { copied, failed, isAborted, notes } = await call.actions.copyPowerDns(
       buildPowerDnsSource(call),
-      (path, body) => request(server, path, body ? "POST" : "GET", body),
+      (path, body) => request(server, { method: body ? "POST" : "GET", path, body }),
     );
 
     call.terminal.err(formatImportNotes(notes));

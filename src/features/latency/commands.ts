@@ -4,12 +4,13 @@
  * the latency that clients gain, and the cost of trials, which send a few clients to another POP to
  * measure it. `azimuth relearn` discards what was learned.
  */
+import { type ApiDocument, apiCall } from "../../base/common/api.ts";
 import { describeGain, describeRegion, formatMs } from "../../base/common/learning-text.ts";
 import { type Call, type Commands, withServer } from "../../runtime/terminal/command.ts";
 import { ask } from "../../runtime/terminal/request.ts";
 import { cell, paint, printable, tableText } from "../../runtime/terminal/table.ts";
 import { ofServer } from "../../runtime/terminal/verb-rows.ts";
-import type { Forgotten, LearnedRegion, Learning } from "../../state/documents/schema-learning.ts";
+import type { LearnedRegion, Learning } from "../../state/documents/schema-learning.ts";
 import type { Gains } from "./gains.ts";
 
 const ROWS_MAX = 20;
@@ -32,9 +33,7 @@ export const commands: Commands = {
       ],
       run: (call: Call<{ readonly all?: true }>) =>
         withServer(call, (server) =>
-          ask(server, {
-            path: `/api/v1/learning?${new URLSearchParams({ policy: call.args[0] ?? "" })}`,
-            read: () => (document) => document as Gains,
+          ask(server, apiCall("getLearning", { query: { policy: call.args[0] } }), {
             print: (gains, colour) => formatGains(gains, call.options.all === true, colour),
           }),
         ),
@@ -62,11 +61,7 @@ export const commands: Commands = {
           return { misuse: "relearn needs a policy, --region or --pop" };
 
         return withServer(call, (server) =>
-          ask(server, {
-            method: "POST",
-            path: "/api/v1/learning/relearn",
-            body,
-            read: () => (document) => document as Forgotten,
+          ask(server, apiCall("relearn", { body }), {
             print: formatForgotten,
           }),
         );
@@ -75,7 +70,10 @@ export const commands: Commands = {
   ],
 };
 
-function formatForgotten({ count, results, pending }: Forgotten, colour: boolean): string {
+function formatForgotten(
+  { count, results, pending }: ApiDocument<"Forgotten">,
+  colour: boolean,
+): string {
   const columns = [
     { heading: "MAP" },
     { heading: "REGION" },

@@ -7,16 +7,12 @@
  * continue.
  */
 
+import { apiCall } from "../../base/common/api.ts";
 import { type Commands, type Verb, withServer } from "../../runtime/terminal/command.ts";
 import { jsonText } from "../../runtime/terminal/context.ts";
-import {
-  fetchDocument,
-  printUnreadable,
-  type ServerContext,
-} from "../../runtime/terminal/request.ts";
+import { fetchDocument, request, type ServerContext } from "../../runtime/terminal/request.ts";
 import { isColoured } from "../../runtime/terminal/terminal.ts";
 import { exitCodes, ofServer } from "../../runtime/terminal/verb-rows.ts";
-import type { HistoryPoint } from "../../state/documents/documents.ts";
 import { formatTopScreen, type Top } from "./text.ts";
 
 /** Interval between polls. */
@@ -86,26 +82,25 @@ async function runTop(context: ServerContext): Promise<number> {
 
 /** Fetches all data of the screen. On failure it prints the error and returns the exit code. */
 async function poll(context: ServerContext): Promise<Top | { readonly code: number }> {
-  const readers = await context.actions.readers();
-  const paths = ["status", "pops", "history", `transitions?limit=${CHANGES}`];
-  const documents: unknown[] = [];
-  for (const path of paths) {
-    const reply = await fetchDocument(context, `/api/v1/${path}`);
-    if ("code" in reply) return reply;
-    documents.push(reply.document);
-  }
+  const status = await fetchDocument(context, apiCall("getStatus"));
+  if ("code" in status) return status;
+  const pops = await fetchDocument(context, apiCall("listPops"));
+  if ("code" in pops) return pops;
+  const rates = await fetchDocument(context, apiCall("getHistory"));
+  if ("code" in rates) return rates;
+  const changes = await fetchDocument(
+    context,
+    apiCall("listTransitions", { query: { limit: CHANGES } }),
+  );
+  if ("code" in changes) return changes;
 
-  const status = readers.status(documents[0]);
-  const pops = readers.pops(documents[1]);
-  const rates: readonly HistoryPoint[] | null = readers.history(documents[2]);
-  const changes = readers.transitions(documents[3]);
-  if (status === null || pops === null || rates === null || changes === null) {
-    return { code: printUnreadable(context) };
-  }
-
-  // An older server lacks this route, so its error is not printed.
-  const quiet = { ...context, terminal: { ...context.terminal, err() {} } };
-  const reply = await fetchDocument(quiet, `/api/v1/busiest?limit=${BUSIEST}`);
-  const busiest = "code" in reply ? null : readers.busiest(reply.document);
-  return { status, pops, rates, changes, ...(busiest && { busiest }) };
+  // The screen is of use without the busiest names, so their failure is not printed.
+  const busiest = await request(context, apiCall("getBusiest", { query: { limit: BUSIEST } }));
+  return {
+    status: status.document,
+    pops: pops.document,
+    rates: rates.document,
+    changes: changes.document,
+    ...(busiest.kind === "document" && { busiest: busiest.document }),
+  };
 }

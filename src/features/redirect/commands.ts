@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth select`: the endpoints that a client would be sent to. */
 
+import { apiCall } from "../../base/common/api.ts";
 import { addressCheck, nameCheck, typeCheck } from "../../runtime/terminal/checks.ts";
 import { type Call, type Commands, type Verb, withServer } from "../../runtime/terminal/command.ts";
 import { ask, type ServerContext } from "../../runtime/terminal/request.ts";
@@ -49,9 +50,7 @@ function runSelect(
   client: string,
   type: string,
 ): Promise<number> {
-  return ask(context, {
-    path: `/api/v1/select?${new URLSearchParams({ name, client, type })}`,
-    read: ({ select }) => select,
+  return ask(context, apiCall("select", { query: { name, client, type } }), {
     print: ({ endpoints, ttlSecs }) => {
       const lines = endpoints.map(({ endpoint, pop, v4, v6, target, records }) => {
         const addresses = [v4, v6, target].filter((address) => address !== null).join(" ");

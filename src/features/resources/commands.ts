@@ -296,7 +296,7 @@ const crossKindVerbs: readonly Verb[] = [
     options: ofServer,
     negative: null,
     examples: [{ line: "azimuth resource changes", doc: "list them" }],
-    run: (call) => runList(call, "changed=true"),
+    run: (call) => runList(call, { changed: true }),
   },
   {
     name: "resource apply",

@@ -10,8 +10,6 @@ import {
   poolField,
 } from "../../state/documents/schema-steered-name.ts";
 
-export const MACHINES_PATH = "/api/v1/machines";
-
 export const additionShape = z.strictObject({
   pool: poolField.describe("The id of a pool, `pool:ID`, or a steered name that uses the pool."),
   addresses: addressesField.min(1).describe("Each becomes an endpoint."),

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth endpoint add`, `replace` and `remove` with addresses, and `remove --prune` of any resource. */
+
 import { normaliseAddress } from "../../base/common/address.ts";
+import { apiCall, type BodyOf } from "../../base/common/api.ts";
 import type { Call, Outcome } from "../../runtime/terminal/command.ts";
-import { type ResultDocument, resultShape } from "../../state/documents/schema-resources.ts";
-import { MACHINES_PATH, type MachineResult, machineResultShape } from "./machine-documents.ts";
+import type { ResultDocument } from "../../state/documents/schema-resources.ts";
+import type { MachineResult } from "./machine-documents.ts";
 import {
   addressesText,
   describeDone,
@@ -16,8 +18,6 @@ import {
 } from "./result-text.ts";
 import { parseAddresses, runStep, type Step, type StepOptions } from "./step-run.ts";
 
-type Request = Pick<Step<MachineResult>, "method" | "path" | "body">;
-
 export async function runAddMachine(
   call: Call<StepOptions>,
   pool: string,
@@ -27,7 +27,9 @@ export async function runAddMachine(
   const addresses = parseAddresses(words, usage);
   if ("misuse" in addresses) return addresses;
 
-  return runMachineStep(call, { method: "POST", path: MACHINES_PATH, body: { pool, addresses } });
+  return runMachineStep(call, (query) =>
+    apiCall("addMachine", { query, body: { pool, addresses } }),
+  );
 }
 
 export async function runReplaceMachine(call: Call<StepOptions>): Promise<Outcome> {
@@ -38,33 +40,32 @@ export async function runReplaceMachine(call: Call<StepOptions>): Promise<Outcom
   const addresses = parseAddresses(words, usage);
   if ("misuse" in addresses) return addresses;
 
-  return runMachineStep(call, { method: "PUT", path: machinePath(old), body: { addresses } });
+  return runMachineStep(call, (query) =>
+    apiCall("replaceMachine", { params: { address: old }, query, body: { addresses } }),
+  );
 }
 
 export function runRemoveMachine(call: Call<StepOptions>, address: string): Promise<Outcome> {
-  return runMachineStep(call, { method: "DELETE", path: machinePath(address) });
+  return runMachineStep(call, (query) => apiCall("removeMachine", { params: { address }, query }));
 }
 
 /** Deletes a resource along with those that only it used. `change` is the deletion. */
-export function runPrune(call: Call<StepOptions>, path: string, change: object): Promise<Outcome> {
+export function runPrune(
+  call: Call<StepOptions>,
+  change: BodyOf<"changeResources">["changes"][number],
+): Promise<Outcome> {
   return runStep<ResultDocument>(call, {
     ...ADDS_AND_DELETES,
-    method: "POST",
-    path,
-    query: { prune: "true" },
-    body: { changes: [change] },
-    read: (value) => resultShape.safeParse(value).data ?? null,
+    buildCall: (flags) =>
+      apiCall("changeResources", { query: { prune: true, ...flags }, body: { changes: [change] } }),
   });
 }
 
-const machinePath = (address: string): string => `${MACHINES_PATH}/${encodeURIComponent(address)}`;
-
-function runMachineStep(call: Call<StepOptions>, request: Request): Promise<Outcome> {
-  return runStep<MachineResult>(call, {
-    ...ADDS_AND_DELETES,
-    ...request,
-    read: (value) => machineResultShape.safeParse(value).data ?? null,
-  });
+function runMachineStep(
+  call: Call<StepOptions>,
+  buildCall: Step<MachineResult>["buildCall"],
+): Promise<Outcome> {
+  return runStep<MachineResult>(call, { ...ADDS_AND_DELETES, buildCall });
 }
 
 /** The texts of a step that only adds and deletes resources. */

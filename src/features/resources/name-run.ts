@@ -3,14 +3,11 @@
  * `azimuth steer add` with addresses or a pool: previews which clients go to which POP, asks for
  * confirmation, and steers the name.
  */
+import { apiCall } from "../../base/common/api.ts";
 import { describeSharedPool } from "../../base/common/shared-pool-text.ts";
 import type { Call, Outcome } from "../../runtime/terminal/command.ts";
 import { cell, tableText } from "../../runtime/terminal/table.ts";
-import {
-  NAMES_PATH,
-  type NameResult,
-  nameResultShape,
-} from "../../state/documents/schema-steered-name.ts";
+import type { NameResult } from "../../state/documents/schema-steered-name.ts";
 import { addressesText, joinParts, linesText, probesText, warningLines } from "./result-text.ts";
 import { parseAddresses, runStep, type StepOptions } from "./step-run.ts";
 
@@ -37,11 +34,9 @@ export async function runSteer(
   if (addresses !== undefined && "misuse" in addresses) return addresses;
 
   return runStep<NameResult>(call, {
-    method: "POST",
-    path: NAMES_PATH,
-    body: { name, addresses, probe, pool },
+    buildCall: (query) => apiCall("steerName", { query, body: { name, addresses, probe, pool } }),
     question: "Steer it like this?",
-    read: (value) => nameResultShape.safeParse(value).data ?? null,
+
     previewText,
     doneLines,
     advice:

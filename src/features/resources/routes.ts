@@ -24,20 +24,11 @@ import {
   resourceShape,
   resultShape,
 } from "../../state/documents/schema-resources.ts";
-import {
-  NAMES_PATH,
-  nameRequestShape,
-  nameResultShape,
-} from "../../state/documents/schema-steered-name.ts";
+import { nameRequestShape, nameResultShape } from "../../state/documents/schema-steered-name.ts";
 import { resourceKinds } from "../../steering/resource/overlay/keys.ts";
 import { buildResourceListReply, resourceToDocument } from "./list.ts";
 import type { MachineTask } from "./machine-change.ts";
-import {
-  additionShape,
-  MACHINES_PATH,
-  machineResultShape,
-  replacementShape,
-} from "./machine-documents.ts";
+import { additionShape, machineResultShape, replacementShape } from "./machine-documents.ts";
 import { refusalReply } from "./replies.ts";
 import {
   applyChanges,
@@ -151,7 +142,7 @@ export const routes: readonly RouteRow[] = [
     needsMember: true,
     method: "POST",
     role: "operate",
-    path: NAMES_PATH,
+    path: "/api/v1/steered-names",
     doc: "Steers a name to the nearest healthy address of a list. One change creates its POPs, probe, pool and policy, and deletes conflicting records.",
     query: stepQuery,
     body: nameRequestShape,
@@ -193,7 +184,7 @@ function listMachineRoutes(): readonly RouteRow[] {
   const common = { needsMember: true, role: "operate", query: stepQuery } as const;
   const existing = {
     ...common,
-    path: `${MACHINES_PATH}/:address`,
+    path: "/api/v1/machines/:address",
     params: { address: "IPv4 or IPv6 address of the machine." },
     replies: [...replies, one("Problem", "No endpoint is configured with this address.", 404)],
   };
@@ -214,7 +205,7 @@ function listMachineRoutes(): readonly RouteRow[] {
       ...common,
       id: "addMachine",
       method: "POST",
-      path: MACHINES_PATH,
+      path: "/api/v1/machines",
       doc: "Adds addresses to a pool. If a place has no POP yet, the same change creates one.",
       body: additionShape,
       replies,

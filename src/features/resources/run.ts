@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The handlers of the commands for steering resources. */
 import { stringify } from "yaml";
+
 import { normaliseAddress } from "../../base/common/address.ts";
+import { apiCall, type BodyOf, type QueryOf } from "../../base/common/api.ts";
 import { hasError } from "../../base/common/faults.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import {
@@ -12,16 +14,11 @@ import {
 } from "../../runtime/terminal/command.ts";
 import { askForChange, type ChangeFlags } from "../../runtime/terminal/confirm.ts";
 import { refuse } from "../../runtime/terminal/context.ts";
-import { ask, type Question } from "../../runtime/terminal/request.ts";
+import { ask } from "../../runtime/terminal/request.ts";
 import { cell, tableText } from "../../runtime/terminal/table.ts";
 import { readConfigFile } from "../../state/config/load.ts";
 import { parseYaml } from "../../state/config/yaml.ts";
-import {
-  type ResourceDocument,
-  type ResultDocument,
-  resourceShape,
-  resultShape,
-} from "../../state/documents/schema-resources.ts";
+import type { ResourceDocument, ResultDocument } from "../../state/documents/schema-resources.ts";
 import type { ResourceKind } from "../../steering/resource/overlay/keys.ts";
 import { isMapping, mergePatch, type Written } from "../../steering/resource/written.ts";
 import { runAddMachine, runPrune, runRemoveMachine } from "./machine-run.ts";
@@ -43,7 +40,7 @@ export interface ResourceActions {
 
 export type ChangeCall = Call<ChangeOptions, ResourceActions>;
 
-const PATH = "/api/v1/resources";
+type Change = BodyOf<"changeResources">["changes"][number];
 
 /** Runs one verb. `fixedKind` is the kind of resource, or null if the first argument names it. */
 export async function runAction(
@@ -53,24 +50,27 @@ export async function runAction(
 ): Promise<Outcome> {
   // The parser gives the fields as one list.
   const words = call.args.flat();
-  const [kind, id, ...pairs] = fixedKind === null ? words : [fixedKind, ...words];
+  const [kind, id, ...pairs] = (fixedKind === null ? words : [fixedKind, ...words]) as [
+    ResourceKind,
+    ...string[],
+  ];
   if (action === "show")
-    return id === undefined ? runList(call, `kind=${kind}`) : showResource(call, kind!, id);
+    return id === undefined ? runList(call, { kind }) : showResource(call, kind, id);
 
-  const addressOutcome = runAddressForm(call, action, fixedKind, id!, pairs as string[]);
+  const addressOutcome = runAddressForm(call, action, fixedKind, id!, pairs);
   if (addressOutcome !== null) return addressOutcome;
 
   const { file, ifMatch, prune } = call.options;
   // The quotes of an ETag are restored, since a shell removes them.
-  const target = { kind, id, ...(ifMatch && { ifMatch: ifMatch.replace(/^\w+$/, '"$&"') }) };
-  if (action === "remove" && prune) return runPrune(call, PATH, { ...target, delete: true });
+  const target = { kind, id: id!, ...(ifMatch && { ifMatch: ifMatch.replace(/^\w+$/, '"$&"') }) };
+  if (action === "remove" && prune) return runPrune(call, { ...target, delete: true });
   if (action === "remove") return sendChanges(call, [{ ...target, delete: true }]);
   if (action === "reset") return sendChanges(call, [{ ...target, reset: true }], "Reset");
 
   if (pairs.length === 0 && file === undefined) {
     return { misuse: "give fields as key=value, or a file with --file" };
   }
-  const patch = parseFieldPatch(pairs as string[]);
+  const patch = parseFieldPatch(pairs);
   if (typeof patch === "string") return { misuse: patch };
   // `set` without a file patches the resource. Otherwise the whole resource is sent: the file, if
   // any, with the fields merged in.
@@ -169,35 +169,29 @@ export async function runChanges(call: ChangeCall): Promise<Outcome> {
       return value === null ? { kind, id, delete: true } : { kind, id, value };
     }),
   );
-  return sendChanges(call, changes);
+  // The server checks the names of the sections.
+  return sendChanges(call, changes as Change[]);
 }
 
 function sendChanges(
   call: ChangeCall,
-  changes: readonly object[],
+  changes: readonly Change[],
   verb: DoneVerb = "Saved",
 ): Promise<Outcome> {
-  const { replace = false } = call.options;
-  const question: Omit<Question<ResultDocument>, "path"> = {
-    method: "POST",
-    body: { changes },
-    read: () => (value) => resultShape.safeParse(value).data ?? null,
-    print: (result, colour) => resultText(result, colour, verb),
-  };
-  const pathWith = ({ dryRun, force }: ChangeFlags): string =>
-    `${PATH}?dryRun=${dryRun ?? false}&force=${force ?? false}&replace=${replace}`;
+  const { replace, yes } = call.options;
+  const buildCall = ({ dryRun, force }: ChangeFlags) =>
+    apiCall("changeResources", { query: { dryRun, force, replace }, body: { changes } });
+  const print = (result: ResultDocument, colour: boolean) => resultText(result, colour, verb);
   return withServer(call, (server) =>
-    call.options.yes
-      ? ask(server, { ...question, path: pathWith(call.options) })
-      : askForChange(server, question, call.options, pathWith),
+    yes
+      ? ask(server, buildCall(call.options), { print })
+      : askForChange(server, call.options, buildCall, { print }),
   );
 }
 
 function showResource(call: Call, kind: string, id: string): Promise<Outcome> {
   return withServer(call, (server) =>
-    ask(server, {
-      path: `${PATH}/${kind}/${encodeURIComponent(id)}`,
-      read: () => (value) => resourceShape.safeParse(value).data ?? null,
+    ask(server, apiCall("getResource", { params: { kind, id } }), {
       print: (resource) => {
         const head = `# ${titleOf(resource)}, source ${resource.source}, ETag ${resource.etag}`;
         const problem = resource.problem === undefined ? [] : [`# Not served: ${resource.problem}`];
@@ -208,11 +202,9 @@ function showResource(call: Call, kind: string, id: string): Promise<Outcome> {
   );
 }
 
-export function runList(call: Call, query: string): Promise<Outcome> {
+export function runList(call: Call, query: QueryOf<"listResources">): Promise<Outcome> {
   return withServer(call, (server) =>
-    ask(server, {
-      path: `${PATH}?${query}`,
-      read: () => (value) => resourceShape.array().safeParse(value).data ?? null,
+    ask(server, apiCall("listResources", { query }), {
       print: formatResourceList,
     }),
   );

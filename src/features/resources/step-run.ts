@@ -3,11 +3,12 @@
  * The common flow of commands that do a whole task in one step, such as `azimuth steer add`: show
  * the preview of a dry run, ask for confirmation, and make one change.
  */
+
 import { describeAbsentServers } from "../../base/common/absent-text.ts";
 import { addressFromText } from "../../base/common/address.ts";
-import type { Method } from "../../runtime/terminal/client.ts";
+import type { ApiCall } from "../../base/common/api.ts";
 import { type Call, type Outcome, withServer } from "../../runtime/terminal/command.ts";
-import { ask, printRefusal, printUnreadable, request } from "../../runtime/terminal/request.ts";
+import { ask, printRefusal, request } from "../../runtime/terminal/request.ts";
 import { isColoured, isConfirmed } from "../../runtime/terminal/terminal.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import type { ResultDocument } from "../../state/documents/schema-resources.ts";
@@ -21,13 +22,10 @@ export interface StepOptions {
 }
 
 export interface Step<Result extends ResultDocument> {
-  readonly method: Method;
-  readonly path: string;
-  readonly query?: Readonly<Record<string, string>>;
-  readonly body?: object;
+  buildCall(query: { readonly dryRun: boolean; readonly force: boolean }): ApiCall<Result>;
   /** The question that asks for confirmation. */
   readonly question: string;
-  read(value: unknown): Result | null;
+
   previewText(result: Result, colour: boolean): string;
   doneLines(result: Result): readonly string[];
   /** The last line, with what to do next. */
@@ -39,26 +37,21 @@ export function runStep<Result extends ResultDocument>(
   step: Step<Result>,
 ): Promise<Outcome> {
   const { yes, dryRun, force = false } = call.options;
-  const { method, body } = step;
-  const pathWith = (isDry: boolean, isForced: boolean): string =>
-    `${step.path}?${new URLSearchParams({ ...step.query, dryRun: `${isDry}`, force: `${isForced}` })}`;
-  const common = { method, ...(body && { body }), read: () => step.read };
 
   return withServer(call, async (server) => {
     const { terminal, json, color } = server;
     if (dryRun) {
       const print = (result: Result, colour: boolean) =>
         step.previewText(result, colour) + DRY_RUN_TEXT;
-      return ask(server, { ...common, path: pathWith(true, force), print });
+      return ask(server, step.buildCall({ dryRun, force }), { print });
     }
 
     // A user who confirms has read the warnings, so --force is implied.
     let shownWarnings: readonly string[] = [];
     if (!(json && yes)) {
-      const reply = await request(server, pathWith(true, force || !yes), method, body);
+      const reply = await request(server, step.buildCall({ dryRun: true, force: force || !yes }));
       if (reply.kind !== "document") return printRefusal(server, reply);
-      const preview = step.read(reply.document);
-      if (preview === null) return printUnreadable(server);
+      const preview = reply.document;
       const stream = json ? "err" : "out";
       terminal[stream](step.previewText(preview, isColoured(terminal, stream, color)));
       shownWarnings = preview.warnings;
@@ -72,8 +65,8 @@ export function runStep<Result extends ResultDocument>(
         ...describeAbsentServers(result),
         step.advice,
       ]);
-    const path = pathWith(false, force || (!yes && shownWarnings.length > 0));
-    return ask(server, { ...common, path, print });
+    const isForced = force || (!yes && shownWarnings.length > 0);
+    return ask(server, step.buildCall({ dryRun: false, force: isForced }), { print });
   });
 }
 

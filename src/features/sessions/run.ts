@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The handlers of `azimuth session`. */
+import { apiCall } from "../../base/common/api.ts";
 import {
   describeCountedServers,
   describeUncountedServers,
@@ -8,16 +9,14 @@ import { type Call, type Outcome, withServer } from "../../runtime/terminal/comm
 import { ask } from "../../runtime/terminal/request.ts";
 import { cell, printable, tableText } from "../../runtime/terminal/table.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
-import { type SessionDocument, type SignOut, sessionShape, signOutShape } from "./schemas.ts";
+import type { SessionDocument, SignOut } from "./schemas.ts";
 
 const HEADINGS = ["USER", "ROLE", "FROM", "STARTED", "EXPIRES"];
 
 export function runList(call: Call): Promise<Outcome> {
   const columns = HEADINGS.map((heading) => ({ heading }));
   return withServer(call, (server) =>
-    ask(server, {
-      path: "/api/v1/sessions",
-      read: () => (value) => sessionShape.array().safeParse(value).data ?? null,
+    ask(server, apiCall("listSessions"), {
       print: (sessions, colour) =>
         sessions.length === 0
           ? "This server has no sessions that you may see.\n"
@@ -38,10 +37,7 @@ function listCells({ user, role, isLimited, from, startedAt, expiresAt }: Sessio
 
 export function runEnd(call: Call): Promise<Outcome> {
   return withServer(call, (server) =>
-    ask(server, {
-      method: "DELETE",
-      path: `/api/v1/users/${encodeURIComponent(call.args[0]!)}/sessions`,
-      read: () => (value) => signOutShape.safeParse(value).data ?? null,
+    ask(server, apiCall("endUserSessions", { params: { user: call.args[0]! } }), {
       print: (signOut) =>
         describeSignOut(signOut)
           .map((line) => `${printable(line)}\n`)

@@ -10,6 +10,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { createServer, isIP } from "node:net";
 import { join } from "node:path";
+import { apiCall } from "../../base/common/api.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { requireText } from "../../base/common/text.ts";
 import { askVoter, NO_VOTER, Refused, type Voter } from "../../cluster/identity/caller.ts";
@@ -349,8 +350,7 @@ async function explainNotCaughtUp(
   if (((member ?? following)?.report?.digest?.storeVersion ?? 0) < storeVersionMin)
     return "it does not serve the latest changes";
 
-  const status = await request({ ...call, socketPath }, "/api/v1/status");
-  const { status: readStatus } = await call.actions.readers();
-  const ready = status.kind === "document" ? readStatus(status.document)?.ready : undefined;
+  const status = await request({ ...call, socketPath }, apiCall("getStatus"));
+  const ready = status.kind === "document" ? status.document.ready : undefined;
   return ready?.ok ? "" : `it is not ready: ${ready?.reasons.join("; ") ?? "it does not answer"}`;
 }

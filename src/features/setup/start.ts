@@ -17,6 +17,7 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { apiCall } from "../../base/common/api.ts";
 import { askCluster } from "../../cluster/client.ts";
 import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";
 import { LOG_NAME } from "../../runtime/telemetry/log-file.ts";
@@ -24,7 +25,7 @@ import type { Call } from "../../runtime/terminal/command.ts";
 import { request } from "../../runtime/terminal/request.ts";
 import { findServerPid } from "../../runtime/threads/claim.ts";
 import { beginFile } from "../../state/files/write-file.ts";
-import { type ClusterDocument } from "../../state/revision/documents.ts";
+import type { ClusterDocument } from "../../state/revision/documents.ts";
 import { requirePorts } from "./addresses.ts";
 import { type Installation, makeServerFolders } from "./site.ts";
 import {
@@ -144,7 +145,7 @@ async function startServer(call: Call, site: Installation): Promise<void> {
       const pid = findServerPid(site.loaded.node.stateFolder);
       const reply = await request(
         { ...call, socketPath: controlSocketPath(site) },
-        "/api/v1/status",
+        apiCall("getStatus"),
       );
       // The former server may still answer while the service restarts.
       return pid !== formerPid && reply.kind === "document" ? "" : "it does not answer";

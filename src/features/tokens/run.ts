@@ -1,41 +1,39 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The handlers of `azimuth token`. */
+import { apiCall, type BodyOf } from "../../base/common/api.ts";
 import { type Call, type Outcome, withServer } from "../../runtime/terminal/command.ts";
 import { ask } from "../../runtime/terminal/request.ts";
 import { cell, printable, tableText } from "../../runtime/terminal/table.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
-import { newTokenShape, revocationShape, type TokenDocument, tokenShape } from "./schemas.ts";
+import type { TokenDocument } from "./schemas.ts";
 
-const PATH = "/api/v1/tokens";
 const HEADINGS = ["NAME", "ROLE", "ZONES", "CREATED", "EXPIRES"];
 
-type AddCall = Call<{ role: string; zones?: string; for?: string }>;
+type AddCall = Call<{ role: BodyOf<"addToken">["role"]; zones?: string; for?: string }>;
 
 export function runAdd(call: AddCall): Promise<Outcome> {
   const { role, zones, for: duration } = call.options;
   const rights =
     zones === undefined ? undefined : [{ zones: zones.split(",").map((zone) => zone.trim()) }];
   return withServer(call, (server) =>
-    ask(server, {
-      method: "POST",
-      path: PATH,
-      body: { name: call.args[0], role, rights, for: duration },
-      read: () => (value) => newTokenShape.safeParse(value).data ?? null,
-      print({ token, warnings }) {
-        warn(call, warnings);
-        call.terminal.err("Keep this token now: it cannot be shown again.\n");
-        return `${printable(token)}\n`;
+    ask(
+      server,
+      apiCall("addToken", { body: { name: call.args[0]!, role, rights, for: duration } }),
+      {
+        print({ token, warnings }) {
+          warn(call, warnings);
+          call.terminal.err("Keep this token now: it cannot be shown again.\n");
+          return `${printable(token)}\n`;
+        },
       },
-    }),
+    ),
   );
 }
 
 export function runList(call: Call): Promise<Outcome> {
   const columns = HEADINGS.map((heading) => ({ heading }));
   return withServer(call, (server) =>
-    ask(server, {
-      path: PATH,
-      read: () => (value) => tokenShape.array().safeParse(value).data ?? null,
+    ask(server, apiCall("listTokens"), {
       print: (tokens, colour) =>
         tokens.length === 0
           ? "There are no tokens. `azimuth token add NAME --role admin` makes one.\n"
@@ -58,10 +56,7 @@ function tokenToCells({ name, role, rights, createdAt, expiresAt, isExpired }: T
 
 export function runRevoke(call: Call): Promise<Outcome> {
   return withServer(call, (server) =>
-    ask(server, {
-      method: "DELETE",
-      path: `${PATH}/${encodeURIComponent(call.args[0]!)}`,
-      read: () => (value) => revocationShape.safeParse(value).data ?? null,
+    ask(server, apiCall("revokeToken", { params: { name: call.args[0]! } }), {
       print({ name, unserved, warnings }) {
         warn(call, warnings);
         const names = unserved.map((server) => server.name).join(", ");

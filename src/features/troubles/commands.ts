@@ -3,6 +3,7 @@
  * `azimuth troubles`: fetches the list of current problems from the server, and prints each with
  * its effect and advice.
  */
+import { apiCall } from "../../base/common/api.ts";
 import { type Commands, withServer } from "../../runtime/terminal/command.ts";
 import { ask } from "../../runtime/terminal/request.ts";
 import { paint, printable } from "../../runtime/terminal/table.ts";
@@ -22,18 +23,13 @@ export const commands: Commands = {
       examples: [{ line: "azimuth troubles", doc: "the first command in an incident" }],
       run: (call) =>
         withServer(call, (server) =>
-          ask(server, {
-            path: "/api/v1/troubles",
-            read: () => (document) => (isTroubles(document) ? document : null),
+          ask(server, apiCall("getTroubles"), {
             print: formatTroubles,
           }),
         ),
     },
   ],
 };
-
-const isTroubles = (document: unknown): document is TroublesDocument =>
-  Array.isArray((document as Partial<TroublesDocument> | null)?.troubles);
 
 const STYLES = { critical: "bad", warning: "warn", notice: "dim" } as const;
 

@@ -1,22 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The handlers of `azimuth changes` and `azimuth undo`. */
+import { apiCall } from "../../base/common/api.ts";
 import { type Call, type Outcome, withServer } from "../../runtime/terminal/command.ts";
 import { jsonText } from "../../runtime/terminal/context.ts";
-import { ask, fetchDocument, printUnreadable } from "../../runtime/terminal/request.ts";
+import { ask, fetchDocument } from "../../runtime/terminal/request.ts";
 import { cell, printable, tableText } from "../../runtime/terminal/table.ts";
 import { isConfirmed } from "../../runtime/terminal/terminal.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
-import { type PastChangeDocument, pastChangeShape } from "./schemas.ts";
+import type { PastChangeDocument } from "./schemas.ts";
 
 const COLUMNS = ["id", "time", "by", "change", "note"].map((heading) => ({ heading }));
 
 export function runChanges(call: Call<{ zone?: string; limit?: string }>): Promise<Outcome> {
   const { zone, limit } = call.options;
-  const query = new URLSearchParams({ ...(zone && { zone }), ...(limit && { limit }) });
+  const query = { zone, limit: limit === undefined ? undefined : Number(limit) };
   return withServer(call, (server) =>
-    ask(server, {
-      path: `/api/v1/changes?${query}`,
-      read: () => (value) => pastChangeShape.array().safeParse(value).data ?? null,
+    ask(server, apiCall("listChanges", { query }), {
       print: (changes, colour) =>
         changes.length === 0
           ? "There are no changes.\n"
@@ -30,25 +29,19 @@ function changeToCells({ id, at, by, summary, undoes, undoneBy }: PastChangeDocu
   return [id, at.replace(/\.\d+/, ""), by, summary, note.join(", ")].map((text) => cell(text));
 }
 
-const parseChange = (value: unknown) => pastChangeShape.safeParse(value).data ?? null;
-
 /**
  * Shows a dry run, asks for confirmation, and undoes the change by its id. So the change that was
  * shown is undone, even if a later one has come meanwhile.
  */
 export function runUndo(call: Call<{ yes?: true; dryRun?: true; force?: true }>): Promise<Outcome> {
   const { yes, dryRun, force = false } = call.options;
-  const undoPath = (id: string): string => `/api/v1/changes/${id}/undo?force=${force}`;
+  const buildUndo = (change: string, isDry: boolean) =>
+    apiCall("undoChange", { params: { change }, query: { force, dryRun: isDry } });
   return withServer(call, async (server) => {
     const { terminal, json } = server;
-    const preview = await fetchDocument(
-      server,
-      `${undoPath(call.args[0] ?? "latest")}&dryRun=true`,
-      "POST",
-    );
+    const preview = await fetchDocument(server, buildUndo(call.args[0] ?? "latest", true));
     if ("code" in preview) return preview.code;
-    const change = parseChange(preview.document);
-    if (change === null) return printUnreadable(server);
+    const change = preview.document;
 
     (json ? terminal.err : terminal.out)(formatPreview(change));
     if (dryRun && json) terminal.out(jsonText(change));
@@ -56,12 +49,7 @@ export function runUndo(call: Call<{ yes?: true; dryRun?: true; force?: true }>)
     if (!yes && !(await isConfirmed(terminal, "Undo it?"))) return exitCodes.NEGATIVE;
 
     const print = (): string => `Change ${printable(change.id)} is undone.\n`;
-    return ask(server, {
-      method: "POST",
-      path: undoPath(change.id),
-      read: () => parseChange,
-      print,
-    });
+    return ask(server, buildUndo(change.id, false), { print });
   });
 }
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A change of the history, as the API shows it. */
+
 import * as z from "zod";
+import type { ApiDocument } from "../../base/common/api.ts";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";
 
 export const pastChangeShape = deferLooseObject(() => ({
@@ -22,4 +24,4 @@ export const pastChangeShape = deferLooseObject(() => ({
   warnings: z.array(z.string()).optional().describe("Warnings about the undo."),
 }));
 
-export type PastChangeDocument = z.infer<typeof pastChangeShape>;
+export type PastChangeDocument = ApiDocument<"PastChange">;

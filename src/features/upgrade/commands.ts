@@ -5,21 +5,17 @@
  * The old server closes its API before the new one opens it. So a missing reply is not an error for
  * a while, and the server that answers at the end, old or new, reports the result.
  */
+
 import { setTimeout as pause } from "node:timers/promises";
+import { apiCall } from "../../base/common/api.ts";
 import { must } from "../../runtime/terminal/checks.ts";
 import { type Call, type Commands, type Verb, withServer } from "../../runtime/terminal/command.ts";
 import { jsonText } from "../../runtime/terminal/context.ts";
-import {
-  printRefusal,
-  printUnreadable,
-  request,
-  type ServerContext,
-} from "../../runtime/terminal/request.ts";
+import { printRefusal, request, type ServerContext } from "../../runtime/terminal/request.ts";
 import { printable } from "../../runtime/terminal/table.ts";
 import { exitCodes, ofServer } from "../../runtime/terminal/verb-rows.ts";
 import { UPGRADE_WAIT_SECS, type UpgradeStatus } from "../../state/documents/documents.ts";
 
-const PATH = "/api/v1/upgrade";
 const POLL_MS = 100;
 /**
  * Extra time for the old server, which saves its table, on top of the wait for the new one.
@@ -59,21 +55,14 @@ export const commands: Commands = { heading: "Run", verbs };
 
 async function runUpgrade(context: ServerContext, waitSecs: number): Promise<number> {
   const { actions, remote = null, terminal } = context;
-  const query = new URLSearchParams({ waitSecs: String(waitSecs) });
-
   // A server on another machine starts the program that is installed there.
-  if (remote === null) {
-    query.set("program", actions.program.script);
-    query.set("node", actions.program.node);
-  }
+  const { script, node } = actions.program;
+  const query = { waitSecs, ...(remote === null && { program: script, node }) };
 
-  const reply = await request(context, `${PATH}?${query}`, "POST");
+  const reply = await request(context, apiCall("upgrade", { query }));
   if (reply.kind !== "document") return printRefusal(context, reply);
 
-  const begun = (await actions.readers()).upgrade(reply.document);
-  if (begun === null) return printUnreadable(context);
-
-  const outcome = await waitForOutcome(context, begun.id, waitSecs * 1000 + SPARE_MS);
+  const outcome = await waitForOutcome(context, reply.document.id, waitSecs * 1000 + SPARE_MS);
   // A number is the exit code of a failure that is printed already.
   if (typeof outcome === "number") return outcome;
   if (context.json) terminal.out(jsonText(outcome));
@@ -94,10 +83,8 @@ async function runUpgrade(context: ServerContext, waitSecs: number): Promise<num
  * refused.
  */
 async function fetchWarnings(context: ServerContext): Promise<readonly string[]> {
-  const reply = await request(context, "/api/v1/status");
-  if (reply.kind !== "document") return [];
-  const { status } = await context.actions.readers();
-  return status(reply.document)?.ready.warnings ?? [];
+  const reply = await request(context, apiCall("getStatus"));
+  return reply.kind === "document" ? (reply.document.ready.warnings ?? []) : [];
 }
 
 /** Polls until the upgrade has ended. Returns an exit code if no server reports that in time. */
@@ -109,10 +96,10 @@ async function waitForOutcome(
   const deadline = performance.now() + waitMs;
   for (;;) {
     await pause(POLL_MS);
-    const reply = await request(context, PATH);
+    const reply = await request(context, apiCall("upgradeStatus"));
     if (reply.kind === "document") {
-      const status = (await context.actions.readers()).upgrade(reply.document);
-      if (status?.id === id && status.state !== "running") return status;
+      const status = reply.document;
+      if (status.id === id && status.state !== "running") return status;
     }
 
     if (performance.now() < deadline) continue;

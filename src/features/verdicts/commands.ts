@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for the verdicts of `push` probes: `azimuth verdict <verb>`. */
+
 import { describeAbsentServers } from "../../base/common/absent-text.ts";
+import { apiCall, type BodyOf } from "../../base/common/api.ts";
 import { durationCheck, must, reasonCheck } from "../../runtime/terminal/checks.ts";
 import { type Call, type Commands, type Verb, withServer } from "../../runtime/terminal/command.ts";
 import { ask, type ServerContext } from "../../runtime/terminal/request.ts";
 import { cell, printable, tableText } from "../../runtime/terminal/table.ts";
 import { exitCodes, type GroupRow, ofServer } from "../../runtime/terminal/verb-rows.ts";
-import type { VerdictStatus } from "./service.ts";
-
-const PATH = "/api/v1/verdicts";
 
 const group: GroupRow = {
   name: "verdict",
@@ -21,15 +20,7 @@ interface Options {
   readonly reason?: string;
 }
 
-interface SendResult {
-  readonly changed: number;
-  /** Subjects that no endpoint with this probe has. */
-  readonly unmatched: readonly string[];
-  /** Servers that get the change later, because they are unreachable or late. */
-  readonly absent: readonly string[];
-  /** Those of `absent` that are connected, and only slow. */
-  readonly late?: readonly string[];
-}
+type State = BodyOf<"sendVerdicts">["verdicts"][number]["state"];
 
 const verbs: readonly Verb[] = [
   {
@@ -91,13 +82,9 @@ function runSend(
 ): Promise<number> {
   const verdicts = subjects
     .split(",")
-    .map((subject) => ({ subject: subject.trim(), state, reason }));
-  return ask<SendResult>(context, {
-    method: "POST",
-    path: `${PATH}/${encodeURIComponent(probe)}`,
-    body: { verdicts, for: duration },
-    read: () => (document) =>
-      Array.isArray((document as SendResult)?.absent) ? (document as SendResult) : null,
+    .map((subject) => ({ subject: subject.trim(), state: state as State, reason }));
+  const call = apiCall("sendVerdicts", { params: { probe }, body: { verdicts, for: duration } });
+  return ask(context, call, {
     print({ changed, unmatched, ...servers }) {
       const lines = [
         `${changed} of ${verdicts.length} changed.`,
@@ -114,9 +101,7 @@ function runSend(
 }
 
 function runList(context: ServerContext): Promise<number> {
-  return ask<readonly VerdictStatus[]>(context, {
-    path: PATH,
-    read: () => (document) => (Array.isArray(document) ? document : null),
+  return ask(context, apiCall("listVerdicts"), {
     print(verdicts, colour) {
       if (verdicts.length === 0) return "There are no verdicts.\n";
       const headings = ["PROBE", "SUBJECT", "STATE", "UNTIL", "BY", "REASON"];

@@ -3,6 +3,7 @@
  * The handlers of `azimuth zone add`, `import`, `set`, `settings` and `remove`. Each turns its
  * options into a request to the API of the running server, and prints the reply.
  */
+import { type ApiCall, apiCall, type BodyOf } from "../../base/common/api.ts";
 import { ZONE_FILE } from "../../base/common/new-zone.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import {
@@ -11,20 +12,14 @@ import {
   resolveArgumentPath,
   withServer,
 } from "../../runtime/terminal/command.ts";
-import { askForChange } from "../../runtime/terminal/confirm.ts";
-import { ask, type Question } from "../../runtime/terminal/request.ts";
+import { askForChange, type ChangeFlags } from "../../runtime/terminal/confirm.ts";
+import { ask } from "../../runtime/terminal/request.ts";
 import { cell, listText, printable } from "../../runtime/terminal/table.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import { formatRecordDifference } from "./records/record-run.ts";
-import { type ZoneActions, zonePath } from "./run.ts";
-import {
-  type ImportDocument,
-  type Imported,
-  importDocument,
-  type ResourceDocument,
-  resourceDocument,
-} from "./schemas.ts";
-import { absentText, DRY_RUN_TEXT, warningsText, withChangeFlags } from "./text.ts";
+import type { ZoneActions } from "./run.ts";
+import type { ImportDocument, Imported, ResourceDocument } from "./schemas.ts";
+import { absentText, buildChangeQuery, DRY_RUN_TEXT, warningsText } from "./text.ts";
 
 type AccessLists = "allowQuery" | "allowTransfer" | "allowUpdate";
 type Lists = "primaries" | "notify" | AccessLists | "nameservers" | "unset";
@@ -37,11 +32,14 @@ type Options = Partial<Record<Lists | "key" | "dnssec" | "settings" | "file", st
 };
 
 export async function runZoneAdd(call: Call<Options, ZoneActions>): Promise<Outcome> {
-  const records = await readRecordFields(call, call.options.file);
+  const { file } = call.options;
+  const records =
+    file === undefined ? listRecordOptions(call.options) : await readRecordFields(call, file);
   if (records === null) return exitCodes.NEGATIVE;
 
-  const body = { zone: call.args[0], ...records, settings: optionsToSettings(call.options) };
-  return sendChange(call, { method: "POST", path: "/api/v1/zones", body }, (created, isDry) => {
+  const body = { zone: call.args[0]!, ...records, settings: optionsToSettings(call.options) };
+  const buildCall = (query: ChangeFlags) => apiCall("createZone", { query, body });
+  return sendChange(call, buildCall, (created, isDry) => {
     const { role, serial, servedSerial = serial } = created;
     const servedAs = role === "secondary" ? "as a secondary" : `with serial ${servedSerial}`;
     return `${created.zone} ${isDry ? "would be" : "is"} served ${servedAs}.`;
@@ -49,7 +47,7 @@ export async function runZoneAdd(call: Call<Options, ZoneActions>): Promise<Outc
 }
 
 export async function runZoneImport(call: Call<Options, ZoneActions>): Promise<Outcome> {
-  const body = await readRecordFields(call, call.args[1]);
+  const body = await readRecordFields(call, call.args[1]!);
   if (body === null) return exitCodes.NEGATIVE;
 
   const print = (result: ImportDocument, colour: boolean): string => {
@@ -60,30 +58,28 @@ export async function runZoneImport(call: Call<Options, ZoneActions>): Promise<O
     return `${head}${zone} is served with serial ${servedSerial}.\n${absentText(result)}`;
   };
 
-  const read = () => (value: unknown) => importDocument.shape.safeParse(value).data ?? null;
-  return withServer(call, (server) =>
-    askForChange(server, { method: "POST", body, read, print }, call.options, (flags) =>
-      withChangeFlags(`${zonePath(call.args[0]!)}/import`, flags),
-    ),
-  );
+  const params = { zone: call.args[0]! };
+  const buildCall = (flags: ChangeFlags) =>
+    apiCall("importRecords", { params, query: buildChangeQuery(flags), body });
+  return withServer(call, (server) => askForChange(server, call.options, buildCall, { print }));
+}
+
+function listRecordOptions({ nameservers, dropSignatures }: Options) {
+  return { nameservers: splitList(nameservers), dropSignatures };
 }
 
 /**
- * Reads the zone file, if there is one, and returns the fields of the request that describe the
+ * Reads the zone file, and returns the fields of the request that describe the
  * records. Prints an error and returns null if the file is empty or unreadable.
  */
-async function readRecordFields(call: Call<Options, ZoneActions>, file: string | undefined) {
-  const { nameservers, dropSignatures } = call.options;
-  const fields = { nameservers: splitList(nameservers), dropSignatures };
-  if (file === undefined) return fields;
-
+async function readRecordFields(call: Call<Options, ZoneActions>, file: string) {
   let problem: string;
   try {
     const contents = await call.actions.readZoneText(
       file === "-" ? null : resolveArgumentPath(call, file),
     );
     // A failed export leaves an empty file, and the zone would deny all its names.
-    if (contents.text.trim() !== "") return { ...fields, ...contents };
+    if (contents.text.trim() !== "") return { ...listRecordOptions(call.options), ...contents };
     // Only `zone add` has the option --file.
     problem = `is empty${call.options.file ? "; for an empty zone omit --file" : ""}`;
   } catch (error) {
@@ -108,25 +104,30 @@ function formatImportNotes(imported: Imported | undefined): string {
 }
 
 export function runZoneSet(call: Call<Options>): Outcome | Promise<Outcome> {
-  const body = { settings: optionsToSettings(call.options), unset: splitList(call.options.unset) };
+  // The server checks the names of the settings.
+  const unset = splitList(call.options.unset) as BodyOf<"editZoneSettings">["unset"];
+  const body = { settings: optionsToSettings(call.options), unset };
   if (Object.keys(body.settings).length === 0 && body.unset === undefined) {
     return { misuse: "give a setting to change, such as --notify" };
   }
 
-  const path = `${zonePath(call.args[0]!)}/settings`;
-  return sendChange(call, { method: "POST", path, body }, (changed) =>
-    formatSettings(changed, false).trimEnd(),
-  );
+  const params = { zone: call.args[0]! };
+  const buildCall = (query: ChangeFlags) => apiCall("editZoneSettings", { params, query, body });
+  return sendChange(call, buildCall, (changed) => formatSettings(changed, false).trimEnd());
 }
 
 export function runZoneSettings(call: Call): Promise<Outcome> {
-  const path = `${zonePath(call.args[0]!)}/settings`;
-  return withServer(call, (server) => ask(server, { path, read, print: formatSettings }));
+  const read = apiCall("getZoneSettings", { params: { zone: call.args[0]! } });
+  return withServer(call, (server) => ask(server, read, { print: formatSettings }));
 }
 
 export function runZoneRemove(call: Call<Options>): Promise<Outcome> {
-  const path = zonePath(call.args[0]!) + (call.options.prune ? "?prune=true" : "");
-  return sendChange(call, { method: "DELETE", path }, ({ zone, pruned = [] }, isDry) => {
+  const buildCall = (flags: ChangeFlags) =>
+    apiCall("deleteZone", {
+      params: { zone: call.args[0]! },
+      query: { prune: call.options.prune, ...flags },
+    });
+  return sendChange(call, buildCall, ({ zone, pruned = [] }, isDry) => {
     const subjects = [zone, ...pruned.map((title) => `The ${title}`)];
     const lines = subjects.map((subject) => `${subject} ${isDry ? "would be" : "is"} deleted.`);
     return lines.map(printable).join("\n");
@@ -134,35 +135,28 @@ export function runZoneRemove(call: Call<Options>): Promise<Outcome> {
 }
 
 /**
- * The `read` of a `Question`: it returns a function that parses the reply, or gives null for an
- * invalid one.
- */
-const read = () => (value: unknown) => resourceDocument.shape.safeParse(value).data ?? null;
-
-/**
  * Sends a change and prints its result. Without `--yes` it goes through `askForChange`, which may
  * ask for confirmation.
  */
 function sendChange(
   call: Call<Options>,
-  request: Pick<Question<unknown>, "method" | "path" | "body">,
+  buildCall: (query: ChangeFlags) => ApiCall<ResourceDocument>,
   formatResult: (document: ResourceDocument, isDry: boolean) => string,
 ): Promise<Outcome> {
   const isDry = call.options.dryRun === true;
+  const withFlags = (flags: ChangeFlags) => buildCall(buildChangeQuery(flags));
+  const change = withFlags(call.options);
   const print = (document: ResourceDocument): string => {
     const footer = isDry ? DRY_RUN_TEXT : absentText(document);
     // The first warning of a deletion only repeats the result line.
-    const warnings = document.warnings?.slice(request.method === "DELETE" ? 1 : 0);
+    const warnings = document.warnings?.slice(change.method === "DELETE" ? 1 : 0);
     return `${formatImportNotes(document.imported)}${warningsText(warnings)}${formatResult(document, isDry)}\n${footer}`;
   };
 
-  const question = { ...request, read, print };
   return withServer(call, (server) =>
     call.options.yes
-      ? ask(server, { ...question, path: withChangeFlags(request.path, call.options) })
-      : askForChange(server, question, call.options, (flags) =>
-          withChangeFlags(request.path, flags),
-        ),
+      ? ask(server, change, { print })
+      : askForChange(server, call.options, withFlags, { print }),
   );
 }
 

@@ -5,17 +5,14 @@
  * Each resolves with the exit code. `diff` uses those of diff(1): 0 for no difference, 1 for
  * differences, 2 for an error. If no server answers, the code is 3, as for all commands.
  */
+
 import { createReadStream } from "node:fs";
+import { apiCall } from "../../base/common/api.ts";
 import { hasError } from "../../base/common/faults.ts";
 import { zoneFileToRequestFields } from "../../base/common/new-zone.ts";
 import { jsonText, printFaults, refuse, type VerbContext } from "../../runtime/terminal/context.ts";
 import { faultsDocument, reportFaults } from "../../runtime/terminal/report.ts";
-import {
-  ask,
-  fetchDocument,
-  printUnreadable,
-  type ServerContext,
-} from "../../runtime/terminal/request.ts";
+import { ask, fetchDocument, type ServerContext } from "../../runtime/terminal/request.ts";
 import { paint, printable } from "../../runtime/terminal/table.ts";
 import { isColoured } from "../../runtime/terminal/terminal.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
@@ -81,16 +78,13 @@ export async function runZoneDiff(
   request: MasterFile,
 ): Promise<number> {
   const { terminal, actions } = context;
-  const reply = await fetchDocument(context, zonePath(request.apex));
+  const params = { zone: request.apex };
+  const reply = await fetchDocument(context, apiCall("getZone", { params }));
   if ("code" in reply) return toDiffErrorCode(reply.code);
-  const status = (await actions.readers()).zones([reply.document])?.[0];
-
-  const dump = await fetchDocument(context, `${zonePath(request.apex)}/file`);
+  const dump = await fetchDocument(context, apiCall("getZoneFile", { params }));
   if ("code" in dump) return toDiffErrorCode(dump.code);
-  const served = dump.document;
-  if (status === undefined || typeof served !== "string")
-    return toDiffErrorCode(printUnreadable(context));
 
+  const [status, served] = [reply.document, dump.document];
   const { steered } = status;
   const { faults, lines } = await actions.diffZone({ ...request, served, steered });
   if (lines === null) {
@@ -140,8 +134,7 @@ function toDiffErrorCode(code: number): number {
 
 /** `azimuth zone dump`. */
 export function runZoneDump(context: ServerContext, zone: string): Promise<number> {
-  const read = (value: unknown): string | null => (typeof value === "string" ? value : null);
-  return ask(context, { path: `${zonePath(zone)}/file`, read: () => read, print: (text) => text });
+  return ask(context, apiCall("getZoneFile", { params: { zone } }), { print: (text) => text });
 }
 
 const CONFIRMATIONS: Readonly<Record<ZoneAction, string>> = {
@@ -157,10 +150,7 @@ export function runZoneAction(
   action: ZoneAction,
   zone: string,
 ): Promise<number> {
-  return ask(context, {
-    method: "POST",
-    path: `${zonePath(zone)}/${action}`,
-    read: ({ condition }) => condition,
+  return ask(context, apiCall(`${action}Zone`, { params: { zone } }), {
     print({ ok, reasons }) {
       // The `reasons` of a successful reload are warnings. Otherwise the first reason replaces the
       // confirmation.
@@ -190,26 +180,14 @@ export function runZones(
       : exitCodes.GOOD;
 
   if (zone === undefined) {
-    return ask(context, {
-      path: "/api/v1/zones",
-      read: ({ zones }) => zones,
+    return ask(context, apiCall("listZones"), {
       print: formatZoneTable,
       code: chooseExitCode,
     });
   }
-  // `read` gets the parsers of all documents. That of zones takes a list, so the one zone is
-  // wrapped in one.
-  return ask(context, {
-    path: zonePath(zone),
-    read:
-      ({ zones }) =>
-      (value) =>
-        zones([value])?.[0] ?? null,
+
+  return ask(context, apiCall("getZone", { params: { zone } }), {
     print: (document, colour) => formatZoneDetails(document, Date.now(), colour),
     code: (document) => chooseExitCode([document]),
   });
-}
-
-export function zonePath(zone: string): string {
-  return `/api/v1/zones/${encodeURIComponent(zone)}`;
 }

@@ -3,7 +3,9 @@
  * The zod schemas of this feature's API documents: settings and attributes of a zone, results of
  * imports, rows of the record search, and transfers.
  */
+
 import * as z from "zod";
+import type { ApiDocument } from "../../base/common/api.ts";
 import { deferLooseObject, deferStrictObject } from "../../base/common/deferred-object.ts";
 import type { Plain } from "../../base/common/plain.ts";
 import { recordSetShape, zoneVersionShape } from "../../state/documents/schemas.ts";
@@ -62,7 +64,7 @@ const importedShape = z
   })
   .describe("The detected format of `text`, and the records that were left out or changed.");
 
-export type Imported = z.infer<typeof importedShape>;
+export type Imported = NonNullable<ImportDocument["imported"]>;
 
 export const importDocument = {
   name: "ZoneImport",
@@ -74,7 +76,7 @@ export const importDocument = {
   }),
 };
 
-export type ImportDocument = z.infer<typeof importDocument.shape>;
+export type ImportDocument = ApiDocument<"ZoneImport">;
 
 export const resourceDocument = {
   name: "ZoneResource",
@@ -108,7 +110,7 @@ export const resourceDocument = {
   })),
 };
 
-export type ResourceDocument = z.infer<typeof resourceDocument.shape>;
+export type ResourceDocument = ApiDocument<"ZoneResource">;
 
 export const recordRowDocument = {
   name: "RecordRow",
@@ -208,4 +210,4 @@ export const transfersDocument = {
   })),
 };
 
-export type TransfersDocument = z.infer<typeof transfersDocument.shape>;
+export type TransfersDocument = ApiDocument<"ZoneTransfers">;

@@ -189,11 +189,7 @@ export function warningsText(warnings: readonly string[] = []): string {
   return warnings.map((warning) => `warning: ${printable(warning)}\n`).join("");
 }
 
-/**
- * Appends `dryRun` or `force` to the path of a change. An unset flag is left out, because earlier
- * versions refuse parameters that they do not know.
- */
-export function withChangeFlags(path: string, { dryRun, force }: ChangeFlags): string {
-  const flag = dryRun ? "dryRun=true" : force ? "force=true" : "";
-  return flag === "" ? path : `${path}${path.includes("?") ? "&" : "?"}${flag}`;
+/** The query of a change of a zone. A dry run is never forced. */
+export function buildChangeQuery({ dryRun, force }: ChangeFlags): ChangeFlags {
+  return dryRun ? { dryRun } : { force };
 }

@@ -6,12 +6,13 @@
  * code.
  */
 import type { RequestOptions } from "node:https";
+import { type ApiCall, readNextCursor } from "../../base/common/api.ts";
 import { readBody, sendRequest } from "../../base/system/http-client.ts";
 import { SOCKET_HEADER, USER_HEADER } from "../../state/documents/documents.ts";
 
-export type ServerReply =
-  /** Status 2xx. For a page of a list, `next` is the path of the next page. */
-  | { readonly kind: "document"; readonly document: unknown; readonly next?: string }
+export type ServerReply<T = unknown> =
+  /** Status 2xx. For a page of a list, `next` is the cursor of the next page. */
+  | { readonly kind: "document"; readonly document: T; readonly next?: string }
   /** Any other status: the content of the problem document (RFC 9457). */
   | {
       readonly kind: "problem";
@@ -29,10 +30,8 @@ export type ServerReply =
        * The socket was missing, and the API's address, which grants fewer rights, refused with this
        * reply.
        */
-      readonly refusal?: ServerReply;
+      readonly refusal?: ServerReply<never>;
     };
-
-export type Method = "GET" | "POST" | "PUT" | "DELETE";
 
 /** A query is answered from memory; a server that needs longer than this is stuck. */
 const READ_TIMEOUT_MS = 10_000;
@@ -61,14 +60,11 @@ export interface RemoteServer {
 }
 
 /** Like `askServer`, for a server on another machine. */
-export async function askRemote(
+export async function askRemote<T>(
   { url, token, ca, pinned }: RemoteServer,
-  method: Method,
-  path: string,
+  call: ApiCall<T>,
   user = "",
-  body?: object | Uint8Array,
-  headers: Readonly<Record<string, string>> = {},
-): Promise<ServerReply> {
+): Promise<ServerReply<T>> {
   const { protocol, hostname, port, pathname } = new URL(url);
   const { checkServerIdentity } = await import("node:tls");
 
@@ -78,8 +74,7 @@ export async function askRemote(
     host: hostname.replace(/^\[|\]$/g, ""),
     ...(port === "" ? {} : { port }),
     headers: {
-      ...headers,
-      ...buildChangeHeaders(method, user),
+      ...buildChangeHeaders(call, user),
       ...(token === null ? {} : { authorization: `Bearer ${token}` }),
     },
     ...(ca === null ? {} : { ca: [...ca] }),
@@ -88,7 +83,7 @@ export async function askRemote(
         ? undefined
         : checkServerIdentity(host, certificate),
   };
-  return send(target, method, pathname.replace(/\/$/, "") + path, body);
+  return send(target, { ...call, path: pathname.replace(/\/$/, "") + call.path });
 }
 
 /** `localhost` and loopback addresses, as a URL writes them. */
@@ -99,31 +94,36 @@ export function isLoopbackHost(host: string): boolean {
 /**
  * For a change: names the user for the audit log, and asks the server to refuse likely mistakes.
  */
-function buildChangeHeaders(method: Method, user: string): Readonly<Record<string, string>> {
+function buildChangeHeaders(
+  { method, ifMatch }: ApiCall,
+  user: string,
+): Readonly<Record<string, string>> {
   if (method === "GET") return {};
-  return { prefer: "handling=strict", ...(user && { [USER_HEADER]: encodeURIComponent(user) }) };
+  return {
+    prefer: "handling=strict",
+    ...(user && { [USER_HEADER]: encodeURIComponent(user) }),
+    ...(ifMatch && { "if-match": ifMatch }),
+  };
 }
 
 /**
- * Sends one request to the server on this machine. `path` begins with a slash and is already
- * encoded. A server whose state folder cannot be written has no control socket. It is then reached
- * at `address`, and answers only if `socketPath` would be its own.
+ * Sends one request to the server on this machine. A server whose state folder cannot be written
+ * has no control socket. It is then reached at `address`, and answers only if `socketPath` would be
+ * its own.
  */
-export async function askServer(
+export async function askServer<T>(
   socketPath: string,
-  method: Method,
-  path: string,
+  call: ApiCall<T>,
   address: ApiAddress | null = null,
   user = "",
-  body?: object | Uint8Array,
-): Promise<ServerReply> {
-  const changeHeaders = buildChangeHeaders(method, user);
-  const reply = await send({ socketPath, headers: changeHeaders }, method, path, body);
+): Promise<ServerReply<T>> {
+  const changeHeaders = buildChangeHeaders(call, user);
+  const reply = await send({ socketPath, headers: changeHeaders }, call);
   if (address === null || reply.kind !== "unreachable" || !reply.isMissing) return reply;
 
   const headers = { ...changeHeaders, [SOCKET_HEADER]: encodeURIComponent(socketPath) };
-  const fallbackReply = await send({ ...address, headers }, method, path, body);
-  if (fallbackReply.status === 401 || fallbackReply.status === 403)
+  const fallbackReply = await send({ ...address, headers }, call);
+  if (fallbackReply.kind === "problem" && [401, 403].includes(fallbackReply.status ?? 0))
     return { ...reply, refusal: fallbackReply };
   // Status 421 means that the address belongs to another server.
   return fallbackReply.kind === "unreachable" || fallbackReply.status === 421
@@ -131,12 +131,10 @@ export async function askServer(
     : fallbackReply;
 }
 
-async function send(
+async function send<T>(
   target: RequestOptions,
-  method: Method,
-  path: string,
-  body: object | Uint8Array | undefined,
-): Promise<ServerReply & { readonly status?: number }> {
+  { method, path, body }: ApiCall<T>,
+): Promise<ServerReply<T> & { readonly status?: number }> {
   const isFile = body instanceof Uint8Array;
   const media = isFile ? "application/octet-stream" : "application/json";
   const timeoutMs = method === "GET" ? READ_TIMEOUT_MS : CHANGE_TIMEOUT_MS;
@@ -158,10 +156,12 @@ async function send(
     const text = new TextDecoder().decode(await readBody(response, REPLY_MAX));
     const isText = response.headers["content-type"]?.startsWith("text/plain") === true;
     const status = response.statusCode ?? 0;
-    // Takes the path of the next page from the header Link, without the prefix that a proxy may
-    // add.
-    const next = /^<.*?(\/api\/v1\/[^>]*)>; rel="next"/.exec(String(response.headers["link"]))?.[1];
-    return { ...readReply(status, text, isText), status, ...(next && { next }) };
+    const next = readNextCursor(String(response.headers["link"]));
+    return {
+      ...(readReply(status, text, isText) as ServerReply<T>),
+      status,
+      ...(next && { next }),
+    };
   } catch (thrown) {
     const error = thrown as NodeJS.ErrnoException;
     const isMissing = error.code === "ENOENT" || error.code === "ECONNREFUSED";

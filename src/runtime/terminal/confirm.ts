@@ -4,7 +4,8 @@
  * `--force`. This applies only if the server has `node.requireForce`. Otherwise nobody is asked,
  * because a script started from a terminal looks like a person.
  */
-import { ask, type Question, request, type ServerContext } from "./request.ts";
+import { type ApiCall, apiCall } from "../../base/common/api.ts";
+import { ask, type Output, request, type ServerContext } from "./request.ts";
 import { printable } from "./table.ts";
 import { isConfirmed } from "./terminal.ts";
 import { exitCodes } from "./verb-rows.ts";
@@ -14,24 +15,23 @@ export interface ChangeFlags {
   readonly force?: true | undefined;
 }
 
+interface Warned {
+  readonly warnings?: readonly string[];
+}
+
 /**
  * Sends a change and prints the reply. If the person accepts the warnings of a dry run, it is sent
  * with `force`.
  */
-export async function askForChange<T>(
+export async function askForChange<T extends Warned>(
   server: ServerContext,
-  question: Omit<Question<T>, "path">,
   flags: ChangeFlags,
-  buildPath: (flags: ChangeFlags) => string,
+  buildCall: (flags: ChangeFlags) => ApiCall<T>,
+  output: Output<NoInfer<T>>,
 ): Promise<number> {
-  const sendDryRun = () =>
-    request(server, buildPath({ dryRun: true, force: true }), question.method, question.body);
-  const accepted = await confirmWarnings(server, flags, sendDryRun);
+  const accepted = await confirmWarnings(server, flags, buildCall({ dryRun: true, force: true }));
   if (accepted === null) return exitCodes.NEGATIVE;
-  return ask(server, {
-    ...question,
-    path: buildPath(accepted.length > 0 ? { force: true } : flags),
-  });
+  return ask(server, buildCall(accepted.length > 0 ? { force: true } : flags), output);
 }
 
 /**
@@ -41,17 +41,15 @@ export async function askForChange<T>(
 export async function confirmWarnings(
   server: ServerContext,
   { dryRun, force }: ChangeFlags,
-  sendDryRun: () => ReturnType<typeof request>,
+  dryCall: ApiCall<Warned>,
 ): Promise<readonly string[] | null> {
   const { terminal, json } = server;
   if (terminal.ask === undefined || !terminal.errIsTerminal || json || dryRun || force) return [];
   if (!(await requiresForce(server))) return [];
 
-  const reply = await sendDryRun();
+  const reply = await request(server, dryCall);
   // A refused dry run is ignored here: the real request will report the refusal.
-  const { warnings = [] } = (reply.kind === "document" ? reply.document : {}) as {
-    readonly warnings?: readonly string[];
-  };
+  const { warnings = [] } = reply.kind === "document" ? reply.document : {};
   if (warnings.length === 0) return [];
 
   for (const line of warnings) terminal.err(`azimuth: warning: ${printable(line)}\n`);
@@ -59,7 +57,6 @@ export async function confirmWarnings(
 }
 
 async function requiresForce(server: ServerContext): Promise<boolean> {
-  const reply = await request(server, "/api/v1/caller");
-  if (reply.kind !== "document") return false;
-  return (reply.document as { readonly requireForce?: boolean }).requireForce === true;
+  const reply = await request(server, apiCall("getCaller"));
+  return reply.kind === "document" && reply.document.requireForce === true;
 }

@@ -3,19 +3,18 @@
 
 import { dirname } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import type { ApiCall } from "../../base/common/api.ts";
 import { findServerPid } from "../threads/claim.ts";
-import type { Reader, Readers } from "./actions.ts";
+
 import {
   type ApiAddress,
   askRemote,
   askServer,
-  type Method,
   type RemoteServer,
   type ServerReply,
 } from "./client.ts";
-import { jsonText, type VerbContext } from "./context.ts";
+import { printDocument, type VerbContext } from "./context.ts";
 import { printable } from "./table.ts";
-import { isColoured } from "./terminal.ts";
 import { exitCodes } from "./verb-rows.ts";
 
 /** A verb's context, and the control socket of the server it asks. */
@@ -29,45 +28,32 @@ export interface ServerContext<Own = unknown> extends VerbContext<Own> {
   readonly remote?: RemoteServer | null;
 }
 
-/** A request, and how to check and print its reply. */
-export interface Question<T> {
-  readonly method?: Method;
-  readonly path: string;
-  /** Sent as JSON, or as it is. */
-  readonly body?: object | Uint8Array;
-  /** Selects the reader that validates the reply. */
-  readonly read: (readers: Readers) => Reader<T>;
+/** How a command shows the document of a reply. */
+export interface Output<T> {
   readonly print: (document: T, colour: boolean) => string;
   /** Derives the exit code from the document. The default is success. */
-  readonly code?: (document: T) => number;
+  readonly code?: ((document: T) => number) | undefined;
 }
 
 /** Sends the request, prints the reply as text or JSON, and returns the exit code. */
-export async function ask<T>(context: ServerContext, question: Question<T>): Promise<number> {
-  const { terminal } = context;
-  const reply = await fetchDocument(context, question.path, question.method, question.body);
+export async function ask<T>(
+  context: ServerContext,
+  call: ApiCall<T>,
+  { print, code }: Output<NoInfer<T>>,
+): Promise<number> {
+  const reply = await fetchDocument(context, call);
   if ("code" in reply) return reply.code;
 
-  const document = question.read(await context.actions.readers())(reply.document);
-  if (context.json) {
-    terminal.out(jsonText(reply.document));
-    if (question.code === undefined) return exitCodes.GOOD;
-    if (document !== null) return question.code(document);
-  }
-
-  if (document === null) return printUnreadable(context);
-  terminal.out(question.print(document, isColoured(terminal, "out", context.color)));
-  return question.code?.(document) ?? exitCodes.GOOD;
+  printDocument(context, reply.document, print);
+  return code?.(reply.document) ?? exitCodes.GOOD;
 }
 
 /** Returns the server's document, or prints the refusal and returns the exit code. */
-export async function fetchDocument(
+export async function fetchDocument<T>(
   context: ServerContext,
-  path: string,
-  method: Method = "GET",
-  body?: object | Uint8Array,
-): Promise<{ readonly document: unknown } | { readonly code: number }> {
-  const reply = await request(context, path, method, body);
+  call: ApiCall<T>,
+): Promise<{ readonly document: T } | { readonly code: number }> {
+  const reply = await request(context, call);
   return reply.kind === "document" ? reply : { code: printRefusal(context, reply) };
 }
 
@@ -76,22 +62,20 @@ const START_WAIT_MS = 15_000;
 const START_POLL_MS = 50;
 
 /** Sends one request, and prints nothing. It waits for a server that is starting. */
-export async function request(
+export async function request<T>(
   { terminal, socketPath, apiAddress, remote = null }: ServerContext,
-  path: string,
-  method: Method = "GET",
-  body?: object | Uint8Array,
-): Promise<ServerReply> {
-  const user = method === "GET" ? "" : terminal.user();
-  if (remote !== null) return askRemote(remote, method, path, user, body);
+  call: ApiCall<T>,
+): Promise<ServerReply<T>> {
+  const user = call.method === "GET" ? "" : terminal.user();
+  if (remote !== null) return askRemote(remote, call, user);
 
   const deadline = performance.now() + START_WAIT_MS;
   // The API's address opens before the socket. After a refusal it is not tried again, because each
   // one is audited.
-  let refusal: ServerReply | undefined;
+  let refusal: ServerReply<never> | undefined;
   for (;;) {
     const address = refusal ? null : apiAddress;
-    const reply = await askServer(socketPath, method, path, address, user, body);
+    const reply = await askServer(socketPath, call, address, user);
     if (reply.kind !== "unreachable" || !reply.isMissing) return reply;
 
     refusal ??= reply.refusal;
@@ -116,13 +100,5 @@ export function printRefusal(
 
   const lines = [reply.detail, ...reply.reasons.map((reason) => `  ${reason}`)];
   terminal.err(`azimuth: ${lines.map(printable).join("\n")}\n`);
-  return exitCodes.NEGATIVE;
-}
-
-/** For a document that this program cannot read. */
-export function printUnreadable({ terminal }: ServerContext): number {
-  terminal.err(
-    "azimuth: the server has another version, and its reply cannot be shown; --json prints it unchanged\n",
-  );
   return exitCodes.NEGATIVE;
 }

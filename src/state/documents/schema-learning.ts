@@ -3,9 +3,11 @@
  * The schemas of the API's documents about what a policy has learned from measured latencies, and
  * of the request to forget it. learning.ts makes the documents.
  */
+
 import * as z from "zod";
 import { deferLooseObject, deferStrictObject } from "../../base/common/deferred-object.ts";
 import { SLOW_MS } from "../../base/common/learning-text.ts";
+import type { Plain } from "../../base/common/plain.ts";
 
 const regionShape = deferLooseObject(() => ({
   region: z.string(),
@@ -78,5 +80,5 @@ export const forgottenShape = deferLooseObject(() => ({
 
 export type RelearnRequest = z.infer<typeof relearnShape>;
 export type Forgotten = z.infer<typeof forgottenShape>;
-export type Learning = z.infer<typeof learningShape>;
-export type LearnedRegion = z.infer<typeof regionShape>;
+export type Learning = Plain<z.infer<typeof learningShape>>;
+export type LearnedRegion = Learning["regions"][number];

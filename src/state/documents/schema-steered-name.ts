@@ -9,8 +9,6 @@ import type { Plain } from "../../base/common/plain.ts";
 import { destinationShape } from "../../steering/planning/report-shapes.ts";
 import { type ResultDocument, resultShape } from "./schema-resources.ts";
 
-export const NAMES_PATH = "/api/v1/steered-names";
-
 /**
  * Each address may become a POP, and all are located in one turn of the control thread's event
  * loop.

@@ -3,8 +3,8 @@
 
 export interface Operations {
   getMetrics: { input: { readonly params?: never; readonly query?: { readonly legacy?: "true" | "false" }; readonly body?: never }; reply: string };
-  getHealth: { input: { readonly params?: never; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] | string };
-  getReadiness: { input: { readonly params?: never; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] | string };
+  getHealth: { input: { readonly params?: never; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] };
+  getReadiness: { input: { readonly params?: never; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] };
   getStatus: { input: { readonly params?: never; readonly query?: never; readonly body?: never }; reply: Documents["Status"] };
   getBusiest: { input: { readonly params?: never; readonly query?: { readonly scope?: "server" | "cluster"; readonly limit?: number }; readonly body?: never }; reply: Documents["Busiest"] };
   listForced: { input: { readonly params?: never; readonly query?: never; readonly body?: never }; reply: ReadonlyArray<Documents["ForcedState"]> };
@@ -19,14 +19,14 @@ export interface Operations {
   cleanupChallenge: { input: { readonly params?: never; readonly query?: never; readonly body: { readonly fqdn: string; readonly value: string } }; reply: Documents["Challenge"] };
   reportAnycast: { input: { readonly params?: never; readonly query?: never; readonly body: { readonly announced: boolean; readonly reason: string; readonly trouble: string } }; reply: Documents["AnycastOrder"] };
   listEndpoints: { input: { readonly params?: never; readonly query?: { readonly limit?: number; readonly cursor?: string; readonly find?: string; readonly order?: "id" | "trouble"; readonly pool?: string; readonly pop?: string; readonly status?: "up" | "degraded" | "down" | "unknown" | "draining"; readonly history?: boolean }; readonly body?: never }; reply: ReadonlyArray<Documents["Endpoint"]> };
-  reportLoad: { input: { readonly params?: never; readonly query: { readonly endpoint: string; readonly load: number; readonly capacity?: number; readonly draining?: boolean }; readonly body?: { readonly resources?: ReadonlyArray<{ readonly name: string; readonly load: number; readonly capacity?: number }>; readonly latencies?: { readonly at: number; readonly ms: { readonly [key: string]: number } }; readonly latencyProblem?: { readonly at: number; readonly reason: string; readonly mayBeIdle: boolean } } }; reply: Documents["Condition"] | string };
+  reportLoad: { input: { readonly params?: never; readonly query: { readonly endpoint: string; readonly load: number; readonly capacity?: number; readonly draining?: boolean }; readonly body?: { readonly resources?: ReadonlyArray<{ readonly name: string; readonly load: number; readonly capacity?: number }>; readonly latencies?: { readonly at: number; readonly ms: { readonly [key: string]: number } }; readonly latencyProblem?: { readonly at: number; readonly reason: string; readonly mayBeIdle: boolean } } }; reply: Documents["Condition"] };
   listVerdicts: { input: { readonly params?: never; readonly query?: { readonly limit?: number; readonly cursor?: string }; readonly body?: never }; reply: ReadonlyArray<Documents["Verdict"]> };
   sendVerdicts: { input: { readonly params: { readonly probe: string | number }; readonly query?: never; readonly body: { readonly verdicts: ReadonlyArray<{ readonly subject: string; readonly state: "up" | "down" | "none"; readonly reason?: string }>; readonly for?: string } }; reply: Documents["VerdictsTaken"] };
   getLearning: { input: { readonly params?: never; readonly query?: { readonly policy?: string }; readonly body?: never }; reply: Documents["Learning"] };
   relearn: { input: { readonly params?: never; readonly query?: never; readonly body: { readonly policy?: string; readonly region?: string; readonly pop?: string } }; reply: Documents["Forgotten"] };
   getLatencyTargets: { input: { readonly params?: never; readonly query: { readonly policy: string; readonly client: string }; readonly body?: never }; reply: Documents["LatencyTargets"] };
   listLatencies: { input: { readonly params?: never; readonly query?: { readonly limit?: number; readonly cursor?: string }; readonly body?: never }; reply: ReadonlyArray<Documents["Latency"]> };
-  reportLatencies: { input: { readonly params?: never; readonly query: { readonly client: string }; readonly body: { readonly latencies: ReadonlyArray<{ readonly pop: string; readonly ms: number }>; readonly name?: string; readonly reachability?: { readonly failed: ReadonlyArray<string> }; readonly blocked?: ReadonlyArray<string> } }; reply: Documents["Condition"] | string };
+  reportLatencies: { input: { readonly params?: never; readonly query: { readonly client: string }; readonly body: { readonly latencies: ReadonlyArray<{ readonly pop: string; readonly ms: number }>; readonly name?: string; readonly reachability?: { readonly failed: ReadonlyArray<string> }; readonly blocked?: ReadonlyArray<string> } }; reply: Documents["Condition"] };
   listReachability: { input: { readonly params?: never; readonly query?: { readonly limit?: number; readonly cursor?: string }; readonly body?: never }; reply: ReadonlyArray<Documents["Reachability"]> };
   listResources: { input: { readonly params?: never; readonly query?: { readonly limit?: number; readonly cursor?: string; readonly kind?: "pops" | "probes" | "maps" | "pools" | "policies" | "endpoints" | "names"; readonly changed?: boolean }; readonly body?: never }; reply: ReadonlyArray<Documents["Resource"]> };
   changeResources: { input: { readonly params?: never; readonly query?: { readonly dryRun?: boolean; readonly force?: boolean; readonly replace?: boolean; readonly prune?: boolean }; readonly body: { readonly changes: ReadonlyArray<{ readonly kind: "pops" | "probes" | "maps" | "pools" | "policies" | "endpoints" | "names"; readonly id: string; readonly value?: unknown; readonly set?: unknown; readonly delete?: boolean; readonly reset?: boolean; readonly ifMatch?: string; readonly ifNoneMatch?: "*" }> } }; reply: Documents["ResourceResult"] };
@@ -45,14 +45,14 @@ export interface Operations {
   patchEndpointResource: { input: { readonly params: { readonly pool: string | number; readonly endpoint: string | number }; readonly query?: { readonly dryRun?: boolean; readonly force?: boolean; readonly replace?: boolean; readonly prune?: boolean }; readonly body: { readonly set: unknown } }; reply: Documents["ResourceResult"] };
   deleteEndpointResource: { input: { readonly params: { readonly pool: string | number; readonly endpoint: string | number }; readonly query?: { readonly dryRun?: boolean; readonly force?: boolean; readonly replace?: boolean; readonly prune?: boolean }; readonly body?: never }; reply: Documents["ResourceResult"] };
   getFleet: { input: { readonly params?: never; readonly query?: { readonly find?: string; readonly limit?: number; readonly cursor?: string }; readonly body?: never }; reply: Documents["Fleet"] };
-  addServer: { input: { readonly params: { readonly server: string | number }; readonly query?: never; readonly body?: { readonly address?: string; readonly author?: string } }; reply: Documents["Condition"] | string };
-  removeServer: { input: { readonly params: { readonly server: string | number }; readonly query?: { readonly author?: string }; readonly body?: never }; reply: Documents["Condition"] | string };
+  addServer: { input: { readonly params: { readonly server: string | number }; readonly query?: never; readonly body?: { readonly address?: string; readonly author?: string } }; reply: Documents["Condition"] };
+  removeServer: { input: { readonly params: { readonly server: string | number }; readonly query?: { readonly author?: string }; readonly body?: never }; reply: Documents["Condition"] };
   listRevisions: { input: { readonly params?: never; readonly query?: never; readonly body?: never }; reply: ReadonlyArray<Documents["Revision"]> };
   createRevision: { input: { readonly params?: never; readonly query?: never; readonly body: { readonly author?: string; readonly reason?: string; readonly staged?: { readonly stages?: ReadonlyArray<number>; readonly stageSecs?: number; readonly force?: boolean }; readonly files: ReadonlyArray<{ readonly path: string; readonly digest: string }>; readonly force?: boolean } }; reply: Documents["Revision"] };
   previewRevision: { input: { readonly params?: never; readonly query?: never; readonly body: { readonly files: ReadonlyArray<{ readonly path: string; readonly digest: string }>; readonly removed?: ReadonlyArray<string> } }; reply: Documents["RevisionPreview"] };
   getRevision: { input: { readonly params: { readonly revision: string | number }; readonly query?: never; readonly body?: never }; reply: Documents["Revision"] };
   getFile: { input: { readonly params: { readonly digest: string | number }; readonly query?: { readonly offset?: number }; readonly body?: never }; reply: Documents["FilePart"] };
-  putFile: { input: { readonly params: { readonly digest: string | number }; readonly query?: never; readonly body: { readonly size: number; readonly offset: number; readonly data: string } }; reply: Documents["Condition"] | string };
+  putFile: { input: { readonly params: { readonly digest: string | number }; readonly query?: never; readonly body: { readonly size: number; readonly offset: number; readonly data: string } }; reply: Documents["Condition"] };
   getRollout: { input: { readonly params?: never; readonly query?: never; readonly body?: never }; reply: Documents["Rollout"] };
   promoteRollout: { input: { readonly params?: never; readonly query?: never; readonly body?: { readonly author?: string; readonly reason?: string; readonly percent?: number; readonly after?: number; readonly revision?: number; readonly force?: boolean } }; reply: Documents["Rollout"] };
   abortRollout: { input: { readonly params?: never; readonly query?: { readonly author?: string; readonly reason?: string; readonly revision?: number }; readonly body?: never }; reply: Documents["Rollout"] };
@@ -77,11 +77,11 @@ export interface Operations {
   getZoneFile: { input: { readonly params: { readonly zone: string | number }; readonly query?: never; readonly body?: never }; reply: string };
   listZoneSteeredNames: { input: { readonly params: { readonly zone: string | number }; readonly query?: { readonly limit?: number; readonly cursor?: string; readonly find?: string }; readonly body?: never }; reply: ReadonlyArray<Documents["ZoneSteeredName"]> };
   getZoneTransfers: { input: { readonly params: { readonly zone: string | number }; readonly query?: never; readonly body?: never }; reply: Documents["ZoneTransfers"] };
-  reloadZone: { input: { readonly params: { readonly zone: string | number }; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] | string };
-  refreshZone: { input: { readonly params: { readonly zone: string | number }; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] | string };
-  retransferZone: { input: { readonly params: { readonly zone: string | number }; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] | string };
-  notifyZone: { input: { readonly params: { readonly zone: string | number }; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] | string };
-  flushZone: { input: { readonly params: { readonly zone: string | number }; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] | string };
+  reloadZone: { input: { readonly params: { readonly zone: string | number }; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] };
+  refreshZone: { input: { readonly params: { readonly zone: string | number }; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] };
+  retransferZone: { input: { readonly params: { readonly zone: string | number }; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] };
+  notifyZone: { input: { readonly params: { readonly zone: string | number }; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] };
+  flushZone: { input: { readonly params: { readonly zone: string | number }; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] };
   listRecords: { input: { readonly params: { readonly zone: string | number }; readonly query?: { readonly limit?: number; readonly cursor?: string; readonly name?: string; readonly type?: string }; readonly body?: never }; reply: ReadonlyArray<Documents["RecordSet"]> };
   changeRecords: { input: { readonly params: { readonly zone: string | number }; readonly query?: { readonly dryRun?: boolean; readonly force?: boolean }; readonly body: { readonly changes: ReadonlyArray<{ readonly ttl: number; readonly data: ReadonlyArray<string>; readonly name: string; readonly type: string; readonly ifTag?: string }> } }; reply: Documents["ZoneVersion"] };
   putRecords: { input: { readonly params: { readonly zone: string | number; readonly name: string | number; readonly type: string | number }; readonly query?: { readonly dryRun?: boolean; readonly force?: boolean }; readonly body: { readonly ttl?: number; readonly data: ReadonlyArray<string> } }; reply: Documents["ZoneVersion"] };
@@ -107,11 +107,11 @@ export interface Operations {
   getDnssec: { input: { readonly params: { readonly zone: string | number }; readonly query?: never; readonly body?: never }; reply: Documents["Dnssec"] };
   rollKey: { input: { readonly params: { readonly zone: string | number }; readonly query?: never; readonly body: { readonly key: "zsk" | "ksk" | "algorithm" } }; reply: Documents["Dnssec"] };
   abortRollover: { input: { readonly params: { readonly zone: string | number }; readonly query?: never; readonly body?: never }; reply: Documents["Dnssec"] };
-  forgetKeys: { input: { readonly params: { readonly zone: string | number }; readonly query?: { readonly force?: boolean }; readonly body?: never }; reply: Documents["Condition"] | string };
+  forgetKeys: { input: { readonly params: { readonly zone: string | number }; readonly query?: { readonly force?: boolean }; readonly body?: never }; reply: Documents["Condition"] };
   confirmDs: { input: { readonly params: { readonly zone: string | number }; readonly query?: never; readonly body: { readonly ds: "seen" | "gone"; readonly ttlSecs?: number } }; reply: Documents["Dnssec"] };
   importKeys: { input: { readonly params: { readonly zone: string | number }; readonly query?: { readonly dryRun?: boolean }; readonly body: { readonly records: ReadonlyArray<string>; readonly privateKeys: ReadonlyArray<string>; readonly sourceSerial?: number } }; reply: Documents["DnssecImport"] };
-  confirmClock: { input: { readonly params?: never; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] | string };
-  confirmAbsent: { input: { readonly params?: never; readonly query?: never; readonly body: { readonly server: string } }; reply: Documents["Condition"] | string };
+  confirmClock: { input: { readonly params?: never; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] };
+  confirmAbsent: { input: { readonly params?: never; readonly query?: never; readonly body: { readonly server: string } }; reply: Documents["Condition"] };
   explain: { input: { readonly params?: never; readonly query: { readonly name: string; readonly type?: string; readonly client?: string; readonly subnet?: string; readonly transport?: "udp" | "tcp"; readonly region?: string }; readonly body?: never }; reply: Documents["Explanation"] };
   select: { input: { readonly params?: never; readonly query: { readonly name: string; readonly type?: string; readonly client: string }; readonly body?: never }; reply: Documents["Selection"] };
   redirect: { input: { readonly params?: never; readonly query: { readonly name: string; readonly path?: string; readonly scheme?: "http" | "https"; readonly client?: string }; readonly body?: never }; reply: never };
@@ -131,8 +131,8 @@ export interface Operations {
   getCaller: { input: { readonly params?: never; readonly query?: never; readonly body?: never }; reply: Documents["Caller"] };
   listTransitions: { input: { readonly params?: never; readonly query?: { readonly limit?: number; readonly after?: number; readonly kinds?: string }; readonly body?: never }; reply: ReadonlyArray<Documents["Transition"]> };
   listAudit: { input: { readonly params?: never; readonly query?: { readonly limit?: number; readonly before?: string; readonly after?: string; readonly who?: string; readonly result?: "done" | "failed"; readonly find?: string }; readonly body?: never }; reply: ReadonlyArray<Documents["AuditEntry"]> };
-  stop: { input: { readonly params?: never; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] | string };
-  reload: { input: { readonly params?: never; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] | string };
+  stop: { input: { readonly params?: never; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] };
+  reload: { input: { readonly params?: never; readonly query?: never; readonly body?: never }; reply: Documents["Condition"] };
 }
 
 export interface Documents {

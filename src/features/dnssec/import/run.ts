@@ -4,6 +4,7 @@
  * former signer, and sends them to the server, or writes them to the state folder with `--offline`.
  * Only private keys that match a published DNSKEY leave this process.
  */
+import { apiCall } from "../../../base/common/api.ts";
 import { readRegular } from "../../../base/system/file.ts";
 import { lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
 import { decodeMasterFile } from "../../../dns/zone/encoding.ts";
@@ -21,7 +22,7 @@ import { printable } from "../../../runtime/terminal/table.ts";
 import { exitCodes } from "../../../runtime/terminal/verb-rows.ts";
 import { dateText } from "../../../serving/sign/key-status.ts";
 import { parseServer } from "../../../steering/resource/server-address.ts";
-import { type ImportDocument, importDocument } from "../schemas.ts";
+import type { ImportDocument } from "../schemas.ts";
 import { type ApexRecord, parseApexRecords, queryApexRecords } from "./apex-records.ts";
 import { findPrivateKeys } from "./key-files.ts";
 import type { ImportRequest } from "./plan.ts";
@@ -77,11 +78,8 @@ export async function runImport(call: Call<Options>): Promise<Outcome> {
       );
     }
 
-    const path = `/api/v1/zones/${encodeURIComponent(apex)}/dnssec/import${dryRun ? "?dryRun=true" : ""}`;
-    // `ask` takes a function that returns the reader. The reader gives null for a reply of another
-    // shape.
-    const read = () => (value: unknown) => importDocument.shape.safeParse(value).data ?? null;
-    const code = await ask(context, { method: "POST", path, body: request, read, print });
+    const input = { params: { zone: apex }, query: { dryRun }, body: request };
+    const code = await ask(context, apiCall("importKeys", input), { print });
     if (code === exitCodes.UNREACHABLE && !context.remote) {
       call.terminal.err("azimuth: before the first start, use --offline\n");
     }

@@ -4,6 +4,7 @@
  * XDP program.
  */
 
+import { apiCall } from "../../../base/common/api.ts";
 import type { Call } from "../../../runtime/terminal/command.ts";
 import { request } from "../../../runtime/terminal/request.ts";
 import { printable } from "../../../runtime/terminal/table.ts";
@@ -25,8 +26,11 @@ const WATCH_MS = 3000;
 
 /** Null if no server answers. */
 export async function readStatus(call: Call, site: Installation): Promise<StatusDocument | null> {
-  const reply = await request({ ...call, socketPath: controlSocketPath(site) }, "/api/v1/status");
-  return reply.kind === "document" ? (reply.document as StatusDocument) : null;
+  const reply = await request(
+    { ...call, socketPath: controlSocketPath(site) },
+    apiCall("getStatus"),
+  );
+  return reply.kind === "document" ? reply.document : null;
 }
 
 /** Prints a line for each interface. False unless the program runs on all of them. */

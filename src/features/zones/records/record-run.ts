@@ -3,25 +3,22 @@
  * The handlers of `azimuth record list`, `get`, `set`, `add` and `remove`. Each turns its arguments
  * into a request to the API of the running server, and prints the reply.
  */
-import type * as z from "zod";
+import { type ApiCall, type ApiDocument, apiCall } from "../../../base/common/api.ts";
 import { isSubdomain, labelCount, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
+import type { ServerReply } from "../../../runtime/terminal/client.ts";
 import { type Call, type Outcome, withServer } from "../../../runtime/terminal/command.ts";
-import { askForChange } from "../../../runtime/terminal/confirm.ts";
+import { askForChange, type ChangeFlags } from "../../../runtime/terminal/confirm.ts";
 import { jsonText } from "../../../runtime/terminal/context.ts";
 import {
   ask,
   printRefusal,
-  printUnreadable,
-  type Question,
   request,
   type ServerContext,
 } from "../../../runtime/terminal/request.ts";
 import { paint, printable } from "../../../runtime/terminal/table.ts";
 import { exitCodes } from "../../../runtime/terminal/verb-rows.ts";
 import type { RecordSet } from "../../../state/documents/documents.ts";
-import { recordSetShape, zoneVersionShape } from "../../../state/documents/schemas.ts";
-import { zonePath } from "../run.ts";
-import { absentText, DRY_RUN_TEXT, warningsText, withChangeFlags } from "../text.ts";
+import { absentText, buildChangeQuery, DRY_RUN_TEXT, warningsText } from "../text.ts";
 
 type RecordCall = Call<{
   readonly type?: string;
@@ -30,8 +27,7 @@ type RecordCall = Call<{
   readonly dryRun?: true;
   readonly force?: true;
 }>;
-/** The server's reply to a change of records. */
-type Version = z.infer<typeof zoneVersionShape>;
+type Version = ApiDocument<"ZoneVersion">;
 
 export function runRecordList(call: RecordCall): Outcome | Promise<Outcome> {
   const [zone, nameArgument] = call.args as [string, string | undefined];
@@ -39,26 +35,30 @@ export function runRecordList(call: RecordCall): Outcome | Promise<Outcome> {
   if (name === null) return rejectName(nameArgument!);
 
   const { type, find } = call.options;
-  const search = find ? { find, limit: "1000" } : null;
-  const query = new URLSearchParams({ ...(name && { name }), ...(type && { type }), ...search });
-  // Only the search route can filter by text.
-  const path = `${zonePath(zone)}/${find ? "search" : "records"}?${query}`;
-  return withServer(call, (server) => printAllPages(server, path));
+  const params = { zone };
+  // Only the search can filter by text.
+  const buildCall = (cursor: string) =>
+    find
+      ? apiCall("searchRecords", { params, query: { name, type, find, limit: 1000, cursor } })
+      : apiCall("listRecords", { params, query: { name, type, cursor } });
+  return withServer(call, (server) => printAllPages(server, buildCall));
 }
 
 /** Prints all pages of a list of RRsets, each as it arrives. JSON is printed once, at the end. */
-async function printAllPages(server: ServerContext, firstPath: string): Promise<number> {
+async function printAllPages(
+  server: ServerContext,
+  buildCall: (cursor: string) => ApiCall<readonly RecordSet[]>,
+): Promise<number> {
   const allSets: RecordSet[] = [];
-  for (let path: string | undefined = firstPath; path !== undefined; ) {
-    const reply = await request(server, path);
+  for (let cursor: string | undefined = ""; cursor !== undefined; ) {
+    const reply: ServerReply<readonly RecordSet[]> = await request(server, buildCall(cursor));
     if (reply.kind !== "document") return printRefusal(server, reply);
-    const sets = recordSetShape.array().safeParse(reply.document).data;
-    if (sets === undefined) return printUnreadable(server);
+    const sets = reply.document;
 
     // A set without data is a steered name, which the search also returns.
     if (server.json) allSets.push(...sets.filter(({ data }) => data.length > 0));
     else server.terminal.out(sets.flatMap(formatRecordLines).join(""));
-    path = reply.next;
+    cursor = reply.next;
   }
 
   if (server.json) server.terminal.out(jsonText(allSets));
@@ -66,52 +66,58 @@ async function printAllPages(server: ServerContext, firstPath: string): Promise<
 }
 
 export function runRecordGet(call: RecordCall): Outcome | Promise<Outcome> {
-  return withSetPath(call, (server, path) =>
-    ask(server, {
-      path,
-      read: () => (value) => recordSetShape.safeParse(value).data ?? null,
+  return withRecordSet(call, (server, params) =>
+    ask(server, apiCall("getRecords", { params }), {
       print: ({ data }) => data.map((rdata) => `${printable(rdata)}\n`).join(""),
     }),
   );
 }
 
 export const runRecordSet = (call: RecordCall) =>
-  withSetPath(call, (server, path) =>
-    sendChange(call, server, { method: "PUT", path, body: buildRequestBody(call) }),
+  withRecordSet(call, (server, params) =>
+    sendChange(call, server, (query) =>
+      apiCall("putRecords", { params, query, body: buildRequestBody(call) }),
+    ),
   );
 
 export const runRecordAdd = (call: RecordCall) =>
-  withSetPath(call, (server, path) =>
-    sendChange(call, server, { method: "POST", path: `${path}/add`, body: buildRequestBody(call) }),
+  withRecordSet(call, (server, params) =>
+    sendChange(call, server, (query) =>
+      apiCall("addRecords", { params, query, body: buildRequestBody(call) }),
+    ),
   );
 
 export function runRecordRemove(call: RecordCall): Outcome | Promise<Outcome> {
   const body = buildRequestBody(call);
   // Removing a record that does not exist makes the exit code 1.
   const code = ({ unchanged }: Version) => (unchanged ? exitCodes.NEGATIVE : exitCodes.GOOD);
-  return withSetPath(call, (server, path) =>
+  return withRecordSet(call, (server, params) =>
     body.data.length === 0
-      ? sendChange(call, server, { method: "DELETE", path, code })
-      : sendChange(call, server, { method: "POST", path: `${path}/remove`, body, code }),
+      ? sendChange(call, server, (query) => apiCall("deleteRecords", { params, query }), code)
+      : sendChange(
+          call,
+          server,
+          (query) => apiCall("removeRecords", { params, query, body }),
+          code,
+        ),
   );
 }
 
 function buildRequestBody({ args, options: { ttl } }: RecordCall) {
   // The data follow the three arguments zone, name and type.
-  return { data: args.slice(3), ...(ttl !== undefined && { ttl: Number(ttl) }) };
+  return { data: args.slice(3) as string[], ...(ttl !== undefined && { ttl: Number(ttl) }) };
 }
 
-/** Calls `run` with the path of the RRset that the arguments name. */
-function withSetPath(
+/** Calls `run` with the RRset that the arguments name. */
+function withRecordSet(
   call: RecordCall,
-  run: (server: ServerContext, path: string) => Promise<number>,
+  run: (server: ServerContext, params: Record<"zone" | "name" | "type", string>) => Promise<number>,
 ): Outcome | Promise<Outcome> {
   const [zone, nameArgument, type] = call.args as [string, string, string];
   const name = makeNameAbsolute(nameArgument, zone);
   if (name === null) return rejectName(nameArgument);
 
-  const path = `${zonePath(zone)}/records/${encodeURIComponent(name)}/${encodeURIComponent(type)}`;
-  return withServer(call, (server) => run(server, path));
+  return withServer(call, (server) => run(server, { zone, name, type }));
 }
 
 const rejectName = (text: string): Outcome => ({
@@ -141,26 +147,25 @@ export function makeNameAbsolute(written: string, zone: string): string | null {
 function sendChange(
   { options }: RecordCall,
   server: ServerContext,
-  question: Omit<Question<Version>, "read" | "print">,
+  buildCall: (query: ChangeFlags) => ApiCall<Version>,
+  code?: (version: Version) => number,
 ): Promise<number> {
-  const fullQuestion: Question<Version> = {
-    ...question,
-    read: () => (value) => zoneVersionShape.safeParse(value).data ?? null,
-    print(version, colour) {
-      const { zone, serial, servedSerial = serial, unchanged } = version;
-      server.terminal.err(warningsText(version.warnings));
+  const print = (version: Version, colour: boolean): string => {
+    const { zone, serial, servedSerial = serial, unchanged } = version;
+    server.terminal.err(warningsText(version.warnings));
 
-      // Only `record remove` chooses its own exit code.
-      const isRemoval = question.code !== undefined;
-      if (unchanged)
-        return isRemoval ? "There is no such record.\n" : "The zone already has these records.\n";
-      if (options.dryRun) return formatRecordDifference(version, colour) + DRY_RUN_TEXT;
-      return `${printable(zone)} is served with serial ${servedSerial}.\n${absentText(version)}`;
-    },
+    // Only `record remove` chooses its own exit code.
+    const isRemoval = code !== undefined;
+    if (unchanged)
+      return isRemoval ? "There is no such record.\n" : "The zone already has these records.\n";
+    if (options.dryRun) return formatRecordDifference(version, colour) + DRY_RUN_TEXT;
+    return `${printable(zone)} is served with serial ${servedSerial}.\n${absentText(version)}`;
   };
-  return askForChange(server, fullQuestion, options, (flags) =>
-    withChangeFlags(question.path, flags),
-  );
+  const withFlags = (flags: ChangeFlags) => buildCall(buildChangeQuery(flags));
+  return askForChange(server, options, withFlags, {
+    print,
+    code,
+  });
 }
 
 /** Formats the records that a change removes and adds, as lines that begin with `-` and `+`. */

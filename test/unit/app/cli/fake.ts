@@ -19,7 +19,6 @@ import type { ResourceActions } from "../../../../src/features/resources/run.ts"
 import type { SetupActions } from "../../../../src/features/setup/commands.ts";
 import type { WhatIfActions } from "../../../../src/features/what-if/commands.ts";
 import type { ZoneActions } from "../../../../src/features/zones/run.ts";
-import { readers } from "../../../../src/runtime/http/schemas.ts";
 import type { ControlView } from "../../../../src/runtime/http/view.ts";
 import type { Actions } from "../../../../src/runtime/terminal/actions.ts";
 import type { Terminal } from "../../../../src/runtime/terminal/terminal.ts";
@@ -95,7 +94,6 @@ export function fakeActions(changes: Partial<AllActions> = {}): AllActions {
     runInstallAgent: async () => 0,
     version: "0.1.0",
     program: { script: "/opt/azimuth/bin/azimuth.mjs", node: "/usr/bin/node" },
-    readers: async () => readers,
     serve: async () => 0,
     agent: async () => 0,
     announce: async () => 0,

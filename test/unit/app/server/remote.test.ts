@@ -44,7 +44,7 @@ async function ask(wish: Parameters<typeof openRemote>[0], method: "GET" | "POST
   const server = await openRemote(wish);
   assert.ok(typeof server !== "string", String(server));
   const path = method === "GET" ? "/api/v1/zones" : "/api/v1/reload";
-  return askRemote(server, method, path, "bär");
+  return askRemote(server, { method, path }, "bär");
 }
 
 test("with token and certificate a remote server answers like a local one", async (t) => {

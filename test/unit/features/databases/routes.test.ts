@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { createApp } from "../../../../src/app/api/app.ts";
-import { readers } from "../../../../src/runtime/http/schemas.ts";
+import { shapes } from "../../../../src/runtime/http/schemas.ts";
 import type { DatabaseOffer, DatabaseReply } from "../../../../src/state/documents/databases.ts";
 import { ask, logOf, view } from "../../app/api/sample.ts";
 
@@ -53,7 +53,7 @@ test("a file of any size and type arrives as it was sent", async () => {
   const large = "x".repeat(3_000_000);
   const done = await put(`sha256=${sha256.toUpperCase()}`, large);
   assert.equal(done.status, 200);
-  assert.deepEqual(readers.databaseChange(done.json()), {
+  assert.deepEqual(shapes.DatabaseChange.parse(done.json()), {
     result: "updated",
     detail: "25 % move",
     cases: [

@@ -91,11 +91,7 @@ test("diff: prints lines, colours or JSON, and exits like diff(1)", async () => 
   assert.deepEqual([refused.code, refused.out], [2, ""]);
   assert.match(refused.err, /^z:3:5 error ZONE_RDATA /);
   assert.equal((await run("zone diff example.com z")).code, 2);
-  const readers = async () =>
-    ({ zones: () => null }) as unknown as Awaited<ReturnType<AllActions["readers"]>>;
-  const foreign = await run("zone diff example.org z", { readers });
-  assert.equal(foreign.code, 2);
-  assert.match(foreign.err, /another version/);
+
   assert.equal((await runLine("zone diff example.org z --socket /nowhere/s")).code, 3);
 });
 

@@ -30,7 +30,9 @@ test("a document is returned unchanged, whatever the request was", async () => {
   const answer: RequestListener = (request, response) => {
     response.end(JSON.stringify([request.method, request.url, request.headers.accept]));
   };
-  const said = await withServer(answer, (path) => askServer(path, "POST", "/a?b=c%20d"));
+  const said = await withServer(answer, (path) =>
+    askServer(path, { method: "POST", path: "/a?b=c%20d" }),
+  );
   assert.deepEqual(said, {
     kind: "document",
     status: 200,
@@ -43,12 +45,15 @@ test("a problem comes back with its detail and reasons", async () => {
     response.statusCode = 422;
     response.end('{"title":"x","detail":"refused","reasons":["a",1]}');
   };
-  assert.deepEqual(await withServer(answer, (path) => askServer(path, "GET", "/")), {
-    kind: "problem",
-    status: 422,
-    detail: "refused",
-    reasons: ["a", "1"],
-  });
+  assert.deepEqual(
+    await withServer(answer, (path) => askServer(path, { method: "GET", path: "/" })),
+    {
+      kind: "problem",
+      status: 422,
+      detail: "refused",
+      reasons: ["a", "1"],
+    },
+  );
 });
 
 test("a reply that is not JSON or not a problem document becomes a problem based on its status", async () => {
@@ -61,13 +66,13 @@ test("a reply that is not JSON or not a problem document becomes a problem based
       response.statusCode = 500;
       response.end(body);
     };
-    const said = await withServer(answer, (path) => askServer(path, "GET", "/"));
+    const said = await withServer(answer, (path) => askServer(path, { method: "GET", path: "/" }));
     assert.deepEqual(said, { kind: "problem", status: 500, detail, reasons: [] });
   }
 });
 
 test("a missing server is reported in words", async () => {
-  const none = await askServer(join(folder, "none.sock"), "GET", "/");
+  const none = await askServer(join(folder, "none.sock"), { method: "GET", path: "/" });
   assert.deepEqual(none, {
     kind: "unreachable",
     isMissing: true,
@@ -75,7 +80,7 @@ test("a missing server is reported in words", async () => {
   });
   const file = join(folder, "file");
   writeFileSync(file, "");
-  const refused = await askServer(file, "GET", "/");
+  const refused = await askServer(file, { method: "GET", path: "/" });
   assert.deepEqual(refused, {
     kind: "unreachable",
     isMissing: true,
@@ -88,6 +93,6 @@ test("a server that hangs up in the middle is not reachable", async () => {
     response.writeHead(200, { "content-length": "100" });
     response.write("[", () => response.destroy());
   };
-  const said = await withServer(answer, (path) => askServer(path, "GET", "/"));
+  const said = await withServer(answer, (path) => askServer(path, { method: "GET", path: "/" }));
   assert.equal(said.kind, "unreachable");
 });

@@ -4,22 +4,12 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { readers } from "../../../../src/runtime/http/schemas.ts";
+import { apiCall } from "../../../../src/base/common/api.ts";
 import { request } from "../../../../src/runtime/terminal/request.ts";
 import { claimFolder } from "../../../../src/runtime/threads/claim.ts";
 import { createFolder } from "../../../support/control.ts";
-import { view, zone } from "../../app/api/sample.ts";
+import { view } from "../../app/api/sample.ts";
 import { runnerFor } from "../../app/cli/fake.ts";
-
-test("a document of another version is reported, and passed on as JSON", async (t) => {
-  const run = await runnerFor(t, view());
-  const strange = { readers: async () => ({ ...readers, zones: () => null }) };
-  const text = await run("zones", strange);
-  assert.deepEqual([text.code, text.out], [1, ""]);
-  assert.match(text.err, /another version/);
-  const passed = await run("zones --json", strange);
-  assert.deepEqual(JSON.parse(passed.out), [zone]);
-});
 
 test("a refusal is printed on stderr with its reasons, also with --json", async (t) => {
   const reload = async () => ({ ok: false, reasons: ["first", "second"] });
@@ -31,12 +21,12 @@ test("a refusal is printed on stderr with its reasons, also with --json", async 
 test("a request waits for the socket of a server that has claimed its folder, and only then", async (t) => {
   const { folder } = createFolder(t);
   const context = { socketPath: join(folder, "control.sock") };
-  assert.equal((await request(context, "/")).kind, "unreachable");
+  assert.equal((await request(context, apiCall("getStatus"))).kind, "unreachable");
   t.after(await claimFolder(folder, null));
   const server = createServer((_, response) => response.end("7"));
   t.after(() => server.close().closeAllConnections());
   setTimeout(() => server.listen(context.socketPath), 200);
-  assert.equal((await request(context, "/")).document, 7);
+  assert.equal((await request(context, apiCall("getStatus"))).document, 7);
 });
 
 async function listen(t: TestContext, where: object, status: number, onRequest = () => {}) {
@@ -53,7 +43,7 @@ async function upgrade(t: TestContext, socketPath: string, onRefusal?: () => voi
   const host = "127.0.0.1";
   const { port } = (await listen(t, { host, port: 0 }, 403, onRefusal)).address();
   const context = { terminal: { user: () => "" }, socketPath, apiAddress: { host, port } };
-  return request(context, "/api/v1/upgrade", "POST");
+  return request(context, apiCall("upgrade"));
 }
 
 test("a starting server is asked at its socket after its address has refused", async (t) => {
