@@ -28,6 +28,8 @@ export interface ApiCall<Reply = unknown> {
   readonly reply?: Reply;
 }
 
+export const OPENAPI_PATH = "/api/v1/openapi.json";
+
 /** The operation of each action on a forced state. */
 export const FORCED_OPERATIONS = {
   drain: "drain",

@@ -5,6 +5,7 @@
  */
 
 import { useMemo, useRef } from "preact/hooks";
+import { apiCall, type QueryOf } from "../../../base/common/api.ts";
 import { nameWithFollower } from "../../../base/common/follower-text.ts";
 import type { AuditDocument as Entry } from "../../../state/documents/documents.ts";
 import { useQuery } from "../data/address.ts";
@@ -21,6 +22,8 @@ import {
   valueLines,
 } from "./deeds.ts";
 import { useLog } from "./log.ts";
+
+type AuditQuery = QueryOf<"listAudit">;
 
 const ENTRIES_PER_REQUEST = 200;
 /** The values of an entry's `from` that are no network address. */
@@ -39,9 +42,9 @@ export function Audit() {
   const filter = find + who + result;
   // `after` and `before` build the queries for the entries that are newer and older than a given
   // one.
-  const log = useLog<Entry>({
-    route: "audit",
-    filter: { find, who, result },
+  const log = useLog<Entry, AuditQuery>({
+    buildCall: (query) => apiCall("listAudit", { query }),
+    filter: { find, who, result: result as AuditQuery["result"] },
     limit: ENTRIES_PER_REQUEST,
     keyOf: ({ id }) => id!,
     after: ({ id }) => ({ after: id }),

@@ -3,7 +3,9 @@
  * The tab "Changes of state", which lists the state transitions of POPs, endpoints, zones and so
  * on. Transitions with a common cause share one row; groups.ts forms those groups.
  */
+
 import { useMemo } from "preact/hooks";
+import { apiCall, type QueryOf } from "../../../base/common/api.ts";
 import type { TransitionDocument as Change } from "../../../state/documents/documents.ts";
 import { href, useQuery } from "../data/address.ts";
 import { Search, Select, Switch } from "../parts/form.tsx";
@@ -48,8 +50,8 @@ export function Changes() {
   const [show, setShow] = useQuery("show");
   // Empty if no filter is set. As the `key` of the list, it resets the list when a filter changes.
   const filter = find + kind + show;
-  const log = useLog<Change>({
-    route: "transitions",
+  const log = useLog<Change, QueryOf<"listTransitions">>({
+    buildCall: (query) => apiCall("listTransitions", { query }),
     filter: {},
     // The filters run in the browser, so they need all changes that the server keeps.
     limit: filter === "" ? FIRST_REQUEST_LIMIT : LIMIT_MAX,

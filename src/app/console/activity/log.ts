@@ -3,8 +3,10 @@
  * A hook that keeps a copy of a server's log (audit entries or state transitions) up to date. It
  * polls only the newest entry. When that changes, it fetches the entries since the previous one.
  */
+
 import { useEffect, useRef, useState } from "preact/hooks";
-import { apiPath, errorToRefusal, type Query, type Refusal, request } from "../data/client.ts";
+import type { ApiCall } from "../../../base/common/api.ts";
+import { errorToRefusal, type Refusal, request } from "../data/client.ts";
 import { type Loaded, useDocument } from "../data/documents.ts";
 
 const POLL_INTERVAL_MS = 2000;
@@ -16,20 +18,25 @@ export const LIMIT_MAX = 4096;
  */
 const KEPT_MAX = 20_000;
 
-export interface LogSource<T> {
-  readonly route: string;
-  readonly filter: Query;
+interface Limit {
+  readonly limit: number;
+}
+
+/** `Q` is the query of the operation that lists the entries. */
+export interface LogSource<T, Q> {
+  readonly buildCall: (query: Q | Limit) => ApiCall<readonly T[]>;
+  readonly filter: Q;
   /** The number of entries in the first request. */
   readonly limit: number;
   readonly keyOf: (entry: T) => string;
   /** The query for the entries after the newest one of the last poll. */
-  readonly after: (last: T) => Query;
+  readonly after: (last: T) => Q;
   /**
    * Whether the reply to that query continues the known entries. If not, the log is read afresh.
    */
   readonly fits?: (last: T, news: readonly T[]) => boolean;
   /** The query for older entries. Its reply may repeat known entries. */
-  readonly before: (oldest: T) => Query & { readonly limit: number };
+  readonly before: (oldest: T) => Q & Limit;
 }
 
 interface State<T> {
@@ -47,18 +54,18 @@ export interface Log<T> extends Loaded<readonly T[]> {
   readOlder(): void;
 }
 
-export function useLog<T>(source: LogSource<T>): Log<T> {
-  const { route, filter, limit, keyOf } = source;
-  const path = apiPath([route], { ...filter, limit });
-  const newest = useDocument<readonly T[]>(apiPath([route], { limit: 1 }), POLL_INTERVAL_MS);
+export function useLog<T, Q extends object>(source: LogSource<T, Q>): Log<T> {
+  const { buildCall, filter, limit, keyOf } = source;
+  const { path } = buildCall({ ...filter, limit });
+  const newest = useDocument(buildCall({ limit: 1 }), POLL_INTERVAL_MS);
   const [state, setState] = useState<State<T> | null>(null);
   const [error, setError] = useState<Refusal | null>(null);
   const [retryCount, setTries] = useState(0);
   /** Requests run one after the other, and each gets the state that the previous one left. */
   const queue = useRef(Promise.resolve<State<T> | null>(null));
 
-  const fetchEntries = async (query: Query) =>
-    (await request<readonly T[]>("GET", apiPath([route], { ...filter, ...query }))).data;
+  const fetchEntries = async (query: Limit) =>
+    (await request(buildCall({ ...filter, ...query }))).data;
   const mergeEntries = (...lists: (readonly T[])[]) => [
     ...new Map(lists.flat().map((entry) => [keyOf(entry), entry])).values(),
   ];

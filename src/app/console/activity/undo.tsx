@@ -3,10 +3,12 @@
  * The tab "Undo", which lists the latest changes of records, zones and steering with a button to
  * undo each.
  */
+
 import { useEffect, useState } from "preact/hooks";
+import { apiCall } from "../../../base/common/api.ts";
 import type { PastChangeDocument as Change } from "../../../features/undo/schemas.ts";
 import { useMay } from "../data/caller.ts";
-import { apiPath, request } from "../data/client.ts";
+import { request } from "../data/client.ts";
 import { sendApiChange, useDocument } from "../data/documents.ts";
 import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Form, useAction } from "../parts/form.tsx";
@@ -44,7 +46,7 @@ const ACTIONS: Column<Change> = {
 };
 
 export function Edits() {
-  const changes = useDocument<Change[]>(apiPath(["changes"], { limit: 200 }));
+  const changes = useDocument(apiCall("listChanges", { query: { limit: 200 } }));
   const mayUndo = useMay()("undoChange");
   return (
     <Await of={changes}>
@@ -74,14 +76,12 @@ function openUndo(past: Change): void {
 function Undo({ past: { id, restores }, close }: { past: Change; close: () => void }) {
   const [dryRunResult, setDryRunResult] = useState<Change | null>(null);
   const { run, error } = useAction();
-  const undoPath = (dryRun: boolean): string => apiPath(["changes", id, "undo"], { dryRun });
-  useEffect(
-    () => run(async () => setDryRunResult((await request<Change>("POST", undoPath(true))).data)),
-    [],
-  );
+  const buildUndo = (dryRun: boolean) =>
+    apiCall("undoChange", { params: { change: id }, query: { dryRun } });
+  useEffect(() => run(async () => setDryRunResult((await request(buildUndo(true))).data)), []);
 
   const undo = async (): Promise<void> => {
-    await sendApiChange("POST", undoPath(false));
+    await sendApiChange(buildUndo(false));
     showMessage(`Change ${id} is undone.`);
     close();
   };

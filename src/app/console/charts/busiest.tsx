@@ -3,10 +3,11 @@
  * The card "Busiest now", which lists the zones, names and resolver networks with the most queries.
  * The server estimates the rates from samples.
  */
+import { apiCall } from "../../../base/common/api.ts";
 import { describeCountedServers } from "../../../base/common/coverage-text.ts";
 import type { BusiestDocument } from "../../../state/documents/documents.ts";
 import { href } from "../data/address.ts";
-import { apiPath, CLUSTER_SCOPE } from "../data/client.ts";
+import { CLUSTER_SCOPE } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Missing } from "../parts/coverage.tsx";
 import { Card, Empty } from "../parts/layout.tsx";
@@ -17,9 +18,7 @@ import { perSecondText } from "./series.ts";
 const LIMIT = 8;
 
 export function Busiest() {
-  const busiest = useDocument<BusiestDocument>(
-    apiPath(["busiest"], { limit: LIMIT, ...CLUSTER_SCOPE }),
-  );
+  const busiest = useDocument(apiCall("getBusiest", { query: { limit: LIMIT, ...CLUSTER_SCOPE } }));
   return (
     <Card title="Busiest now">
       <Await of={busiest}>{(data) => <Lists data={data} />}</Await>

@@ -5,11 +5,12 @@
  */
 
 import { useEffect, useMemo, useState } from "preact/hooks";
+import { apiCall } from "../../../base/common/api.ts";
 import { describeCountedServers } from "../../../base/common/coverage-text.ts";
-import type { TrafficDocument, TransitionDocument } from "../../../state/documents/documents.ts";
+import type { TrafficDocument } from "../../../state/documents/documents.ts";
 import { useQuery } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";
-import { apiPath, CLUSTER_SCOPE } from "../data/client.ts";
+import { CLUSTER_SCOPE } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Missing } from "../parts/coverage.tsx";
 import { Switch } from "../parts/form.tsx";
@@ -52,8 +53,8 @@ function History() {
   const [wanted, setSpan] = useQuery("span", "hour");
   const [pop] = useQuery("pop");
   const { value: span, everyMs } = SPANS.find(({ value }) => value === wanted) ?? SPANS[0];
-  const traffic = useDocument<TrafficDocument>(
-    apiPath(["traffic"], { span, pop, ...CLUSTER_SCOPE }),
+  const traffic = useDocument(
+    apiCall("getTraffic", { query: { span, pop, ...CLUSTER_SCOPE } }),
     everyMs,
   );
 
@@ -89,14 +90,14 @@ function useEvents(): readonly Event[] {
   // `after` is the sequence number of the last transition read. It is part of the path, so each
   // advance starts a request for newer ones.
   const [known, setKnown] = useState({ after: 0, events: [] as readonly Event[] });
-  const path = apiPath(["transitions"], {
-    limit: EVENTS_MAX,
-    after: known.after,
-    kinds: EVENT_KINDS,
+  const call = apiCall("listTransitions", {
+    query: {
+      limit: EVENTS_MAX,
+      after: known.after,
+      kinds: EVENT_KINDS,
+    },
   });
-  const { data } = useDocument<readonly TransitionDocument[]>(
-    useMay()("listTransitions") ? path : null,
-  );
+  const { data } = useDocument(useMay()("listTransitions") ? call : null);
 
   useEffect(() => {
     const newTransitions = data?.filter(({ sequence }) => sequence > known.after) ?? [];

@@ -3,10 +3,11 @@
  * Shows the difference between two revisions of the configuration. Users who may read the files see
  * the changed lines; others see only the file names.
  */
+
 import { useState } from "preact/hooks";
+import { apiCall } from "../../../base/common/api.ts";
 import type { ChangesDocument } from "../../../state/revision/documents.ts";
 import { useMay } from "../data/caller.ts";
-import { apiPath } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Search } from "../parts/form.tsx";
 import { Empty } from "../parts/layout.tsx";
@@ -25,9 +26,11 @@ export function Diff({ from, to }: { from?: number | undefined; to: number }) {
   const mayReadLines = useMay()("getRevisionDiff");
   const [find, setFind] = useState("");
   const { cursor, pager } = useCursor(`${from} ${to} ${find}`);
-  const route = ["revisions", String(to), mayReadLines ? "diff" : "changes"];
-  const path = apiPath(route, { from, find, cursor, limit: FILES_PER_PAGE });
-  const changes = useDocument<ChangesDocument>(path, Number.POSITIVE_INFINITY);
+  const call = apiCall(mayReadLines ? "getRevisionDiff" : "getRevisionChanges", {
+    params: { revision: to },
+    query: { from, find, cursor, limit: FILES_PER_PAGE },
+  });
+  const changes = useDocument(call, Number.POSITIVE_INFINITY);
 
   return (
     <Await of={changes}>

@@ -6,10 +6,10 @@
  * withdrawn. `cluster.following` is set on a follower: a server without a vote, on which no changes
  * are made.
  */
+import { apiCall } from "../../../base/common/api.ts";
 import type { ClusterDocument, RevisionDocument } from "../../../state/revision/documents.ts";
 import { href, useQuery } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";
-import { apiPath } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Search, Select } from "../parts/form.tsx";
 import { Card, Empty, Facts, Notice, View } from "../parts/layout.tsx";
@@ -22,7 +22,7 @@ import { Diff } from "./diff.tsx";
 import { RollbackButton } from "./rollback.tsx";
 import { findRevisionInForce, isRunning, refusalText, revisionState } from "./server-states.ts";
 
-export const useRevisions = () => useDocument<readonly RevisionDocument[]>(apiPath(["revisions"]));
+export const useRevisions = () => useDocument(apiCall("listRevisions"));
 
 /** A rollback can go to any revision but the one in force and one that is being rolled out. */
 const isRollbackTarget = ({ number, rollout }: RevisionDocument, inForce: number): boolean =>

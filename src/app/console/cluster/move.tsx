@@ -4,8 +4,9 @@
  * dialog keeps the rollout as it was when it opened (`seen`), and its request names that revision
  * and stage. So it cannot act on a rollout or stage that began later.
  */
+import { apiCall } from "../../../base/common/api.ts";
 import type { PromotionDocument, RolloutDocument } from "../../../state/revision/documents.ts";
-import { apiPath, errorToRefusal, Refusal, request } from "../data/client.ts";
+import { errorToRefusal, Refusal, request } from "../data/client.ts";
 import { sendApiChange } from "../data/documents.ts";
 import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Check, Field, Form, type Values } from "../parts/form.tsx";
@@ -43,15 +44,15 @@ const clientsText = (percent: number): string =>
 /** `percent` is the share of clients to move to: 0 aborts the rollout, and 100 completes it. */
 function Move({ seen, percent, close }: { seen: RolloutDocument; percent: number; close(): void }) {
   const { revision } = seen;
-  const path = percent === 100 ? apiPath(["rollout", "preview"]) : null;
-  const review = usePreview<PromotionDocument>("POST", path);
+  const call = percent === 100 ? apiCall("previewPromotion") : null;
+  const review = usePreview(call);
 
   const submit = async ({ reason, force }: Values): Promise<void> => {
     const body = { revision, reason, percent, after: seen.percent, force: force !== undefined };
     const pendingRequest =
       percent === 0
-        ? sendApiChange("DELETE", apiPath(["rollout"], { revision, reason }))
-        : sendApiChange("POST", apiPath(["rollout"]), { body });
+        ? sendApiChange(apiCall("abortRollout", { query: { revision, reason } }))
+        : sendApiChange(apiCall("promoteRollout", { body }));
     await pendingRequest.catch((error) => {
       review.read();
       return explainConflict(error, seen);
@@ -71,7 +72,7 @@ function Move({ seen, percent, close }: { seen: RolloutDocument; percent: number
     <Form
       submit={percent === 0 ? "Abort the rollout" : `Promote to ${percent} %`}
       isDangerous={percent === 0}
-      isBlocked={path !== null && review.data === undefined && !review.error}
+      isBlocked={call !== null && review.data === undefined && !review.error}
       onSubmit={submit}
       onCancel={close}
     >
@@ -87,7 +88,7 @@ function Move({ seen, percent, close }: { seen: RolloutDocument; percent: number
           lines={seen.obstacles}
         />
       )}
-      {path !== null && <Await of={review}>{(data) => <Review {...data} />}</Await>}
+      {call !== null && <Await of={review}>{(data) => <Review {...data} />}</Await>}
       <Field label="Reason" name="reason" hint="Shown with the rollout, and in the audit log." />
     </Form>
   );
@@ -110,7 +111,7 @@ function Review({ warnings, refusals }: PromotionDocument) {
  */
 async function explainConflict(error: unknown, seen: RolloutDocument): Promise<never> {
   if (errorToRefusal(error).status !== 422) throw error;
-  const { data: current } = await request<RolloutDocument>("GET", apiPath(["rollout"]));
+  const { data: current } = await request(apiCall("getRollout"));
   if (current.revision === seen.revision && current.percent === seen.percent) throw error;
 
   const { revision, percent, author, reason, movedBy, why } = current;

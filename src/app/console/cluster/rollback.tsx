@@ -3,8 +3,9 @@
  * The button and dialog for a rollback to an earlier revision. The dialog shows what the rollback
  * would change, and asks for confirmation.
  */
-import type { RevisionDocument, RollbackDocument } from "../../../state/revision/documents.ts";
-import { apiPath, errorToRefusal, Refusal, request } from "../data/client.ts";
+import { apiCall } from "../../../base/common/api.ts";
+import type { RollbackDocument } from "../../../state/revision/documents.ts";
+import { errorToRefusal, Refusal, request } from "../data/client.ts";
 import { sendApiChange } from "../data/documents.ts";
 import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Check, Field, Form, type Values } from "../parts/form.tsx";
@@ -29,17 +30,15 @@ export function RollbackButton({ revision, isSmall }: { revision: number; isSmal
 }
 
 function Rollback({ revision, close }: { revision: number; close(): void }) {
-  const path = apiPath(["revisions", String(revision), "rollback"]);
-  const preview = usePreview<RollbackDocument>("GET", path);
+  const params = { revision };
+  const preview = usePreview(apiCall("previewRollback", { params }));
   const plan = preview.data;
 
   const submit = async ({ reason, force }: Values): Promise<void> => {
     const { inForce, withdraws } = plan!;
     const body = { reason, withdraws: withdraws?.revision, force: force !== undefined };
-    const { data } = await sendApiChange<RevisionDocument>("POST", path, {
-      body,
-      ifMatch: `"${inForce}"`,
-    }).catch((error) => {
+    const call = apiCall("rollBack", { params, body, ifMatch: `"${inForce}"` });
+    const { data } = await sendApiChange(call).catch((error) => {
       preview.read();
       return explainConflict(error);
     });
@@ -71,7 +70,7 @@ async function explainConflict(error: unknown): Promise<never> {
   const { status } = errorToRefusal(error);
   if (status !== 409 && status !== 412) throw error;
 
-  const { data } = await request<readonly RevisionDocument[]>("GET", apiPath(["revisions"]));
+  const { data } = await request(apiCall("listRevisions"));
   const { number, author, reason } = data.at(-1)!;
   const made = `${author || "Somebody"} has made revision ${number} meanwhile${reason && `: ${reason}`}`;
   const detail = `${made}. Your rollback was not made. Check the new preview, and confirm again if you still want it.`;

@@ -6,11 +6,12 @@
  * ended rollout has the `percent` 100 if it reached all clients, and 0 if it was withdrawn. To
  * "move" a rollout is to change its percentage.
  */
+
 import { Fragment } from "preact";
+import { apiCall } from "../../../base/common/api.ts";
 import type { ClusterDocument, RolloutDocument } from "../../../state/revision/documents.ts";
 import { href } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";
-import { apiPath } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Card, Empty, Facts } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
@@ -40,9 +41,9 @@ interface Props {
 
 export function Rollout({ cluster }: { cluster: ClusterDocument }) {
   // A follower (a server without a vote) shows only the summary that the cluster document has.
-  const path = cluster.following ? null : apiPath(["rollout"]);
-  const loaded = useDocument<RolloutDocument>(path, POLL_INTERVAL_MS);
-  if (path === null) {
+  const call = cluster.following ? null : apiCall("getRollout");
+  const loaded = useDocument(call, POLL_INTERVAL_MS);
+  if (call === null) {
     const { rollout } = cluster;
     return (
       <Card

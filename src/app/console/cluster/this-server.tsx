@@ -3,9 +3,9 @@
  * The card "This server": status, threads and reload faults of the server that serves the console,
  * with a button to reload its configuration.
  */
+import { apiCall } from "../../../base/common/api.ts";
 import type { StatusDocument } from "../../../state/documents/documents.ts";
 import { useMay } from "../data/caller.ts";
-import { apiPath } from "../data/client.ts";
 import { sendApiChange, useDocument } from "../data/documents.ts";
 import { showMessage } from "../parts/dialog.tsx";
 import { useAction } from "../parts/form.tsx";
@@ -21,10 +21,10 @@ type Thread = StatusDocument["threads"][number];
 const MIB = 1024 * 1024;
 
 export function ThisServer() {
-  const status = useDocument<StatusDocument>(apiPath(["status"]));
+  const status = useDocument(apiCall("getStatus"));
   const { run, isBusy, error } = useAction();
   const reload = async (): Promise<void> => {
-    await sendApiChange("POST", apiPath(["reload"]));
+    await sendApiChange(apiCall("reload"));
     showMessage("The configuration and the zone files were read again, and are in force.");
   };
 

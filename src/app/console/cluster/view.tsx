@@ -3,9 +3,8 @@
  * The view Cluster, with the tabs Servers, History and Rollout. A server without a cluster shows
  * only its own status.
  */
-import type { ClusterDocument } from "../../../state/revision/documents.ts";
+import { apiCall } from "../../../base/common/api.ts";
 import { href, useQuery } from "../data/address.ts";
-import { apiPath } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Tabs, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
@@ -28,8 +27,8 @@ export function Cluster({ parts: [tab, number] }: { parts: readonly string[] }) 
   const [typed] = useQuery("find");
   const find = current === "Servers" ? typed : "";
   const { cursor, pager } = useCursor(find);
-  const path = apiPath(["fleet"], { find, cursor, limit: FOLLOWERS_PER_PAGE });
-  const fleet = useDocument<ClusterDocument>(path, POLL_INTERVAL_MS);
+  const call = apiCall("getFleet", { query: { find, cursor, limit: FOLLOWERS_PER_PAGE } });
+  const fleet = useDocument(call, POLL_INTERVAL_MS);
 
   // The error code is tested, because the status is also 404 if the cluster thread has failed.
   if (fleet.error?.code === "no-cluster") {

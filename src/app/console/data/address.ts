@@ -5,7 +5,7 @@
  * under a path prefix of a proxy.
  */
 import { useEffect, useState } from "preact/hooks";
-import { type Query, queryText } from "./client.ts";
+import { type Query, queryText } from "../../../base/common/api.ts";
 
 export interface Address {
   readonly parts: readonly string[];

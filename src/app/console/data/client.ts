@@ -3,6 +3,7 @@
  * The HTTP client of the console. It sends requests to the public API of the server that served the
  * page, and turns every failure into a `Refusal`.
  */
+import { type ApiCall, readNextCursor } from "../../../base/common/api.ts";
 import type { FieldError, Problem } from "../../../runtime/http/problem.ts";
 
 /** Reads time out, so that a frozen server does not look like one without news. */
@@ -36,27 +37,8 @@ export function errorToRefusal(error: unknown): Refusal {
   return new Refusal({ detail: error instanceof Error ? error.message : String(error) });
 }
 
-export type Query = Readonly<Record<string, string | number | boolean | null | undefined>>;
-
 /** The query parameter that makes rates and troubles cover all servers of a cluster. */
 export const CLUSTER_SCOPE = { scope: "cluster" } as const;
-
-/**
- * Builds a query string such as `?a=1`, without values that are empty or false. Returns "" if none
- * is left.
- */
-export function queryText(query: Query): string {
-  const nonEmpty = Object.entries(query).filter(
-    ([, value]) => (value ?? "") !== "" && value !== false,
-  );
-  const text = new URLSearchParams(nonEmpty.map(([key, value]) => [key, String(value)])).toString();
-  return text === "" ? "" : `?${text}`;
-}
-
-/** A path of the API, with each part escaped: `apiPath(["zones", name], { limit: 50 })`. */
-export function apiPath(parts: readonly string[], query: Query = {}): string {
-  return `/api/v1/${parts.map(encodeURIComponent).join("/")}${queryText(query)}`;
-}
 
 /**
  * Returns the full URL of an API path. Behind a proxy the console may have a path prefix, which the
@@ -78,30 +60,20 @@ export interface Answer<T> {
 }
 
 export interface RequestOptions {
-  /** Sent as JSON. */
-  readonly body?: unknown;
-  /** The change is made only if the resource still has this ETag. */
-  readonly ifMatch?: string | undefined;
-  /** The change is made only if the resource does not exist yet. */
-  readonly ifNew?: boolean;
   /** Gives a read the long timeout of a change, as a preview needs. */
   readonly isCostly?: boolean;
   /** Closes the connection, which ends a long search on the server. */
   readonly signal?: AbortSignal;
 }
 
-export type Method = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
-
 /** Rejects with a `Refusal`. */
 export async function request<T>(
-  method: Method,
-  path: string,
-  { body, ifMatch = "", ifNew = false, isCostly = false, signal }: RequestOptions = {},
+  { method, path, body, ifMatch = "" }: ApiCall<T>,
+  { isCostly = false, signal }: RequestOptions = {},
 ): Promise<Answer<T>> {
   const requestHeaders = new Headers({ accept: "application/json" });
   if (body !== undefined) requestHeaders.set("content-type", "application/json");
   if (ifMatch !== "") requestHeaders.set("if-match", ifMatch);
-  if (ifNew) requestHeaders.set("if-none-match", "*");
   const isRead = method === "GET";
   // Asks the server to refuse a change that it would otherwise accept with a warning.
   if (!isRead) requestHeaders.set("prefer", "handling=strict, harm=refuse");
@@ -134,8 +106,6 @@ export async function request<T>(
     throw new Refusal({ detail: `The server sent status ${status}.`, ...problem, status });
   }
 
-  // The cursor is taken from a header such as `Link: </api/v1/zones?cursor=abc>; rel="next"`.
-  const [, nextQuery = ""] = /\?([^>]*)>; rel="next"/.exec(headers.get("link") ?? "") ?? [];
-  const next = new URLSearchParams(nextQuery).get("cursor") ?? "";
+  const next = readNextCursor(headers.get("link") ?? "");
   return { data, text, tag: headers.get("etag") ?? "", next, headers };
 }

@@ -9,16 +9,10 @@
  *   D2  One request at a time for each path, however many components use it. The pause after it is
  *       several times as long as it took, so a slow server gets fewer requests.
  */
+
 import { useEffect, useReducer, useRef } from "preact/hooks";
-import {
-  type Answer,
-  apiPath,
-  errorToRefusal,
-  type Method,
-  type Refusal,
-  type RequestOptions,
-  request,
-} from "./client.ts";
+import { type ApiCall, apiCall } from "../../../base/common/api.ts";
+import { type Answer, errorToRefusal, type Refusal, request } from "./client.ts";
 
 const DEFAULT_INTERVAL_MS = 5000;
 /** The pause after a request is at least this many times as long as the request took (D2). */
@@ -67,7 +61,7 @@ function isSameAnswer(a: Answer<unknown>, b: Answer<unknown>): boolean {
 async function fetchDocument(path: string, entry: Entry): Promise<void> {
   const [answerBefore, errorBefore] = [entry.answer, entry.error?.message];
   try {
-    const answer = await request("GET", path, { signal: entry.unwanted.signal });
+    const answer = await request({ method: "GET", path }, { signal: entry.unwanted.signal });
     // An unchanged answer keeps its old object, so that nothing is redrawn.
     if (entry.answer === undefined || !isSameAnswer(answer, entry.answer)) entry.answer = answer;
     entry.error = null;
@@ -117,7 +111,7 @@ function load(path: string, entry: Entry): Promise<void> {
 }
 
 /** Fetches one document again, if a component shows it. */
-export function reloadDocument(path: string): void {
+export function reloadDocument({ path }: ApiCall): void {
   const entry = entries.get(path);
   if (entry !== undefined) void load(path, entry);
 }
@@ -135,13 +129,9 @@ document.addEventListener("visibilitychange", () => {
  * Sends a change, and then refreshes all shown documents. It also refreshes after a refusal,
  * because somebody else may have changed them.
  */
-export async function sendApiChange<T>(
-  method: Method,
-  path: string,
-  options: RequestOptions = {},
-): Promise<Answer<T>> {
+export async function sendApiChange<T>(call: ApiCall<T>): Promise<Answer<T>> {
   try {
-    return await request<T>(method, path, options);
+    return await request(call);
   } catch (error) {
     // If the server refuses a change of a zone as harmful, the user may confirm it and it is sent
     // with `force`. Steering and revisions have their own dialogs for that.
@@ -149,10 +139,10 @@ export async function sendApiChange<T>(
       field === "force" ? detail : [],
     );
     const question = `${objections.join("\n")}\n\nMake the change anyway?`;
-    // The refusal stands unless it has objections, concerns a zone, and the user confirms.
-    if (objections.length === 0 || !path.startsWith(apiPath(["zones"])) || !confirm(question))
-      throw error;
-    return await request<T>(method, `${path}${path.includes("?") ? "&" : "?"}force=true`, options);
+    const { path } = call;
+    const isOfZone = path.startsWith(apiCall("listZones").path);
+    if (objections.length === 0 || !isOfZone || !confirm(question)) throw error;
+    return await request({ ...call, path: `${path}${path.includes("?") ? "&" : "?"}force=true` });
   } finally {
     void refreshDocuments();
   }
@@ -193,10 +183,11 @@ function subscribe(path: string, everyMs: number, listener: () => void): () => v
 }
 
 /**
- * Returns the document at a path and keeps it up to date. A null path requests nothing. With an
+ * Returns the document that a call reads, and keeps it up to date. Null requests nothing. With an
  * interval of `Infinity`, it is read again only after a change.
  */
-export function useDocument<T>(path: string | null, everyMs = DEFAULT_INTERVAL_MS): Loaded<T> {
+export function useDocument<T>(call: ApiCall<T> | null, everyMs = DEFAULT_INTERVAL_MS): Loaded<T> {
+  const path = call?.path ?? null;
   const [, redraw] = useReducer((count: number, _: null) => count + 1, 0);
   useEffect(
     () => (path === null ? undefined : subscribe(path, everyMs, () => redraw(null))),
@@ -217,6 +208,6 @@ export function useDocument<T>(path: string | null, everyMs = DEFAULT_INTERVAL_M
 }
 
 /** UNIX time of the last answer to a path that is shown, milliseconds; 0 if there was none. */
-export function answeredAtMs(path: string): number {
+export function answeredAtMs({ path }: ApiCall): number {
   return entries.get(path)?.answeredAtMs ?? 0;
 }

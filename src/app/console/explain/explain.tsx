@@ -4,10 +4,12 @@
  * question is kept in the address, so it can be shared as a link. The API's explanation is called
  * `story` here.
  */
+
 import { useEffect, useMemo, useState } from "preact/hooks";
-import type { ExplainDocument, FoundName } from "../../../state/documents/documents.ts";
+import { apiCall, type QueryOf } from "../../../base/common/api.ts";
+import type { ExplainDocument } from "../../../state/documents/documents.ts";
 import { setQuery, useAddress } from "../data/address.ts";
-import { apiPath, type Refusal } from "../data/client.ts";
+import type { Refusal } from "../data/client.ts";
 import { refreshDocuments, useDocument } from "../data/documents.ts";
 import { outlines } from "../overview/land.ts";
 import { Field, Form } from "../parts/form.tsx";
@@ -28,8 +30,8 @@ const TRANSPORTS = ["udp", "tcp"].map((value) => ({ value, title: value.toUpperC
 /** The delay from the last keystroke to the search for names. */
 const TYPING_MS = 250;
 
-const explainPath = (typed: QuestionForm): string =>
-  apiPath(["explain"], questionFormToParameters(typed));
+const buildExplain = (typed: QuestionForm) =>
+  apiCall("explain", { query: questionFormToParameters(typed) as QueryOf<"explain"> });
 
 /**
  * A link may give a policy instead of a name. This hook finds a name that uses the policy, and puts
@@ -37,9 +39,9 @@ const explainPath = (typed: QuestionForm): string =>
  */
 function usePolicyOfLink(query: URLSearchParams) {
   const policy = query.has("name") ? "" : (query.get("policy") ?? "");
-  const path = policy === "" ? null : apiPath(["steered-names"], { policy });
+  const call = policy === "" ? null : apiCall("findSteeredNames", { query: { policy } });
   // The interval `Infinity` turns polling off.
-  const names = useDocument<readonly FoundName[]>(path, Infinity);
+  const names = useDocument(call, Infinity);
   useEffect(() => {
     // While `isOutdated`, the names are still those of the previous policy.
     const { data = [], isOutdated } = names;
@@ -59,9 +61,9 @@ export function Explain() {
   const { query } = useAddress();
   const { policy, names } = usePolicyOfLink(query);
   const asked = useMemo(() => queryToQuestionForm(query), [query.toString()]);
-  const path = asked.name === "" ? null : explainPath(asked);
+  const call = asked.name === "" ? null : buildExplain(asked);
   // Not polled: the choice among equal endpoints would change while the user reads it.
-  const story = useDocument<ExplainDocument>(path, Infinity);
+  const story = useDocument(call, Infinity);
   const hasFieldErrors = (story.error?.errors.length ?? 0) > 0;
 
   return (
@@ -78,13 +80,13 @@ export function Explain() {
           }
         </Await>
       )}
-      {path === null && policy === "" && (
+      {call === null && policy === "" && (
         <Empty>Enter a name and a client to see which answer it gets now, and why.</Empty>
       )}
       <div class="explain-result" role="status">
-        {path !== null && !hasFieldErrors && story.data && <VerdictNotice story={story.data} />}
+        {call !== null && !hasFieldErrors && story.data && <VerdictNotice story={story.data} />}
       </div>
-      {path !== null && !hasFieldErrors && (
+      {call !== null && !hasFieldErrors && (
         <Await of={story}>
           {(explanation) => <Details story={explanation} transport={asked.transport} />}
         </Await>
@@ -101,10 +103,7 @@ function useSuggestions(name: string): readonly string[] {
     return () => clearTimeout(timer);
   }, [name]);
 
-  const { data = [] } = useDocument<readonly FoundName[]>(
-    apiPath(["steered-names"], { find }),
-    Infinity,
-  );
+  const { data = [] } = useDocument(apiCall("findSteeredNames", { query: { find } }), Infinity);
   return [...new Set(data.map((match) => bareName(match.name)))];
 }
 
@@ -149,7 +148,7 @@ function Question({ asked, error }: { asked: QuestionForm; error: Refusal | null
   const submit = async (): Promise<void> => {
     setQuery({ policy: "", ...questionFormToParameters(typed) });
     // The same question leaves the path unchanged, so it must be requested again explicitly.
-    if (explainPath(typed) === explainPath(asked)) await refreshDocuments();
+    if (buildExplain(typed).path === buildExplain(asked).path) await refreshDocuments();
   };
 
   return (

@@ -3,12 +3,13 @@
  * The row of key figures at the top of the overview: queries per second, POPs, endpoints, zones,
  * servers and the time to answer.
  */
+import { apiCall } from "../../../base/common/api.ts";
 import { describeCountedServers } from "../../../base/common/coverage-text.ts";
 import type { HistoryPoint, StatusDocument } from "../../../state/documents/documents.ts";
 import type { Coverage } from "../../../state/documents/survey.ts";
 import type { ClusterDocument } from "../../../state/revision/documents.ts";
 import { href } from "../data/address.ts";
-import { apiPath, CLUSTER_SCOPE } from "../data/client.ts";
+import { CLUSTER_SCOPE } from "../data/client.ts";
 import { type Loaded, useDocument } from "../data/documents.ts";
 import { countText, microsText, numberText, rateText, type Tone } from "../parts/words.ts";
 import { type Trouble, useTroubles } from "../troubles/data.ts";
@@ -43,10 +44,9 @@ interface FiguresProps {
 
 export function Figures({ status, pops, troubles }: FiguresProps) {
   const points =
-    useDocument<readonly HistoryPoint[]>(apiPath(["history"], CLUSTER_SCOPE), POLL_INTERVAL_MS)
-      .data ?? [];
+    useDocument(apiCall("getHistory", { query: CLUSTER_SCOPE }), POLL_INTERVAL_MS).data ?? [];
   // The servers of the cluster. A server without a cluster replies with 404.
-  const fleet = useDocument<ClusterDocument>(apiPath(["fleet"]), POLL_INTERVAL_MS);
+  const fleet = useDocument(apiCall("getFleet"), POLL_INTERVAL_MS);
   const figures = [
     queriesFigure(points, useTroubles().data?.coverage),
     ...(pops.length === 0 ? [] : [popsFigure(pops), endpointsFigure(status)]),

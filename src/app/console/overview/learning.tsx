@@ -3,9 +3,9 @@
  * The overview's card of measured latencies. For each region of the selected policy it compares the
  * POP that the map chooses with the fastest measured one.
  */
+import { apiCall } from "../../../base/common/api.ts";
 import { describeRegion, formatMs } from "../../../base/common/learning-text.ts";
 import type { LearnedRegion, Learning } from "../../../state/documents/schema-learning.ts";
-import { apiPath } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Card } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
@@ -18,11 +18,8 @@ const POLL_INTERVAL_MS = 15_000;
  * returns those of the first measured branch.
  */
 export function useLearning(policy: string): Learning | undefined {
-  const path = policy === "" ? null : apiPath(["learning"], { policy });
-  const { data, isOutdated } = useDocument<{ policies: readonly Learning[] }>(
-    path,
-    POLL_INTERVAL_MS,
-  );
+  const call = policy === "" ? null : apiCall("getLearning", { query: { policy } });
+  const { data, isOutdated } = useDocument(call, POLL_INTERVAL_MS);
   return isOutdated ? undefined : data?.policies.find(({ regions }) => regions.length > 0);
 }
 

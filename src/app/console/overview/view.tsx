@@ -5,6 +5,7 @@
  */
 
 import { useEffect, useMemo, useRef } from "preact/hooks";
+import { apiCall } from "../../../base/common/api.ts";
 import { describeGain } from "../../../base/common/learning-text.ts";
 import type {
   PolicyStatus,
@@ -12,10 +13,9 @@ import type {
   StatusDocument,
 } from "../../../state/documents/documents.ts";
 import type { Learning } from "../../../state/documents/schema-learning.ts";
-import type { Destination } from "../../../steering/planning/report-shapes.ts";
 import { Traffic } from "../charts/traffic.tsx";
 import { setQuery, useQuery } from "../data/address.ts";
-import { apiPath, CLUSTER_SCOPE } from "../data/client.ts";
+import { CLUSTER_SCOPE } from "../data/client.ts";
 import { refreshDocuments, useDocument } from "../data/documents.ts";
 import { Select, Switch } from "../parts/form.tsx";
 import { Card, View } from "../parts/layout.tsx";
@@ -45,12 +45,9 @@ const SLOW_POLL_MS = 30_000;
 const collator = new Intl.Collator("en", { numeric: true });
 
 export function Overview(_: { parts: readonly string[] }) {
-  const status = useDocument<StatusDocument>(apiPath(["status"]));
-  const pops = useDocument<readonly PopStatus[]>(apiPath(["pops"], CLUSTER_SCOPE));
-  const policies = useDocument<readonly PolicyStatus[]>(
-    apiPath(["policies"], CLUSTER_SCOPE),
-    2 * FAST_POLL_MS,
-  );
+  const status = useDocument(apiCall("getStatus"));
+  const pops = useDocument(apiCall("listPops", { query: CLUSTER_SCOPE }));
+  const policies = useDocument(apiCall("listPolicies", { query: CLUSTER_SCOPE }), 2 * FAST_POLL_MS);
   const note = status.data && (
     <span class="soft">
       Server started <Ago at={status.data.startedAt} /> · table revision {status.data.revision}
@@ -101,7 +98,9 @@ function usePolicy(policies: readonly PolicyStatus[]): PolicyStatus | undefined 
 
 /** Polls the destinations of a policy: the POPs that each client region is steered to. */
 function useDestinations(policy: PolicyStatus | undefined, pops: readonly PopStatus[]) {
-  const path = policy ? apiPath(["policies", policy.policy, "destinations"], CLUSTER_SCOPE) : null;
+  const call = policy
+    ? apiCall("listDestinations", { params: { policy: policy.policy }, query: CLUSTER_SCOPE })
+    : null;
   const isLarge = (policy?.regions ?? 0) > REGIONS_FEW;
 
   // A change of health triggers a refresh, so that clients are not shown at a POP that has failed.
@@ -112,7 +111,7 @@ function useDestinations(policy: PolicyStatus | undefined, pops: readonly PopSta
     lastHealth.current = health;
   }, [health]);
 
-  return useDocument<readonly Destination[]>(path, isLarge ? SLOW_POLL_MS : FAST_POLL_MS);
+  return useDocument(call, isLarge ? SLOW_POLL_MS : FAST_POLL_MS);
 }
 
 function Content({ status, pops: popStatuses, policies }: ContentProps) {

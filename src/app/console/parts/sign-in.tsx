@@ -4,8 +4,9 @@
  * how to get a token, for which the browser's own password prompt has no room. The user is never
  * sent to the provider without a click, because it may be down.
  */
+
+import { queryText } from "../../../base/common/api.ts";
 import { useCaller } from "../data/caller.ts";
-import { queryText } from "../data/client.ts";
 import { openDialog } from "./dialog.tsx";
 
 export function SignIn({ asAdmin = false }: { asAdmin?: boolean }) {

@@ -34,7 +34,7 @@ import {
   STATE_WORDS,
   warningToSentence,
 } from "./order.ts";
-import { orderPath, type Preview, usePreview } from "./use-preview.ts";
+import { buildOrderCall, type Preview, usePreview } from "./use-preview.ts";
 
 interface ConfirmProps {
   readonly subject: string;
@@ -79,8 +79,8 @@ export function Confirm({ subject, order, close, onDone, children }: ConfirmProp
     }
 
     try {
-      const path = orderPath(subject, order, { reason: order.reason, force: needsForce });
-      const { data } = await sendApiChange<ForcedResult>("POST", path, { ifMatch: tag });
+      const call = buildOrderCall(subject, order, { reason: order.reason, force: needsForce }, tag);
+      const { data } = await sendApiChange(call);
       close();
       onDone?.();
 

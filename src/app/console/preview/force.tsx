@@ -4,7 +4,9 @@
  * end such a state. The user chooses the action and its terms here; confirm.tsx previews and sends
  * it.
  */
+
 import { useState } from "preact/hooks";
+import { apiCall } from "../../../base/common/api.ts";
 import { plainId } from "../../../base/common/staged-id.ts";
 import type { ForcedStatus } from "../../../state/documents/documents.ts";
 import { useMay } from "../data/caller.ts";
@@ -26,7 +28,6 @@ import {
   orderText,
 } from "./order.ts";
 import { Present } from "./present.tsx";
-import { FORCED_PATH } from "./use-preview.ts";
 
 /** Polling is slow, because the button's text rarely changes while `isForced` stays the same. */
 const POLL_INTERVAL_MS = 30_000;
@@ -39,8 +40,8 @@ export function ForceButton(props: { subject: string; isForced: boolean }) {
   const isAllowed = useMay()("drain");
   // `plainId` removes the mark of a rollout's version.
   const subject = plainId(props.subject.replace(/^endpoint:/, ""));
-  const path = isAllowed && props.isForced ? FORCED_PATH : null;
-  const { data = [] } = useDocument<ForcedStatus[]>(path, POLL_INTERVAL_MS);
+  const call = isAllowed && props.isForced ? apiCall("listForced") : null;
+  const { data = [] } = useDocument(call, POLL_INTERVAL_MS);
   if (!isAllowed) return null;
 
   const ownForced = findOwnForcedState(data, subject);
@@ -79,7 +80,7 @@ interface DialogProps {
 }
 
 function ForceDialog(props: DialogProps) {
-  const states = useDocument<ForcedStatus[]>(FORCED_PATH, Number.POSITIVE_INFINITY);
+  const states = useDocument(apiCall("listForced"), Number.POSITIVE_INFINITY);
   return <Await of={states}>{(first) => <ForceForm {...props} first={first} />}</Await>;
 }
 

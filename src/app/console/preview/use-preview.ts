@@ -4,21 +4,18 @@
  * changes.
  */
 import { useEffect, useRef, useState } from "preact/hooks";
+import { apiCall, FORCED_OPERATIONS, type QueryOf } from "../../../base/common/api.ts";
 import type { ForcedResult, ForcedStatus } from "../../../state/documents/documents.ts";
-import {
-  apiPath,
-  CLUSTER_SCOPE,
-  errorToRefusal,
-  type Query,
-  type Refusal,
-  request,
-} from "../data/client.ts";
+import { CLUSTER_SCOPE, errorToRefusal, type Refusal, request } from "../data/client.ts";
 import type { Action, Order } from "./order.ts";
 
-export const FORCED_PATH = apiPath(["forced"]);
-
-export function orderPath(subject: string, { action, terms }: Order, more: Query = {}): string {
-  return apiPath(["forced", action], { subject, ...terms, ...more });
+export function buildOrderCall(
+  subject: string,
+  { action, terms }: Order,
+  more: Omit<QueryOf<"drain">, "subject">,
+  ifMatch?: string,
+) {
+  return apiCall(FORCED_OPERATIONS[action], { query: { subject, ...terms, ...more }, ifMatch });
 }
 
 export interface Preview {
@@ -46,7 +43,8 @@ interface PreviewState {
 const TYPING_MS = 300;
 
 export function usePreview(subject: string, order: Order) {
-  const path = orderPath(subject, order, { dryRun: true, ...CLUSTER_SCOPE });
+  const dryRun = buildOrderCall(subject, order, { dryRun: true, ...CLUSTER_SCOPE });
+  const { path } = dryRun;
   const [state, setState] = useState<PreviewState>({ path: "", preview: null, error: null });
   const latestRequest = useRef(0);
 
@@ -57,8 +55,8 @@ export function usePreview(subject: string, order: Order) {
     setState((old) => ({ ...old, path: "" }));
 
     try {
-      const { data: states, tag } = await request<ForcedStatus[]>("GET", FORCED_PATH);
-      const { data: result } = await request<ForcedResult>("POST", path);
+      const { data: states, tag } = await request(apiCall("listForced"));
+      const { data: result } = await request(dryRun);
       if (thisRequest !== latestRequest.current) return null;
       const preview = { action: order.action, result, states, tag, atMs: Date.now() };
       setState({ path, preview, error: null });

@@ -10,11 +10,11 @@
  */
 
 import { useEffect, useState } from "preact/hooks";
+import { apiCall } from "../../../base/common/api.ts";
 import type { RecordRow } from "../../../features/zones/schemas.ts";
 import type { RecordSet, ZoneVersion } from "../../../state/documents/documents.ts";
 import { errorToRefusal, Refusal, request } from "../data/client.ts";
 import { sendApiChange } from "../data/documents.ts";
-import { zonePath } from "../data/zone.ts";
 import { showMessage } from "../parts/dialog.tsx";
 import { absentText, bareName } from "../parts/words.ts";
 import { readSoaSerial, type Wanted } from "./draft.ts";
@@ -88,11 +88,11 @@ export function useRecordChanges(zone: string): readonly RecordChange[] {
 export const rrsetToText = ({ name, type }: SetName): string => `${bareName(name)} ${type}`;
 export const isSameSet = (a: SetName, b: SetName): boolean =>
   a.name === b.name && a.type === b.type;
-export const rrsetPath = (zone: string, { name, type }: SetName): string =>
-  zonePath(zone, ["search"], { name, type });
+export const buildSetSearch = (zone: string, { name, type }: SetName) =>
+  apiCall("searchRecords", { params: { zone }, query: { name, type } });
 
 async function readSet(zone: string, { name, type }: SetName): Promise<RecordRow> {
-  const { data } = await request<readonly RecordRow[]>("GET", rrsetPath(zone, { name, type }));
+  const { data } = await request(buildSetSearch(zone, { name, type }));
   return data[0] ?? { name, type, ttl: 0, data: [] };
 }
 
@@ -114,8 +114,8 @@ async function sendSteps(zone: string, steps: readonly Step[]): Promise<SavedCha
     return { name, type, ttl, data, ifTag: before.tag ?? "" };
   });
 
-  const path = zonePath(zone, ["records"]);
-  const saved = await sendApiChange<ZoneVersion>("POST", path, { body: { changes } }).then(
+  const call = apiCall("changeRecords", { params: { zone }, body: { changes } });
+  const saved = await sendApiChange(call).then(
     ({ data }): SavedChange => ({ ...data, lacking: absentText(data) }),
     acceptIfSaved,
   );

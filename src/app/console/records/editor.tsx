@@ -9,7 +9,14 @@ import { errorToRefusal, Refusal } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Form } from "../parts/form.tsx";
 import { countText } from "../parts/words.ts";
-import { addRecords, Conflict, isSameSet, replaceSet, rrsetPath, rrsetToText } from "./changes.ts";
+import {
+  addRecords,
+  buildSetSearch,
+  Conflict,
+  isSameSet,
+  replaceSet,
+  rrsetToText,
+} from "./changes.ts";
 import {
   checkSerialNotOlder,
   type Draft,
@@ -150,14 +157,14 @@ function useKeys(onEscape: (() => void) | null) {
 
 /** Returns the existing set to which the typed records would be added, once it has loaded. */
 function useExistingSet(zone: string, wanted: Wanted | null): RecordRow | undefined {
-  const path = wanted?.name && wanted.type ? rrsetPath(zone, wanted) : null;
-  const [requestedPath, setRequestedPath] = useState<string | null>(null);
+  const call = wanted?.name && wanted.type ? buildSetSearch(zone, wanted) : null;
+  const [requested, setRequested] = useState<typeof call>(null);
   useEffect(() => {
-    const timer = setTimeout(() => setRequestedPath(path), TYPING_MS);
+    const timer = setTimeout(() => setRequested(call), TYPING_MS);
     return () => clearTimeout(timer);
-  }, [path]);
-  const { data, isOutdated } = useDocument<readonly RecordRow[]>(requestedPath, Infinity);
-  return requestedPath === path && !isOutdated ? data?.[0] : undefined;
+  }, [call?.path]);
+  const { data, isOutdated } = useDocument(requested, Infinity);
+  return requested?.path === call?.path && !isOutdated ? data?.[0] : undefined;
 }
 
 function Preview(props: { wanted: Wanted; ttl: number; present: RecordRow | undefined }) {

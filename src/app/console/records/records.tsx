@@ -3,12 +3,14 @@
  * The tab "Records" of a zone: a searchable, paged table of its RRsets, with the form to add
  * records and the list of the user's changes.
  */
+
 import { useEffect, useRef, useState } from "preact/hooks";
-import type { RecordRow, RecordState } from "../../../features/zones/schemas.ts";
+import { type ApiCall, apiCall } from "../../../base/common/api.ts";
+import type { RecordState } from "../../../features/zones/schemas.ts";
 import { setQuery, useQuery } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";
 import { type Loaded, reloadDocument, useDocument } from "../data/documents.ts";
-import { useZone, zonePath } from "../data/zone.ts";
+import { useZone } from "../data/zone.ts";
 import { Search, Select } from "../parts/form.tsx";
 import { Card, Notice } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
@@ -34,12 +36,15 @@ export function Records({ zone }: { zone: string }) {
   const [type] = useQuery("type");
   const dnssec = useQuery("dnssec")[0] === "true";
   const { cursor, pager } = useCursor(JSON.stringify([zone, find, type, dnssec]));
-  const path = zonePath(zone, ["search"], { find, type, dnssec, cursor, limit: PAGE_SIZE });
-  const page = useDocument<readonly RecordRow[]>(path, Infinity);
+  const call = apiCall("searchRecords", {
+    params: { zone },
+    query: { find, type, dnssec, cursor, limit: PAGE_SIZE },
+  });
+  const page = useDocument(call, Infinity);
   // The polled state of the zone's records: serial, digest, default TTL, and why they cannot be
   // changed.
-  const state = useDocument<RecordState>(zonePath(zone, ["version"])).data;
-  useReloadOnZoneChange(path, page, state);
+  const state = useDocument(apiCall("getRecordState", { params: { zone } })).data;
+  useReloadOnZoneChange(call, page, state);
 
   // `serial` is the one that is served, and `state.serial` that of the records before signing.
   const { access, serial = null, dnssec: signing } = useZone(zone).data ?? {};
@@ -102,7 +107,7 @@ export function Records({ zone }: { zone: string }) {
  * request scans the whole zone.
  */
 function useReloadOnZoneChange(
-  path: string,
+  call: ApiCall,
   page: Loaded<unknown>,
   state: RecordState | undefined,
 ): void {
@@ -114,7 +119,7 @@ function useReloadOnZoneChange(
     // The page is reloaded if the digest has changed, or if the page was read at another serial,
     // which is its ETag.
     const isSame = (lastDigest.current ?? state.digest) === state.digest;
-    if (!isSame || page.answer?.tag !== `"${state.serial}"`) reloadDocument(path);
+    if (!isSame || page.answer?.tag !== `"${state.serial}"`) reloadDocument(call);
     lastDigest.current = state.digest;
   }, [isKnown, state?.digest]);
 }

@@ -5,8 +5,7 @@
  */
 import { render } from "preact";
 import { useState } from "preact/hooks";
-import type { CallerDocument } from "../../../state/documents/documents.ts";
-import { apiPath } from "../data/client.ts";
+import { type ApiCall, apiCall, OPENAPI_PATH } from "../../../base/common/api.ts";
 import { useDocument } from "../data/documents.ts";
 import { Search } from "../parts/form.tsx";
 import { Card, Empty, View } from "../parts/layout.tsx";
@@ -16,6 +15,9 @@ import { type Operation, Request, type Route } from "./request.tsx";
 interface Description {
   readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
 }
+
+/** The description is no operation of the API that it describes. */
+const DESCRIPTION: ApiCall<Description> = { method: "GET", path: OPENAPI_PATH };
 
 /** Returns the routes that match the search text, grouped by their tags. */
 function groupRoutes({ paths }: Description, find: string) {
@@ -36,8 +38,8 @@ function groupRoutes({ paths }: Description, find: string) {
 }
 
 function Requests() {
-  const description = useDocument<Description>(apiPath(["openapi.json"]), Infinity);
-  const allowed = useDocument<CallerDocument>(apiPath(["caller"]), Infinity).data?.operations;
+  const description = useDocument(DESCRIPTION, Infinity);
+  const allowed = useDocument(apiCall("getCaller"), Infinity).data?.operations;
   const [find, setFind] = useState("");
   const actions = (
     <>

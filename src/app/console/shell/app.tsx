@@ -3,12 +3,14 @@
  * The shell of the console. It finds out who the user is, and renders the view that the address
  * selects. Around every view it shows the navigation, the server's name and the banner of troubles.
  */
+
 import type { ComponentChildren } from "preact";
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef } from "preact/hooks";
+import { apiCall } from "../../../base/common/api.ts";
 import type { CallerDocument } from "../../../state/documents/documents.ts";
 import { href, useAddress } from "../data/address.ts";
 import { Caller } from "../data/caller.ts";
-import { apiPath, type Refusal } from "../data/client.ts";
+import type { Refusal } from "../data/client.ts";
 import { answeredAtMs, useDocument } from "../data/documents.ts";
 import { Dialogs, Messages } from "../parts/dialog.tsx";
 import { Empty, Notice, View } from "../parts/layout.tsx";
@@ -19,7 +21,7 @@ import { Troubles } from "../troubles/banner.tsx";
 import { SessionButtons } from "./sessions.tsx";
 import { type ViewRow, views } from "./views.tsx";
 
-const CALLER_PATH = apiPath(["caller"]);
+const CALLER_CALL = apiCall("getCaller");
 
 // Redirects links of the older form `/?name=…` to the tab Explain.
 if (new URLSearchParams(location.search).has("name")) {
@@ -31,7 +33,7 @@ if (new URLSearchParams(location.search).has("name")) {
 }
 
 export function App() {
-  const caller = useDocument<CallerDocument>(CALLER_PATH);
+  const caller = useDocument(CALLER_CALL);
 
   // A refusal with `signInUrl` means that the user must sign in. The last `data` is kept, and shows
   // whether there was a session before.
@@ -55,7 +57,7 @@ export function App() {
  */
 function Frame({ caller, error }: { caller: CallerDocument; error: Refusal | null }) {
   const { parts } = useAddress();
-  // The views whose required API operation (`needs`) the user may call.
+  // The views whose required API operation (`needs`) the user may path.
   const offered = views.filter(({ needs }) => caller.operations.includes(needs));
   const view = parts.length === 0 ? offered[0] : offered.find(({ path }) => path === parts[0]);
   const pageHref = href(parts);
@@ -174,7 +176,7 @@ function Following({ caller: { server, follows, operations } }: { caller: Caller
 
 /** Warns that the server no longer answers the polls, so the page shows old data. */
 function CutOff({ error }: { error: Refusal }) {
-  const lastAnswerTime = timeText(new Date(answeredAtMs(CALLER_PATH)).toISOString());
+  const lastAnswerTime = timeText(new Date(answeredAtMs(CALLER_CALL)).toISOString());
   return (
     <div class="notice notice-bad" role="alert">
       <p>

@@ -3,9 +3,9 @@
  * The button to sign out, and the list of sessions. The list is a dialog and not part of a view,
  * because users whose `rights` are limited have few views.
  */
+import { apiCall } from "../../../base/common/api.ts";
 import type { SessionDocument as Session } from "../../../features/sessions/schemas.ts";
 import { useCaller, useMay } from "../data/caller.ts";
-import { apiPath } from "../data/client.ts";
 import { sendApiChange, useDocument } from "../data/documents.ts";
 import { openDialog } from "../parts/dialog.tsx";
 import { useAction } from "../parts/form.tsx";
@@ -13,7 +13,8 @@ import { Await, Problem } from "../parts/problem.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { timeText } from "../parts/words.ts";
 
-const endSession = (id: string) => sendApiChange("DELETE", apiPath(["sessions", id]));
+const endSession = (id: string) =>
+  sendApiChange(apiCall("endSession", { params: { session: id } }));
 
 export function SessionButtons() {
   const { session, signInUrl } = useCaller();
@@ -39,7 +40,7 @@ export function SessionButtons() {
 
 function Sessions() {
   const { server, session: ownId } = useCaller();
-  const sessions = useDocument<Session[]>(apiPath(["sessions"]));
+  const sessions = useDocument(apiCall("listSessions"));
   const { run, error } = useAction();
 
   const columns: readonly Column<Session>[] = [

@@ -5,9 +5,10 @@
  */
 
 import { useState } from "preact/hooks";
+import { apiCall } from "../../../base/common/api.ts";
 import type { ResourceDocument } from "../../../state/documents/schema-resources.ts";
 import { navigateTo } from "../data/address.ts";
-import { apiPath, Refusal, request } from "../data/client.ts";
+import { Refusal, request } from "../data/client.ts";
 import { openDialog } from "../parts/dialog.tsx";
 import { Field, Switch, useAction, type Values } from "../parts/form.tsx";
 import { Problem } from "../parts/problem.tsx";
@@ -66,8 +67,7 @@ async function parseResourceText(yaml: string): Promise<Mapping> {
   try {
     value = JSON.parse(yaml);
   } catch {
-    const path = apiPath(["resources", "parse"]);
-    value = (await request<Mapping>("POST", path, { body: { yaml } })).data["value"] ?? {};
+    value = (await request(apiCall("parseResource", { body: { yaml } }))).data.value ?? {};
   }
 
   if (isMapping(value)) return value;

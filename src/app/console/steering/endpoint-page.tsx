@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The page of one endpoint: its status, probe results, load, history and definition. */
+import { apiCall } from "../../../base/common/api.ts";
 import type { EndpointStatus } from "../../../state/documents/documents.ts";
 import { href } from "../data/address.ts";
-import { apiPath } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Card, Facts, Notice, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
@@ -24,8 +24,10 @@ const DAY_MS = 86_400_000;
 
 export function EndpointPage({ pool, name }: { pool: string; name: string }) {
   const id = `${pool}/${name}`;
-  const path = apiPath(["endpoints"], { pool, find: id, limit: LISTED_MAX, history: true });
-  const loaded = useDocument<EndpointStatus[]>(path);
+  const call = apiCall("listEndpoints", {
+    query: { pool, find: id, limit: LISTED_MAX, history: true },
+  });
+  const loaded = useDocument(call);
   const details = loaded.data?.find(({ endpoint }) => endpoint === id);
   const up = steeringTabLink("Endpoints");
 

@@ -3,9 +3,9 @@
  * The table of endpoints with their status, load and actions. The tab "Endpoints" shows it, and so
  * do the pages of pools and POPs.
  */
-import type { EndpointStatus, PopStatus } from "../../../state/documents/documents.ts";
+import { apiCall, type QueryOf } from "../../../base/common/api.ts";
+import type { EndpointStatus } from "../../../state/documents/documents.ts";
 import { useQuery } from "../data/address.ts";
-import { apiPath } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Select } from "../parts/form.tsx";
 import { Card } from "../parts/layout.tsx";
@@ -171,9 +171,9 @@ const STATES = ["down", "degraded", "unknown", "draining", "up"];
 const POOLS_MAX = 200;
 
 function PlaceFilters() {
-  const poolsPath = apiPath(["steering", "pools"], { limit: POOLS_MAX });
-  const pools = useDocument<{ pool: string }[]>(poolsPath, Infinity).data ?? [];
-  const pops = useDocument<PopStatus[]>(apiPath(["pops"]), Infinity).data ?? [];
+  const poolsCall = apiCall("listPoolSummaries", { query: { limit: POOLS_MAX } });
+  const pools = useDocument(poolsCall, Infinity).data ?? [];
+  const pops = useDocument(apiCall("listPops"), Infinity).data ?? [];
   return (
     <>
       <Filter name="pool" label="Pool" all="All pools" values={pools.map(({ pool }) => pool)} />
@@ -207,8 +207,19 @@ export function Endpoints({ of }: { of?: { readonly pool: string } | { readonly 
     <Card title="Endpoints" actions={actions}>
       <PagedTable<EndpointStatus>
         label="Endpoints"
-        path={["endpoints"]}
-        filter={{ find, status, pool, pop, ...of, history: true }}
+        buildCall={(page) =>
+          apiCall("listEndpoints", {
+            query: {
+              find,
+              status: status as QueryOf<"listEndpoints">["status"],
+              pool,
+              pop,
+              ...of,
+              history: true,
+              ...page,
+            },
+          })
+        }
         columns={(rows) => buildColumns(rows, of === undefined || "pool" in of)}
         keyOf={({ endpoint }) => endpoint}
         toneOf={rowToneOf}

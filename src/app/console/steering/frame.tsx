@@ -3,11 +3,12 @@
  * Components that the tabs of the view Steering share: the frame with the tabs, a table that the
  * server pages, links to resources, and displays of health and load.
  */
+
 import type { ComponentChildren } from "preact";
+import { type ApiCall, apiCall, type QueryOf } from "../../../base/common/api.ts";
 import { isStagedId } from "../../../base/common/staged-id.ts";
 import type { EndpointCounts } from "../../../steering/planning/report-shapes.ts";
 import { href, useQuery } from "../data/address.ts";
-import { apiPath, type Query } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Search } from "../parts/form.tsx";
 import { Tabs, View } from "../parts/layout.tsx";
@@ -32,8 +33,8 @@ export const steeringTabLink = (title: Tab) => ({
 export function Frame({ tab, children }: { tab: Tab; children: ComponentChildren }) {
   // The tab Sources is offered only if there are sources of endpoints or ALIAS records.
   const sourceLists = [
-    useDocument<unknown[]>(apiPath(["sources"]), RARE_POLL_MS),
-    useDocument<unknown[]>(apiPath(["aliases"], { limit: 1 }), RARE_POLL_MS),
+    useDocument(apiCall("listSources"), RARE_POLL_MS),
+    useDocument(apiCall("listAliasTargets", { query: { limit: 1 } }), RARE_POLL_MS),
   ];
   const hasSources = tab === "Sources" || sourceLists.some(({ data }) => data?.length);
   const tabs = TABS.filter((title) => title !== "Sources" || hasSources).map(steeringTabLink);
@@ -54,17 +55,16 @@ export function Find({ label }: { label: string }) {
 }
 
 interface PagedProps<T> extends Omit<TableProps<T>, "rows" | "columns"> {
-  readonly path: readonly string[];
-  readonly filter: Query;
+  readonly buildCall: (
+    page: Pick<QueryOf<"listEndpoints">, "order" | "limit" | "cursor">,
+  ) => ApiCall<readonly T[]>;
   readonly columns: (rows: readonly T[]) => TableProps<T>["columns"];
 }
 
 /** A table of a list that the server filters and pages, with troubled rows first. */
-export function PagedTable<T>({ path, filter, columns, ...table }: PagedProps<T>) {
-  const { cursor, pager } = useCursor(JSON.stringify([path, filter]));
-  const list = useDocument<T[]>(
-    apiPath(path, { ...filter, order: "trouble", limit: PAGE_SIZE, cursor }),
-  );
+export function PagedTable<T>({ buildCall, columns, ...table }: PagedProps<T>) {
+  const { cursor, pager } = useCursor(buildCall({}).path);
+  const list = useDocument(buildCall({ order: "trouble", limit: PAGE_SIZE, cursor }));
   const pages = pager(list.answer?.next ?? "");
   const total = Number(list.answer?.headers.get("x-total-count"));
 
@@ -86,13 +86,13 @@ const SUGGESTED_MAX = 200;
 export function useIds(kind: "pops" | "pools" | "probes" | "maps" | undefined): readonly string[] {
   const limit = SUGGESTED_MAX;
   // Pools are read from their summaries, because their resources contain all their endpoints.
-  const path =
+  const call: ApiCall<readonly ({ id: string } | { pool: string })[]> =
     kind === "pools"
-      ? apiPath(["steering", "pools"], { limit })
-      : apiPath(["resources"], { kind, limit: kind === "pops" ? undefined : limit });
-  const { data = [] } = useDocument<{ id?: string; pool?: string }[]>(kind ? path : null, Infinity);
+      ? apiCall("listPoolSummaries", { query: { limit } })
+      : apiCall("listResources", { query: { kind, limit: kind === "pops" ? undefined : limit } });
+  const { data = [] } = useDocument(kind ? call : null, Infinity);
   // Ids that belong to the revision of a rollout are not suggested.
-  return data.map(({ id, pool }) => id ?? pool!).filter((id) => !isStagedId(id));
+  return data.map((row) => ("id" in row ? row.id : row.pool)).filter((id) => !isStagedId(id));
 }
 
 type Linked = "policies" | "pools" | "pops" | "endpoints";

@@ -3,8 +3,10 @@
  * Buttons and dialogs that add, replace, delete or drain a machine, each with a single request. A
  * machine is an IP address, and comprises the endpoints with that address in all pools.
  */
+
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import { apiCall } from "../../../base/common/api.ts";
 import type { MachineResult } from "../../../features/resources/machine-documents.ts";
 import type { EndpointStatus } from "../../../state/documents/documents.ts";
 import { useMay } from "../data/caller.ts";
@@ -42,8 +44,10 @@ export function AddMachineButton({ title = "Add a machine", given = {} }: AddPro
 
   // Builds the request (a "step"). On a pool's page the form has no field for the pool, so the
   // default applies. The prefix `pool:` tells a pool from a steered name.
-  const toStep = (addresses: readonly AddressRow[], { pool = `pool:${given.pool}` }: Values) =>
-    ({ method: "POST", path: ["machines"], body: { pool, addresses } }) as const;
+  const toStep =
+    (addresses: readonly AddressRow[], { pool = `pool:${given.pool}` }: Values): MachineStep =>
+    (query) =>
+      apiCall("addMachine", { query, body: { pool, addresses } });
   const content = (close: () => void) => (
     <MachineForm first={{ address: "", place: given.pop ?? "" }} toStep={toStep} close={close}>
       <p class="soft">A city without a POP gets one.</p>
@@ -95,8 +99,10 @@ export function MachineCard({ of, isWritten }: { of: EndpointStatus; isWritten: 
 const leavePage = (): void => location.assign(steeringTabLink("Endpoints").href);
 
 function openReplacement(oldAddress: string): void {
-  const toStep = (addresses: readonly AddressRow[]) =>
-    ({ method: "PUT", path: ["machines", oldAddress], body: { addresses } }) as const;
+  const toStep =
+    (addresses: readonly AddressRow[]): MachineStep =>
+    (query) =>
+      apiCall("replaceMachine", { params: { address: oldAddress }, query, body: { addresses } });
   const hint = "If you leave it empty, the POP stays.";
   const content = (close: () => void) => (
     <MachineForm first={NO_ADDRESS} hint={hint} toStep={toStep} close={close} onDone={leavePage}>
@@ -113,6 +119,7 @@ function openRemoval(address: string): void {
 
 /** A request with the result of its dry run. */
 type TriedMachine = Tried<MachineResult>;
+type MachineStep = Step<MachineResult>;
 
 interface DialogCallbacks {
   readonly close: () => void;
@@ -124,7 +131,7 @@ interface MachineFormProps extends DialogCallbacks {
   readonly first: AddressRow;
   readonly hint?: string;
   /** Builds the request from the address rows and the other fields. */
-  readonly toStep: (addresses: readonly AddressRow[], values: Values) => Step;
+  readonly toStep: (addresses: readonly AddressRow[], values: Values) => MachineStep;
   readonly children: ComponentChildren;
 }
 
@@ -134,7 +141,7 @@ function MachineForm({ first, hint, toStep, children, ...callbacks }: MachineFor
   const preview = (values: Values): Promise<void> => {
     const addresses = dropEmptyRows(rows);
     setRows(addresses);
-    return tryStep<MachineResult>(toStep(addresses, values)).then(setTried, (error) => {
+    return tryStep(toStep(addresses, values)).then(setTried, (error) => {
       throw moveMessageToFields(errorToRefusal(error));
     });
   };
@@ -155,8 +162,8 @@ function MachineForm({ first, hint, toStep, children, ...callbacks }: MachineFor
 function Removal({ address, close }: { address: string; close: () => void }) {
   const { run, error } = useAction();
   const [tried, setTried] = useState<TriedMachine | null>(null);
-  const step: Step = { method: "DELETE", path: ["machines", address] };
-  useEffect(() => run(async () => setTried(await tryStep<MachineResult>(step))), []);
+  const step: MachineStep = (query) => apiCall("removeMachine", { params: { address }, query });
+  useEffect(() => run(async () => setTried(await tryStep(step))), []);
 
   if (tried !== null) return <Review tried={tried} back={close} close={close} onDone={leavePage} />;
   if (error !== null) return <Problem error={error} />;
@@ -186,7 +193,7 @@ function Review({
     <ConfirmForm
       subject={tried}
       cancel={back === close ? "Cancel" : "Back"}
-      isDeletion={step.method === "DELETE"}
+      isDeletion={step({ force: false }).method === "DELETE"}
       onCancel={back}
       onSubmit={save}
     >

@@ -6,12 +6,13 @@
  * `ORIGINS`), and `problem` is why a change of it is stored but not served. A "staged" id is that
  * of a version in a rollout, which cannot be edited.
  */
+import { apiCall } from "../../../base/common/api.ts";
 import { isStagedId } from "../../../base/common/staged-id.ts";
 import type { ResourceDocument } from "../../../state/documents/schema-resources.ts";
 import { NeedsAdmin } from "../cluster/common.tsx";
 import { href } from "../data/address.ts";
 import { useCaller, useMay } from "../data/caller.ts";
-import { apiPath, errorToRefusal } from "../data/client.ts";
+import { errorToRefusal } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { showMessage } from "../parts/dialog.tsx";
 import type { Values } from "../parts/form.tsx";
@@ -24,7 +25,7 @@ import { valueText, withValueAtPath } from "./difference.ts";
 import { reviewChange } from "./edit.tsx";
 import { openResourceEditor } from "./editor.tsx";
 import { RARE_POLL_MS, steeringTabLink } from "./frame.tsx";
-import { KIND_WORDS, type Kind, readResource, resourcePath } from "./trial.ts";
+import { buildResourceRead, KIND_WORDS, type Kind, readResource } from "./trial.ts";
 import { yamlText } from "./yaml.ts";
 
 interface ResourceRef {
@@ -141,7 +142,7 @@ export function Definition({ kind, id }: ResourceRef) {
   const isStaged = isStagedId(id);
   // A pool is polled less often, because its document contains all its endpoints.
   const everyMs = kind === "pools" ? 4 * RARE_POLL_MS : RARE_POLL_MS;
-  const resource = useDocument<ResourceDocument>(isStaged ? null : resourcePath(kind, id), everyMs);
+  const resource = useDocument(isStaged ? null : buildResourceRead(kind, id), everyMs);
 
   if (isStaged) {
     return (
@@ -179,8 +180,8 @@ const PAGE_SIZE = 20;
  */
 function useResources(kind: Kind, changed: boolean) {
   const { cursor, pager } = useCursor(kind);
-  const path = apiPath(["resources"], { kind, changed, limit: PAGE_SIZE, cursor });
-  const list = useDocument<ResourceDocument[]>(path, RARE_POLL_MS);
+  const call = apiCall("listResources", { query: { kind, changed, limit: PAGE_SIZE, cursor } });
+  const list = useDocument(call, RARE_POLL_MS);
   return { list, pages: pager(list.answer?.next ?? "") };
 }
 
@@ -265,8 +266,8 @@ function ChangedCard({ kind }: { kind: Kind }) {
 }
 
 export function Changes() {
-  const firstChanged = useDocument<unknown[]>(
-    apiPath(["resources"], { changed: true, limit: 1 }),
+  const firstChanged = useDocument(
+    apiCall("listResources", { query: { changed: true, limit: 1 } }),
     RARE_POLL_MS,
   );
   const kinds = Object.keys(TITLES) as Kind[];

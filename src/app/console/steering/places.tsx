@@ -3,11 +3,12 @@
  * The tabs "Pools" and "POPs" of the view Steering, and the pages of a single pool and a single
  * POP.
  */
+import { apiCall } from "../../../base/common/api.ts";
 import { plainId } from "../../../base/common/staged-id.ts";
 import type { PoolSummary } from "../../../features/steering/schemas.ts";
 import type { ForcedStatus, PopStatus } from "../../../state/documents/documents.ts";
 import { href, useQuery } from "../data/address.ts";
-import { apiPath, CLUSTER_SCOPE } from "../data/client.ts";
+import { CLUSTER_SCOPE } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { findFullPops } from "../overview/clients.ts";
 import { Card, Facts, Notice, View } from "../parts/layout.tsx";
@@ -28,7 +29,7 @@ import { forcedText, rowTone, TONE_RANKS } from "./words.ts";
  * rollout's version.
  */
 function useForced(subject: string): ForcedStatus | undefined {
-  const { data } = useDocument<ForcedStatus[]>(apiPath(["forced"]));
+  const { data } = useDocument(apiCall("listForced"));
   return data?.find((state) => state.subject === plainId(subject));
 }
 
@@ -125,8 +126,7 @@ export function Pools() {
       <Card title="Pools" actions={[<Find label="Find a pool" />, <NewButton kind="pools" />]}>
         <PagedTable<PoolSummary>
           label="Pools"
-          path={["steering", "pools"]}
-          filter={{ find }}
+          buildCall={(page) => apiCall("listPoolSummaries", { query: { find, ...page } })}
           columns={poolColumns}
           keyOf={({ pool }) => pool}
           toneOf={toneOfPlace}
@@ -143,7 +143,7 @@ export function Pools() {
 }
 
 export function PoolPage({ id }: { id: string }) {
-  const pool = useDocument<PoolSummary>(apiPath(["steering", "pools", id]));
+  const pool = useDocument(apiCall("getPoolSummary", { params: { pool: id } }));
   const up = steeringTabLink("Pools");
   const actions = pool.data && (
     <>
@@ -235,7 +235,7 @@ function popColumns(rows: readonly PopStatus[]): (Column<PopStatus> | false)[] {
 
 export function Pops() {
   const [find] = useQuery("find");
-  const pops = useDocument<PopStatus[]>(apiPath(["pops"], CLUSTER_SCOPE));
+  const pops = useDocument(apiCall("listPops", { query: CLUSTER_SCOPE }));
   const withFull = useFullMarker();
   const matches = (status: PopStatus): boolean =>
     `${status.pop} ${countryName(status)}`.toLowerCase().includes(find.toLowerCase());
@@ -269,7 +269,7 @@ export function Pops() {
 }
 
 export function PopPage({ id }: { id: string }) {
-  const pops = useDocument<PopStatus[]>(apiPath(["pops"], CLUSTER_SCOPE));
+  const pops = useDocument(apiCall("listPops", { query: CLUSTER_SCOPE }));
   const withFull = useFullMarker();
   const status = pops.data?.map(withFull).find(({ pop }) => pop === id);
   const up = steeringTabLink("POPs");

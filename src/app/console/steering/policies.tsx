@@ -4,10 +4,11 @@
  * clients go, and the names that use it.
  */
 
+import { apiCall } from "../../../base/common/api.ts";
 import type { PolicySummary } from "../../../features/steering/schemas.ts";
 import type { Destination } from "../../../steering/planning/report-shapes.ts";
 import { href, useQuery } from "../data/address.ts";
-import { apiPath, CLUSTER_SCOPE } from "../data/client.ts";
+import { CLUSTER_SCOPE } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Card, Facts, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
@@ -109,8 +110,9 @@ export function Policies() {
       <Card title="Policies" actions={actions}>
         <PagedTable<PolicySummary>
           label="Policies"
-          path={["steering", "policies"]}
-          filter={{ find, ...CLUSTER_SCOPE }}
+          buildCall={(page) =>
+            apiCall("listPolicySummaries", { query: { find, ...CLUSTER_SCOPE, ...page } })
+          }
           columns={() => COLUMNS}
           keyOf={({ policy }) => policy}
           toneOf={({ endpoints }) => rowTone(endpoints)}
@@ -127,7 +129,9 @@ export function Policies() {
 }
 
 export function PolicyPage({ id }: { id: string }) {
-  const policy = useDocument<PolicySummary>(apiPath(["steering", "policies", id], CLUSTER_SCOPE));
+  const policy = useDocument(
+    apiCall("getPolicySummary", { params: { policy: id }, query: CLUSTER_SCOPE }),
+  );
   const up = steeringTabLink("Policies");
   const rate = policy.data?.queriesPerSecond ?? null;
   const note = policy.data && (
@@ -241,8 +245,8 @@ function Receivers({ of: { pops } }: { of: Destination }) {
 
 function Destinations({ policy }: { policy: string }) {
   // Polled slowly, because with thousands of regions this is a large document.
-  const destinations = useDocument<Destination[]>(
-    apiPath(["policies", policy, "destinations"], CLUSTER_SCOPE),
+  const destinations = useDocument(
+    apiCall("listDestinations", { params: { policy }, query: CLUSTER_SCOPE }),
     10_000,
   );
   // A usual reason gives -1, and so is sorted last.
@@ -294,8 +298,8 @@ interface Name {
 /** The names that use the policy. `names` is their number. */
 function Names({ policy: { policy, names } }: { policy: PolicySummary }) {
   const [find] = useQuery("find");
-  const path = apiPath(["steered-names"], { policy, find, limit: NAMES_MAX });
-  const list = useDocument<Name[]>(path, RARE_POLL_MS);
+  const call = apiCall("findSteeredNames", { query: { policy, find, limit: NAMES_MAX } });
+  const list = useDocument(call, RARE_POLL_MS);
   const explainLink = ({ name, types }: Name) => (
     <a href={href(["steering", "explain"], { name, type: types[0] })}>{name}</a>
   );

@@ -4,11 +4,11 @@
  * from outside: the lists of endpoints from discovery sources, and the addresses of ALIAS targets.
  */
 
+import { apiCall } from "../../../base/common/api.ts";
 import type { SourceStatus } from "../../../features/discovery/schemas.ts";
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
 import { useQuery } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";
-import { apiPath } from "../data/client.ts";
 import { sendApiChange, useDocument } from "../data/documents.ts";
 import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Form } from "../parts/form.tsx";
@@ -47,12 +47,10 @@ const renderNotes = (notes: readonly string[]) =>
  * held.
  */
 function Accept({ id, close }: { id: string; close: () => void }) {
-  const status = useDocument<SourceStatus[]>(apiPath(["sources"])).data?.find(
-    (row) => row.source === id,
-  );
+  const status = useDocument(apiCall("listSources")).data?.find((row) => row.source === id);
 
   const accept = async (): Promise<void> => {
-    await sendApiChange("POST", apiPath(["sources", id, "accept"]));
+    await sendApiChange(apiCall("acceptSource", { params: { source: id } }));
     close();
     showMessage(`The list of ${id} is accepted.`);
   };
@@ -123,9 +121,9 @@ const ALIAS_COLUMNS: readonly Column<Alias>[] = [
 
 export function Sources() {
   const [find] = useQuery("find");
-  const sources = useDocument<SourceStatus[]>(apiPath(["sources"]));
+  const sources = useDocument(apiCall("listSources"));
   // One alias is enough to know whether their card is needed.
-  const aliases = useDocument<Alias[]>(apiPath(["aliases"], { limit: 1 }), RARE_POLL_MS);
+  const aliases = useDocument(apiCall("listAliasTargets", { query: { limit: 1 } }), RARE_POLL_MS);
   const rank = ({ status }: SourceStatus): number => TONE_RANKS[toneOf(status)];
   return (
     <>
@@ -147,8 +145,7 @@ export function Sources() {
         <Card title="Targets of ALIAS records" actions={<Find label="Find a target" />}>
           <PagedTable<Alias>
             label="Targets of ALIAS records"
-            path={["aliases"]}
-            filter={{ find }}
+            buildCall={(page) => apiCall("listAliasTargets", { query: { find, ...page } })}
             columns={() => ALIAS_COLUMNS}
             keyOf={({ target, type }) => `${target} ${type}`}
             toneOf={({ state }) => toneOf(state)}

@@ -4,7 +4,9 @@
  * form for the name and its addresses, then a form to create the zone if there is none, and then
  * the review of a dry run.
  */
+
 import { useState } from "preact/hooks";
+import { apiCall } from "../../../base/common/api.ts";
 import type { NameRequest, NameResult } from "../../../state/documents/schema-steered-name.ts";
 import { NeedsAdmin } from "../cluster/common.tsx";
 import { navigateTo } from "../data/address.ts";
@@ -31,8 +33,6 @@ import {
   type Tried,
   tryStep,
 } from "./step.tsx";
-
-const PATH = ["steered-names"];
 
 /** If `zone` is given, the typed name is relative to it. */
 export function SteerButton({ zone }: { zone?: string }) {
@@ -65,7 +65,7 @@ function SteerName({ zone, close }: { zone: string | undefined; close: () => voi
 
   const preview = async (body: NameRequest): Promise<void> => {
     // 404 means that no zone contains the name.
-    const tried = await tryStep<NameResult>({ method: "POST", path: PATH, body }).catch((error) => {
+    const tried = await tryStep((query) => apiCall("steerName", { query, body })).catch((error) => {
       if (errorToRefusal(error).status !== 404) throw moveMessageToFields(errorToRefusal(error));
       return null;
     });

@@ -5,9 +5,10 @@
  * has the fields for addresses and places.
  */
 
+import { type ApiCall, apiCall } from "../../../base/common/api.ts";
 import type { ProblemCode } from "../../../runtime/http/problem.ts";
 import type { ResultDocument } from "../../../state/documents/schema-resources.ts";
-import { apiPath, type Method, Refusal, request } from "../data/client.ts";
+import { Refusal, request } from "../data/client.ts";
 import { sendApiChange } from "../data/documents.ts";
 import { showMessage } from "../parts/dialog.tsx";
 import { Field } from "../parts/form.tsx";
@@ -16,40 +17,34 @@ import { useIds } from "./frame.tsx";
 import { RowList } from "./row-list.tsx";
 import { withForceIfNeeded } from "./trial.ts";
 
-export interface Step {
-  readonly method: Method;
-  readonly path: readonly string[];
-  readonly body?: unknown;
-}
+export type Step<Result> = (query: {
+  readonly dryRun?: true;
+  readonly force: boolean;
+}) => ApiCall<Result>;
 
 /** A step with the result of its dry run. */
 export interface Tried<Result> {
-  readonly step: Step;
+  readonly step: Step<Result>;
   readonly result: Result;
   /** The server accepts the step only with `force`, because names would lose addresses. */
   readonly needsForce: boolean;
 }
 
 /** Makes the dry run of a step. */
-export function tryStep<Result>(step: Step): Promise<Tried<Result>> {
-  const { method, path, body } = step;
+export function tryStep<Result>(step: Step<Result>): Promise<Tried<Result>> {
   return withForceIfNeeded(async (force) => {
-    const { data } = await request<Result>(method, apiPath(path, { dryRun: true, force }), {
-      body,
-    });
+    const { data } = await request(step({ dryRun: true, force }));
     return { step, result: data, needsForce: force };
   });
 }
 
 /** Sends the change, closes its dialog, and shows a message with a button to undo it. */
 export async function commitStep<Result extends Pick<ResultDocument, "change" | "absent" | "late">>(
-  { step: { method, path, body }, needsForce }: Tried<Result>,
+  { step, needsForce }: Tried<Result>,
   close: () => void,
   describe: (result: Result) => string,
 ): Promise<Result> {
-  const { data } = await sendApiChange<Result>(method, apiPath(path, { force: needsForce }), {
-    body,
-  });
+  const { data } = await sendApiChange(step({ force: needsForce }));
   close();
   showMessage(`${describe(data)}${absentText(data)}`, createUndo(data));
   return data;
@@ -62,7 +57,7 @@ export async function commitStep<Result extends Pick<ResultDocument, "change" | 
 export function createUndo({ change: id }: Pick<ResultDocument, "change">) {
   return id === undefined
     ? undefined
-    : () => sendApiChange("POST", apiPath(["changes", id, "undo"]));
+    : () => sendApiChange(apiCall("undoChange", { params: { change: id } }));
 }
 
 /** Replacements for error texts whose advice works only on the command line. */

@@ -4,11 +4,12 @@
  * and then the change itself. If another writer has changed the resource meanwhile, the edit is
  * merged into their version and tried again.
  */
+import { apiCall, type QueryOf } from "../../../base/common/api.ts";
 import type {
   ResourceDocument,
   ResultDocument,
 } from "../../../state/documents/schema-resources.ts";
-import { apiPath, errorToRefusal, Refusal, request } from "../data/client.ts";
+import { errorToRefusal, Refusal, request } from "../data/client.ts";
 import { sendApiChange } from "../data/documents.ts";
 import {
   buildMergePatch,
@@ -45,12 +46,12 @@ export interface ResourceEdit {
   readonly prune?: boolean;
 }
 
-export function resourcePath(kind: Kind, id: string): string {
-  return apiPath(["resources", kind, ...(kind === "endpoints" ? id.split("/") : [id])]);
+export function buildResourceRead(kind: Kind, id: string) {
+  return apiCall("getResource", { params: { kind, id } });
 }
 
 export async function readResource(kind: Kind, id: string): Promise<ResourceDocument> {
-  return (await request<ResourceDocument>("GET", resourcePath(kind, id))).data;
+  return (await request(buildResourceRead(kind, id))).data;
 }
 
 /** A change that has passed its dry run. */
@@ -64,6 +65,11 @@ export interface Trial {
   readonly result: ResultDocument;
 }
 
+function buildEditCall(edit: ResourceEdit, flags: QueryOf<"changeResources">) {
+  const query = { ...flags, replace: edit.replace, prune: edit.prune };
+  return apiCall("changeResources", { query, body: buildRequestBody(edit) });
+}
+
 function buildRequestBody({ kind, id, before, value, reset }: ResourceEdit) {
   const oldValue = before?.value ?? null;
   // The change applies only if the resource is still as the user saw it: absent, or with the same
@@ -71,7 +77,7 @@ function buildRequestBody({ kind, id, before, value, reset }: ResourceEdit) {
   const target = {
     kind,
     id,
-    ...(oldValue === null ? { ifNoneMatch: "*" } : { ifMatch: before!.etag }),
+    ...(oldValue === null ? { ifNoneMatch: "*" as const } : { ifMatch: before!.etag }),
   };
   if (reset) return { changes: [{ ...target, reset }] };
   if (value === null) return { changes: [{ ...target, delete: true }] };
@@ -96,13 +102,7 @@ export function withForceIfNeeded<T>(run: (force: boolean) => Promise<T>): Promi
 
 function dryRun(edit: ResourceEdit): Promise<Trial> {
   return withForceIfNeeded(async (force) => {
-    const path = apiPath(["resources"], {
-      dryRun: true,
-      force,
-      replace: edit.replace,
-      prune: edit.prune,
-    });
-    const { data } = await request<ResultDocument>("POST", path, { body: buildRequestBody(edit) });
+    const { data } = await request(buildEditCall(edit, { dryRun: true, force }));
     return { edit, needsForce: force, result: data };
   });
 }
@@ -172,14 +172,8 @@ function mapErrorsToFields({ kind, id, before }: ResourceEdit, refusal: Refusal)
  * new trial instead.
  */
 export async function commitTrial({ edit, needsForce }: Trial): Promise<ResultDocument | Trial> {
-  const path = apiPath(["resources"], {
-    force: needsForce,
-    replace: edit.replace,
-    prune: edit.prune,
-  });
   try {
-    return (await sendApiChange<ResultDocument>("POST", path, { body: buildRequestBody(edit) }))
-      .data;
+    return (await sendApiChange(buildEditCall(edit, { force: needsForce }))).data;
   } catch (error) {
     const { status, errors } = errorToRefusal(error);
     if (status === 412 || errors.some(({ field }) => field === "force")) return tryEdit(edit);

@@ -14,7 +14,7 @@ import { answeredAtMs, refreshDocuments } from "../data/documents.ts";
 import { Missing } from "../parts/coverage.tsx";
 import { useNow } from "../parts/values.tsx";
 import { agoText } from "../parts/words.ts";
-import { TROUBLES_PATH, type Trouble, type TroublesDocument, useTroubles } from "./data.ts";
+import { TROUBLES_CALL, type Trouble, type TroublesDocument, useTroubles } from "./data.ts";
 import { Since, TroubleItem } from "./trouble.tsx";
 import {
   announceNewTroubles,
@@ -187,7 +187,7 @@ function Server(props: { of: TroublesDocument; state: State; isCurrent: boolean 
   const { of, state, isCurrent } = props;
   // Beside a list of troubles, "ready" would sound like an all-clear.
   const ready = state === "critical" || state === "warning" ? "answers" : "is ready";
-  const ageMs = useNow(5000) - answeredAtMs(TROUBLES_PATH);
+  const ageMs = useNow(5000) - answeredAtMs(TROUBLES_CALL);
   const parts = [
     isCurrent ? `${of.server} ${of.isReady ? ready : "is not ready"}` : "",
     isCurrent && of.coverage ? `data from ${describeCountedServers(of.coverage)}` : "",

@@ -5,11 +5,11 @@
  */
 
 import type { ComponentChildren } from "preact";
-import type { Condition, ZoneAction, ZoneStatus } from "../../../state/documents/documents.ts";
+import { apiCall, type OperationId } from "../../../base/common/api.ts";
+import type { ZoneAction, ZoneStatus } from "../../../state/documents/documents.ts";
 import { useMay } from "../data/caller.ts";
 import { errorToRefusal, Refusal } from "../data/client.ts";
 import { sendApiChange } from "../data/documents.ts";
-import { zonePath } from "../data/zone.ts";
 import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Form, useAction, type Values } from "../parts/form.tsx";
 import { Problem } from "../parts/problem.tsx";
@@ -34,7 +34,7 @@ export function ActionButton({ zone, action }: { zone: ZoneStatus; action: ZoneA
 
   const [button, done] = ACTIONS[action];
   const send = async (): Promise<string> => {
-    const { data } = await sendApiChange<Condition>("POST", zonePath(zone.zone, [action]));
+    const { data } = await sendApiChange(apiCall(`${action}Zone`, { params: { zone: zone.zone } }));
     // A flush that has nothing to do returns the reason.
     return data.reasons[0] ?? done;
   };
@@ -77,7 +77,7 @@ interface AskProps {
   /** The text of the button. With the zone's name appended, it is also the title of the dialog. */
   readonly title: string;
   /** The `operationId` that the user must be allowed to call. */
-  readonly needs: string;
+  readonly needs: OperationId;
   readonly submit?: string;
   readonly isPrimary?: boolean;
   readonly isDangerous?: boolean;

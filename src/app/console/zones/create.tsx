@@ -5,9 +5,10 @@
  */
 
 import { useState } from "preact/hooks";
+import { apiCall, type BodyOf } from "../../../base/common/api.ts";
 import type { ResourceDocument } from "../../../features/zones/schemas.ts";
 import { navigateTo } from "../data/address.ts";
-import { apiPath, Refusal } from "../data/client.ts";
+import { Refusal } from "../data/client.ts";
 import { sendApiChange } from "../data/documents.ts";
 import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Check, Field, Form, Switch, type Values } from "../parts/form.tsx";
@@ -24,14 +25,14 @@ export function openCreateZoneDialog(): void {
 }
 
 /** Creates the zone, and goes to its page. */
-export async function createZone(body: object): Promise<void> {
+export async function createZone(body: BodyOf<"createZone">): Promise<void> {
   const { zone, role } = await addZone(body);
   navigateTo(["zones", bareName(zone), ...(role === "secondary" ? ["transfers"] : [])]);
 }
 
 /** Creates the zone, and shows a message. With warnings, the message stays until it is closed. */
-export async function addZone(body: object): Promise<ResourceDocument> {
-  const { data } = await sendApiChange<ResourceDocument>("POST", apiPath(["zones"]), { body });
+export async function addZone(body: BodyOf<"createZone">): Promise<ResourceDocument> {
+  const { data } = await sendApiChange(apiCall("createZone", { body }));
 
   const { zone, role, warnings = [] } = data;
   const name = zone === "." ? "The root zone" : bareName(zone);

@@ -4,11 +4,10 @@
  * confirm that the parent zone has added or removed the DS.
  */
 
+import { apiCall, type BodyOf } from "../../../base/common/api.ts";
 import type { DnssecDocument } from "../../../features/dnssec/schemas.ts";
-import type { ResourceDocument } from "../../../features/zones/schemas.ts";
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
 import { sendApiChange } from "../data/documents.ts";
-import { zonePath } from "../data/zone.ts";
 import { Field, type Values } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { absentText } from "../parts/words.ts";
@@ -35,8 +34,8 @@ export function SwitchButton({
   const send = async (values: Values): Promise<string> => {
     // The setting is "on", "off", or the id of a signing policy.
     const body = { settings: { dnssec: values["settings.dnssec"]?.trim() || to } };
-    const path = zonePath(zone.zone, ["settings"]);
-    const { data } = await sendApiChange<ResourceDocument>("POST", path, { body });
+    const call = apiCall("editZoneSettings", { params: { zone: zone.zone }, body });
+    const { data } = await sendApiChange(call);
     const message = to === "on" ? "Signing is turned on." : "Signing ends when the DS is gone.";
     return message + absentText(data);
   };
@@ -102,7 +101,9 @@ export function RollButton({ zone, dnssec: { phase, keys } }: Props) {
   ];
 
   const send = async ({ key }: Values): Promise<string> => {
-    await sendApiChange("POST", zonePath(zone.zone, ["dnssec", "roll"]), { body: { key } });
+    await sendApiChange(
+      apiCall("rollKey", { params: { zone: zone.zone }, body: { key } as BodyOf<"rollKey"> }),
+    );
     return "The rollover has begun.";
   };
 
@@ -133,8 +134,8 @@ export function ConfirmButton({ zone, dnssec: { phase } }: Props) {
     // Text that is not a number is sent unchanged, so that the server reports the error at the
     // field.
     const ttl = /^\s*\d+\s*$/.test(ttlSecs) ? Number(ttlSecs) : ttlSecs.trim() || undefined;
-    const body = { ds: isGone ? "gone" : "seen", ttlSecs: ttl };
-    await sendApiChange("POST", zonePath(zone.zone, ["dnssec", "confirm"]), { body });
+    const body = { ds: isGone ? "gone" : "seen", ttlSecs: ttl } as BodyOf<"confirmDs">;
+    await sendApiChange(apiCall("confirmDs", { params: { zone: zone.zone }, body }));
     return "Your confirmation is accepted.";
   };
 

@@ -4,10 +4,10 @@
  * whether the operator must take it, the DS for the registrar, and the keys.
  */
 
+import { apiCall } from "../../../base/common/api.ts";
 import type { DnssecDocument } from "../../../features/dnssec/schemas.ts";
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
 import { useDocument } from "../data/documents.ts";
-import { zonePath } from "../data/zone.ts";
 import { Card, Facts, Notice } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { type Column, Table } from "../parts/table.tsx";
@@ -28,7 +28,9 @@ type Props = { zone: ZoneStatus; dnssec: DnssecDocument };
 
 export function DnssecTab({ zone }: { zone: ZoneStatus }) {
   const isSigned = zone.dnssec !== undefined && zone.dnssec.phase !== "off";
-  const loaded = useDocument<DnssecDocument>(isSigned ? zonePath(zone.zone, ["dnssec"]) : null);
+  const loaded = useDocument(
+    isSigned ? apiCall("getDnssec", { params: { zone: zone.zone } }) : null,
+  );
   if (!isSigned) return <Unsigned zone={zone} />;
 
   return (

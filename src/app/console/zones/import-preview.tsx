@@ -6,11 +6,11 @@
  */
 
 import { useLayoutEffect, useRef } from "preact/hooks";
+import { apiCall, type BodyOf } from "../../../base/common/api.ts";
 import type { ImportDocument, ResourceDocument } from "../../../features/zones/schemas.ts";
 import type { RecordSet } from "../../../state/documents/documents.ts";
 import { navigateTo } from "../data/address.ts";
 import { sendApiChange } from "../data/documents.ts";
-import { zonePath } from "../data/zone.ts";
 import { showMessage } from "../parts/dialog.tsx";
 import { Form } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
@@ -22,7 +22,7 @@ import { createZone } from "./create.tsx";
  * The result of an import's dry run: `created` for a new zone, `changed` for an existing one.
  * `body` is the request without the zone's name.
  */
-export type Trial = { readonly body: object } & (
+export type Trial = { readonly body: BodyOf<"importRecords"> } & (
   | { readonly created: ResourceDocument }
   | { readonly changed: ImportDocument }
 );
@@ -119,10 +119,8 @@ function summariseDifferences({ removed = [], added = [] }: ImportDocument): Imp
   };
 }
 
-async function importInto(zone: string, body: object): Promise<void> {
-  const { data } = await sendApiChange<ImportDocument>("POST", zonePath(zone, ["import"]), {
-    body,
-  });
+async function importInto(zone: string, body: BodyOf<"importRecords">): Promise<void> {
+  const { data } = await sendApiChange(apiCall("importRecords", { params: { zone }, body }));
   showMessage(`${bareName(zone)} has the records of the file.${absentText(data)}`);
   navigateTo(["zones", bareName(zone)]);
 }

@@ -4,15 +4,15 @@
  * served (import-preview.tsx). The server detects the format and converts it. If the zone exists,
  * only the differences are applied.
  */
+
 import { useState } from "preact/hooks";
+import { apiCall } from "../../../base/common/api.ts";
 import {
   NEW_RECORDS_MAX,
   NEW_ZONE_BODY_MAX,
   zoneFileToRequestFields,
 } from "../../../base/common/new-zone.ts";
-import type { ImportDocument, ResourceDocument } from "../../../features/zones/schemas.ts";
-import { apiPath, errorToRefusal, Refusal, request } from "../data/client.ts";
-import { zonePath } from "../data/zone.ts";
+import { errorToRefusal, Refusal, request } from "../data/client.ts";
 import { openDialog } from "../parts/dialog.tsx";
 import { Check, Field, Form, useAction, type Values } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
@@ -71,17 +71,17 @@ async function tryImport({ name = "", ...file }: ZoneFile, values: Values): Prom
  * Tries to create the zone, or else to import into the existing one. Without `zone` the server
  * takes the name from the file.
  */
-async function dryRun(body: object, zone: string | undefined): Promise<Trial> {
+async function dryRun(body: Trial["body"], zone: string | undefined): Promise<Trial> {
+  const query = { dryRun: true };
   try {
-    const path = apiPath(["zones"], { dryRun: true });
-    const { data } = await request<ResourceDocument>("POST", path, { body: { ...body, zone } });
+    const { data } = await request(apiCall("createZone", { query, body: { ...body, zone } }));
     return { body, created: data };
   } catch (error) {
     const { status, reasons } = errorToRefusal(error);
     if (status !== 409) throw error;
     // The first reason of the conflict is the name of the existing zone.
-    const path = zonePath(zone ?? reasons[0]!, ["import"], { dryRun: true });
-    return { body, changed: (await request<ImportDocument>("POST", path, { body })).data };
+    const call = apiCall("importRecords", { params: { zone: zone ?? reasons[0]! }, query, body });
+    return { body, changed: (await request(call)).data };
   }
 }
 

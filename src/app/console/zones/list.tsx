@@ -3,10 +3,10 @@
  * The list of zones in the view Zones, with its search and filters. The server does the searching,
  * sorting and counting.
  */
+import { apiCall, type QueryOf } from "../../../base/common/api.ts";
 import type { SearchDocument } from "../../../features/zones/zone-search-shapes.ts";
 import { href, useQuery } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";
-import { apiPath } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Search, Select, Switch } from "../parts/form.tsx";
 import { View } from "../parts/layout.tsx";
@@ -36,8 +36,10 @@ export function ZoneList() {
   const [state, setState] = useQuery("state");
   const [kind, setKind] = useQuery("kind");
   const { cursor, pager } = useCursor(`${state} ${kind} ${find}`);
-  const path = apiPath(["zone-search"], { find, state, kind, cursor, limit: PAGE_SIZE });
-  const searchResult = useDocument<SearchDocument>(path, POLL_INTERVAL_MS);
+  // The server checks the words of the address.
+  const filter = { state, kind } as QueryOf<"searchZones">;
+  const call = apiCall("searchZones", { query: { find, ...filter, cursor, limit: PAGE_SIZE } });
+  const searchResult = useDocument(call, POLL_INTERVAL_MS);
 
   // Numbers of zones: all, those that match the filters, and those in trouble.
   const { total = 0, matched = 0, troubled = 0 } = searchResult.data ?? {};

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The page of one zone: what is wrong with it, its main facts, and its tabs. */
+
 import type { ComponentType } from "preact";
+import { apiCall } from "../../../base/common/api.ts";
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
 import { href } from "../data/address.ts";
 import { apiPathToUrl } from "../data/client.ts";
-import { useZone, zonePath } from "../data/zone.ts";
+import { useZone } from "../data/zone.ts";
 import { Empty, Tabs, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { Ago, Badge } from "../parts/values.tsx";
@@ -81,7 +83,11 @@ function RecordsTab({ zone }: { zone: ZoneStatus }) {
 function Export({ zone }: { zone: string }) {
   const file = `${zone === "." ? "root." : zone}zone`;
   return (
-    <a class="button" href={apiPathToUrl(zonePath(zone, ["file"]))} download={file}>
+    <a
+      class="button"
+      href={apiPathToUrl(apiCall("getZoneFile", { params: { zone } }).path)}
+      download={file}
+    >
       Export
     </a>
   );

@@ -5,12 +5,13 @@
  */
 
 import { useEffect, useState } from "preact/hooks";
+import { apiCall } from "../../../base/common/api.ts";
 import type { ResourceDocument } from "../../../features/zones/schemas.ts";
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
 import { navigateTo } from "../data/address.ts";
 import { errorToRefusal, request } from "../data/client.ts";
 import { sendApiChange } from "../data/documents.ts";
-import { useZone, zonePath } from "../data/zone.ts";
+import { useZone } from "../data/zone.ts";
 import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Field, Form, useAction } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
@@ -36,18 +37,16 @@ function Remove({ first, close }: { first: ZoneStatus; close: () => void }) {
   const { run, error } = useAction();
 
   const makeDryRun = async (): Promise<void> => {
-    const path = zonePath(zone, [], { dryRun: true });
-    setDryRunResult((await request<ResourceDocument>("DELETE", path)).data);
+    const call = apiCall("deleteZone", { params: { zone }, query: { dryRun: true } });
+    setDryRunResult((await request(call)).data);
   };
   useEffect(() => run(makeDryRun), []);
 
   const remove = async (): Promise<void> => {
     try {
       const ifMatch = `"${serial}"`;
-      const { data } = await sendApiChange<ResourceDocument>(
-        "DELETE",
-        zonePath(zone, [], { force: true }),
-        { ifMatch },
+      const { data } = await sendApiChange(
+        apiCall("deleteZone", { params: { zone }, query: { force: true }, ifMatch }),
       );
       showMessage(`${name} is deleted.${absentText(data)}`);
       navigateTo(["zones"]);

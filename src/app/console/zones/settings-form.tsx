@@ -5,10 +5,10 @@
  */
 
 import { useState } from "preact/hooks";
+import { apiCall, type BodyOf } from "../../../base/common/api.ts";
 import type { ResourceDocument } from "../../../features/zones/schemas.ts";
 import { type Answer, errorToRefusal, request } from "../data/client.ts";
 import { sendApiChange } from "../data/documents.ts";
-import { zonePath } from "../data/zone.ts";
 import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Check, Field, Form, type Values } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
@@ -39,7 +39,7 @@ function SettingsForm({ seen, close }: { seen: Version; close: () => void }) {
   const [theirs, setTheirs] = useState<Version | null>(null);
   // Whether the field Primaries has an entry now. Empty and "none" both mean that it has none.
   const [hasPrimaries, setPrimaries] = useState(role === "secondary");
-  const path = zonePath(zone, ["settings"]);
+  const params = { zone };
   // A primary that gets primaries becomes a secondary, and its records are deleted.
   const losesRecords = hasPrimaries && (theirs ?? seen).data.role === "primary";
 
@@ -50,12 +50,14 @@ function SettingsForm({ seen, close }: { seen: Version; close: () => void }) {
 
     try {
       const ifMatch = (theirs ?? seen).tag;
-      const { data } = await sendApiChange<ResourceDocument>("POST", path, { body, ifMatch });
+      const { data } = await sendApiChange(
+        apiCall("editZoneSettings", { params, body: body as BodyOf<"editZoneSettings">, ifMatch }),
+      );
       close();
       showMessage(`The settings of ${bareName(zone)} are in force.${absentText(data)}`);
     } catch (error) {
       if (errorToRefusal(error).status !== 412) throw error;
-      setTheirs(await request<ResourceDocument>("GET", path));
+      setTheirs(await request(apiCall("getZoneSettings", { params })));
     }
   };
 

@@ -4,12 +4,12 @@
  * edit the settings and to delete the zone.
  */
 
+import { apiCall } from "../../../base/common/api.ts";
 import type { ResourceDocument, TransfersDocument } from "../../../features/zones/schemas.ts";
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
 import { shortenSharedPaths } from "../cluster/server-states.ts";
 import { useMay } from "../data/caller.ts";
 import { useDocument } from "../data/documents.ts";
-import { zonePath } from "../data/zone.ts";
 import { Card, Facts, Notice } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { bareName } from "../parts/words.ts";
@@ -20,7 +20,7 @@ import { ruleText, serverText } from "./settings-values.ts";
 import { useTransfers } from "./transfers.tsx";
 
 export function SettingsTab({ zone }: { zone: ZoneStatus }) {
-  const resource = useDocument<ResourceDocument>(zonePath(zone.zone, ["settings"]));
+  const resource = useDocument(apiCall("getZoneSettings", { params: { zone: zone.zone } }));
   const transfers = useTransfers(zone.zone);
   // Only a zone that was created by API can be edited, and only with the right to manage it.
   const isEditable =

@@ -4,13 +4,13 @@
  * assign, change and remove a policy, and the targets of the zone's ALIAS records.
  */
 
-import type { PolicyStatus, ZoneStatus } from "../../../state/documents/documents.ts";
+import { apiCall } from "../../../base/common/api.ts";
+import type { ZoneStatus } from "../../../state/documents/documents.ts";
 import type { ResourceDocument } from "../../../state/documents/schema-resources.ts";
 import { href, useQuery } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";
-import { apiPath, Refusal } from "../data/client.ts";
+import { Refusal } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
-import { zonePath } from "../data/zone.ts";
 import { openDialog } from "../parts/dialog.tsx";
 import { Check, Field, Search, useAction, type Values } from "../parts/form.tsx";
 import { Card } from "../parts/layout.tsx";
@@ -31,8 +31,11 @@ export function SteeredTab({ zone }: { zone: ZoneStatus }) {
   const may = useMay();
   const [find, setFind] = useQuery("find");
   const { cursor, pager } = useCursor(find);
-  const path = zonePath(zone.zone, ["steered"], { find, cursor, limit: PAGE_SIZE });
-  const names = useDocument<Steered[]>(path, 15_000);
+  const call = apiCall("listZoneSteeredNames", {
+    params: { zone: zone.zone },
+    query: { find, cursor, limit: PAGE_SIZE },
+  });
+  const names = useDocument(call, 15_000);
   const { run, error } = useAction();
   const mayChange = may("changeResources");
   const count = zone.steeredCount ?? 0;
@@ -174,7 +177,7 @@ async function readExistingSteering(id: string): Promise<ResourceDocument | null
 }
 
 function NameForm({ zone, row, before: seen, close }: NameFormProps) {
-  const policies = useDocument<PolicyStatus[]>(apiPath(["policies"]), Number.POSITIVE_INFINITY);
+  const policies = useDocument(apiCall("listPolicies"), Number.POSITIVE_INFINITY);
 
   const editOf = async (values: Values) => {
     const id = row?.owner ?? qualifyTypedName(zone, values["id"]!);

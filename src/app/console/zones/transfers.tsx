@@ -4,11 +4,11 @@
  * NOTIFY messages sent, and its catalogs, each with the latest results.
  */
 
+import { apiCall } from "../../../base/common/api.ts";
 import type { TransfersDocument } from "../../../features/zones/schemas.ts";
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
 import { href } from "../data/address.ts";
 import { useDocument } from "../data/documents.ts";
-import { zonePath } from "../data/zone.ts";
 import { Card, Facts, Notice } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { type Column, Table } from "../parts/table.tsx";
@@ -24,7 +24,7 @@ type Sent = TransfersDocument["sent"][number];
 type Props = { zone: ZoneStatus; transfers: TransfersDocument };
 
 export function useTransfers(zone: string) {
-  return useDocument<TransfersDocument>(zonePath(zone, ["transfers"]));
+  return useDocument(apiCall("getZoneTransfers", { params: { zone } }));
 }
 
 export function TransfersTab({ zone }: { zone: ZoneStatus }) {
