@@ -17,6 +17,7 @@
  */
 
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from "fastify";
+import { OPENAPI_PATH } from "../../base/common/api.ts";
 import { Breach } from "../../base/common/assert.ts";
 import { dialectRows, discoveryReply } from "../../features/powerdns/rows.ts";
 import { jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
@@ -42,8 +43,6 @@ import { routes } from "./routes.ts";
 import { addRoute } from "./serve-route.ts";
 import { CALLBACK_PATH, OIDC_PATH, SIGN_IN_PATH, signInReply } from "./sign-in.ts";
 import { createOidcSignIn } from "./sign-in-oidc.ts";
-
-export const OPENAPI_PATH = "/api/v1/openapi.json";
 
 const servedRoutes = [...routes, ...dialectRows];
 

@@ -8,7 +8,7 @@
  * given.
  */
 
-import {  apiCall } from "../../base/common/api.ts";
+import { apiCall } from "../../base/common/api.ts";
 import type { Fault } from "../../base/common/faults.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { request } from "../../runtime/terminal/request.ts";
@@ -163,7 +163,6 @@ function dropPrintedFindings(
     return !printedTexts.has(keyAndDetail);
   });
 }
-
 
 /** Asks the server for its review, and sends it the files that it needs for that. */
 async function requestPreview(

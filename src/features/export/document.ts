@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The schema of the reply to an export by API: the files in base64, with counts and warnings. */
-
 import * as z from "zod";
-import type { ApiDocument } from "../../base/common/api.ts";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";
 
 /**
@@ -24,4 +22,4 @@ export const exportShape = deferLooseObject(() => ({
     .describe("`azimuth.yaml`, zone files and geofeeds."),
 }));
 
-export type ExportDocument = ApiDocument<"Export">;
+export type ExportDocument = z.infer<typeof exportShape>;

@@ -4,14 +4,15 @@ import { join } from "node:path";
 import { textOf } from "../../base/common/text.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
-import type { ExportDocument } from "./document.ts";
+import { exportShape } from "./document.ts";
 import { writeCheckout } from "./folder.ts";
 import type { ExportReport } from "./read-export.ts";
 
-export function saveDownload(data: ExportDocument, folder: string): ExportReport | Refusal {
-  const files = new Map(data.files.map((file) => [file.path, Buffer.from(file.data, "base64")]));
+export function saveDownload(document: unknown, folder: string): ExportReport | Refusal {
+  const { data } = exportShape.safeParse(document);
+  const files = new Map(data?.files.map((file) => [file.path, Buffer.from(file.data, "base64")]));
   const configOctets = files.get(SHARED_CONFIG_NAME);
-  if (configOctets === undefined)
+  if (data === undefined || configOctets === undefined)
     return {
       error: "the server's export cannot be read: use the same version of Azimuth as the server",
     };

@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Lists the schemas (shapes) of the API's common documents by their names in OpenAPI, and provides
- * the functions with which the command line validates replies.
- */
+/** Lists the schemas (shapes) of the API's common documents by their names in OpenAPI. */
 
 import * as z from "zod";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";
@@ -113,40 +110,3 @@ export const shapes = {
 } as const;
 
 export type ShapeName = keyof typeof shapes;
-
-function createReader<T>(shape: z.ZodType<T>): (value: unknown) => T | null {
-  return (value) => {
-    const result = shape.safeParse(value);
-    return result.success ? result.data : null;
-  };
-}
-
-/**
- * Each function validates a reply of the server, and returns the document, or null if it does not
- * match.
- */
-export const readers = {
-  status: createReader(statusShape),
-  zones: createReader(z.array(zoneShape)),
-  endpoints: createReader(z.array(endpointShape)),
-  pops: createReader(z.array(popShape)),
-  history: createReader(z.array(historyShape)),
-  busiest: createReader(busiestShape),
-  transitions: createReader(z.array(transitionShape)),
-  audit: createReader(z.array(auditShape)),
-  challenge: createReader(challengeShape),
-  challenges: createReader(z.array(challengeShape)),
-  explain: createReader(explainShape),
-  select: createReader(selectShape),
-  condition: createReader(conditionShape),
-  databases: createReader(z.array(databaseShape)),
-  databaseChange: createReader(databaseChangeShape),
-  forced: createReader(forcedResultShape),
-  upgrade: createReader(upgradeShape),
-  fleet: createReader(clusterShape),
-  revision: createReader(revisionShape),
-  rollout: createReader(rolloutShape),
-  revisions: createReader(z.array(revisionShape)),
-  filePart: createReader(filePartShape),
-  preview: createReader(previewShape),
-} as const;

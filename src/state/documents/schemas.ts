@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The zod schemas of the documents that the API sends. Their types (documents.ts), OpenAPI, gRPC
- * and the readers of the command line are derived from them. At run time, only the API imports this
- * file.
+ * The zod schemas of the documents that the API sends. Their types (documents.ts), OpenAPI and
+ * gRPC are derived from them. At run time, only the API imports this file.
  *
- * The schemas are loose: a reader keeps unknown keys, since a newer server may send more. Within
- * `/api/v1` no key is removed or changes its meaning.
+ * The schemas are loose, since a later server may send more. Within `/api/v1` no key is removed or
+ * changes its meaning.
  */
 
 import * as z from "zod";

@@ -44,7 +44,7 @@ function Requests() {
   const actions = (
     <>
       <a href="./">Console</a>
-      <a href="./api/v1/openapi.json">OpenAPI description</a>
+      <a href={`.${OPENAPI_PATH}`}>OpenAPI description</a>
       <Search label="Find a request" value={find} onSearch={setFind} />
     </>
   );

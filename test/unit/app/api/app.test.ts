@@ -3,8 +3,9 @@
 import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { after, before, test } from "node:test";
-import { createApp, OPENAPI_PATH } from "../../../../src/app/api/app.ts";
+import { createApp } from "../../../../src/app/api/app.ts";
 import { openApiDocument } from "../../../../src/app/api/openapi.ts";
+import { OPENAPI_PATH } from "../../../../src/base/common/api.ts";
 import { Breach } from "../../../../src/base/common/assert.ts";
 import { ask, challenge, logOf, view } from "./sample.ts";
 

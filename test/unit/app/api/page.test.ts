@@ -5,8 +5,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { buildConsole } from "../../../../scripts/build-console.mjs";
-import { createApp, OPENAPI_PATH } from "../../../../src/app/api/app.ts";
+import { createApp } from "../../../../src/app/api/app.ts";
 import { pageRows } from "../../../../src/app/api/page.ts";
+import { OPENAPI_PATH } from "../../../../src/base/common/api.ts";
 import { logOf, view } from "./sample.ts";
 
 // This file may run without the test runner, which builds the console.

@@ -166,7 +166,7 @@ test("the same commands work with a remote server over its API", async (t) => {
     rules: () => DEFAULT_RULES,
   };
   let broken = ["www needs the policy near"];
-  const value = () => ({ overridden: [], broken, missing: [] });
+  const value = () => ({ overridden: [], broken, losses: [], missing: [] });
   const preview = async () => ({ kind: "answer", value: value() }) as const;
   const api = await startApi({
     view: view({ fleet: ask, preview, previewFiles: preview }),
