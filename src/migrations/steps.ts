@@ -1,7 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /** All steps, in the order in which they run. */
+
+import { auditIds } from "./audit-ids.ts";
+import { unknownDs } from "./ds-origin.ts";
 import { journalsStep } from "./journals/import.ts";
+import { latencies, secondaryTimers } from "./json-files.ts";
+import { raftLog } from "./raft-log.ts";
+import { savedValues } from "./saved-values.ts";
 import type { Step } from "./step.ts";
+import { storeRows } from "./stores.ts";
 import { tableStep } from "./table.ts";
 
-export const STEPS: readonly Step[] = [tableStep, journalsStep];
+export const STEPS: readonly Step[] = [
+  savedValues,
+  tableStep,
+  journalsStep,
+  latencies,
+  secondaryTimers,
+  auditIds,
+  storeRows,
+  raftLog,
+  unknownDs,
+];

@@ -103,7 +103,7 @@ async function auditLog(page: Page, cdn: Cdn): Promise<void> {
   const old = Array.from({ length: 260 }, (_, i) => {
     const about = { who: i === 0 ? "first" : "ci", from: "192.0.2.9", status: 200, detail: "" };
     const at = new Date(Date.UTC(2026, 0, 5, 12, i)).toISOString();
-    return `${JSON.stringify({ at, operation: "createZone", parameters: { zone: `z${i}.example` }, ...about })}\n`;
+    return `${JSON.stringify({ id: `0-${i}`, at, operation: "createZone", parameters: { zone: `z${i}.example` }, ...about })}\n`;
   });
   appendFileSync(join(dirname(cdn.site.socket), "audit.jsonl"), old.join(""));
   await page.getByRole("link", { name: "Audit log" }).click();

@@ -5,13 +5,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RELEASED_NAMES_MAX } from "../../src/steering/resource/steered-names.ts";
 import { createCluster, isWhole } from "../support/cluster.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { runVerb } from "../support/verbs.ts";
 
-const COUNT = RELEASED_NAMES_MAX + 100;
+const COUNT = 20_100;
 const PATH = "/api/v1/resources";
 const MANY = Object.fromEntries(Array.from({ length: COUNT }, (_, i) => [`n${i}`, "web"]));
 

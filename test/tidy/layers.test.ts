@@ -251,6 +251,6 @@ test("no file uses a private module of Node.js, and none saves in V8's format al
   assert.deepEqual(privateUsers, []);
 
   const serializers = findUsers(/\b(serialize|Serializer)\b[^;]*"node:v8"/);
-  const unportable = serializers.filter((path) => !read(path).includes("encodeValueFile("));
+  const unportable = serializers.filter((path) => !read(path).includes("encodePortable("));
   assert.deepEqual(unportable, []);
 });

@@ -23,6 +23,7 @@ import {
 } from "../../src/base/system/priority.ts";
 import { withTimeout } from "../../src/base/system/timeout.ts";
 import { services as featureServices } from "../../src/features/gen/service.ts";
+import { migrationService } from "../../src/migrations/service.ts";
 import {
   defineService,
   type Host,
@@ -68,7 +69,7 @@ export async function runControl(
   const knownHealth = await awaitHandBack(data.handBack);
   const host = openHost(
     { data, entries, post },
-    [...featureServices, apiService, tickService],
+    [...featureServices, migrationService, apiService, tickService],
     knownHealth,
   );
   const { services } = host;

@@ -172,7 +172,7 @@ function findStoredCaller({ valid }: StoredTokens, hash: string): Caller | null 
 }
 
 function accessToRules(access: ApiAccess): AccessRules {
-  const { loopbackRole = "operate", publicOrigin = "" } = access;
+  const { loopbackRole, publicOrigin = "" } = access;
   return {
     loopbackRole: loopbackRole === "none" ? null : loopbackRole,
     hasTokens: access.tokens.length > 0,

@@ -188,7 +188,7 @@ function warnIfClosed({
   if (api === null) return [];
 
   const access = configuration.state.loaded.node.apiAccess ?? NO_ACCESS;
-  const { tokens, clients, withoutToken = "nothing", loopbackRole, oidc } = access;
+  const { tokens, clients, withoutToken, loopbackRole, oidc } = access;
   // `withoutToken` names what is open to all: health, metrics, or nothing.
   const needsNoToken = (isLoopback(api) && loopbackRole !== "none") || withoutToken !== "nothing";
   const allowsSignIn = oidc !== undefined && oidc.groups.length > 0;

@@ -3,9 +3,8 @@
  * Marks the pools that were created for an octoDNS dynamic record by an API caller with limited
  * rights. A server does not probe an endpoint of such a pool at one of its own addresses.
  *
- * The mark is `probesUpMin: 1`, which has no effect on a pool with one probe. A new key would not
- * do, because releases up to 0.5.0 share these rows and would refuse it. Different ids would end
- * the drains of these endpoints.
+ * The mark is `probesUpMin: 1`, which has no effect on a pool with one probe. Operators' exported
+ * files have it, so with another mark their endpoints would lose this guard.
  */
 
 /**

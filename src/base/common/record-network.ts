@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Names the networks that octoDNS dynamic records add to a shared map, and the regions of these
- * networks. Such a network is marked by a prefix of its name, because earlier releases would refuse
- * a map with a new key.
+ * networks. Such a network is marked by a prefix of its name, which exported files and
+ * revisions have too.
  */
 
 const MARK = "octodns-";

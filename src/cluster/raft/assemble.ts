@@ -2,7 +2,6 @@
 /** Creates the parts of the Raft backend (run.ts), and applies committed entries to them. */
 
 import { join } from "node:path";
-import { decode } from "@msgpack/msgpack";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import type { RaftCluster } from "../../state/config/node/cluster.ts";
 import { lastIndex, snapshotAt, termAt } from "../../state/raft/log.ts";
@@ -10,10 +9,11 @@ import { serverOf } from "../../state/raft/members.ts";
 import { createRaft, leads } from "../../state/raft/raft.ts";
 import type { Raft } from "../../state/raft/state.ts";
 import type { Entry, Message, Timing } from "../../state/raft/types.ts";
-import { type Command, findCompactableIndex } from "../../state/revision/changes.ts";
+import { findCompactableIndex } from "../../state/revision/changes.ts";
 import { createRemovalCheck } from "../identity/roster.ts";
 import { openRaftVault } from "../keys/raft-vault.ts";
 import { publishByRaft } from "../publish/publishing.ts";
+import { decodeCommand } from "../store/raft-entries.ts";
 import {
   createRaftReplica,
   type RaftReplica,
@@ -252,7 +252,7 @@ function openVantages(
 /** Applies a committed entry, notifies the other threads, and answers the request that has submitted it. */
 async function applyEntry(entry: Entry, applying: Applying): Promise<void> {
   const { store, raft, notifier, submitter, disk, catchUp, replica } = applying;
-  const command = entry.kind === "data" ? (decode(entry.data) as Command) : null;
+  const command = decodeCommand(entry);
 
   // A snapshot may have replaced the log meanwhile; then the state is beyond this entry.
   const isInLog = termAt(raft.log, entry.index) === entry.term;

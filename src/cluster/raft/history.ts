@@ -124,7 +124,7 @@ export function findResumePoint(
     (history?.committed.index ?? 0) >= index;
   if ([...statuses.values()].some(canSendLostEntries)) return null;
 
-  // Earlier versions saved only the index.
+  // Without the term and the members at that index, those at the end of the log are taken.
   return snapshot ?? { index, term: lastTermOf(log), members: currentMembersOf(log) };
 }
 

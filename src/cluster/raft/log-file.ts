@@ -187,6 +187,10 @@ async function appendRecord(
   file.sum = sum;
 }
 
+const encodeFirstRecord = (content: LogContent) => encodeRecord({ format: FORMAT, ...content }, 0);
+
+export const encodeLog = (content: LogContent): Uint8Array => encodeFirstRecord(content).octets;
+
 function encodeRecord(value: unknown, previousSum: number): { octets: Uint8Array; sum: number } {
   const payload = encode(value);
   const octets = new Uint8Array(HEADER_SIZE + payload.length);
@@ -221,7 +225,7 @@ export async function beginLogFile(folder: string, content: LogContent): Promise
  * files.
  */
 async function createFile(folder: string, number: number, content: LogContent): Promise<OpenFile> {
-  const { octets, sum } = encodeRecord({ format: FORMAT, ...content }, 0);
+  const { octets, sum } = encodeFirstRecord(content);
   const path = join(folder, formatFileName(number));
   // The write is asynchronous, because it may have megabytes and heartbeats must go on.
   await writeDurable(path, octets);

@@ -5,16 +5,16 @@
  * the leader (`createLeadership`).
  */
 
-import { decode } from "@msgpack/msgpack";
 import { withTimeout } from "../../base/system/timeout.ts";
 import { serverOf } from "../../state/raft/members.ts";
 import type { Entry } from "../../state/raft/types.ts";
-import { type Command, type SavedCluster, toSavedCluster } from "../../state/revision/changes.ts";
+import { type SavedCluster, toSavedCluster } from "../../state/revision/changes.ts";
 import type { AbsentFollower, FollowerStatus } from "../../state/revision/followers.ts";
 import type { StateTable } from "../follow/frames.ts";
 import type { RaftVault } from "../keys/raft-vault.ts";
 import type { VaultQuestion } from "../keys/vault.ts";
 import type { LoadNote } from "../load/notes.ts";
+import { decodeCommand } from "../store/raft-entries.ts";
 import type { StoreQuestion } from "../store/raft-seeker.ts";
 import type { BranchSurvey } from "../survey/messages.ts";
 import type { AskBulk, BulkQuestion } from "../thread/bulk.ts";
@@ -147,12 +147,11 @@ function propose(
   data: readonly Uint8Array[],
   base: number | null = null,
 ): boolean {
-  // An entry that is not applied yet may still change the state, unless it is a "part", which only
-  // carries file data.
-  const mayChange = (entry: Entry): boolean =>
-    entry.index > driver.applied() &&
-    entry.kind === "data" &&
-    (decode(entry.data) as Command).kind !== "part";
+  // A command that is not applied yet may still change the state, unless it only carries file data.
+  const mayChange = (entry: Entry): boolean => {
+    const command = entry.index > driver.applied() ? decodeCommand(entry) : null;
+    return command !== null && command.kind !== "part";
+  };
 
   if (base !== null && (base !== stateIndex || driver.raft.log.entries.some(mayChange)))
     return false;

@@ -12,11 +12,10 @@
  */
 
 import { setTimeout as pause } from "node:timers/promises";
-import { decode } from "@msgpack/msgpack";
 import type { RaftCommand } from "../../runtime/threads/cluster-messages.ts";
 import { currentMembersOf, lastIndex } from "../../state/raft/log.ts";
 import type { Raft } from "../../state/raft/state.ts";
-import type { Command } from "../../state/revision/changes.ts";
+import { decodeCommand } from "../store/raft-entries.ts";
 import type { RaftReplica } from "../store/raft-replica.ts";
 import { surveyOverRaft } from "../survey/thread.ts";
 import type { Backend, Post, ThreadContext } from "../thread/backend.ts";
@@ -151,7 +150,8 @@ async function openBackend(data: RaftThreadData, context: ThreadContext): Promis
 /** Applies uncommitted entries too, because a lost server may have acknowledged them (X1 of recover.ts). */
 async function applyWholeLog({ log }: Raft, store: Store, replica: RaftReplica): Promise<void> {
   for (const entry of log.entries) {
-    if (entry.kind === "data") await store.apply(entry.index, decode(entry.data) as Command);
+    const command = decodeCommand(entry);
+    if (command !== null) await store.apply(entry.index, command);
   }
   await replica.finish(lastIndex(log));
 }

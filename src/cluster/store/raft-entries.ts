@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Encodes and reads the store's entries in the Raft log. They are disguised as invalid parts of a
- * revision's file (`kind: "part"`), because every version replicates those, and the list of
- * revisions ignores them (src/state/revision/changes.ts).
+ * Encodes and reads the store's entries in the Raft log. They have the field `store`. Other entries
+ * with data are commands for the list of revisions (src/state/revision/changes.ts).
  *
  * The "fence" is the index of the last entry that may have changed the revision in force, or begun
  * the store. Each entry carries `seen`, the last index that its sender had applied. If that is
@@ -57,7 +56,7 @@ export interface Reading extends Place {
 }
 
 function encodeEntry(store: StoreCommand, data: Uint8Array): Uint8Array {
-  return encode({ kind: "part", digest: "", at: 1, size: 0, data, store });
+  return encode({ store, data });
 }
 
 export function encodeBatchEntries(origin: BatchOrigin, batch: Uint8Array): readonly Uint8Array[] {
@@ -86,7 +85,7 @@ export function readEntries(
 
   for (const entry of entries.slice(position - snapshot.index, end)) {
     const { index, term } = entry;
-    const { kind, store, data } = decodeCommand(entry);
+    const { kind, store, data } = decodeEntry(entry);
     if (store?.kind === "batch" && store.term === term) {
       const { id, piece, pieces, seen } = store;
       if (piece === 0) unfinished = { id, pieces: [] };
@@ -106,7 +105,13 @@ export function readEntries(
   return { position, fence, batches, begin: null };
 }
 
-function decodeCommand(entry: Entry) {
+export function decodeEntry(entry: Entry) {
   type Fields = { kind?: Command["kind"]; store?: StoreCommand; data?: Uint8Array };
   return (entry.kind === "data" ? decode(entry.data) : {}) as Fields;
+}
+
+/** Returns null unless the entry is for the list of revisions. */
+export function decodeCommand(entry: Entry): Command | null {
+  const fields = decodeEntry(entry);
+  return entry.kind === "data" && fields.store === undefined ? (fields as Command) : null;
 }

@@ -12,7 +12,6 @@
 import { reasonOf } from "../../base/common/reason.ts";
 import type { StoreChanges } from "../../reconciler/desired/store.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
-import { signingOf } from "../../state/config/node/section.ts";
 import {
   createLookupBook,
   LOOKUP_SCOPE,
@@ -80,7 +79,7 @@ export function createAnswers(
   // This server's own result wins. Next is a stored result with an answer, and last any stored row.
   const known = (key: string) =>
     getLocalResult(key) ?? book.answered(key) ?? book.lookups.get(key) ?? null;
-  const expander = createExpander(known, () => signingOf(configuration.state.loaded.node), keep);
+  const expander = createExpander(known, () => configuration.state.loaded.node.signing, keep);
 
   const pace = createPace(PERIOD_MS, BURST);
   // Keys of the lookups that have changed since the last `apply`.

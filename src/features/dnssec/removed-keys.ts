@@ -11,7 +11,6 @@
 import { reasonOf } from "../../base/common/reason.ts";
 import { deleteRetiredKeys } from "../../runtime/keys/key-folder.ts";
 import { isKeyState } from "../../serving/sign/key-state.ts";
-import { signingOf } from "../../state/config/node/section.ts";
 import { defineStateFile, parseRows } from "../../state/files/state-file.ts";
 import { keyRowWrite } from "../../state/store/key-rows.ts";
 import { OWN_DS_SCOPE } from "../../state/store/own-ds-rows.ts";
@@ -62,7 +61,7 @@ export class RemovedKeys {
   /** Never rejects. */
   async sweepIfDue(): Promise<void> {
     const { host } = this.#shared;
-    const { keepRemovedDays = Infinity } = signingOf(host.configuration.state.loaded.node);
+    const { keepRemovedDays = Infinity } = host.configuration.state.loaded.node.signing;
     const keepSecs = keepRemovedDays * 86_400;
     if (host.now() - this.#sweptAt < Math.min(keepSecs, SWEEP_SECS) * 1000) return;
 

@@ -13,7 +13,6 @@ import type { SigningOrder } from "../../reconciler/core/next-signing.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
 import type { ControlCommand, LastGood } from "../../runtime/threads/messages.ts";
 import { computeSignatureBudget, describeBudgetExcess } from "../../serving/sign/budget.ts";
-import { signingOf } from "../../state/config/node/section.ts";
 import { apexOf } from "../../steering/resource/changes.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import { isSigner } from "./signer-role.ts";
@@ -121,7 +120,7 @@ export const service = defineService("dnssec", (host): DnssecService => {
       openIf(changes?.some(({ scope }) => scope.startsWith(NAME)) ?? hasKeyRows(host));
     },
     previewRevision({ state }) {
-      const { variantsMax } = signingOf(host.configuration.state.loaded.node);
+      const { variantsMax } = host.configuration.state.loaded.node.signing;
       const excess = describeBudgetExcess(computeSignatureBudget(state), variantsMax);
       return { overridden: [], broken: excess === null ? [] : [excess] };
     },

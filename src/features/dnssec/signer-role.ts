@@ -7,10 +7,9 @@
  */
 
 import type { Host } from "../../reconciler/service-host/service.ts";
-import { signingOf } from "../../state/config/node/section.ts";
 
 export function secretFileOf({ configuration }: Host): string {
-  return signingOf(configuration.state.loaded.node).secretFile;
+  return configuration.state.loaded.node.signing.secretFile;
 }
 
 export function isSigner(host: Host): boolean {

@@ -19,7 +19,6 @@ import { isKeyState, signingKeyIds } from "../../serving/sign/key-state.ts";
 import { dateText } from "../../serving/sign/key-status.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import { servedZone } from "../../serving/table/zone-records.ts";
-import { signingOf } from "../../state/config/node/section.ts";
 import { symptomsFromWarnings } from "../../state/documents/symptom.ts";
 import { apexOf, diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import type { Zone } from "../../steering/resource/types.ts";
@@ -97,7 +96,7 @@ export function openDnssec(host: Host, selectSigned: SelectSigned): Dnssec {
     decideOrder: orders.decide,
     configured(loaded, state) {
       stepper.configured(loaded, state);
-      trackConfig(state.zones, signingOf(loaded.node).variantsMax);
+      trackConfig(state.zones, loaded.node.signing.variantsMax);
     },
     tick() {
       trackClock();
@@ -189,7 +188,7 @@ function openParts(host: Host): Parts {
     /** On a server without keys: its signer serves the zone unsigned. */
     isUnsignedThere: loop.received.isUnsigned,
     isMember: (apex) => Boolean(host.catalogs.memberOf(apex)),
-    variantsMax: () => signingOf(configuration.state.loaded.node).variantsMax,
+    variantsMax: () => configuration.state.loaded.node.signing.variantsMax,
     now,
   });
 

@@ -16,21 +16,17 @@ const SIZE_MAX = 64 * 1024 * 1024;
 
 export interface SavedLatencies {
   readonly latencies: readonly MeasuredLatency[];
-  /**
-   * The latencies that steering compares (src/steering/learn). Releases before 0.5.0 compare
-   * `latencies`, and ignore this list.
-   */
+  /** The latencies that steering compares (src/steering/learn). */
   readonly compared: readonly ComparedLatency[];
   /** Ids of the orders to forget that were carried out (forget-orders.ts). */
   readonly forgotten: readonly string[];
 }
 
-/** Opens one list of the file. If it lacks `compared`, `latencies` is read instead. */
 const openList = (key: "latencies" | "compared") =>
   defineStateFile(LATENCIES_FILE_NAME, {
     sizeMax: SIZE_MAX,
     indent: 1,
-    parse: (document) => parseRows(document, key in Object(document) ? key : "latencies", parseRow),
+    parse: (document) => parseRows(document, key, parseRow),
   });
 
 const forgottenList = defineStateFile(LATENCIES_FILE_NAME, {

@@ -12,7 +12,7 @@ import { getCluster } from "../../cluster/access.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
 import { writePriority, writeRegulars } from "../../runtime/dataplane/overload.ts";
 import { type Family, family, single } from "../../runtime/telemetry/metrics.ts";
-import { type OverloadConfig, overloadOf } from "../../state/config/node.ts";
+import type { OverloadConfig } from "../../state/config/node.ts";
 import type { BusiestDocument, OverloadStatus } from "../../state/documents/documents.ts";
 import type { Scope } from "../../state/documents/survey.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
@@ -73,7 +73,7 @@ export function createOverloadService(host: OverloadHost): OverloadService {
   };
 
   return {
-    configured: ({ node }) => regularList.configure(overloadOf(node)),
+    configured: ({ node }) => regularList.configure(node.overload),
     busiest: (limit) => busiest.list(now(), limit),
     tick() {
       busiest.tick(now());
@@ -107,7 +107,7 @@ function createRegularList({ data, memory, stateFolder, log, now }: OverloadHost
   logReadProblem(log, REGULARS_FILE_NAME, saved);
   const regulars = createRegulars(saved.rows);
 
-  let config = overloadOf(data.node);
+  let config = data.node.overload;
   // The number of regular networks in shared memory, learned and configured.
   let size = 0;
   let isUnsaved = false;

@@ -2,8 +2,7 @@
 /**
  * Keeps the rates by POP, response code and type over a restart: `traffic.json` in the state folder.
  *
- * It is separate from `recent.json`, because it is written less often, and because earlier versions
- * would drop unknown fields of that file.
+ * It is separate from `recent.json`, because it is written less often.
  */
 import * as z from "zod";
 import { COLUMNS_MAX } from "../../runtime/telemetry/breakdown.ts";

@@ -41,9 +41,9 @@ const manifestShape = z.object({
   config: z.string(),
   /** SHA-256 by the name of the member. */
   digests: z.record(z.string(), z.string()),
-  /** Names of members that a restore may leave out (needed-files.ts). Not given before 0.5.0. */
+  /** Names of members that a restore may leave out (needed-files.ts). */
   optional: z.array(z.string()).optional(),
-  /** The rights of folders outside the state, named like members. Not given before 0.5.0. */
+  /** The rights of folders outside the state, named like members. */
   folders: z.record(z.string(), z.object({ mode: z.int(), uid: z.int(), gid: z.int() })).optional(),
 });
 

@@ -77,7 +77,7 @@ export async function addToken(host: Host, row: TokenRow): Promise<Reply> {
 
 function listAccessWarnings(host: Host, { rights }: TokenRow): readonly string[] {
   const { api } = host.data.node;
-  const { loopbackRole = "operate" } = accessOf(host);
+  const { loopbackRole } = accessOf(host);
   const isOpen = api !== null && isLoopback(api) && loopbackRole === "operate";
   if (rights === undefined || !isOpen) return [];
   return [

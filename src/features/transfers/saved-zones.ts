@@ -169,7 +169,7 @@ function readTimers(appendable: Map<string, Appendable>, path: string, log: Log)
   // appended. The serial from before the differences (`base`) is then used, so that the zone is
   // fetched again.
   const isTruncated = file?.base && sizeOf(path) < file.size;
-  const serial = isTruncated ? file.base.timers.serial : latest.serial;
+  const serial = isTruncated ? file.base.serial : latest.serial;
 
   // If the timers were written by a clock that was ahead, they are moved back so that they count
   // from now.
@@ -200,8 +200,7 @@ function appendToFile(
   if (before === undefined) return false;
 
   const { file, timers } = before;
-  // The first difference records the timers and the size that the file had before it.
-  const base = file.base ?? { timers, size: file.size };
+  const base = file.base ?? { serial: timers.serial, size: file.size };
   const after = appendDifference(path, { ...file, base }, difference);
   if (after !== null) appendable.set(path, { file: after, timers });
   return after !== null;

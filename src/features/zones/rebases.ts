@@ -6,7 +6,6 @@
  * rebase too (P3 in changes/prepare.ts), but may never come.
  */
 
-import { serialNewer } from "../../dns/zone/serial.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { putFile, readZoneHead, zoneScope } from "../../state/store/zone-rows.ts";
 
@@ -21,7 +20,6 @@ export function createRebases(host: Host): () => void {
   const { cluster } = data.node;
   // A follower serves the same records, and gets the rebased rows from its cluster.
   if (cluster && "follow" in cluster) return () => {};
-  if (cluster) keepMergedSerials(host);
 
   /** The time of the next attempt, by apex. It is infinite while an attempt runs. */
   const notBefore = new Map<string, number>();
@@ -63,30 +61,6 @@ export function createRebases(host: Host): () => void {
       if ((notBefore.get(apex) ?? 0) <= now()) void rebaseZone(apex);
     }
   };
-}
-
-/**
- * Keeps the serial from falling after a merge. A voter of version 0.3.0 may commit the rebase
- * first, with its own result and a lower serial than this server has already served. Secondaries
- * may have that higher serial, so the zone's serial is raised above it.
- */
-export function keepMergedSerials({ loop, transfer }: Pick<Host, "loop" | "transfer">): void {
-  const mergedSerials = new Map<string, number>();
-  loop.rows.onBasis((apex) => {
-    const { rebase, serial } = loop.rows.served(apex)!;
-    if (rebase?.isMerged) return void mergedSerials.set(apex, serial);
-
-    const serialAbove = mergedSerials.get(apex);
-    mergedSerials.delete(apex);
-    if (serialAbove === undefined || !serialNewer(serialAbove, serial)) return;
-    void transfer.change(apex, {
-      serial: null,
-      sets: [],
-      records: [],
-      by: "an edit of the file",
-      serialAbove,
-    });
-  });
 }
 
 /**

@@ -15,7 +15,6 @@ import { computeSignatureBudget, describeBudgetExcess } from "../../serving/sign
 import { currentRoot } from "../../serving/table/publish.ts";
 import { copiedRRsets, sourceZone } from "../../serving/table/zone-records.ts";
 import { measureZone } from "../../serving/table/zone-volume.ts";
-import { signingOf } from "../../state/config/node/section.ts";
 import type { Range } from "../../state/store/transaction.ts";
 import { SERIAL_KEY, zoneScope } from "../../state/store/zone-rows.ts";
 import { withZones } from "../../steering/resource/changes.ts";
@@ -80,7 +79,7 @@ export function checkSigningBudget(
   if (before.steered.length === 0 || !startsSigning) return null;
 
   const state = withZones(configuration.desired(), [{ ...after, steered: before.steered }]);
-  const { variantsMax } = signingOf(configuration.state.loaded.node);
+  const { variantsMax } = configuration.state.loaded.node.signing;
   const detail = describeBudgetExcess(computeSignatureBudget(state), variantsMax);
   return detail === null
     ? null

@@ -158,10 +158,6 @@ function listChangedRRsets(
   if (fileRow === undefined && !isOrdinaryChange) return null;
   if (fileRow && !namesFile(fileRow, file)) return null;
 
-  // If the served zone has merged rows with its file, the store may have other results: its rebase
-  // may come from a server of version 0.3.0, which does not merge.
-  if (rebase?.isMerged) return null;
-
   // The keys of the rows that the served file overrides; null if it overrides all.
   const dropped = rebase?.dropped === "all" ? null : new Set(rebase?.dropped);
   const sets: RRset[] = [];

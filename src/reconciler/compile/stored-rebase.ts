@@ -75,8 +75,7 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
   const past = readZonePast(reader, scope, file, input.onMany);
   const nextPast = createNextPast(input, past);
   const verdicts = collectVerdicts(file, rows(), past, nextPast);
-  const { mergedRows, droppedKeys, overridden, baseTtls, keptCount, writtenCount, isStale } =
-    verdicts;
+  const { mergedRows, droppedKeys, overridden, baseTtls, keptCount, isStale } = verdicts;
 
   const pastRows = createPacker();
   for (const { key, value } of putTtls(reader, scope, baseTtls)) pastRows.add(key, value);
@@ -91,7 +90,6 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
     warnings: isStale ? [["ZONE_EXPORT_STALE", staleWarning]] : [],
     dropped: keptCount === 0 ? "all" : droppedKeys,
     puts,
-    isMerged: writtenCount > 0,
     isLarge: writeSize > LARGE_SIZE,
   };
 }

@@ -12,8 +12,6 @@
  *       src/state/merge/records/judge.ts decides, and the result includes the writes for the store (the rebase).
  *   no-earlier-file  A file of an earlier revision than the rows gives no result, since it is not a later change. It
  *       would take the next serial, which the cluster uses for other records.
- *   merged-serial  In a cluster a merge that rewrites rows skips one serial. Servers of version 0.3.0 drop those
- *       rows, and use that serial for their result until the rebase reaches them.
  */
 
 import { type Fault, fault } from "../../base/common/faults.ts";
@@ -125,12 +123,9 @@ export function overlayRows(
     const { servedRows, overridden, warnings, ...writes } = rebased;
 
     // A file that is signed elsewhere keeps its serial.
-    const chosenSerial = isSignedFile(file)
+    const serial = isSignedFile(file)
       ? fileSerial
       : chooseSerial(head, file.digest, fileSerial, job);
-    // Servers of version 0.3.0 use the skipped serial for their own result (merged-serial).
-    const isInCluster = job.revision !== undefined;
-    const serial = writes.isMerged && isInCluster ? nextCount(chosenSerial) : chosenSerial;
     const { value, index } = applyRowsAndSerial(file, servedRows, serial);
 
     const { version, resets } = head;

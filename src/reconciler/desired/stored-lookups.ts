@@ -4,7 +4,6 @@
  * is for commands that do not use the network.
  */
 import { type Fault, fault } from "../../base/common/faults.ts";
-import { signingOf } from "../../state/config/node/section.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
 import { readLookups } from "../../state/store/lookup-rows.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
@@ -57,7 +56,7 @@ export function addStoredLookups(
     return result;
   });
 
-  const limited = createLimiter()(expanded, signingOf(node)).state;
+  const limited = createLimiter()(expanded, node.signing).state;
   if (unknown.size === 0) return { state: limited, faults: [] };
 
   const more = unknown.size > NAMED_MAX ? ` and ${unknown.size - NAMED_MAX} more` : "";

@@ -9,7 +9,6 @@ import type { Fault } from "../../base/common/faults.ts";
 import { computeSignatureBudget } from "../../serving/sign/budget.ts";
 import { type Distrust, findCheckoutBounds } from "../../state/config/bounds.ts";
 import { byPlace } from "../../state/config/load.ts";
-import { signingOf } from "../../state/config/node/section.ts";
 import { isToBeSigned } from "../../steering/resource/signing.ts";
 import type { GeoMap } from "../../steering/resource/types.ts";
 import { listAdvice } from "../jobs/advice.ts";
@@ -61,8 +60,7 @@ export async function checkConfig(
   // know whether theirs is higher. So a configuration above that limit is no error, but signing is
   // not tried.
   const isOverBudget =
-    loaded.lacksNode &&
-    computeSignatureBudget(state).signatures > signingOf(loaded.node).variantsMax;
+    loaded.lacksNode && computeSignatureBudget(state).signatures > loaded.node.signing.variantsMax;
   const toSign = isOverBudget ? [] : state.zones.filter(isToBeSigned);
   const signing =
     toSign.length === 0

@@ -18,7 +18,6 @@ import { findCheckoutBounds, findRevisionBounds } from "../../state/config/bound
 import { isCheckoutFile } from "../../state/config/checkout.ts";
 import { type FileBounds } from "../../state/config/file-bounds.ts";
 import { type Loaded, loadConfig } from "../../state/config/load.ts";
-import { signingOf } from "../../state/config/node/section.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
 import { withAddressFilter } from "../../steering/discovery/addresses.ts";
 import { applyPeriods, listPlannedEnds } from "../../steering/resource/periods.ts";
@@ -125,7 +124,7 @@ export function compileAll(
 
   // Loading has checked the signature budget for the files alone. The changes from the store may
   // exceed it. Without a `node` section the limit is unknown, so nothing is checked.
-  const { variantsMax } = signingOf(loaded.node);
+  const { variantsMax } = loaded.node.signing;
   const faultsOfBudget = loaded.lacksNode
     ? []
     : checkSignatureBudget(loaded.state, variantsMax, loaded.placeOf);

@@ -25,7 +25,6 @@ import type { PublicKey, Signer } from "../../serving/sign/types.ts";
 import { prepareSigning } from "../../serving/sign/zone.ts";
 import { arenaUse } from "../../serving/table/arena.ts";
 import { findZone, readZoneHeader } from "../../serving/table/table-image.ts";
-import { signingOf } from "../../state/config/node/section.ts";
 import type { SigningPolicy, Zone } from "../../steering/resource/types.ts";
 import { sendsFlattened } from "../../steering/rules/flatten.ts";
 import { isSigned, withChildren } from "../review/signed-zones.ts";
@@ -72,7 +71,7 @@ export function checkSigning(
 ): { readonly report: SigningReport; readonly faults: readonly Fault[] } {
   const { state, node, placeOf } = compiled.loaded;
   const { image } = compiled.publisher;
-  const { variantsMax } = signingOf(node);
+  const { variantsMax } = node.signing;
   const faults: Fault[] = [];
   // By algorithm number.
   const blankSigners = new Map<number, BlankSigner>();

@@ -37,6 +37,7 @@ export function listCredentialFaults(
     readonly node: Pick<
       NodeConfig,
       | "name"
+      | "signing"
       | "tls"
       | "edns"
       | "apiAccess"

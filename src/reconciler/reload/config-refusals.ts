@@ -9,7 +9,6 @@ import { estimateZones } from "../../base/system/budget/estimates.ts";
 import { explainShortage } from "../../base/system/budget/room.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
 import { checkSignatureBudget, computeSignatureBudget } from "../../serving/sign/budget.ts";
-import { signingOf } from "../../state/config/node/section.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import { refuseRemoval } from "../core/removals.ts";
 import { explainSteeringShortage } from "../desired/steering-budget.ts";
@@ -38,7 +37,7 @@ export function findRefusal(
   if (refusal !== null || hasOnlyFiles) return refusal;
 
   const placeOf = findPlaces(next, data.configFile);
-  const [excess = null] = checkSignatureBudget(after, signingOf(next.node).variantsMax, placeOf);
+  const [excess = null] = checkSignatureBudget(after, next.node.signing.variantsMax, placeOf);
   if (excess === null) return null;
 
   // A server that is over the budget already must accept a change that makes it no worse.

@@ -7,23 +7,14 @@
 import { randomUUID } from "node:crypto";
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { serialize } from "node:v8";
+import { deserialize, serialize } from "node:v8";
 import type { LastGood, Packed } from "../../runtime/threads/messages.ts";
-import { encodeValueFile } from "../../state/files/value-file.ts";
+import { encodePortable } from "../../state/files/portable-value.ts";
 import { writePieces } from "../../state/files/write-file.ts";
 import { diffStates, type StateChanges } from "../../steering/resource/changes.ts";
-import { unpackZoneNames } from "../../steering/resource/steered-names.ts";
 import { hasLargeFolders } from "./large-folders.ts";
 import { LAST_BASE_NAME, LAST_GOOD_NAME } from "./last-good.ts";
-import {
-  FORMAT,
-  FORMAT_WITH_RUNS,
-  NO_VERDICT,
-  PACKED_FORMAT,
-  type Saved,
-  type SavedEdit,
-  WRITER,
-} from "./last-good-format.ts";
+import type { Saved, SavedEdit } from "./last-good-format.ts";
 import { getReaderId } from "./reader-id.ts";
 import { withEqualParts, withoutEqualNames } from "./saved-names.ts";
 import { zonesToRuns } from "./zone-runs.ts";
@@ -40,51 +31,28 @@ export function packLastGood(
   lastGood: LastGood,
   id = randomUUID(),
 ): Uint8Array {
-  const {
-    node,
-    state,
-    files,
-    folders,
-    digest,
-    nodes,
-    faults = [],
-    revision,
-    awaitsRevision,
-  } = lastGood;
-  // Steered names have a compact form that release 0.2.0 cannot read. If they can be converted to
-  // the plain form, the file gets the old FORMAT. With null they stay compact, in PACKED_FORMAT.
-  const plainZones = unpackZoneNames(state.zones);
-  const essentials = {
-    node,
-    state: plainZones === null ? state : { ...state, zones: plainZones },
-    files,
-    folders,
-    ...NO_VERDICT,
-    ...(nodes && { nodes }),
-  };
+  const { node, state, files, folders, digest, nodes, faults = [] } = lastGood;
+  const { revision, awaitsRevision } = lastGood;
+  const runs = hasLargeFolders(lastGood) ? zonesToRuns(state.zones) : null;
 
   const saved: Saved = {
-    version: plainZones === null ? PACKED_FORMAT : FORMAT,
-    writer: WRITER,
+    ...(runs && { runs }),
     configFile,
     lastGood: {
-      ...essentials,
+      node,
+      state: runs ? { ...state, zones: [] } : state,
+      files,
+      folders,
+      digest,
+      faults,
+      ...(nodes && { nodes }),
       ...(revision && { revision }),
       ...(awaitsRevision && { awaitsRevision }),
     },
-    verdict: { digest, faults },
     reader: getReaderId(),
     id,
   };
-
-  if (!hasLargeFolders(lastGood)) return serialize(saved);
-  const withoutZones = { ...saved.lastGood, state: { ...state, zones: [] } };
-  return serialize({
-    ...saved,
-    version: FORMAT_WITH_RUNS,
-    lastGood: withoutZones,
-    runs: zonesToRuns(state.zones),
-  });
+  return serialize(saved);
 }
 
 /**
@@ -96,8 +64,6 @@ export function createPacker(configFile: string): (lastGood: LastGood) => Packed
   let lastWhole: { lastGood: LastGood; octets: Uint8Array; id: string } | null = null;
   return (lastGood) => {
     // A result has one piece, the whole configuration, or two: the edit and its base.
-    // `withEqualParts` reuses the base's objects for equal parts, so that they do not count as
-    // changed.
     const changes =
       lastWhole &&
       findSmallChanges(lastWhole.lastGood, withEqualParts(lastWhole.lastGood, lastGood));
@@ -110,8 +76,12 @@ export function createPacker(configFile: string): (lastGood: LastGood) => Packed
     }
 
     const { digest, nodes, faults = [] } = lastGood;
-    const base = { writer: WRITER, baseSize: lastWhole.octets.length, baseId: lastWhole.id };
-    const edit: SavedEdit = { ...base, ...NO_VERDICT, changes, nodes, verdict: { digest, faults } };
+    const edit: SavedEdit = {
+      baseSize: lastWhole.octets.length,
+      baseId: lastWhole.id,
+      changes,
+      text: { digest, faults, ...(nodes && { nodes }) },
+    };
     return [serialize(edit), lastWhole.octets];
   };
 }
@@ -128,14 +98,12 @@ function findSmallChanges(before: LastGood, after: LastGood): StateChanges | nul
   const lists = [changes.zones, changes.policies];
   const count = lists.reduce((sum, { removed, put }) => sum + removed.length + put.length, 0);
   if (count > CHANGES_MAX) return null;
-  // `withoutEqualNames` replaces unchanged steered names with references to the base. It returns
-  // null if the changes are still too large.
   return withoutEqualNames(before.state, changes);
 }
 
 /** Throws if it cannot be written. */
 export function writeLastGood(folder: string, whole: Uint8Array): void {
-  writePieces(join(folder, LAST_GOOD_NAME), encodeValueFile(whole));
+  writePiece(join(folder, LAST_GOOD_NAME), whole);
   rmSync(join(folder, LAST_BASE_NAME), { force: true });
 }
 
@@ -150,8 +118,12 @@ export function createLastGoodWriter(folder: string): (pieces: Packed) => void {
   // `first` is the whole configuration if there is no `base`, and otherwise the edit.
   return ([first, base]) => {
     if (base === undefined) return writeLastGood(folder, first!);
-    if (base !== writtenBase || !existsSync(baseFile)) writePieces(baseFile, encodeValueFile(base));
+    if (base !== writtenBase || !existsSync(baseFile)) writePiece(baseFile, base);
     writtenBase = base;
-    writePieces(join(folder, LAST_GOOD_NAME), encodeValueFile(first!));
+    writePiece(join(folder, LAST_GOOD_NAME), first!);
   };
+}
+
+function writePiece(file: string, piece: Uint8Array): void {
+  writePieces(file, [Buffer.from(encodePortable(deserialize(piece)))]);
 }

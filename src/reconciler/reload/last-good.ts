@@ -8,12 +8,10 @@
  * It contains cookie secrets, so only the user of the server may read it. It is ignored if it comes
  * from another configuration file.
  *
- * All releases share the file, so that it survives an upgrade and a rollback. It has the decoded
- * configuration and not its text, because another release may refuse that text. So members of
- * NodeConfig and DesiredState are only added, and a new one is optional or is filled in by `adopt`.
- * To "pack" is to serialize in V8's format, which is used within the process.
- * last-good-packer.ts saves it. last-good-format.ts has the fields, and
- * src/state/files/value-file.ts the format on disk.
+ * It has the decoded configuration and not its text, because the next release may refuse that text.
+ * So a new member of NodeConfig or DesiredState is optional, or needs a step in src/migrations.
+ * To "pack" is to serialize in V8's format, which is used within the process. last-good-packer.ts
+ * saves it. last-good-format.ts has the fields, and src/state/files/portable-value.ts the encoding.
  *
  * If the configuration file has not changed since, a start takes it from here, and saves the time to
  * import the parsers and the schema.
@@ -28,19 +26,9 @@ import { readFileStart } from "../../base/system/file.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
 import { readConfig } from "../../state/config/read-text.ts";
 import { octetsDigest } from "../../state/config/text-digest.ts";
-import { decodeValueFile, type ReportUnreadable } from "../../state/files/value-file.ts";
+import { decodePortable, type ReportUnreadable } from "../../state/files/portable-value.ts";
 import { changeState } from "../../steering/resource/changes.ts";
-import { packZoneNames } from "../../steering/resource/steered-names.ts";
-import {
-  FORMAT,
-  FORMAT_END_MAX,
-  FORMAT_WITH_RUNS,
-  NO_VERDICT,
-  PACKED_FORMAT,
-  type Saved,
-  type SavedEdit,
-  WRITER_END_MAX,
-} from "./last-good-format.ts";
+import type { Saved, SavedEdit } from "./last-good-format.ts";
 import { getReaderId } from "./reader-id.ts";
 import { withAllNames } from "./saved-names.ts";
 import { zonesFromRuns } from "./zone-runs.ts";
@@ -51,52 +39,43 @@ export const LAST_GOOD_NAME = "configuration.last";
 export const LAST_BASE_NAME = "configuration.last-base";
 
 /**
- * Deserializes a configuration. Null if it belongs to another configuration file, or has an unknown
- * format.
+ * Deserializes the joined pieces of a packer: after an edit follow the octets of its base. Null if
+ * they belong to another configuration file.
  */
 export function openLastGood(octets: Uint8Array, configFile: string): LastGood | null {
-  return restoreConfiguration(unpack(octets), configFile);
+  const readBase = ({ baseSize }: SavedEdit): Saved => deserialize(octets.subarray(-baseSize));
+  return restoreConfiguration(deserialize(octets), readBase, configFile);
 }
 
-/** The whole configuration, and the edit of it if there is one. */
-type SavedParts = readonly [Saved, SavedEdit?];
+function restoreConfiguration(
+  first: Saved | SavedEdit,
+  readBase: (edit: SavedEdit) => Saved,
+  configFile: string,
+): LastGood | null {
+  const isEdit = "baseId" in first;
+  const saved = isEdit ? readBase(first) : first;
+  if (isEdit && saved.id !== first.baseId)
+    throw new Error("the edit belongs to another configuration");
+  if (saved.configFile !== configFile) return null;
 
-/**
- * Deserializes the joined pieces of a packer. After an edit follow the `baseSize` octets of its
- * base.
- */
-function unpack(octets: Uint8Array): SavedParts {
-  const decoded = deserialize(octets) as Saved | SavedEdit;
-  return "baseSize" in decoded
-    ? [deserialize(octets.subarray(-decoded.baseSize)), decoded]
-    : [decoded];
+  const whole = expandRuns(saved);
+  const lastGood = isEdit ? applyEdit(first, whole) : whole;
+  return saved.reader === getReaderId() ? lastGood : adopt(lastGood);
 }
 
-/** Converts a file with runs to the ordinary format. */
-function expandRuns({ runs, ...saved }: Saved): Saved {
-  if (saved.version !== FORMAT_WITH_RUNS) return saved;
-  const state = { ...saved.lastGood.state, zones: zonesFromRuns(runs!) };
-  return { ...saved, version: FORMAT, lastGood: { ...saved.lastGood, state } };
+function expandRuns({ runs, lastGood }: Saved): LastGood {
+  if (runs === undefined) return lastGood;
+  return { ...lastGood, state: { ...lastGood.state, zones: zonesFromRuns(runs) } };
 }
 
-/**
- * Applies the edit, if any. The saved verdict counts only if this program on this machine has made
- * it.
- */
-function restoreConfiguration([whole, edit]: SavedParts, configFile: string): LastGood | null {
-  const saved = edit === undefined ? expandRuns(whole) : applyEdit(edit, expandRuns(whole));
-  const isKnownFormat = saved.version === FORMAT || saved.version === PACKED_FORMAT;
-  if (!isKnownFormat || saved.configFile !== configFile) return null;
-
-  const { state } = saved.lastGood;
-  const lastGood = { ...saved.lastGood, state: { ...state, zones: packZoneNames(state.zones) } };
-  const isSameReader = saved.reader === getReaderId();
-  return isSameReader ? { ...lastGood, ...saved.verdict } : adopt(lastGood);
+function applyEdit({ changes, text }: SavedEdit, base: LastGood): LastGood {
+  return { ...base, ...text, state: changeState(base.state, withAllNames(base.state, changes)) };
 }
 
 /**
- * Adapts a configuration that another program has read. Paths into the folder of that program are
- * updated, since it may be gone.
+ * Adapts a configuration that another program or machine has read. Paths into the folder of that
+ * program are updated, since it may be gone. This one may judge the text differently, so the digest
+ * becomes one that no text has.
  */
 function adopt(lastGood: LastGood): LastGood {
   const { state } = lastGood;
@@ -105,14 +84,7 @@ function adopt(lastGood: LastGood): LastGood {
     countryFile: movedCountryFile(map.countryFile),
   }));
   const files = lastGood.files.map(movedCountryFile).sort();
-  return { ...lastGood, ...NO_VERDICT, state: { ...state, maps }, files };
-}
-
-function applyEdit({ baseId, changes, nodes, verdict }: SavedEdit, saved: Saved): Saved {
-  if (saved.id !== baseId) throw new Error("the edit belongs to another configuration");
-  // `withAllNames` puts back the steered names that the edit has as references to the base.
-  const state = changeState(saved.lastGood.state, withAllNames(saved.lastGood.state, changes));
-  return { ...saved, verdict, lastGood: { ...saved.lastGood, state, ...(nodes && { nodes }) } };
+  return { ...lastGood, digest: "", faults: [], state: { ...state, maps }, files };
 }
 
 /** Null if there is none for this file. */
@@ -121,8 +93,10 @@ export function readLastGood(
   configFile: string,
   report?: ReportUnreadable,
 ): LastGood | null {
+  const read = (name: string) => decodePortable(readFileSync(join(folder, name), "utf8"));
   try {
-    return restoreConfiguration(readSavedParts(folder), configFile);
+    const first = read(LAST_GOOD_NAME) as Saved | SavedEdit;
+    return restoreConfiguration(first, () => read(LAST_BASE_NAME) as Saved, configFile);
   } catch (error) {
     const file = join(folder, LAST_GOOD_NAME);
     if (existsSync(file))
@@ -131,45 +105,16 @@ export function readLastGood(
   }
 }
 
-function readSavedParts(folder: string): SavedParts {
-  const octets = readFileSync(join(folder, LAST_GOOD_NAME));
-  const decoded = decodeValueFile(octets) as Saved | SavedEdit;
-  if (!("baseSize" in decoded)) return [decoded];
-  // An older file has the octets of the base after the edit.
-  if (decoded.baseId === undefined) return unpack(octets);
-
-  return [decodeValueFile(readFileSync(join(folder, LAST_BASE_NAME))) as Saved, decoded];
-}
-
 /**
- * Whether the last good configuration has large zone folders, which shows in its format. Only the
- * start of its file is read. A wrong "no" costs nothing but time.
+ * Whether the last good configuration has large zone folders. Only the start of its file is read. A
+ * wrong "no" costs nothing but time.
  */
 export function hadLargeFolders(folder: string): boolean {
-  // V8 writes the fields of an object in their order, and strings as they are.
-  const mark = new RegExp(`version\\W{1,4}${FORMAT_WITH_RUNS}`);
-  return [LAST_GOOD_NAME, LAST_BASE_NAME].some((name) =>
-    mark.test(readFileStart(join(folder, name), FORMAT_END_MAX).toString("latin1")),
+  const mark = '[[["runs"';
+  return [LAST_GOOD_NAME, LAST_BASE_NAME].some(
+    (name) => readFileStart(join(folder, name), mark.length).toString("latin1") === mark,
   );
 }
-
-/** The release that wrote the file; null without one. Only a file of a release before 0.5.0 is read whole. */
-export function readLastGoodWriter(folder: string): string | null {
-  const start = readFileStart(join(folder, LAST_GOOD_NAME), WRITER_END_MAX).toString("latin1");
-  const release = findRelease(start);
-  if (release !== undefined) return release;
-
-  try {
-    const [whole] = readSavedParts(folder);
-    if (whole.writer !== undefined) return findRelease(whole.writer)!;
-    // Older files are told apart by their fields.
-    return whole.verdict === undefined ? "0.2.0" : "0.3.0 or 0.4.0";
-  } catch {
-    return null;
-  }
-}
-
-const findRelease = (text: string): string | undefined => /<azimuth (\S+?)>/.exec(text)?.[1];
 
 /**
  * Returns the saved configuration if it was made from the current text of `configFile`, and null if

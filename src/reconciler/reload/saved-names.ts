@@ -7,7 +7,7 @@
  * its names. This file reuses the earlier objects, and replaces unchanged pages of names with
  * references.
  */
-import { type Page, sizeOf } from "../../base/common/packed-map.ts";
+import type { Page } from "../../base/common/packed-map.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
 import {
@@ -15,11 +15,7 @@ import {
   findZoneByApex,
   type StateChanges,
 } from "../../steering/resource/changes.ts";
-import {
-  isPacked,
-  RELEASED_NAMES_MAX,
-  unpackZoneNames,
-} from "../../steering/resource/steered-names.ts";
+import { isPacked } from "../../steering/resource/steered-names.ts";
 import type { PlainState, Steering, Zone } from "../../steering/resource/types.ts";
 
 /** Returns `after`, with each part that is equal to one of `before` replaced by that object. */
@@ -49,7 +45,7 @@ export function withEqualParts(before: LastGood, after: LastGood): LastGood {
 /** A number in `pages` refers to that page of the same zone in the earlier configuration. */
 type SavedZone = Zone & { readonly pages?: readonly (number | Page<Steering>)[] };
 
-/** With more changed pages of a zone, the whole configuration is saved again. */
+/** With more changed pages, the whole configuration is saved again. */
 const PAGES_MAX = 256;
 
 /**
@@ -57,29 +53,28 @@ const PAGES_MAX = 256;
  * still too large.
  */
 export function withoutEqualNames(before: PlainState, changes: StateChanges): StateChanges | null {
-  const shortenZone = (zone: Zone): SavedZone => {
-    const old = findZoneByApex(before, zone.apex)?.steered ?? [];
-    // Earlier releases ignore a configuration with so many names, and so they ignore its edits too.
-    if (!isPacked(old) || !isPacked(zone.steered) || sizeOf(old) <= RELEASED_NAMES_MAX) return zone;
+  let changedCount = 0;
+  const put = changes.zones.put.map((zone): SavedZone => {
+    if (!isPacked(zone.steered)) return zone;
 
+    const names = findZoneByApex(before, zone.apex)?.steered ?? [];
+    const old = isPacked(names) ? names : [];
     const numbers = new Map(old.map(({ keys }, i) => [keys, i]));
     const pages = zone.steered.map((page) => {
       const index = numbers.get(page.keys);
       return index !== undefined && sameValue(old[index], page) ? index : page;
     });
-    const changed = pages.filter((page) => typeof page !== "number");
-    return changed.length > PAGES_MAX ? zone : { ...zone, steered: [], pages };
-  };
-
-  const put = unpackZoneNames(changes.zones.put.map(shortenZone));
-  return put && { ...changes, zones: { ...changes.zones, put } };
+    changedCount += pages.filter((page) => typeof page !== "number").length;
+    return { ...zone, steered: [], pages };
+  });
+  return changedCount > PAGES_MAX ? null : { ...changes, zones: { ...changes.zones, put } };
 }
 
 /** Reverses `withoutEqualNames`. */
 export function withAllNames(before: PlainState, changes: StateChanges): StateChanges {
   const put = changes.zones.put.map(({ pages, ...zone }: SavedZone) => {
     if (pages === undefined) return zone;
-    const old = findZoneByApex(before, zone.apex)!.steered as readonly Page<Steering>[];
+    const old = (findZoneByApex(before, zone.apex)?.steered ?? []) as readonly Page<Steering>[];
     return {
       ...zone,
       steered: pages.map((page) => (typeof page === "number" ? old[page]! : page)),

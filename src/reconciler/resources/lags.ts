@@ -130,8 +130,7 @@ export class SteeringLags {
       }
     }
 
-    // The latest failures share one open-ended lag. That fits any number of them, and release 0.4.0
-    // knows no other kind.
+    // The latest failures share one open-ended lag. That fits any number of them.
     const ordered = [...failed.values()].sort((a, b) => a.version - b.version);
     // A failure is overtaken if a newer change has not failed. It leaves the shared lag, which
     // would make that change look failed too. With too many failures for separate lags, all stay in

@@ -14,7 +14,6 @@ import {
   type Overrides,
 } from "../../steering/resource/overlay/keys.ts";
 import { RowMap } from "../../steering/resource/overlay/row-map.ts";
-import { RELEASED_NAMES_MAX } from "../../steering/resource/steered-names.ts";
 
 const rowsFile = defineStateFile<Overrides>("resources.json", {
   sizeMax: 256 * 1024 * 1024,
@@ -44,14 +43,8 @@ export function createLastRows(stateFolder: string, getRows: () => Overrides | n
     const next = getRows();
     if (next === null || next === saved) return;
 
-    // Few names are saved as plain rows, which earlier releases can read. Many are saved in packed
-    // form, which is faster.
-    const { others, names, size } = RowMap.from(next.rows);
-    const rows =
-      size > RELEASED_NAMES_MAX
-        ? { rows: [...others], names: [...names] }
-        : { rows: [...next.rows] };
-    const document = { ...rows, copies: [...next.copies] };
+    const { others, names } = RowMap.from(next.rows);
+    const document = { rows: [...others], names: [...names], copies: [...next.copies] };
 
     try {
       if (next.rows.size === 0) rowsFile.remove(stateFolder);

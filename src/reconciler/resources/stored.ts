@@ -10,7 +10,6 @@
  */
 
 import { reasonOf } from "../../base/common/reason.ts";
-import { signingOf } from "../../state/config/node/section.ts";
 import { createOverridesAfterExport } from "../../state/merge/steering/after-export.ts";
 import type { Merged } from "../../state/merge/steering/merge.ts";
 import type { Lag } from "../../state/store/progress.ts";
@@ -175,7 +174,7 @@ export function createStoredSteering({
         files: viewOfFiles(staged.state, []),
         overrides: adjustToStaged(overrides, staged.state),
       };
-      const { variantsMax } = signingOf(loaded.node);
+      const { variantsMax } = loaded.node.signing;
       const served = { core: loop.core, image: loop.publisher.image, memory };
       return { merged, overrides, revision, staged: stagedInput, context, variantsMax, ...served };
     },

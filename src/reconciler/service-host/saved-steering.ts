@@ -9,20 +9,18 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { serialize } from "node:v8";
 import { reasonOf } from "../../base/common/reason.ts";
 import { sha256 } from "../../base/system/digest.ts";
-import { version } from "../../base/system/version.ts";
 import { adoptPlans, type Publisher } from "../../runtime/dataplane/publisher.ts";
 import { type BuiltSteering, buildSteering } from "../../serving/table/build/build-steering.ts";
 import { equalDigests } from "../../serving/table/digest.ts";
 import { readMapRegions } from "../../serving/table/map-regions.ts";
 import type { TableImage } from "../../serving/table/table-image.ts";
 import {
-  decodeValueFile,
-  encodeValueFile,
+  decodePortable,
+  encodePortable,
   type ReportUnreadable,
-} from "../../state/files/value-file.ts";
+} from "../../state/files/portable-value.ts";
 import { writeSynced } from "../../state/files/write-file.ts";
 import type { Region } from "../../steering/geo/types.ts";
 import { VERDICT_UNPROBED } from "../../steering/health/verdict.ts";
@@ -40,33 +38,19 @@ import type { DesiredState } from "../../steering/resource/types.ts";
 import { indexEndpoints } from "../../steering/rules/endpoints.ts";
 import { readLastGood } from "../reload/last-good.ts";
 
-const RULES_NAME = "steering.last";
-
-interface SavedRules extends DesiredState {
-  /**
-   * Set since 0.4.0: the rules belong to the last saved table. Earlier releases wrote the file only
-   * in some cases, so theirs may be outdated.
-   */
-  readonly isOfLastTable?: true;
-  /** The version that wrote them; missing before 0.5.0. */
-  readonly release?: string;
-}
+export const RULES_NAME = "steering.last";
 
 /** Returns the rules that were saved with the table, as a list of one, or an empty list. */
 export function readSavedSteeringRules(
   stateFolder: string,
   report?: ReportUnreadable,
-): readonly SavedRules[] {
-  return readRules(stateFolder, report).filter(({ isOfLastTable }) => isOfLastTable);
-}
-
-function readRules(stateFolder: string, report?: ReportUnreadable): readonly SavedRules[] {
+): readonly DesiredState[] {
   const file = join(stateFolder, RULES_NAME);
   // A table without policies has no such file.
   if (!existsSync(file)) return [];
 
   try {
-    return [decodeValueFile(readFileSync(file)) as SavedRules];
+    return [decodePortable(readFileSync(file, "utf8")) as DesiredState];
   } catch (error) {
     report?.(`the saved steering in ${file} cannot be read: ${reasonOf(error)}`);
     return [];
@@ -85,7 +69,7 @@ export function* listCandidateStates(
   yield wanted;
   const lastGood = readLastGood(stateFolder, configFile);
   if (lastGood !== null) yield lastGood.state;
-  yield* readRules(stateFolder);
+  yield* readSavedSteeringRules(stateFolder);
 }
 
 export interface RulesKeeper {
@@ -111,12 +95,7 @@ export function createRulesKeeper(core: () => SteeringCore, stateFolder: string)
       const state = servingConfiguration(core()).desired;
       return async () => {
         if (!differs(state)) return;
-        const rules: SavedRules = {
-          ...extractSteeringRules(state),
-          isOfLastTable: true,
-          release: version,
-        };
-        const octets = Buffer.concat(encodeValueFile(serialize(rules)));
+        const octets = Buffer.from(encodePortable(extractSteeringRules(state)));
         await writeSynced(join(stateFolder, RULES_NAME), octets);
         savedState = state;
       };

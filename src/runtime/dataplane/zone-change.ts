@@ -96,10 +96,8 @@ export interface Rebase {
   readonly fileSerial: number;
   /** Keys of the stored RRsets that the file overrides. */
   readonly dropped: readonly string[] | "all";
-  /** Other rows of the zone to write (src/state/store/packed-puts.ts). Not given by version 0.3.0. */
+  /** Other rows of the zone to write (src/state/store/packed-puts.ts). */
   readonly puts?: readonly string[];
-  /** `puts` includes RRsets. */
-  readonly isMerged?: boolean;
   /**
    * The rebase is large. In a cluster only the server that has claimed it submits it to the store,
    * and it is not offered to other servers along with a signed zone.

@@ -15,8 +15,7 @@
  *       the highest number is deleted.
  *   D2  A line that was cut off by a crash is skipped. Other lines stay readable.
  *   D3  The id of an entry is `0-` and a stamp, which is written with it. Stamps grow across all
- *       series, also if the clock is set back. Entries of releases up to 0.5.0 have none: their id
- *       is the inode of their file and their offset. A rotation changes neither.
+ *       series, also if the clock is set back.
  */
 import {
   appendFileSync,
@@ -62,7 +61,6 @@ export interface AuditBounds {
   readonly oldMax: number;
 }
 
-/** Releases up to 0.5.0 read this series alone. */
 export const AUDIT_NAME = "audit.jsonl";
 const SERIES_NAMES = {
   changes: AUDIT_NAME,
@@ -75,8 +73,8 @@ export type AuditSeries = keyof typeof SERIES_NAMES;
 /** Room for some hundred thousand entries in each series. */
 const BOUNDS: AuditBounds = { sizeMax: 4 * 1024 * 1024, oldMax: 9 };
 /** A stamp is the time in these units, which gives it the 15 digits that an id may have. */
-const STAMPS_PER_MS = 100;
-const STAMP_PREFIX = "0-";
+export const STAMPS_PER_MS = 100;
+export const STAMP_PREFIX = "0-";
 
 const LINE_END = 10;
 
@@ -171,11 +169,10 @@ function openSeries(folder: string, name: string, { sizeMax, oldMax }: AuditBoun
 interface StoredEntry {
   /** With its id. */
   readonly entry: AuditDocument;
-  /** Derived from the time for an entry that has no stamp. */
   readonly stamp: number;
 }
 
-const readStamp = (id: string | undefined): number | null =>
+export const readStamp = (id: string | undefined): number | null =>
   id?.startsWith(STAMP_PREFIX) ? Number(id.slice(STAMP_PREFIX.length)) : null;
 
 /** Whether reading backwards has reached or passed this id, whose entry may have been deleted. */
@@ -232,8 +229,8 @@ function* readSeries(files: readonly string[]): Generator<StoredEntry, void> {
       if (seen.has(ino)) continue;
       seen.add(ino);
 
-      for (const [offset, line] of readLinesBackwards(fd, Number(size))) {
-        const stored = parseLine(line, `${ino}-${offset}`);
+      for (const line of readLinesBackwards(fd, Number(size))) {
+        const stored = parseLine(line);
         if (stored !== null) yield stored;
       }
     } finally {
@@ -242,12 +239,11 @@ function* readSeries(files: readonly string[]): Generator<StoredEntry, void> {
   }
 }
 
-/** `position` becomes the id of an entry that has none (D3). */
-function parseLine(line: string, position: string): StoredEntry | null {
+function parseLine(line: string): StoredEntry | null {
   try {
     const entry: AuditDocument = JSON.parse(line);
-    const stamp = readStamp(entry.id) ?? Date.parse(entry.at) * STAMPS_PER_MS;
-    return { entry: { ...entry, id: entry.id ?? position }, stamp: stamp || 0 };
+    const stamp = readStamp(entry.id);
+    return stamp === null ? null : { entry, stamp };
   } catch {
     return null;
   }
@@ -263,11 +259,8 @@ function tryOpenFile(file: string): number | null {
 
 const PIECE_SIZE = 16 * 1024;
 
-/** Yields each non-empty line before `end` with its offset in the file, the last line first. */
-function* readLinesBackwards(
-  fd: number,
-  end: number,
-): Generator<readonly [offset: number, line: string]> {
+/** Yields each non-empty line before `end` in the file, the last line first. */
+function* readLinesBackwards(fd: number, end: number): Generator<string> {
   /** The part of a line whose beginning is not read yet. */
   let rest = Buffer.alloc(0);
   for (let offset = end; offset > 0; ) {
@@ -276,9 +269,9 @@ function* readLinesBackwards(
     readSync(fd, piece, 0, piece.length, offset);
     rest = Buffer.concat([piece, rest]);
     for (let i = rest.lastIndexOf(LINE_END); i >= 0; i = rest.lastIndexOf(LINE_END)) {
-      if (i + 1 < rest.length) yield [offset + i + 1, rest.toString("utf8", i + 1)];
+      if (i + 1 < rest.length) yield rest.toString("utf8", i + 1);
       rest = rest.subarray(0, i);
     }
   }
-  if (rest.length > 0) yield [0, rest.toString()];
+  if (rest.length > 0) yield rest.toString();
 }

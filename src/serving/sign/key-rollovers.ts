@@ -108,8 +108,7 @@ export function resumeKskRollover(position: Position): Position {
   const pausedKeys = position.keys.filter(({ restingSide }) => restingSide !== undefined);
   if (position.phase !== "steady" || pausedKeys.length === 0) return position;
 
-  // A server may have been downgraded to version 0.3.0 meanwhile, which does not resume a paused
-  // rollover, and may have given these keys other roles. Then the rollover is dropped.
+  // If the stored keys do not make a KSK rollover, it is dropped.
   const isIntact =
     pausedKeys.every(({ role }) => role === "ksk") &&
     pausedKeys.some(({ restingSide }) => restingSide === "new");

@@ -10,7 +10,7 @@ import type { SigningPolicy } from "../../steering/resource/types.ts";
 import { dnskeyOf, flagsOf } from "./key-records.ts";
 import type { KeyUse, PublicKey, Schedule, SigningSpec } from "./types.ts";
 
-/** Rises when an older program would misread a row. */
+/** A row of another format is not read. */
 export const KEY_STATE_FORMAT = 1;
 /** ECDSA P-256 with SHA-256. */
 export const DEFAULT_ALGORITHM = 13;
@@ -126,11 +126,7 @@ export interface KeyState {
 
 export const NO_OBSTACLES: Obstacles = { servers: [], parent: "", keys: "" };
 
-/**
- * The first words of the obstacle that reports DS records which match no key. That obstacle is
- * recognised by its text and not by a flag, because version 0.3.0 writes the text too, and would
- * not clear a flag.
- */
+/** The first words of the obstacle that reports DS records which match no key. */
 export const DS_MISMATCH = "the parent of";
 /** Returns the obstacle if it is a DS mismatch, else "". */
 export const keepIfDsMismatch = (obstacle: string): string =>

@@ -41,7 +41,6 @@ import { isSameExport, readExportMark } from "./export-mark.ts";
 import { expandFolders, updateZoneFileList, zoneOfFile } from "./folders.ts";
 import type { Loaded } from "./load.ts";
 import { SAVED_ZONES_FOLDER } from "./load-sections.ts";
-import { signingOf } from "./node/section.ts";
 import { octetsDigest } from "./text-digest.ts";
 import { parseYaml } from "./yaml.ts";
 import { NODES_MAX } from "./yaml-values.ts";
@@ -243,7 +242,7 @@ function applyEdit(
 
 /** Whether the steered names of signed zones need more signatures than `node.signing.variantsMax`. */
 function isOverBudget(state: PlainState, { node }: Loaded): boolean {
-  return computeSignatureBudget(state).signatures > signingOf(node).variantsMax;
+  return computeSignatureBudget(state).signatures > node.signing.variantsMax;
 }
 
 /** Lists the files in the zone folders. Returns null after a finding, or if the set of folders has changed. */

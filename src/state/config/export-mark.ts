@@ -3,8 +3,6 @@
  * Reads and writes the export mark: the comment line with which `azimuth export` numbers a
  * configuration. The number shows which changes by API the author of a file has seen. An edit keeps
  * the line, and a file from before the export has a lower number, or none.
- *
- * The mark is a comment, because earlier releases reject unknown keys.
  */
 
 import { isUtf16, textOf } from "../../base/common/text.ts";

@@ -39,7 +39,6 @@ import {
   type LoadOptions,
   readSharedSections,
 } from "./load-sections.ts";
-import { signingOf } from "./node/section.ts";
 import type { NodeConfig } from "./node.ts";
 import { CONFIG_SIZE_MAX, readConfig } from "./read-text.ts";
 import { fileFields } from "./schema.ts";
@@ -168,7 +167,7 @@ export function loadConfigText(
   };
   const signatureFaults = lacksNode
     ? []
-    : checkSignatureBudget(state, signingOf(node.node).variantsMax, placeOf);
+    : checkSignatureBudget(state, node.node.signing.variantsMax, placeOf);
   if (signatureFaults.length > 0) return bad(limitFaults([...faults, ...signatureFaults]));
 
   const loaded: Loaded = {

@@ -24,7 +24,6 @@ import { type ApiAccess, decodeApi, decodeApiAccess } from "./node/api.ts";
 import { type ClusterConfig, decodeCluster } from "./node/cluster.ts";
 import { type DatabaseConfig, decodeDatabases } from "./node/databases.ts";
 import { OFF } from "./node/schema-edns.ts";
-import { overloadFields } from "./node/schema-overload.ts";
 import { type NodeSigning, XDP_TABLE_MIB } from "./node/section.ts";
 import {
   type DnstapConfig,
@@ -36,10 +35,7 @@ import {
 } from "./node/telemetry.ts";
 import { type NodeFields, nodeFields } from "./schema.ts";
 
-/**
- * Plain data, so that it can be sent between threads. It is also saved in the state folder, so a
- * field is optional if a copy saved by an earlier release may lack it.
- */
+/** Plain data, so that it can be sent between threads and saved in the state folder. */
 export interface NodeConfig {
   readonly name: string;
   /** A POP or a location path; null if not set. */
@@ -55,7 +51,7 @@ export interface NodeConfig {
   readonly udp: Readonly<NodeFields["udp"]>;
   /** TCP threads, at least one. */
   readonly streamWorkers: number;
-  /** Absent if false, so that it equals a copy saved by an earlier release. */
+  /** Absent if false. */
   readonly keepPriorities?: true;
   /** Changes that remove or hide something need `--force`. Absent if false. */
   readonly requireForce?: true;
@@ -96,17 +92,11 @@ export interface NodeConfig {
   readonly cluster?: ClusterConfig | null;
   /** Null if no address is announced. */
   readonly anycast?: AnycastConfig | null;
-  /** Read it with `overloadOf`, which supplies the defaults. */
-  readonly overload?: OverloadConfig;
-  /** Read it with `signingOf`, which supplies the defaults. */
-  readonly signing?: NodeSigning;
+  readonly overload: OverloadConfig;
+  readonly signing: NodeSigning;
 }
 
 export type OverloadConfig = Readonly<NodeFields["overload"]>;
-
-export function overloadOf(node: Pick<NodeConfig, "overload">): OverloadConfig {
-  return node.overload ?? overloadFields.parse({});
-}
 
 /** Settings of the code that answers queries (the kernels). They take effect with a reload. */
 export interface EdnsConfig {

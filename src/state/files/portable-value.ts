@@ -4,14 +4,13 @@
  * numbers, byte arrays, maps and sets come back as they were. An object that 100,000 zones share is
  * written once, and is decoded as one object.
  *
- * MessagePack would need the same layer for shared objects, and its library is slower than the JSON of the runtime.
+ * V8's format will not do, because no Node.js reads that of a later one. MessagePack would
+ * need the same layer for shared objects, and its library is slower than the JSON of the runtime.
  *
  * The text is `[shapes, node]`. A shape lists the keys of an object. A node is a plain value, or a list that begins
  * with the index of a shape or with a tag. With `one = { a: 1 }`, the list `[one, one]` is:
  *
  *   [[["a"]], ["list", [0, 1], ["same", 1]]]
- *
- * Other releases read this text, so tags are only added.
  */
 
 type Node = null | boolean | number | string | readonly [number | string, ...Node[]];
@@ -23,11 +22,19 @@ export function encodePortable(value: unknown): string {
   return JSON.stringify([encoder.shapes, node]);
 }
 
-/** Throws if the text is damaged. */
+/** Throws an error whose message can be shown to the operator. */
 export function decodePortable(text: string): unknown {
-  const [shapes, node] = JSON.parse(text) as [string[][], Node];
-  return new Decoder(shapes).decode(node);
+  try {
+    const [shapes, node] = JSON.parse(text) as [string[][], Node];
+    return new Decoder(shapes).decode(node);
+  } catch {
+    // The message of the parser would quote the text, which may have secrets.
+    throw new Error("it is damaged");
+  }
 }
+
+/** A callback that gets one sentence about a file that exists but cannot be used. */
+export type ReportUnreadable = (problem: string) => void;
 
 class Encoder {
   readonly shapes: string[][] = [];

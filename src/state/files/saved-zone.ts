@@ -2,10 +2,6 @@
 /**
  * Saves the serial and the timers of a secondary zone, in a JSON file beside its zone file. They
  * may be lost, but are never wrong: the file is used completely or not at all.
- *
- * Incremental transfers are appended to the zone file as differences (src/dns/zone/appended.ts),
- * which earlier releases ignore. So the top-level keys, which those releases read, describe the
- * version before the differences, and `latest` describes the version after them.
  */
 import { rmSync } from "node:fs";
 import { basename, dirname } from "node:path";
@@ -36,10 +32,10 @@ export interface AppendableFile {
   readonly size: number;
   readonly modifiedMs: number;
   /**
-   * The timers and the size of the version before the differences; null if there are no
+   * The version before the differences (src/dns/zone/appended.ts); null if there are no
    * differences.
    */
-  readonly base: { readonly timers: SavedZone; readonly size: number } | null;
+  readonly base: { readonly serial: number; readonly size: number } | null;
 }
 
 export interface SavedState extends SavedZone {
@@ -47,10 +43,8 @@ export interface SavedState extends SavedZone {
 }
 
 /** Throws errors of the file system. */
-export function writeSavedZone(zoneFile: string, { file, ...latest }: SavedState): void {
-  const { base, ...stamp } = file ?? { base: null };
-  const versions = base === null ? latest : { ...base.timers, baseSize: base.size, latest };
-  openTimersFile(zoneFile).write(dirname(zoneFile), { ...versions, ...stamp });
+export function writeSavedZone(zoneFile: string, { file, ...timers }: SavedState): void {
+  openTimersFile(zoneFile).write(dirname(zoneFile), { ...timers, ...file });
 }
 
 /**
@@ -92,27 +86,17 @@ function openTimersFile(zoneFile: string): StateFile<SavedState> {
 }
 
 function parseSavedState(document: unknown): Parsed<SavedState> {
-  const { size, modifiedMs, baseSize, latest } = (document ?? {}) as Record<string, unknown>;
-  const baseTimers = parseTimers(document);
-  const latestTimers = latest === undefined ? baseTimers : parseTimers(latest);
-  if (baseTimers === null || latestTimers === null)
-    return { value: null, problem: "the file has an unknown format" };
-
-  if (typeof size !== "number" || typeof modifiedMs !== "number") {
-    return { value: latestTimers, problem: null };
-  }
-
-  const base = latest === undefined ? null : { timers: baseTimers, size: Number(baseSize) };
-  return { value: { ...latestTimers, file: { size, modifiedMs, base } }, problem: null };
-}
-
-function parseTimers(document: unknown): SavedZone | null {
-  const fields = (document ?? {}) as SavedZone;
+  const fields = (document ?? {}) as SavedZone & Partial<AppendableFile>;
+  const { serial, confirmedAt, expiresAt, size, modifiedMs, base = null } = fields;
   const { refreshSecs, retrySecs, expireSecs } = fields.times ?? {};
-  // Older versions wrote no `expiresAt`.
-  const { serial, confirmedAt, expiresAt = confirmedAt + expireSecs * 1000 } = fields;
 
   const numbers = [serial, confirmedAt, expiresAt, refreshSecs, retrySecs, expireSecs];
-  if (!numbers.every((number) => Number.isSafeInteger(number) && number >= 0)) return null;
-  return { serial, times: { refreshSecs, retrySecs, expireSecs }, confirmedAt, expiresAt };
+  if (base !== null) numbers.push(base.serial, base.size);
+  if (!numbers.every((number) => Number.isSafeInteger(number) && number >= 0))
+    return { value: null, problem: "the file has an unknown format" };
+
+  const timers = { serial, times: { refreshSecs, retrySecs, expireSecs }, confirmedAt, expiresAt };
+  const isAppendable = typeof size === "number" && typeof modifiedMs === "number";
+  const value = isAppendable ? { ...timers, file: { size, modifiedMs, base } } : timers;
+  return { value, problem: null };
 }

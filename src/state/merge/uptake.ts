@@ -2,7 +2,7 @@
 /**
  * Decides by a cluster's revisions whether configuration files have seen a change by API. The
  * "uptake" of a change is the first revision that contains it. Export numbers cannot decide this if
- * the change got into the files by hand, or by an export of version 0.3.0. A "crossing" is a
+ * the change got into the files by hand, or by an export without a number. A "crossing" is a
  * revision that rolls back past the uptake, or forward again.
  *
  * Example: revision 5 takes a change up. Revision 6 is a rollback to 4, revision 7 an edit, and

@@ -103,10 +103,7 @@ export interface ServerChange {
 export interface SavedCluster {
   /** The last entry that is part of this state. */
   index: number;
-  /**
-   * The term and the members at that entry. Null or absent with etcd, and in states of earlier
-   * releases.
-   */
+  /** The term and the members at that entry. Null or absent if they are unknown, as with etcd. */
   snapshot?: SnapshotMeta | null;
   /** Oldest first. */
   revisions: readonly Revision[];
@@ -114,7 +111,7 @@ export interface SavedCluster {
   servers: readonly ServerChange[];
   /** One for each subject at most; some may have ended. */
   forced: readonly SharedForced[];
-  /** The last changes, oldest first. Only with etcd, and absent in states of earlier releases. */
+  /** The last changes, oldest first. Only with etcd, and absent if there are none. */
   marks?: readonly ChangeMark[];
   /**
    * The term with which the last recovery began this cluster (recovery.ts). Absent if there was

@@ -69,7 +69,7 @@ export function chooseLaterState(
 }
 
 /**
- * Whether each state has changes that the other lacks. Earlier releases write no marks, so the
+ * Whether each state has changes that the other lacks. A state may have no marks, so the
  * revisions are compared too.
  */
 function isForked(own: SavedCluster, stored: SavedCluster): boolean {
@@ -162,7 +162,7 @@ function mergeForced(
   const subjects = later.flatMap(({ subject }) => (subject === undefined ? [] : [subject]));
   if (subjects.includes(null)) return stored;
 
-  // An earlier release writes no marks. Then each of its subjects counts as changed.
+  // Without marks, each stored subject counts as changed.
   const changed = new Set(marks === undefined ? stored.map(({ subject }) => subject) : subjects);
   const kept = own.filter(({ subject }) => !changed.has(subject));
 

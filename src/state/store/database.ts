@@ -85,8 +85,12 @@ export function openForReading(stateFolder: string, name = STORE_FILE): Connecti
 }
 
 /** Creates the file if there is none. `isDurable`: each transaction is forced to disk. */
-export function openForWriting(stateFolder: string, isDurable: boolean): Connection {
-  const path = join(stateFolder, STORE_FILE);
+export function openForWriting(
+  stateFolder: string,
+  isDurable: boolean,
+  name = STORE_FILE,
+): Connection {
+  const path = join(stateFolder, name);
   const [connection, format] = connect(path, { readOnly: false, isFrozen: false });
   try {
     connection.exec(`PRAGMA journal_mode = WAL; PRAGMA journal_size_limit = 16777216;

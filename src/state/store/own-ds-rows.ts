@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Records whether Azimuth or the operator has added each DS record of a zone whose parent is on the
- * same server. The records themselves do not show it. There is one row for each such zone, in a
- * scope that releases before 0.5.0 ignore.
+ * same server. The records themselves do not show it. There is one row for each such zone.
  */
 import { isKeyState } from "../../serving/sign/key-state.ts";
 import { readKeyRow } from "./key-rows.ts";

@@ -50,9 +50,8 @@ const scopeOfOneChange = (scope: string, version: number): string =>
   `${ONE_CHANGE}${version} ${scope}`;
 
 /**
- * Returns a lag that applies to this change, and to no later one. It has a special scope instead of
- * a field with the last version, because 0.4.0 would drop that field and blame all later changes.
- * An unknown scope is relayed, and otherwise ignored.
+ * Returns a lag that applies to this change, and to no later one. It has a scope of its own, because
+ * the lags of followers are merged by scope.
  */
 export function failureOfOneChange(scope: string, version: number, reason: string): Lag {
   return { scope: scopeOfOneChange(scope, version), since: version, reason };

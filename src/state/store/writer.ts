@@ -187,7 +187,12 @@ function readCounter({ sql }: Connection, { scope, key }: Key): number | null {
 }
 
 /** Writes a row, and returns the new digest of the table. */
-function putRow({ sql }: Connection, table: "rows" | "copy", digest: number, row: Row): number {
+export function putRow(
+  { sql }: Connection,
+  table: "rows" | "copy",
+  digest: number,
+  row: Row,
+): number {
   const { scope, key, value, version } = row;
   const old = sql(`SELECT hash FROM ${table} WHERE scope = ? AND key = ?`).get(scope, key);
   const hash = hashRow(row);

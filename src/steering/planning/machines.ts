@@ -3,8 +3,7 @@
  * Supports commands that name a machine by its address, such as `azimuth drain 192.0.2.1`. A
  * machine is all endpoints with that address, in any pool.
  *
- * It has no forced state of its own: an order about it gives each of these endpoints one. So servers of
- * earlier releases follow the order too.
+ * It has no forced state of its own: an order about it gives each of these endpoints one.
  */
 import { isHidden } from "../../base/common/alias-id.ts";
 import { firstLines, listText } from "../../base/common/list-text.ts";

@@ -26,16 +26,10 @@ import {
 } from "../../base/common/packed-map.ts";
 import { remembered } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
-import type { SteeredName, SteeredNames, Steering, Zone } from "./types.ts";
+import type { SteeredName, SteeredNames, Steering } from "./types.ts";
 
 /** The most owners that are kept as a plain list. */
 const PLAIN_MAX = 16;
-
-/**
- * Up to this many names are saved as plain rows, which earlier releases can read. With more, each
- * save would take too long.
- */
-export const RELEASED_NAMES_MAX = 20_000;
 
 export function isPacked(names: SteeredNames): names is PackedMap<Steering> {
   // Only a page has `keys`. An empty array counts as plain.
@@ -58,33 +52,6 @@ export function compactNames(names: SteeredNames): SteeredNames {
   if (!isPacked(names) && names.length <= PLAIN_MAX) return names;
   const packed = toPackedNames(names);
   return sizeOf(packed) <= PLAIN_MAX ? [...iterateSteeredNames(packed)] : packed;
-}
-
-/**
- * Converts all names to plain rows, which earlier releases can read. Null if there are too many for
- * that.
- */
-export function unpackZoneNames(zones: readonly Zone[]): readonly Zone[] | null {
-  const count = zones.reduce(
-    (sum, { steered }) => sum + (isPacked(steered) ? sizeOf(steered) : 0),
-    0,
-  );
-
-  if (count > RELEASED_NAMES_MAX) return null;
-  return count === 0
-    ? zones
-    : zones.map((zone) =>
-        isPacked(zone.steered)
-          ? { ...zone, steered: [...iterateSteeredNames(zone.steered)] }
-          : zone,
-      );
-}
-
-export function packZoneNames(zones: readonly Zone[]): readonly Zone[] {
-  return zones.map((zone) => {
-    const steered = compactNames(zone.steered);
-    return steered === zone.steered ? zone : { ...zone, steered };
-  });
 }
 
 export const steeringToRows = (owner: string, steering: Steering = []): SteeredName[] =>

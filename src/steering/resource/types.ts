@@ -621,7 +621,7 @@ export interface DesiredState {
   readonly pops: readonly Pop[];
   readonly pools: readonly Pool[];
   readonly probes: readonly Probe[];
-  /** Missing in a state that an older release saved. */
+  /** An optional list is empty if it is absent. */
   readonly loads?: readonly LoadSource[];
   readonly sources?: readonly DiscoverySource[];
   /** Private and other special networks in which discovered addresses are accepted. */

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One state folder through 0.3.0, 0.4.0, this version and back: a DS goes with its zone only if Azimuth added it. */
+/** One state folder through 0.3.0, 0.4.0 and this version: a DS goes with its zone only if Azimuth added it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createSite, startTestDaemon, until } from "../../support/daemon.ts";
@@ -82,18 +82,6 @@ test("a DS that Azimuth added is removed with its zone, and others stay", { skip
   site.configure(withZones("edited"));
   const server = await startTestDaemon(site);
   address = server.v4;
-
-  await t.test("the upgrade lists the affected zones", async () => {
-    const [{ names }] = await until(
-      "they are known",
-      async () => (await server.api("/api/v1/upgrade")).body.differences ?? null,
-    );
-    const labels = ["auto4", "edited", "later4", "manual3", "manual4", "stopped"];
-    assert.deepEqual(
-      names,
-      labels.map((label) => `${label}.test`),
-    );
-  });
 
   await t.test(
     "the DS is removed when its zone leaves the files, even while the server is stopped",

@@ -1,23 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The last good configuration and the saved steering across versions of Node.js. */
+/** The last good configuration and the saved steering after damage, and after an upgrade. */
 
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { readSavedSteeringRules } from "../../../src/reconciler/service-host/saved-steering.ts";
 import { createSite, type Site, startProcess, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
+import {
+  earlierProgram,
+  lacksCommit,
+  RELEASES,
+  startEarlier,
+} from "../../support/packages/earlier-version.ts";
 import { freePort } from "../../support/ports.ts";
 import { runVerb } from "../../support/verbs.ts";
 
 const FILES = ["state/configuration.last", "state/steering.last"];
 
-function configure(site: Site, port: number): void {
+function configure(site: Site, port: number, v4: string): void {
   site.configure({
     node: { listen: [`127.0.0.1:${port}`], log: { level: "info" } },
     pops: { fra: { latitude: 50, longitude: 8 } },
     maps: { world: { default: "EU" } },
-    pools: { web: { endpoints: { one: { pop: "fra", v4: "192.0.2.1" } } } },
+    pools: { web: { endpoints: { one: { pop: "fra", v4 } } } },
     policies: { web: { map: "world", pool: "web" } },
     zones: { "a.test": { file: "a.zone", steer: { www: "web" } } },
   });
@@ -35,39 +40,45 @@ async function untilEditIsServed(site: Site, at: Parameters<typeof ask>[0], seri
   return (await ask(at, "www.a.test"))[0];
 }
 
-async function stop(site: Site): Promise<void> {
-  await until("the files are saved", () => FILES.every((name) => existsSync(site.path(name))));
+async function stop(site: Site, files = FILES): Promise<void> {
+  await until("the files are saved", () => files.every((name) => existsSync(site.path(name))));
   await until("it stops", async () => (await runVerb(site, "stop")).code === 0);
 }
 
 async function prepareSite(t: TestContext) {
   const site = createSite(t, {});
-  configure(site, await freePort());
+  configure(site, await freePort(), "192.0.2.1");
   site.write("a.zone", zoneText(1));
-  await untilEditIsServed(site, (await startProcess(site)).v4, 2);
-  await stop(site);
-  breakConfiguration(site);
   return site;
 }
 
-/** The second octet is the version of V8's format, and V8 refuses a later one than its own. */
-function imitateNewerNode(site: Site, end?: number): void {
-  for (const file of FILES.map((name) => site.path(name)))
-    writeFileSync(file, readFileSync(file).fill(99, 1, 2).subarray(0, end));
-}
-
-test("files of a newer Node.js are read, and unreadable ones are reported", async (t) => {
+test("unreadable files are reported", async (t) => {
   const site = await prepareSite(t);
-  imitateNewerNode(site);
-  assert.equal(readSavedSteeringRules(site.path("state")).length, 1);
-  assert.equal(await untilEditIsServed(site, (await startProcess(site)).v4, 3), "192.0.2.1");
+  await untilEditIsServed(site, (await startProcess(site)).v4, 2);
   await stop(site);
+  breakConfiguration(site);
 
-  // Without its end, a file is what 0.5.0 writes.
-  imitateNewerNode(site, -1);
+  for (const name of FILES) site.write(name, readFileSync(site.path(name), "utf8").slice(0, -1));
   const server = await startProcess(site);
   for (const name of FILES) {
-    const problem = new RegExp(`${name} cannot be read: .* newer Node\\.js`);
-    await until(`${name} is reported`, () => problem.test(server.stderr()));
+    const problem = `${name} cannot be read: it is damaged`;
+    await until(`${name} is reported`, () => server.stderr().includes(problem));
   }
 });
+
+for (const release of ["0.3.0", "0.5.0"] as const) {
+  test(`a start with an error serves the configuration that ${release} has saved last`, {
+    skip: lacksCommit(RELEASES[release]),
+  }, async (t) => {
+    const site = await prepareSite(t);
+    const address = await startEarlier(earlierProgram(RELEASES[release]), site);
+    await untilEditIsServed(site, address, 2);
+    // 0.3.0 saves its steering only in some cases.
+    await stop(site, release === "0.3.0" ? FILES.slice(0, 1) : FILES);
+    breakConfiguration(site);
+
+    const server = await startProcess(site);
+    assert.equal(await untilEditIsServed(site, server.v4, 3), "192.0.2.1");
+    assert.doesNotMatch(server.stderr(), /cannot be read|is damaged/);
+  });
+}

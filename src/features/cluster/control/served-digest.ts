@@ -33,7 +33,6 @@ import { subjectText } from "../../../steering/planning/forced.ts";
 import { servingConfiguration } from "../../../steering/planning/state.ts";
 import { diffZones, findZoneByApex } from "../../../steering/resource/changes.ts";
 import { isSecondary } from "../../../steering/resource/roles.ts";
-import { unpackZoneNames } from "../../../steering/resource/steered-names.ts";
 import type { DesiredState } from "../../../steering/resource/types.ts";
 
 /**
@@ -85,9 +84,7 @@ export function createServedDigester(core: CoreView, image: () => TableImage): S
     [lastDesired, policyIds] = [core.desired, tableSteering?.policyIds];
 
     if (zoneSettings.zones !== zones) {
-      // The settings of zones have changed. Their steered names are unpacked from the compact form
-      // first, because servers that do not pack them may be in the same cluster.
-      zoneSettings = { zones, rows: digestWithoutPaths(unpackZoneNames([...zones]) ?? zones) };
+      zoneSettings = { zones, rows: digestWithoutPaths([...zones]) };
       // Visit each shard again, but keep the digests of its zones for reuse.
       shards = shards.map((cached) => cached && { ...cached, of: null });
     }

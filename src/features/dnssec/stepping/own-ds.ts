@@ -33,7 +33,6 @@ import {
 import { baseOf as tagOf } from "../../../state/store/zone-rows.ts";
 import { isPrimary } from "../../../steering/resource/roles.ts";
 import { type Base, submitKeyWrites } from "./context.ts";
-import { type Delegation, wasAddedByAzimuth } from "./ds-origin.ts";
 import { isDsOf } from "./parent.ts";
 import type { Tools } from "./tools.ts";
 
@@ -41,6 +40,13 @@ const NEVER = Number.POSITIVE_INFINITY;
 const RETRY_SECS = 60;
 /** The delay until the next check of a removed zone whose parent is not served yet. */
 const PARENT_WAIT_SECS = 5;
+
+interface Delegation {
+  readonly apex: string;
+  readonly parent: string;
+  /** The DS RRset as the parent serves it; without records if it has none. */
+  readonly ds: RRset;
+}
 
 interface DsChange {
   readonly ds: RRset;
@@ -78,14 +84,12 @@ export async function maintainOwnDs(
   const ds = { owner, type: Type.DS, ttl: present.ttlSecs, rdatas: present.rdatas };
   const delegation = { apex, parent, ds };
   const stored = readDsOrigins(host.store.reader, apex);
-  const origins = await updateOrigins(tools, delegation, state, stored);
+  const origins = updateOrigins(ds, state, stored);
   const change = isRemoved
     ? planWithdrawal(ds, state, origins)
     : planUpdate(tools, delegation, state, origins);
   if (change !== null) return changeParent(tools, delegation, change, base);
 
-  // Store the origins now. They were read from the history of changes, which is eventually
-  // overwritten.
   if (!sameValue(origins, stored)) {
     await submitKeyWrites(host, base, [putDsOrigins(apex, origins)]);
     return 1;
@@ -126,27 +130,11 @@ async function changeParent(
   return 1;
 }
 
-/**
- * Brings the `stored` origins up to date with the DS records that the zone's keys have now. A
- * record that is in neither list is assigned by the history of changes. Records of the operator
- * that are gone are dropped.
- */
-async function updateOrigins(
-  tools: Tools,
-  delegation: Delegation,
-  { keys, policy }: KeyState,
-  stored: DsOrigins,
-): Promise<DsOrigins> {
-  const { owner, rdatas } = delegation.ds;
+/** Each present DS of the zone's keys that Azimuth has not added is the operator's. */
+function updateOrigins({ owner, rdatas }: RRset, { keys }: KeyState, stored: DsOrigins): DsOrigins {
   const ownDs = rdatas.filter((ds) => keys.some((key) => isDsOf(ds, owner, key))).map(toHex);
-  const { byAzimuth } = stored;
-  const byOperator = stored.byOperator.filter((ds) => ownDs.includes(ds));
-  const unlisted = ownDs.filter((ds) => !byAzimuth.includes(ds) && !byOperator.includes(ds));
-  if (unlisted.length === 0) return { ...stored, byOperator };
-
-  return (await wasAddedByAzimuth(tools, delegation, policy.dnskeyTtlSecs))
-    ? { byAzimuth: [...byAzimuth, ...unlisted], byOperator }
-    : { byAzimuth, byOperator: [...byOperator, ...unlisted] };
+  const byOperator = ownDs.filter((ds) => !stored.byAzimuth.includes(ds));
+  return { ...stored, byOperator };
 }
 
 /**

@@ -40,8 +40,6 @@ export interface Tools {
   readonly awaited: Map<string, Awaited>;
   /** Keys that no row names yet. They are used at the next attempt, so that files do not pile up. */
   readonly spare: Map<string, readonly KeyPair[]>;
-  /** The lines of the audit log that may be about a DS, in lower case; null if it cannot be read. */
-  auditedDs?: Promise<readonly string[] | null>;
   close(): void;
 }
 

@@ -22,16 +22,10 @@ export interface ApiAccess {
   readonly clients: readonly (Permission & { readonly name: string })[];
   readonly tokens: readonly ApiToken[];
   readonly requestsPerSecond: number;
-  /**
-   * What other machines may read without a token. Absent in a copy saved by an earlier release,
-   * which means `nothing`.
-   */
-  readonly withoutToken?: OpenToAll;
-  /**
-   * The role of local requests without a token. Absent in a copy saved by an earlier release, which
-   * means `operate`.
-   */
-  readonly loopbackRole?: LoopbackRole;
+  /** What other machines may read without a token. */
+  readonly withoutToken: OpenToAll;
+  /** The role of local requests without a token. */
+  readonly loopbackRole: LoopbackRole;
   /** Scheme, host and port of `publicUrl`; missing or "" for none. */
   readonly publicOrigin?: string;
   /** Absent if sign-in by OpenID Connect is off. */
@@ -67,13 +61,15 @@ export interface ApiToken extends Permission {
   readonly file: string;
 }
 
-/** The defaults for a configuration that was saved by a release without this section. */
+/** The defaults of `node.apiAccess`. */
 export const NO_ACCESS: ApiAccess = {
   files: null,
   clientCa: "",
   clients: [],
   tokens: [],
   requestsPerSecond: 100,
+  withoutToken: "nothing",
+  loopbackRole: "operate",
 };
 
 /**

@@ -48,10 +48,7 @@ export interface RaftCluster {
 /** Servers that agree through etcd. */
 export interface EtcdCluster {
   readonly etcd: EtcdConfig;
-  /**
-   * Where followers may connect to this server. Null if they cannot, and absent in a copy saved by
-   * an earlier release.
-   */
+  /** Where followers may connect to this server. Null or absent if they cannot. */
   readonly publish?: Pick<RaftCluster, "listen" | "files"> | null;
   readonly verdicts: NodeFields["cluster"]["verdicts"];
   /**

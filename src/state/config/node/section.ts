@@ -26,14 +26,6 @@ export interface NodeSigning {
 export const NODE_SIGNING_DEFAULT: NodeSigning = { secretFile: "", variantsMax: 1_000_000 };
 
 /**
- * Returns `node.signing`, or the defaults for a configuration that was saved by a release without
- * it.
- */
-export function signingOf(node: { readonly signing?: NodeSigning }): NodeSigning {
-  return node.signing ?? NODE_SIGNING_DEFAULT;
-}
-
-/**
  * Cuts the text of section `node` out of a configuration in block style, without parsing. The rest
  * may be long, or have errors.
  */

@@ -2,8 +2,7 @@
 /**
  * Reads and writes the history that is needed to merge a changed zone file with the zone's RRset
  * rows (judge.ts). A base is the digest of an RRset before a change, and a file has "taken up" a
- * change once it contains it. The history has its own rows in the zone's scope of the store, which
- * version 0.3.0 ignores:
+ * change once it contains it. The history has its own rows in the zone's scope of the store:
  *
  *   ttl <seconds>              an uncommon TTL of a base. A base is a digest, so its TTL is found by trying
  *   staged r <owner> <type>    the digest of the file that was being rolled out when this RRset was changed,
@@ -44,10 +43,7 @@ const TAKEN_KEYS = "taken ";
 const EXPORTS_KEY = "exports";
 const EXPORTS_MAX = 16;
 
-/**
- * These TTLs get no row, so none may ever be removed from the list. They are also tried for the
- * bases that version 0.3.0 wrote.
- */
+/** These TTLs get no row, so none may ever be removed from the list. */
 const COMMON_TTLS: readonly number[] = [
   3600, 300, 86_400, 60, 0, 1, 5, 10, 15, 20, 30, 120, 180, 600, 900, 1200, 1800, 7200, 10_800,
   14_400, 21_600, 28_800, 38_400, 43_200, 172_800, 259_200, 604_800,

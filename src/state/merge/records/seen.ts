@@ -168,8 +168,7 @@ function readStoredFiles(reader: StoreReader, scope: string): KnownFile[] {
 }
 
 /**
- * Whether the zone's current file is recorded in the row `files`. False for the first file, and for
- * one that version 0.3.0 has merged.
+ * Whether the zone's current file is recorded in the row `files`. The first file is not.
  */
 export function hasKnownFile(reader: StoreReader, scope: string, { file }: ZoneHead): boolean {
   return file !== null && readStoredFiles(reader, scope)[0]?.digest === shortDigest(file.digest);

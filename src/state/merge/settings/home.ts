@@ -3,8 +3,7 @@
  * The "home" of a zone that was created by API: the part of its row in the store that records
  * whether its settings belong to the configuration files or to the API, and what a rollback needs.
  * An export writes the zone into the files. Exports are numbered from 1; an edited export keeps its
- * number, and other files have 0. Earlier releases have stored all of these fields, so they must
- * not change.
+ * number, and other files have 0.
  *
  *   Event                                  Field of the row
  *   the API creates the zone               settings

@@ -121,8 +121,7 @@ export function adjustWrittenRows(
 /** Finds the changes in the export that the API has replaced since, by row key. */
 function findReplacedChanges(reader: StoreReader, state: DesiredState): Map<string, TakenChange> {
   const changes = findExportedChanges(reader, readLaterChanges(reader, state), state);
-  // `state.written` has the resources as the files write them. It is missing in a state that an
-  // older release saved.
+  // `state.written` has the resources as the files write them, if these are known.
   if (changes.size === 0 || state.written === undefined || isOwnExport(reader, state))
     return changes;
 

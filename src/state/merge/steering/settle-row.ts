@@ -161,7 +161,7 @@ export function hasCurrentFlags({ state }: View, { taken = [] }: Override): bool
 
 /**
  * Returns the remembered changes, with those that these files have not seen marked as ahead. Their
- * order and their other flags stay as stored, perhaps by an older release. So, unlike rebase.ts,
+ * order and their other flags stay as stored. So, unlike rebase.ts,
  * this does not assert that the flags are consistent.
  */
 function markUnseenAhead({ state }: View, { taken = [] }: Override): TakenChange[] {
@@ -174,8 +174,7 @@ function markUnseenAhead({ state }: View, { taken = [] }: Override): TakenChange
 }
 
 /**
- * Gives an ended row the `taken` that it lacks. Version 0.3.0 ended a row once files contained its
- * change, and remembered nothing. `other` still has the old base, so the change can be merged again
+ * Gives an ended row the `taken` that it lacks. `other` still has the old base, so the change can be merged again
  * here. That is done only in the revision that ended the row, and not if that is a rollback. If the
  * merge finds nothing to remember, the row stays ended.
  */

@@ -8,7 +8,6 @@
  * Invariants
  *   own-rules-only  No record changes the answers of another. A policy has a row for each network inside its own
  *                   subnets. In other networks it goes by the client's location, which src/steering/geo/build.ts keeps.
- *   plain-rows      Maps and policies have only keys that release 0.5.0 knows, so it serves them at the same cost.
  *   private-apart   A listed private network ends the fallback to the resolver's address for all policies of the map.
  *                   So records with private subnets have maps of their own, which list all private blocks.
  *

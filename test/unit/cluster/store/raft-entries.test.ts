@@ -1,18 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decode, encode } from "@msgpack/msgpack";
+import { encode } from "@msgpack/msgpack";
 import {
+  decodeCommand,
   encodeBatchEntries,
   encodeBeginEntry,
   readEntries,
 } from "../../../../src/cluster/store/raft-entries.ts";
 import { NO_SNAPSHOT } from "../../../../src/state/raft/raft.ts";
-import {
-  applyCommand,
-  type Command,
-  createClusterState,
-} from "../../../../src/state/revision/changes.ts";
 
 const batch = (id: string, { seen = 0, term = 1, size = 1 } = {}) =>
   encodeBatchEntries({ id, term, seen, revision: 5 }, new Uint8Array(size));
@@ -27,9 +23,9 @@ function read(datas: readonly Uint8Array[], last = datas.length, position = 0) {
 }
 
 test("the list of revisions ignores the entries of the store", () => {
-  const state = createClusterState();
-  for (const data of [begin(0), ...batch("a")]) applyCommand(state, 1, decode(data) as Command);
-  assert.deepEqual(state, createClusterState());
+  const commandOf = (data: Uint8Array) => decodeCommand({ kind: "data", index: 1, term: 1, data });
+  assert.deepEqual([begin(0), ...batch("a")].map(commandOf), [null, null]);
+  assert.deepEqual(commandOf(encode({ kind: "forced" })), { kind: "forced" });
 });
 
 test("N1: a batch that has missed a change of revisions has no revision", () => {

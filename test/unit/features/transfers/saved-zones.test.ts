@@ -44,8 +44,6 @@ test("K3: differences are appended only to an unchanged file, up to half its siz
   first.save(zone, timers(1, 100), null);
   assert.ok(first.append(file, difference));
   first.save(zone, timers(2, 200));
-  const { serial, expiresAt } = JSON.parse(readFileSync(file.replace(/zone$/, "json"), "utf8"));
-  assert.deepEqual([serial, expiresAt], [1, 109], "as an earlier release reads it");
 
   const second = open();
   assert.deepEqual(second.read(file), timers(2, 200));

@@ -6,20 +6,12 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { keepMergedSerials } from "../../../../src/features/zones/rebases.ts";
 import { buildIndexOfSteeredNames } from "../../../../src/reconciler/compile/steered-owners.ts";
 import { overlayRows } from "../../../../src/reconciler/compile/stored-rows.ts";
 import { readZone } from "../../../../src/reconciler/compile/unbuilt-zone.ts";
 import { createLongGoneTest } from "../../../../src/state/merge/records/seen.ts";
 import { computeStorePoint } from "../../../../src/state/store/history-rows.ts";
-import {
-  putFile,
-  putSerial,
-  RRSET_KEYS,
-  writesOfNewZone,
-  zoneScope,
-} from "../../../../src/state/store/zone-rows.ts";
-import { until } from "../../../support/daemon.ts";
+import { writesOfNewZone, zoneScope } from "../../../../src/state/store/zone-rows.ts";
 import { longTest } from "../../../support/long.ts";
 import {
   APEX,
@@ -116,24 +108,15 @@ for (const [end, serial, last] of [
   });
 }
 
-test("merged-serial: the result of version 0.3.0 has another serial, and is raised above ours", async (t) => {
+test("in a cluster, a merged RRset takes the next serial and stays merged after the rebase", async (t) => {
   const shared = createSharedStore(t);
   const server = await startServer(t, shared, { lines: [a("www", 1)], revision: 1 });
-  const transfer = { change: (_: string, change: object) => server.commit({ ...change, by: {} }) };
-  keepMergedSerials({ loop: server.loop, transfer: transfer as never });
   await server.put(a("www", 2));
   shared.revision = server.state.revision = 2;
-  await server.edit(1, a("www", 1, 60));
-  assert.deepEqual([server.served(), server.serial()], [[a("www", 2, 60)], 4]);
-  const scope = zoneScope(APEX);
-  const file = { digest: server.loop.rows.served(APEX)!.file!, serial: 1, revision: 2 };
-  shared.write([
-    { kind: "clear", scope, prefix: RRSET_KEYS },
-    putFile(scope, file),
-    putSerial(scope, 3),
-  ]);
-  await until("the serial is raised", () => server.serial() === 5);
-  assert.deepEqual(server.served(), [a("www", 1, 60)]);
+  assert.deepEqual(
+    [await edit(server, 1, a("www", 1, 60)), server.serial()],
+    [[a("www", 2, 60)], 3],
+  );
 });
 
 test("seen-is-no-edit: later changes survive a rollback past an export and a roll forward", async (t) => {

@@ -21,11 +21,9 @@ import {
   writeLastGood,
 } from "../../../../src/reconciler/reload/last-good-packer.ts";
 import { loadConfig } from "../../../../src/state/config/load.ts";
-import { changeState, findZoneByApex } from "../../../../src/steering/resource/changes.ts";
-import {
-  compactNames,
-  RELEASED_NAMES_MAX,
-} from "../../../../src/steering/resource/steered-names.ts";
+import { writeFormat } from "../../../../src/state/files/format.ts";
+import { decodePortable, encodePortable } from "../../../../src/state/files/portable-value.ts";
+import { changeState } from "../../../../src/steering/resource/changes.ts";
 import { CONFIG, createFolder } from "../../../support/control.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../../support/daemon.ts";
 import { ask } from "../../../support/daemon-client.ts";
@@ -85,27 +83,11 @@ test("an edit writes only its rows, which are never applied to another configura
   // Without the right other file there is none, and not an older one.
   rmSync(base);
   assert.equal(keptTtl(), undefined);
-  writeFileSync(base, packLastGood(config, good));
+  writeFileSync(base, encodePortable(deserialize(packLastGood(config, good))));
   assert.equal(keptTtl(), undefined);
   rmSync(base);
   keepTtl(8);
   assert.equal(keptTtl(), 8);
-
-  // A newer Node.js would have written a later version of V8's format.
-  for (const file of [main, base]) writeFileSync(file, readFileSync(file).fill(99, 1, 2));
-  assert.equal(keptTtl(), 8);
-});
-
-test("an edit and its base in one file, as earlier versions wrote it, is read", (t) => {
-  const { folder, write } = createFolder(t);
-  const config = write("azimuth.yaml", CONFIG);
-  const { placeOf: _, ...good } = loadConfig(config, { defaultCountryFile: "" }).value!;
-  const { id, ...kept } = deserialize(packLastGood(config, good));
-  const base = serialize(kept);
-  const changes = { zones: { removed: ["plain.example."], put: [] } };
-  const edit = serialize({ baseSize: base.length, changes, digest: "", faults: [] });
-  write(LAST_GOOD_NAME, Buffer.concat([edit, base]));
-  assert.equal(readLastGood(folder, config)!.state.zones.length, 1);
 });
 
 test("an unchanged configuration is not read again", (t) => {
@@ -136,8 +118,8 @@ test("an unchanged configuration is not read again", (t) => {
   // Another machine, or another release, may read the same text in another way.
   write("azimuth.yaml", text);
   keep();
-  const kept = deserialize(readFileSync(join(folder, LAST_GOOD_NAME)));
-  writeFileSync(join(folder, LAST_GOOD_NAME), serialize({ ...kept, reader: "another" }));
+  const kept = decodePortable(readFileSync(join(folder, LAST_GOOD_NAME), "utf8"));
+  writeLastGood(folder, serialize({ ...kept, reader: "another" }));
   assert.equal(readUnchangedConfiguration(folder, config), null);
 });
 
@@ -152,9 +134,8 @@ test("another version uses the saved configuration, but not the result of checki
     files: [countryFile],
   });
   const kept = deserialize(packLastGood(config, withDatabase(removed)));
-  // What release 0.2.0 checks and trusts.
-  assert.deepEqual([kept.version, kept.lastGood.digest, kept.lastGood.faults], ["0.1.0", "", []]);
   writeLastGood(folder, serialize({ ...kept, reader: "another" }));
+  writeFormat(folder);
   write("azimuth.yaml", `node: { state: ${folder}, wrokers: 1 }\n`);
   assert.ok(good.state.maps.length > 0);
   const expected = { ...withDatabase(defaultCountryFile()), digest: "", faults: [] };
@@ -184,22 +165,4 @@ test("a start with a faulty configuration serves the last good one, and reports 
   await until("it is mended", async () => {
     return (await server.metrics()).get("azimuth_configuration_refused") === 0;
   });
-});
-
-test("steered names are saved as release 0.2.0 reads them, or so that it ignores the file", (t) => {
-  const config = createFolder(t).write("azimuth.yaml", CONFIG);
-  const loaded = loadConfig(config, { defaultCountryFile: "" }).value!;
-  for (const count of [100, RELEASED_NAMES_MAX + 1]) {
-    const rows = Array.from({ length: count }, (_, i) => {
-      return { owner: `n${i + 100_000}.example.org.`, types: ["A"], policy: "nearest" };
-    });
-    const put = [{ ...findZoneByApex(loaded.state, "example.org.")!, steered: compactNames(rows) }];
-    const state = changeState(loaded.state, { zones: { removed: [], put } });
-    const octets = packLastGood(config, { ...loaded, state });
-    assert.deepEqual(openLastGood(octets, config)!.state, state);
-    const { version, lastGood } = deserialize(octets);
-    if (count === 100)
-      assert.deepEqual([version, lastGood.state.zones[0].steered], ["0.1.0", rows]);
-    else assert.notEqual(version, "0.1.0");
-  }
 });

@@ -4,13 +4,12 @@ import { test } from "node:test";
 import { openLastGood } from "../../../../src/reconciler/reload/last-good.ts";
 import { createPacker } from "../../../../src/reconciler/reload/last-good-packer.ts";
 import { loadConfigText } from "../../../../src/state/config/load.ts";
-import { RELEASED_NAMES_MAX } from "../../../../src/steering/resource/steered-names.ts";
 import { CONFIG } from "../../../support/control.ts";
 
 const FILE = "/c/azimuth.yaml";
 
 test("an edit among very many names saves only the changed pages, and all names are restored", () => {
-  const lines = Array.from({ length: RELEASED_NAMES_MAX + 1 }, (_, i) => `      n${i}: nearest\n`);
+  const lines = Array.from({ length: 20_001 }, (_, i) => `      n${i}: nearest\n`);
   const text = `${CONFIG}  many.example:\n    file: many\n    steer:\n${lines.join("")}`;
   const pack = createPacker(FILE);
   const save = (next: string) => {

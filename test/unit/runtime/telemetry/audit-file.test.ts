@@ -130,10 +130,11 @@ test("floods of refusals, weak callers and followers displace no change", (t) =>
   assert.deepEqual(last(file, 10, { before: gone.id }), [entry("drain")]);
 });
 
-test("pages lead through all series and the lines of 0.5.0, also if the clock is set back", (t) => {
+test("pages lead through all series and long lines, also if the clock is set back", (t) => {
   const folder = folderFor(t);
   const old = [0, 1, 2].map((i) => ({ ...entry(String(i)), detail: "ü".repeat(20_000) }));
-  appendFileSync(join(folder, AUDIT_NAME), old.map((one) => `${JSON.stringify(one)}\n`).join(""));
+  const lines = old.map((one, i) => `${JSON.stringify({ ...one, id: `0-${i}` })}\n`);
+  appendFileSync(join(folder, AUDIT_NAME), lines.join(""));
 
   t.mock.timers.enable({ apis: ["Date"] });
   const kinds = [{}, { status: 403 }, { limited: true }];

@@ -22,10 +22,6 @@ test("the timers of a zone are read completely or not at all", (t) => {
   writeSavedZone(file, saved);
   assert.deepEqual(readSavedZone(file, log), saved);
   const beside = join(root, "example.org.json");
-  // Older versions wrote no `expiresAt`.
-  const { expiresAt: _, ...older } = saved;
-  writeFileSync(beside, JSON.stringify(older));
-  assert.equal(readSavedZone(file, log)!.expiresAt, confirmedAt + 1_209_600_000);
   const broken = [
     "",
     "null",

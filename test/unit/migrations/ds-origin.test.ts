@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { Type } from "../../../../../src/dns/protocol/iana.ts";
-import { nameFromText } from "../../../../../src/dns/protocol/names.ts";
-import { wasAddedByAzimuth } from "../../../../../src/features/dnssec/stepping/ds-origin.ts";
-import { encodeRRset } from "../../../../../src/state/store/zone-rows.ts";
-import { createFolder } from "../../../../support/control.ts";
+import { Type } from "../../../src/dns/protocol/iana.ts";
+import { nameFromText } from "../../../src/dns/protocol/names.ts";
+import { readAuditedDs, wasAddedByAzimuth } from "../../../src/migrations/ds-origin.ts";
+import { encodeRRset } from "../../../src/state/store/zone-rows.ts";
+import { createFolder } from "../../support/control.ts";
 
 const DS_VERSION = 7;
 
@@ -18,12 +18,11 @@ const TRACES = {
   ttl: 3600,
   history: [] as number[],
   audit: "",
-  isCluster: false,
-  allowUpdate: [] as object[],
+  isAuditComplete: true,
 };
 
-function judge(t: TestContext, edits: Partial<typeof TRACES>): Promise<boolean> {
-  const { hasRow, base, ttl, history, audit, isCluster, allowUpdate } = { ...TRACES, ...edits };
+async function judge(t: TestContext, edits: Partial<typeof TRACES>): Promise<boolean> {
+  const { hasRow, base, ttl, history, audit, isAuditComplete } = { ...TRACES, ...edits };
   const { folder } = createFolder(t);
   writeFileSync(join(folder, "audit.1.jsonl"), audit);
 
@@ -38,14 +37,17 @@ function judge(t: TestContext, edits: Partial<typeof TRACES>): Promise<boolean> 
     keysBetween: () => [],
     newest: () => history.map((version) => ({ version })),
   };
-  const host = { store: { reader }, data: { node: { cluster: isCluster } }, stateFolder: folder };
-  const tools = { shared: { host, zoneOf: () => ({ transfer: { allowUpdate } }) } };
-  return wasAddedByAzimuth(tools as never, { apex: "sub.test.", parent: "test.", ds }, 3600);
+  const audited = isAuditComplete ? await readAuditedDs(folder) : null;
+  return wasAddedByAzimuth(
+    { reader, audited } as never,
+    { apex: "sub.test.", parent: "test." },
+    3600,
+  );
 }
 
 test("a DS is attributed to Azimuth if the history or the audit log rules the operator out", async (t) => {
   assert.ok(await judge(t, { audit: '{"name":"other.test","type":"DS"}' }));
-  assert.ok(await judge(t, { isCluster: true, allowUpdate: [{}], history: [DS_VERSION - 1] }));
+  assert.ok(await judge(t, { isAuditComplete: false, history: [DS_VERSION - 1] }));
 });
 
 test("doubt-keeps: a DS that the operator may have added is treated as the operator's", async (t) => {
@@ -56,8 +58,7 @@ test("doubt-keeps: a DS that the operator may have added is treated as the opera
     { history: [DS_VERSION] },
     { audit: '{"name":"SUB.test","type":"ds"}' },
     { audit: '{"operation":"importRecords","parameters":{"zone":"test"}}' },
-    { isCluster: true },
-    { allowUpdate: [{}] },
+    { isAuditComplete: false },
   ]) {
     assert.equal(await judge(t, edits), false, JSON.stringify(edits));
   }

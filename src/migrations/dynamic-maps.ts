@@ -1,32 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Migrates the geographic maps of octoDNS dynamic records (see steering.ts). Earlier releases gave
- * each record a map of its own, and this file merges those into maps that several records share.
- * Any voter of a cluster may be the first to do it.
+ * Merges the geographic maps of octoDNS dynamic records (src/features/powerdns/steering.ts) into
+ * shared ones. Up to format 5 each record had its own. Any voter may be the first to do it.
  *
  * Invariant
  *   same-answers  A record with a private subnet stays where it is, since a shared map would answer some of its clients
  *                 differently (private-apart of shared-maps.ts). It moves only if its map cannot be served for a lack
  *                 of room. A map that anything else uses stays too.
  */
-import type { Prepared } from "../../reconciler/desired/store.ts";
-import { resourceService } from "../../reconciler/resources/service.ts";
-import type { Resource, ResourceChange } from "../../reconciler/resources/types.ts";
-import type { Host } from "../../reconciler/service-host/service.ts";
-import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
-import { nameMap, type Row } from "../../steering/translate/octodns/dynamic-rows.ts";
+import type { Prepared } from "../reconciler/desired/store.ts";
+import { resourceService } from "../reconciler/resources/service.ts";
+import type { Resource, ResourceChange } from "../reconciler/resources/types.ts";
+import type { Host } from "../reconciler/service-host/service.ts";
+import { STEERING_SCOPE } from "../state/store/steering-rows.ts";
+import { nameMap, type Row } from "../steering/translate/octodns/dynamic-rows.ts";
 import {
   hasPrivateSubnet,
   SharedMaps,
   type WrittenMap,
-} from "../../steering/translate/octodns/shared-maps.ts";
+} from "../steering/translate/octodns/shared-maps.ts";
 
 /**
  * Commits the migration. `isShort` means that one of the old maps has found no room in the table or
  * in memory. Returns false if the store accepts no change now, as on a follower or without a
  * majority.
  */
-export async function shareEarlierMaps(host: Host, isShort: boolean): Promise<boolean> {
+export async function shareDynamicMaps(host: Host, isShort: boolean): Promise<boolean> {
   const { store, services, data, log, loop } = host;
   const resources = services.get(resourceService);
   const isUnserved = (id: string): boolean =>

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The steps for small files of JSON. */
+import { existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { LATENCIES_FILE_NAME } from "../features/latency/file.ts";
+import { SAVED_ZONES_FOLDER } from "../state/config/load-sections.ts";
+import type { Step } from "./step.ts";
+
+type Document = Readonly<Record<string, unknown>>;
+
+/** Format 4 and those before it compared the measured latencies, and format 5 had no `forgotten`. */
+export const latencies: Step = {
+  from: 5,
+  name: "the latencies",
+  run({ folder }) {
+    convertJson(join(folder, LATENCIES_FILE_NAME), (old) =>
+      "forgotten" in old ? null : { compared: old["latencies"], ...old, forgotten: [] },
+    );
+  },
+};
+
+/**
+ * Beside a zone file with appended differences, the keys at the top described the version before
+ * these, and `latest` the present one.
+ */
+export const secondaryTimers: Step = {
+  from: 6,
+  name: "the timers of secondary zones",
+  run({ folder }) {
+    const zonesFolder = join(folder, SAVED_ZONES_FOLDER);
+    for (const name of globSync("**/*.json", { cwd: zonesFolder })) {
+      convertJson(join(zonesFolder, name), ({ latest, serial, baseSize, size, modifiedMs }) =>
+        latest ? { ...latest, size, modifiedMs, base: { serial, size: baseSize } } : null,
+      );
+    }
+  },
+};
+
+/** `convert` returns null for a file that stays. A damaged one is left to its reader. */
+function convertJson(file: string, convert: (old: Document) => object | null): void {
+  if (!existsSync(file)) return;
+  const text = readFileSync(file, "utf8");
+
+  let converted: object | null;
+  try {
+    converted = convert(JSON.parse(text));
+  } catch {
+    return;
+  }
+  if (converted !== null) writeFileSync(file, `${JSON.stringify(converted)}\n`);
+}
