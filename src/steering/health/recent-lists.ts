@@ -4,11 +4,10 @@
  * a list, and with discovery the list changes every second, on each server at a different moment.
  * So the report of another server often refers to a slightly older list, and is read with that one.
  */
-import { type Cache, createCache } from "../../base/common/cache.ts";
 import type { TargetList, VantageReport, Vantages } from "./types.ts";
 
-/** Keys by digest. A mutable record with one owner. */
-export type RecentLists = Cache<readonly string[]>;
+/** Keys by digest, the latest last. A plain map, because the core is cloned to another thread. */
+export type RecentLists = Map<string, readonly string[]>;
 
 /**
  * Each change makes up to four lists: of targets and of loads, while it waits and when it serves.
@@ -18,10 +17,10 @@ export const RECENT_LISTS_MAX = 16;
 /** Replaces the vote on a target that the voting server did not have yet. */
 export const NOT_LISTED = "?";
 
-export const createRecentLists = (): RecentLists => createCache(RECENT_LISTS_MAX);
-
 export function rememberList(recent: RecentLists, list: TargetList): TargetList {
+  recent.delete(list.digest);
   recent.set(list.digest, list.keys);
+  if (recent.size > RECENT_LISTS_MAX) recent.delete(recent.keys().next().value!);
   return list;
 }
 
@@ -30,7 +29,7 @@ const aligned = new WeakMap<VantageReport, VantageReport>();
 /** Turns reports about recent lists into reports about `list`. */
 export function alignReports(vantages: Vantages, list: TargetList, recent: RecentLists): Vantages {
   const reports = vantages.reports.map((report) => {
-    const keys = recent.peek(report.digest);
+    const keys = recent.get(report.digest);
     if (report.digest === list.digest || keys === undefined) return report;
 
     const cached = aligned.get(report);

@@ -23,7 +23,6 @@
  */
 
 import { unreachable } from "../../base/common/assert.ts";
-import { createRecentLists } from "../health/recent-lists.ts";
 import { planTargets } from "../health/targets.ts";
 import { observeOutcome } from "../health/track.ts";
 import { indexEndpoints } from "../rules/endpoints.ts";
@@ -89,7 +88,7 @@ export function createSteeringCore(): SteeringCore {
     serving: null,
     saved: null,
     probed: new Map(),
-    recentLists: createRecentLists(),
+    recentLists: new Map(),
     mapFacts: new Map(),
     policies: new Map(),
     planned: {

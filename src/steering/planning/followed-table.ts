@@ -112,7 +112,7 @@ function readRegionalStatuses(
  */
 function findTargetKeys(core: SteeringCore, digest: string): readonly string[] | null {
   rememberList(core.recentLists, findTargetList(core.probed));
-  const recent = core.recentLists.peek(digest);
+  const recent = core.recentLists.get(digest);
   if (recent !== undefined) return recent;
 
   // While a new configuration waits or was refused, the publisher has only one of the two.

@@ -4,14 +4,13 @@ import { test } from "node:test";
 import { agreeOnTracks, listTargets } from "../../../../src/steering/health/agree.ts";
 import {
   alignReports,
-  createRecentLists,
   RECENT_LISTS_MAX,
   rememberList,
 } from "../../../../src/steering/health/recent-lists.ts";
 import { newTrack } from "../../../../src/steering/health/track.ts";
 
 test("servers that still have the previous list can outvote this one", () => {
-  const recent = createRecentLists();
+  const recent = new Map();
   const old = rememberList(recent, listTargets(["a", "c", "d"]));
   const list = rememberList(recent, listTargets(["b", "c", "d", "e"]));
   const report = { digest: old.digest, statuses: "udu" };
@@ -27,7 +26,7 @@ test("servers that still have the previous list can outvote this one", () => {
 });
 
 test("old lists are forgotten, and a report about an unknown one stays as it is", () => {
-  const recent = createRecentLists();
+  const recent = new Map();
   const lists = Array.from({ length: RECENT_LISTS_MAX + 1 }, (_, i) => listTargets([`k${i}`]));
   for (const list of lists) rememberList(recent, list);
   assert.equal(recent.size, RECENT_LISTS_MAX);
