@@ -10,8 +10,8 @@
  */
 
 import { createHash } from "node:crypto";
+import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { locateSource } from "../../test/support/packages/source-paths.ts";
 import type { KernelAsk, KernelReport, KernelRow } from "./kernel.ts";
 
 /** Kinds of bench/answers/kernel.ts that are measured: the usual, the negative, the longer and steering. */
@@ -29,8 +29,7 @@ interface Modules {
 type Batch = () => void;
 
 async function load(tree: string): Promise<Modules> {
-  const from = (path: string): Promise<unknown> =>
-    import(pathToFileURL(locateSource(tree, path)).href);
+  const from = (path: string): Promise<unknown> => import(pathToFileURL(join(tree, path)).href);
   const paths = {
     kernel: "src/serving/answer/kernel.ts",
     bench: "bench/answers/kernel.ts",
@@ -49,8 +48,7 @@ async function nativeBatch(
   world: World,
   slab: Slab,
 ): Promise<Batch | null> {
-  const from = (path: string): Promise<unknown> =>
-    import(pathToFileURL(locateSource(tree, path)).href);
+  const from = (path: string): Promise<unknown> => import(pathToFileURL(join(tree, path)).href);
   try {
     const { loadNative } = (await from(
       "src/runtime/dataplane/native.ts",

@@ -13,9 +13,8 @@
  *   --store         saves the figures in bench/results
  */
 
-import { resolve } from "node:path";
+import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { locateSource } from "../../test/support/packages/source-paths.ts";
 import {
   LOOP_CASES,
   type LoopCase,
@@ -45,10 +44,7 @@ async function programOf(root: string): Promise<LoopProgram> {
     "src/features/probes/saved-health.ts",
     "test/support/control.ts",
   ];
-  return Object.assign(
-    {},
-    ...(await Promise.all(files.map((file) => import(locateSource(root, file))))),
-  );
+  return Object.assign({}, ...(await Promise.all(files.map((file) => import(join(root, file))))));
 }
 
 /** With the default TTLs a real run would take twenty minutes. */

@@ -57,8 +57,7 @@ export async function joinByToken(
   voter: Server,
   ...more: string[]
 ): Promise<Outcome> {
-  const once = world.programs[0].canInviteOnce ? ["--once"] : [];
-  const invited = await command(world, voter, ["invite", roleOf(server), "--quiet", ...once]);
+  const invited = await command(world, voter, ["invite", roleOf(server), "--quiet", "--once"]);
   if (invited.code !== 0) return invited;
   return command(world, server, [
     "join",
@@ -93,8 +92,7 @@ export const identityActions: readonly Row[] = [
     fits: (shape) => shape.hasTokens === true,
     run(world, dice) {
       const server = dice.pick(world.servers);
-      if (!canShiftClock || !world.programs[0].canJoin || !ageCertificate(world, server))
-        return false;
+      if (!canShiftClock || !ageCertificate(world, server)) return false;
       world.repairs.push(() =>
         eventually("D1", "certificates are renewed", () => lacksRenewal(server)),
       );
@@ -105,7 +103,7 @@ export const identityActions: readonly Row[] = [
     name: "join again",
     fits: (shape) => shape.hasTokens === true,
     async run(world, dice) {
-      if (!world.programs[0].canJoin || deciders(world).length < 2) return false;
+      if (deciders(world).length < 2) return false;
       const server = dice.pick(running(world));
       const voter = dice.pick(deciders(world).filter((one) => one !== server));
       // The other rows count on three votes.

@@ -19,7 +19,6 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
-import { hasSource } from "../support/packages/source-paths.ts";
 import { createDice } from "./dice.ts";
 import type { PromiseId } from "./patience.ts";
 import type { Plan } from "./plan.ts";
@@ -92,10 +91,6 @@ export function buildPrograms(checkout: string, folder: string): Program[] {
 export function installPrograms(checkout: string, dist: string, folder: string): Program[] {
   const manifest = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8"));
   const later = manifest.version.replace(/\d+$/, (patch: string) => Number(patch) + 1);
-  const [canUndo, canImport, canJoin] = ["features/undo", "dns/formats", "features/setup"].map(
-    (one) => hasSource(checkout, `src/${one}`),
-  );
-  const canSteer = existsSync(join(checkout, "data/places.tsv.gz"));
   return [manifest.version, later].map((version) => {
     const root = join(folder, version);
     mkdirSync(join(root, "native/build"), { recursive: true });
@@ -108,22 +103,8 @@ export function installPrograms(checkout: string, dist: string, folder: string):
     symlinkSync(join(checkout, "node_modules"), join(root, "node_modules"));
     const addon = "native/build/azimuth.node";
     if (existsSync(join(checkout, addon))) cpSync(join(checkout, addon), join(root, addon));
-    return {
-      launcher: join(root, "bin/azimuth.mjs"),
-      version,
-      canUndo,
-      canImport,
-      canJoin,
-      canMove: hasSource(checkout, "src/features/setup/move.ts"),
-      canSteer,
-      canStoreSockets:
-        existsSync(join(checkout, addon)) && hasSource(checkout, "src/app/server/restart"),
-      canInviteOnce: hasSource(checkout, "src/features/setup/invitations.ts"),
-      canExportByApi: hasSource(checkout, "src/features/export/routes.ts"),
-      canConfine: hasSource(checkout, "src/state/config/file-bounds.ts"),
-      canDrainSecondaries: hasSource(checkout, "src/steering/rules/orders.ts"),
-      canReplace: hasSource(checkout, "src/features/resources/machine-plan.ts"),
-    };
+    const canStoreSockets = existsSync(join(checkout, addon));
+    return { launcher: join(root, "bin/azimuth.mjs"), version, canStoreSockets };
   });
 }
 

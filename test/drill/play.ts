@@ -136,7 +136,7 @@ async function play(world: World): Promise<void> {
 }
 
 const world = await createWorld({
-  shape: { ...plan.shape, hasTokens: plan.shape.hasTokens && programs[0].canJoin },
+  shape: plan.shape,
   folder,
   programs,
   note,

@@ -5,7 +5,6 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { Command, InvalidArgumentError } from "commander";
-import { hasSource } from "../support/packages/source-paths.ts";
 import { createDice } from "./dice.ts";
 import { buildPrograms, drillReason, type Failure, playIsolated } from "./isolate.ts";
 import { ACTIONS, drawPlan, drawWeek, type Plan, smallerPlans, TROUBLES } from "./plan.ts";
@@ -51,18 +50,15 @@ if (!isInstalled("nsupdate")) console.log("Without nsupdate, UPDATE is left out.
 if (!canShiftClock) console.log("Without libfaketime, wrong clocks are left out.");
 if (!hasKnot) console.log("Without knotd, the secondary of a week is left out.");
 if (!hasDelv) console.log("Without delv, the validator of a week is left out.");
-const canDiscover = hasSource(options.program, "src/steering/discovery");
-if (!canDiscover) console.log("The program has no discovery, so outside.example is left out.");
 const draw = (seed: number): Plan =>
   createDice(seed ^ 0x5555_5555).chance(options.weeks)
     ? drawWeek(seed)
-    : drawPlan(seed, canDiscover ? options.outside : 0);
+    : drawPlan(seed, options.outside);
 
 const build = mkdtempSync(join(tmpdir(), "azimuth-drill-program-"));
 process.once("exit", () => rmSync(build, { recursive: true }));
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(130));
 const programs = buildPrograms(resolve(options.program), build);
-if (!programs[0].canUndo) console.log("The program has no undo, so that is left out.");
 const pairs = new Set<string>();
 let [worlds, failed] = [0, 0];
 

@@ -9,8 +9,6 @@ import { deciders } from "./world.ts";
 /** CI exports by API, from any server, and applies the checkout through a voter. No answer may change. */
 export async function applyFromGit(week: Week): Promise<void> {
   const { world, dice } = week;
-  if (!world.programs[0].canExportByApi) return;
-
   const folder = join(world.folder, `git${dice.seed()}`);
   const file = join(folder, "azimuth.yaml");
   const revision = Number.parseInt((await week.run("revision")).text, 10);
@@ -20,7 +18,7 @@ export async function applyFromGit(week: Week): Promise<void> {
   if ((await run(world.servers, `export ${folder}`)) === null) return;
   if (/^node:/m.test(readFileSync(file, "utf8"))) week.object("a checkout has no node", file);
 
-  if (world.programs[0].canConfine) await previewGreedyRequest(week, file);
+  await previewGreedyRequest(week, file);
   await run(deciders(world), `apply ${file} --markdown --keep-addresses`);
   const applied = await run(deciders(world), `apply ${file} --yes --keep-addresses`);
   // The other steps edit files of their own, which lack what the API has changed.
@@ -52,8 +50,6 @@ async function previewGreedyRequest(week: Week, config: string): Promise<void> {
 /** A token for one zone gets the same refusal for a zone that exists and for one that does not, and the audit log has both. */
 export async function refuseCustomer(week: Week): Promise<void> {
   const { world, dice } = week;
-  if (!world.programs[0].canConfine) return;
-
   const name = `customer${dice.seed()}`;
   const voter = dice.pick(deciders(world));
   const run = (words: string) => command(world, voter, words.split(" "));
@@ -82,7 +78,7 @@ export async function refuseCustomer(week: Week): Promise<void> {
 /** Two servers show one single-use token to two voters at the same time. */
 export async function raceForInvitation(week: Week): Promise<void> {
   const { world, dice } = week;
-  if (!world.shape.hasTokens || !world.programs[0].canInviteOnce) return;
+  if (!world.shape.hasTokens) return;
 
   const invited = await week.expect({}, () => week.run("invite follower --once --quiet"));
   if (invited === null) return;

@@ -24,8 +24,7 @@ const anyAddress = ({ dice }: Week): string => `198.18.${dice.below(256)}.${1 + 
 const inForce = async (week: Week): Promise<number> =>
   Number.parseInt((await week.run("revision")).text, 10);
 
-const undo = (week: Week, done: Done) =>
-  done && week.world.programs[0].canUndo ? week.change(done.before, "undo --yes") : null;
+const undo = (week: Week, done: Done) => (done ? week.change(done.before, "undo --yes") : null);
 
 function expectWarning(week: Week, done: Done, harm: RegExp): void {
   if (done && !warningsOf(done.text).some((line) => harm.test(line)))
@@ -128,9 +127,8 @@ export const WEEK_STEPS: Work = {
   },
   async "replace a machine and undo it"(week) {
     const [old, next] = ["198.51.100.12", "198.51.100.19"];
-    if (!week.world.programs[0].canReplace) return;
     if (!week.answers[IMG].includes(old)) await scale(week, 2);
-    if (week.world.programs[0].canDrainSecondaries) await drainForAMoment(week, old);
+    await drainForAMoment(week, old);
     const meant = { [IMG]: week.answers[IMG].replace(old, next).split(", ").sort().join(", ") };
     await undo(week, await week.change(meant, `endpoint replace ${old} ${next} --yes`));
   },
@@ -158,7 +156,7 @@ export const WEEK_STEPS: Work = {
   "steer an existing name": (week) => steer(week, "both"),
   "steer it to a pool without IPv6": (week) => steer(week, "four"),
   async "steer a name in one step"(week) {
-    if (!week.world.programs[0].canSteer || week.answers[`${SHOP} A`] !== "192.0.2.104") return;
+    if (week.answers[`${SHOP} A`] !== "192.0.2.104") return;
     const [v4, v6] = ["198.51.100.240", "2001:db8:e::240"];
     const meant = { [`${SHOP} A`]: v4, [`${SHOP} AAAA`]: v6, "shops.example AXFR": "refused" };
     const { asked } = week.world.endpoints;
@@ -174,7 +172,6 @@ export const WEEK_STEPS: Work = {
   },
   "a customer comes": addCustomer,
   async "import a customer's zone again"(week) {
-    if (!week.world.programs[0].canImport) return;
     await addCustomer(week);
     const address = anyAddress(week);
     const file = writeTexts(week.world.folder, {

@@ -20,23 +20,8 @@ import { replaceFile, shiftedClock } from "./system.ts";
 export interface Program {
   readonly launcher: string;
   readonly version: string;
-  readonly canUndo: boolean;
-  /** It has `zone import`. */
-  readonly canImport: boolean;
-  readonly canJoin: boolean;
-  readonly canMove: boolean;
-  /** Its `steer add` takes addresses. */
-  readonly canSteer: boolean;
-  readonly canInviteOnce: boolean;
-  readonly canExportByApi: boolean;
-  /** A checkout reads no file outside its folder. */
-  readonly canConfine: boolean;
-  /** A drain reaches the secondaries of a flattened zone. */
-  readonly canDrainSecondaries: boolean;
   /** It leaves its sockets with systemd, which needs the addon. */
   readonly canStoreSockets: boolean;
-  /** It has `endpoint replace`. */
-  readonly canReplace: boolean;
 }
 
 export interface World {

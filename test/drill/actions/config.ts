@@ -166,7 +166,7 @@ export const configActions: readonly Row[] = [
       await command(world, server!, ["fleet", "remove", removed.name]);
       // A cluster that issues its own certificates shuts a removed server out until it has a new token.
       const addAgain = () =>
-        world.shape.hasTokens && world.programs[0].canJoin
+        world.shape.hasTokens
           ? joinByToken(world, removed, server!)
           : command(world, server!, ["fleet", "add", removed.name, `${removed.host.v4}:5301`]);
       if (dice.chance(0.5) && (await addAgain()).code === 0) return true;

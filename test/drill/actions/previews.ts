@@ -69,7 +69,7 @@ function createAction(name: string, changes: readonly Change[]): Row {
     name,
     async run(world, dice) {
       const isCalm = world.broken.size === 0 && running(world).length === world.servers.length;
-      if (!isCalm || world.typos.size > 0 || !world.programs[0].canReplace) return false;
+      if (!isCalm || world.typos.size > 0) return false;
 
       const [server, change] = [dice.pick(deciders(world)), dice.pick(changes)];
       await eventually("D11", "a preview is true", () => tryOnce(world, server, change));

@@ -54,7 +54,7 @@ export const steeringActions: readonly Row[] = [
     name: "steer a new name",
     async run(world, dice) {
       const server = dice.pick(deciders(world));
-      if (server === undefined || !world.programs[0].canSteer) return false;
+      if (server === undefined) return false;
       const { model } = world;
       const { size } = model.steered;
       const [name, address] = [`new${size}.calm.example`, `203.0.113.${200 + (size % 50)}`];

@@ -18,8 +18,7 @@ const fits = ({ kind, hasTokens, hasAnycast }: Shape): boolean =>
 
 /** Other troubles may follow. Those that came before would be ended at the old address. */
 function begins(world: World, server: Server): boolean {
-  if (!world.programs[0].canMove || world.broken.size > 0 || !losesState(world, server))
-    return false;
+  if (world.broken.size > 0 || !losesState(world, server)) return false;
   world.broken.add(`${server.name} process`).add("membership");
   return true;
 }
