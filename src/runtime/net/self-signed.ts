@@ -3,8 +3,8 @@
  * Makes a self-signed certificate for an API that has no other one. It writes the DER encoding by
  * hand.
  *
- * It does not use @peculiar/x509, as the cluster does: once loaded, that library keeps about 25 MiB, which is
- * a sixth of a small server. Only the names vary in this certificate, and nothing is parsed here.
+ * It does not use @peculiar/x509, as the cluster does: once loaded, that library keeps about 25 MiB, or 6 MiB
+ * if it ran in a thread that has ended. Only the names vary in this certificate, and nothing is parsed here.
  *
  * RFC 5280 §4.1, §4.2.1; RFC 5758 §3.2.
  */
