@@ -7,7 +7,7 @@
  *
  * A configuration and its edit become one file.
  */
-import { randomUUID } from "node:crypto";
+import { hash } from "node:crypto";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { deserialize } from "node:v8";
@@ -109,7 +109,7 @@ function convertConfiguration(octets: Buffer, baseOctets: Buffer): Saved {
     },
     // No program has this id, so the text is read again.
     reader: "",
-    id: randomUUID(),
+    id: hash("sha256", octets),
   };
 }
 

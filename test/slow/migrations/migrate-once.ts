@@ -42,7 +42,7 @@ if (mode === "kill") {
   fs.writeFileSync(ballast, new Uint8Array(findFree()));
 
   const errors = [];
-  for (let free = 4096; ; free = Math.ceil((free * 0.2) / 4096) * 4096 + free) {
+  for (let free = 4096; ; free = Math.ceil((free * 0.1) / 4096) * 4096 + free) {
     try {
       await run();
       break;
