@@ -4,5 +4,3 @@
  * their words, so they must not be reworded.
  */
 
-/** Release 0.3.0 refuses an upgrade with "FILE has errors; `azimuth check` lists them", and names no error. */
-export const isUnexplainedRefusal = (reason: string): boolean => reason.endsWith("lists them");

@@ -80,7 +80,7 @@ async function runExport(call: ExportCall): Promise<Outcome> {
 
   if (chooseRemote(terminal, options) !== null) {
     // A remote server is chosen, perhaps only by AZIMUTH_SERVER. A script on a server may set that
-    // for other commands, and still expect the local export that release 0.4.0 made. So the export
+    // for other commands, and still expect a local export. So the export
     // stays local unless an option asks for a remote one.
     const asksRemote =
       checkout || (options.server ?? options.tokenFile ?? options.ca) !== undefined;

@@ -26,7 +26,7 @@ export async function manageInvitations(
   const { list, revoke, address, quiet, once, expires } = call.options;
   if (list && revoke !== undefined) throw new Error("give either --list or --revoke");
 
-  // In `invite --revoke voter` the word is the role, as in version 0.4.0.
+  // In `invite --revoke voter` the word is the role.
   const isRole = ROLES.some((role) => role === revoke);
   const idOrToken = typeof revoke === "string" && !isRole ? revoke : null;
   if (isRole || call.args[0] || address || quiet || once || expires !== "1h") {

@@ -49,6 +49,9 @@ const VOLATILE = [
   /^fleet: .*\.(report|store\.\w+)$/,
 ];
 
+/** Fields that the release has sent, but not documented. */
+const UNDOCUMENTED = /\.isUpgraded$/;
+
 interface Server {
   readonly site: Site;
   readonly address: BoundAddress;
@@ -105,7 +108,7 @@ async function compareLine(
 
 /** A new field is no difference, since it breaks no script. */
 function* listDifferences(before: unknown, after: unknown, path: string): Generator<string> {
-  if (isDeepStrictEqual(before, after)) return;
+  if (isDeepStrictEqual(before, after) || UNDOCUMENTED.test(path)) return;
   if (VOLATILE.some((pattern) => pattern.test(path)) && typeof before === typeof after) return;
 
   const countItems = (value: object) => (Array.isArray(value) ? value.length : null);
