@@ -18,7 +18,7 @@ import { lacksCommit, RELEASES } from "../support/packages/earlier-version.ts";
 import { CHART } from "../support/packages/helm.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
-const EARLIER = "0.5.0";
+const EARLIER = "0.6.0";
 const ADDRESS = "192.0.2.53";
 const VOTERS = ["azimuth-0", "azimuth-1", "azimuth-2"];
 const CLAIMS = VOTERS.map((name) => `state-${name}`).join(" ");

@@ -166,6 +166,7 @@ export function startLoad(
     readonly clients: number;
     readonly query: QueryOptions;
     readonly check: (message: Message) => void;
+    readonly pauseMs?: number;
   },
 ): Load {
   let answered = 0;
@@ -192,7 +193,7 @@ export function startLoad(
         continue;
       }
       answered += 1;
-      await pause(LOAD_PAUSE_MS);
+      await pause(options.pauseMs ?? LOAD_PAUSE_MS);
       try {
         const message = parse(reply);
         assert.equal(message.id, id);

@@ -36,7 +36,9 @@ const onCommand = (handle: (command: RaftCommand) => void): void => void port.on
 
 if ("etcd" in cluster) {
   const { runEtcd } = await import("../../src/cluster/etcd/run.ts");
-  await runEtcd({ ...data, cluster }, post, onCommand);
+  await runEtcd({ ...data, cluster }, post, onCommand, async (options) =>
+    (await import("../../src/migrations/etcd.ts")).moveEtcdData(options),
+  );
 } else if ("follow" in cluster) {
   const { runFollow } = await import("../../src/cluster/follow/run.ts");
   await runFollow({ ...data, cluster }, post, onCommand);

@@ -15,6 +15,7 @@ import type { EtcdCluster } from "../../state/config/node/cluster.ts";
 import { currentRevisionNumber } from "../../state/revision/changes.ts";
 import type { ClusterDocument, ServerOptions } from "../../state/revision/documents.ts";
 import { type EtcdVault, openEtcdVault } from "../keys/etcd-vault.ts";
+import { createOtherVersions, mergeOtherVersions, type OtherVersion } from "../protocol.ts";
 import type { FollowerLists } from "../publish/followers.ts";
 import { createFollowersForEtcd, publishByEtcd } from "../publish/publishing.ts";
 import { asBulkPort, createEtcdSigners } from "../signed/etcd.ts";
@@ -40,7 +41,8 @@ import {
 } from "../thread/status.ts";
 import type { Store } from "../thread/store.ts";
 import { createVantageBoard, type VantageBoard } from "../thread/vantages.ts";
-import { createEtcdClient, type EtcdClient } from "./client.ts";
+import { createEtcdClient } from "./client.ts";
+import { createGate, type Gate, type MoveData } from "./gate.ts";
 import { type EtcdSession, openEtcdSession } from "./session.ts";
 import { createEtcdState, type EtcdState } from "./state.ts";
 import { describeRemoval, isRemoved } from "./state-copy.ts";
@@ -55,12 +57,20 @@ export async function runEtcd(
   data: EtcdThreadData,
   post: Post,
   onCommand: OnCommand,
+  move: MoveData,
 ): Promise<void> {
-  await runBackend(data, post, onCommand, (context) => openBackend(data, context));
+  await runBackend(data, post, onCommand, (context) => openBackend(data, context, move));
 }
 
-async function openBackend(data: EtcdThreadData, context: ThreadContext): Promise<Backend> {
-  const parts = await assembleParts(data, context);
+async function openBackend(
+  data: EtcdThreadData,
+  context: ThreadContext,
+  move: MoveData,
+): Promise<Backend> {
+  const { etcd } = data.cluster;
+  const client = createEtcdClient(etcd);
+  const gate = createGate({ ...data, ...context, client, prefix: etcd.prefix }, move);
+  const parts = await assembleParts(data, context, gate);
   const { services, session, state, vantages, publishing, replica, served, onServed } = parts;
   const { store } = context;
 
@@ -80,7 +90,10 @@ async function openBackend(data: EtcdThreadData, context: ThreadContext): Promis
     others: parts.surveys.others,
     sendLoadNote: session.sendNote,
     onServed,
-    document: () => describeCluster(view()),
+    document() {
+      const others = [...gate.awaited(), ...parts.otherVersions.list()];
+      return { ...describeCluster(view()), otherVersions: listOtherVersions(view(), others) };
+    },
     trouble: () => session.trouble(),
     isConnected: () => session.trouble() === "",
     changeServer: (options) => changeServer(options, services.changes, view()),
@@ -94,6 +107,7 @@ async function openBackend(data: EtcdThreadData, context: ThreadContext): Promis
       return collectFigures(view());
     },
     async close() {
+      gate.close();
       signers.close();
       await Promise.all([replica.close(), session.close()]);
     },
@@ -104,11 +118,10 @@ async function openBackend(data: EtcdThreadData, context: ThreadContext): Promis
  * Creates the parts of the backend. They refer to each other, so some callbacks use parts that are
  * created further down.
  */
-async function assembleParts(data: EtcdThreadData, context: ThreadContext) {
+async function assembleParts(data: EtcdThreadData, context: ThreadContext, gate: Gate) {
   const { name, cluster } = data;
   const { store, storeFile, log, post } = context;
-  const { prefix } = cluster.etcd;
-  const client = createEtcdClient(cluster.etcd);
+  const { client, prefix } = gate;
   const vault = openEtcdVault(client, prefix);
   const isConnected = (): boolean => session.trouble() === "" && state.diskTrouble() === "";
   const clock = createClusterClock(client.time, post, log);
@@ -118,6 +131,7 @@ async function assembleParts(data: EtcdThreadData, context: ThreadContext) {
   const { publish } = cluster;
   const statuses = () => session.statuses;
   const publishingParts = buildPublishingParts(data, context, clock, statuses);
+  const { otherVersions } = publishingParts;
   // Lets other live servers fetch signed zones and databases on that port.
   const servers = asBulkPort(context.bulk, (server) => session.statuses.has(server));
   const publishing =
@@ -165,14 +179,15 @@ async function assembleParts(data: EtcdThreadData, context: ThreadContext) {
       const subscribers = followers?.() ?? null;
       const identity = { id: name, isMember: true } as const;
       const listen = publish?.listen ?? null;
-      return { ...ownStatus(), ...identity, ...measurements, subscribers, listen };
+      const callers = { subscribers, otherVersions: otherVersions.list() };
+      return { ...ownStatus(), ...identity, ...measurements, ...callers, listen };
     },
     onNote: context.onLoadNote,
     onSurvey: surveys.take,
     onTrouble: (text) => onTrouble(context, vault, text),
   });
 
-  const replica: EtcdReplica = openReplica(data, context, { client, session, state });
+  const replica: EtcdReplica = openReplica(data, context, { gate, session, state });
   await inTurn(notifier.begin);
 
   const onServed = (report: ServedReport): void => {
@@ -181,7 +196,7 @@ async function assembleParts(data: EtcdThreadData, context: ThreadContext) {
   };
 
   const parts = { services, state, session, vantages, publishing, replica, vault, surveys };
-  return { ...parts, onServed, served: ownStatus };
+  return { ...parts, otherVersions, onServed, served: ownStatus };
 }
 
 function buildPublishingParts(
@@ -192,7 +207,14 @@ function buildPublishingParts(
 ) {
   const listOtherFollowers = async (): Promise<readonly FollowerLists[]> =>
     [...statuses().values()].flatMap(({ subscribers }) => subscribers ?? []);
-  return { ...context, stateFolder, name, clock, others: listOtherFollowers };
+  return {
+    ...context,
+    stateFolder,
+    name,
+    clock,
+    others: listOtherFollowers,
+    otherVersions: createOtherVersions(),
+  };
 }
 
 /** `session` is a function, because the session is opened after the board. */
@@ -215,17 +237,17 @@ function onTrouble({ store, log }: ThreadContext, vault: EtcdVault, text: string
 }
 
 function openReplica(
-  { name, stateFolder, cluster }: EtcdThreadData,
+  { name, stateFolder }: EtcdThreadData,
   { storeFile: file, log }: ThreadContext,
-  { client, session, state }: Pick<ClusterView, "session" | "state"> & { client: EtcdClient },
+  { gate, session, state }: Pick<ClusterView, "session" | "state"> & { gate: Gate },
 ): EtcdReplica {
   const listOtherServers = () =>
     listServers(session.servers, state).filter((server) => server !== name);
   return createEtcdReplica({
     name,
     stateFolder,
-    client,
-    prefix: cluster.etcd.prefix,
+    client: gate.client,
+    prefix: gate.prefix,
     file,
     log,
     others: () =>
@@ -264,6 +286,17 @@ interface ClusterView {
 /** Lists the servers that have ever connected and have not been removed. */
 function listServers(seen: ReadonlySet<string>, state: EtcdState): readonly string[] {
   return [...seen].filter((server) => !wasRemoved(state, server)).sort();
+}
+
+/** Adds what etcd and the other servers know to the list of this server. */
+function listOtherVersions({ name, state, session }: ClusterView, own: readonly OtherVersion[]) {
+  const refused = [...session.statuses.values()].flatMap(({ otherVersions = [] }) => otherVersions);
+  return mergeOtherVersions(
+    [...own, ...refused, ...session.listOtherVersions()].filter(
+      (other) => !wasRemoved(state, other.name),
+    ),
+    (other) => other === name || session.statuses.has(other),
+  );
 }
 
 /** The number of the latest revision, also if this server cannot save it. */

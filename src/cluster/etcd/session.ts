@@ -4,7 +4,8 @@
  * cluster state, and keeps the status of this server in etcd under a lease, so that each server
  * knows which others are alive.
  *
- *   PREFIX/shared/servers/NAME    marks a server that has ever connected; it is never deleted
+ *   PREFIX/shared/servers/NAME    marks a server that has ever connected; it is never deleted. It is
+ *                                 empty, or has the protocol of a server that awaits its upgrade
  *   PREFIX/shared/alive/NAME      its status (ServerStatus), as long as it renews its lease
  *   PREFIX/shared/load/NAME       its last load note (../load/notes.ts), under the same lease
  *   PREFIX/shared/survey/NAME     its last question or reply of a survey (../survey/etcd.ts), likewise
@@ -23,6 +24,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { decode, encode } from "@msgpack/msgpack";
 import type { LoadNote } from "../load/notes.ts";
+import type { OtherVersion } from "../protocol.ts";
 import type { ServerStatus } from "../thread/status.ts";
 import type { EtcdClient, EtcdEvent, EtcdKey } from "./client.ts";
 import type { EtcdState } from "./state.ts";
@@ -48,6 +50,8 @@ export interface EtcdSession {
   trouble(): string;
   /** Names of all servers that have ever connected. */
   readonly servers: ReadonlySet<string>;
+  /** Those of them that have not connected with this protocol. */
+  listOtherVersions(): readonly OtherVersion[];
   /** Status of each other live server, by name. */
   readonly statuses: ReadonlyMap<string, ServerStatus>;
   /** When each other server last came up or went down. UNIX time in milliseconds. */
@@ -163,11 +167,9 @@ async function runSession(
 
   const lease = await client.grant(LEASE_S);
   const serverKey = `${shared}servers/${name}`;
-  // Register this server, unless its key exists already (`modified: 0`).
-  await client.change({
-    compare: { key: serverKey, modified: 0 },
-    puts: [{ key: serverKey, value: NOTHING }],
-  });
+  const [registered] = (await client.get(serverKey)).keys;
+  if (registered?.value.length !== 0)
+    await client.change({ puts: [{ key: serverKey, value: NOTHING }] });
   await publisher.begin(lease);
 
   const { keys, revision } = await client.list(shared);
@@ -237,6 +239,7 @@ async function keepRenewingLease(
 /** Tracks the known servers and the statuses of the live ones, from the keys in etcd. */
 function createBoard(name: string, shared: string) {
   const servers = new Set<string>([name]);
+  const protocols = new Map<string, number>();
   const statuses = new Map<string, ServerStatus>();
   const since = new Map<string, number>();
 
@@ -252,7 +255,11 @@ function createBoard(name: string, shared: string) {
 
   const applyKey = ({ key, value }: EtcdKey, isRemoved: boolean): void => {
     const [kind, server = ""] = key.slice(shared.length).split("/");
-    if (kind === "servers") servers.add(server);
+    if (kind === "servers") {
+      servers.add(server);
+      if (value.length === 0) protocols.delete(server);
+      else protocols.set(server, decode(value) as number);
+    }
     if (kind === "alive") setStatus(server, isRemoved ? null : (decode(value) as ServerStatus));
   };
 
@@ -265,6 +272,7 @@ function createBoard(name: string, shared: string) {
     servers,
     statuses,
     since,
+    listOtherVersions: () => Array.from(protocols, ([name, protocol]) => ({ name, protocol })),
     take: applyKey,
     clear,
     /** Adopts a complete listing of the keys. A server whose status is not in it is down. */

@@ -47,6 +47,12 @@ export interface EtcdStateOptions {
 
 export const stateKey = (prefix: string): string => `${prefix}/shared/state`;
 
+/**
+ * Replaces the state when the data moves to the prefix of a later protocol. No MessagePack begins with
+ * this octet, so each change fails.
+ */
+export const FENCE = Uint8Array.of(0xc1);
+
 export function isRemoved({ servers }: Pick<SavedCluster, "servers">, name: string): boolean {
   return servers.some((server) => server.name === name && server.removed);
 }
@@ -91,6 +97,9 @@ export function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
    */
   const take = (entry: EtcdKey | undefined): Promise<boolean> =>
     inTurn(async () => {
+      if (entry?.value[0] === FENCE[0])
+        throw new Refusal(`most servers run a newer version of Azimuth: upgrade ${name}`);
+
       const stored = entry === undefined ? NOTHING_SAVED : (decode(entry.value) as SavedCluster);
       // "stored": etcd has everything that this server has. "own": etcd has lost changes. "both":
       // each has changes that the other lacks; a removed server then yields to etcd.

@@ -12,7 +12,8 @@ import type { NamedAddress } from "../../state/config/listen.ts";
 import type { FollowerStatus } from "../../state/revision/followers.ts";
 import { NOT_LISTED, type Roster, readCertificateKey } from "../identity/roster.ts";
 import type { LoadNote } from "../load/notes.ts";
-import { describeCertificateError, FRAME_MAX, PROTOCOL, SILENCE_MS } from "../raft/link.ts";
+import { PROTOCOL } from "../protocol.ts";
+import { describeCertificateError, FRAME_MAX, GREETING_ID, SILENCE_MS } from "../raft/link.ts";
 import type { FollowerFrame, FollowerQuestion, ProgressReport, PublisherFrame } from "./frames.ts";
 
 export interface FollowLink {
@@ -40,10 +41,10 @@ export interface FollowLinkOptions {
 }
 
 const UNANSWERED =
-  "it has ended the connection without an answer: its file `ca` may lack the authority of this server, or it has not yet reached its cluster";
+  "it has ended the connection without an answer: it may run an older version, its file `ca` may lack the authority of this server, or it has not yet reached its cluster";
 
 const NOT_ACCEPTED =
-  "it has ended the connection without an answer: this server may have been removed, and needs `azimuth join` again, or that one has not yet reached its cluster";
+  "it has ended the connection without an answer: it may run an older version, or has not yet reached its cluster, or this server was removed, and needs `azimuth join` again";
 
 export function openFollowLink(
   { name: server, address }: NamedAddress,
@@ -103,8 +104,9 @@ export function openFollowLink(
     }
 
     const frame = value as PublisherFrame;
-    if (frame.kind === "answer") pending.settle(frame);
-    else onFrame(frame);
+    if (frame.kind !== "answer") onFrame(frame);
+    else if (frame.id === GREETING_ID) reason = frame.error;
+    else pending.settle(frame);
   });
 
   return {

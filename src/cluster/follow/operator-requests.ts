@@ -58,7 +58,7 @@ export function describeCluster(
   name: string,
   store: Store,
   saved: SavedState,
-  { receiver, sources, board, rows, trouble, doubted, served }: Parts,
+  { receiver, sources, board, rows, trouble, doubted, served, otherVersions }: Parts,
 ): ClusterDocument {
   const { generation } = saved.marks();
   const { table, tableMs } = saved.content;
@@ -94,6 +94,7 @@ export function describeCluster(
       report,
     },
     subscribers: board.statuses().map(followerDocument),
+    otherVersions: otherVersions.list(),
     rollout: summariseRollout(store.state),
   };
 }

@@ -12,6 +12,7 @@ import type { FollowerStatus } from "../../state/revision/followers.ts";
 import { generationText } from "../../state/revision/generation.ts";
 import type { WithRoster } from "../identity/roster.ts";
 import { createLoadRelay, type LoadRelay } from "../load/follower.ts";
+import { createOtherVersions, type OtherVersions } from "../protocol.ts";
 import { createIdentity, listenToFollowers } from "../publish/follower-port.ts";
 import { createFollowerBoard, type FollowerBoard } from "../publish/followers.ts";
 import { createVerifier } from "../publish/signatures.ts";
@@ -54,6 +55,7 @@ export interface Parts {
   readonly sources: Sources;
   /** The followers of this server, if it is a relay. */
   readonly board: FollowerBoard;
+  readonly otherVersions: OtherVersions;
   readonly rows: Rows;
   /** Sends load notes to the followed server. */
   readonly load: LoadRelay;
@@ -140,7 +142,14 @@ export async function assembleParts(
   await inTurn(notifier.begin);
   receiver.begin();
   offer.begin();
-  const closeRelay = await listenToFollowers(data.name, data.cluster, context, board.add);
+  const otherVersions = createOtherVersions();
+  const closeRelay = await listenToFollowers(
+    data.name,
+    data.cluster,
+    context,
+    board.add,
+    otherVersions,
+  );
 
   const sources = connect(data, { saved, receiver, surveys, context }, (text) => {
     trouble = text;
@@ -153,6 +162,7 @@ export async function assembleParts(
     receiver,
     sources,
     board,
+    otherVersions,
     rows,
     load,
     report,

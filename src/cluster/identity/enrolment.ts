@@ -20,9 +20,10 @@ import {
   type Member,
 } from "../../state/store/member-rows.ts";
 import type { Write } from "../../state/store/transaction.ts";
+import { PROTOCOL } from "../protocol.ts";
 import { readIdentity } from "./files.ts";
 import { putInvitation } from "./invitations.ts";
-import type { EnrolQuestion, Welcome } from "./messages.ts";
+import type { EnrolAnswers, EnrolQuestion, Welcome } from "./messages.ts";
 import { putMember, type VoterContext, wasRemoved, writeRows } from "./rows.ts";
 import {
   computeVoterProof,
@@ -94,7 +95,7 @@ async function answerEnrolment(
   from: string,
 ): Promise<unknown> {
   if (question.kind === "authority") return readIdentity(context.stateFolder, "ca");
-  if (question.kind === "proof") return proveInvitation(context, question.invitation);
+  if (question.kind === "proof") return proveInvitation(context, question);
   if (question.kind === "join") return welcomeAndAudit(context, question, from);
 
   // The remaining kind is a renewal. `false` accepts followers as well as voters.
@@ -106,8 +107,11 @@ async function answerEnrolment(
 /** Proves to a new server that this voter knows its token, before that server sends the secret. */
 async function proveInvitation(
   { name, replica, reader, roster }: EnrolmentContext,
-  id: string,
-): Promise<string> {
+  { invitation: id, protocol }: Extract<EnrolQuestion, { readonly kind: "proof" }>,
+): Promise<EnrolAnswers["proof"]> {
+  if (protocol !== PROTOCOL)
+    throw new Error(`${name} runs another version of Azimuth: install the same one on both`);
+
   // Wait until this voter has all committed changes, so that it knows a new token.
   await replica.confirm().catch((error) => {
     throw new Error(`use another voter, because ${name} cannot answer: ${reasonOf(error)}`);
@@ -117,7 +121,7 @@ async function proveInvitation(
     .list(INVITATIONS_SCOPE)
     .find(({ key }) => invitationId(key) === id);
   if (!row) throw new Error(WRONG_TOKEN);
-  return computeVoterProof(row.key, roster.members.get(name)!.key);
+  return { proof: computeVoterProof(row.key, roster.members.get(name)!.key), protocol };
 }
 
 /** Issues a member's certificate with the authority in this server's state folder. */

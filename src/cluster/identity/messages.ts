@@ -14,7 +14,7 @@ const server = { name: z.string().regex(SERVER_NAME), key: z.base64().max(256) }
 
 export const enrolQuestion = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("authority") }),
-  z.object({ kind: z.literal("proof"), invitation: z.string() }),
+  z.object({ kind: z.literal("proof"), invitation: z.string(), protocol: z.int().optional() }),
   z.object({
     kind: z.literal("join"),
     ...server,
@@ -45,7 +45,7 @@ export interface Welcome {
 
 export interface EnrolAnswers {
   readonly authority: string;
-  readonly proof: string;
+  readonly proof: { readonly proof: string; readonly protocol: number };
   readonly join: Welcome;
   readonly renew: string;
 }

@@ -7,6 +7,7 @@ import type { SecureContext } from "node:tls";
 import { createTlsContextCache } from "../../runtime/net/authorities.ts";
 import type { ListenAddress } from "../../state/config/listen.ts";
 import type { WithRoster } from "../identity/roster.ts";
+import type { OtherVersions } from "../protocol.ts";
 import { listenToPeers } from "../raft/listener.ts";
 import type { FollowerBoard } from "./followers.ts";
 
@@ -44,6 +45,7 @@ export async function listenToFollowers(
   { listen: address, roster }: WithRoster<{ readonly listen: ListenAddress | null }>,
   context: () => SecureContext,
   onFollower: FollowerBoard["add"],
+  otherVersions: OtherVersions,
   servers?: OtherServers,
 ): Promise<() => Promise<void>> {
   if (address === null) return async () => {};
@@ -55,6 +57,7 @@ export async function listenToFollowers(
     name,
     cluster: { listen: address, roster },
     onFollower,
+    otherVersions,
     onMessage: () => {},
     onLeft: () => {},
     onQuestion: (_: string, question: unknown) => servers!.answer(question),

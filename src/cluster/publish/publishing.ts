@@ -15,6 +15,7 @@ import type { ClusterDocument } from "../../state/revision/documents.ts";
 import type { AbsentFollower, FollowerStatus } from "../../state/revision/followers.ts";
 import { NO_REPORT } from "../../state/revision/served.ts";
 import type { StateTable } from "../follow/frames.ts";
+import { mergeOtherVersions, type OtherVersions } from "../protocol.ts";
 import type { PeerQuestion } from "../raft/peer-questions.ts";
 import type { Peers } from "../raft/peers.ts";
 import type { ClusterClock } from "../thread/clock.ts";
@@ -161,7 +162,13 @@ export function createPublishing(options: PublishingOptions): Publishing {
 
       const byName = new Map(connected.map((follower) => [follower.name, follower]));
       const subscribers = [...byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
-      return { ...document(), subscribers: subscribers.map(followerDocument), absentSubscribers };
+      const { otherVersions = [], ...cluster } = document();
+      return {
+        ...cluster,
+        subscribers: subscribers.map(followerDocument),
+        absentSubscribers,
+        otherVersions: mergeOtherVersions(otherVersions, (other) => byName.has(other)),
+      };
     },
   };
 }
@@ -270,7 +277,9 @@ export function createFollowersForEtcd(publishing: Pick<Publishing, "followers" 
  * apart.
  */
 export async function publishByEtcd(
-  options: Omit<PublishingOptions, "readLeadership" | "sendAll" | "files">,
+  options: Omit<PublishingOptions, "readLeadership" | "sendAll" | "files"> & {
+    readonly otherVersions: OtherVersions;
+  },
   { listen, files }: NonNullable<EtcdCluster["publish"]>,
   isConnected: () => boolean,
   servers?: OtherServers,
@@ -290,6 +299,7 @@ export async function publishByEtcd(
     { listen },
     createIdentity(files),
     publishing.add,
+    options.otherVersions,
     servers,
   );
 

@@ -82,6 +82,7 @@ export async function connect(
     name,
     cluster,
     onEnrol,
+    otherVersions: knowledge.otherVersions,
     onNewVoter: (voter) => admission?.called(voter),
     onRefusedCaller(caller) {
       // Each such caller is reported once.

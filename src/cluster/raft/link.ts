@@ -13,6 +13,7 @@ import { checkMemberIdentity } from "../../runtime/net/tls-files.ts";
 import type { Message } from "../../state/raft/types.ts";
 import type { FollowHello } from "../follow/frames.ts";
 import { NOT_LISTED, type Roster, readCertificateKey } from "../identity/roster.ts";
+import { PROTOCOL } from "../protocol.ts";
 import { everySecond } from "../thread/pulse.ts";
 import type { ClusterServer } from "./servers.ts";
 
@@ -45,8 +46,8 @@ export type Frame =
    */
   | { readonly kind: "stranger"; readonly recoveredTerm?: number };
 
-/** Servers with different numbers do not talk. Raise it with each change of a message or a row. */
-export const PROTOCOL = 2;
+/** The id of the answer that refuses a `hello` or a `follow`. No request has it. */
+export const GREETING_ID = 0;
 /** The most octets in a frame. An entry, or a piece of a file, has far fewer. */
 export const FRAME_MAX = 16 * 1024 * 1024;
 /** A connection on which nothing arrives for this long counts as dead, even if writes succeed. */

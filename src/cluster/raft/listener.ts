@@ -13,13 +13,14 @@ import type { Message } from "../../state/raft/types.ts";
 import { NO_CLUSTER_PORT } from "../../state/revision/revision.ts";
 import type { FollowerFrame } from "../follow/frames.ts";
 import { readCertificateKey, type WithRoster } from "../identity/roster.ts";
+import { type OtherVersions, PROTOCOL } from "../protocol.ts";
 import { FOLLOWERS_MAX, type FollowerBoard } from "../publish/followers.ts";
 import { everySecond } from "../thread/pulse.ts";
 import {
   FRAME_MAX,
   type Frame,
+  GREETING_ID,
   type LinkOptions,
-  PROTOCOL,
   SILENCE_MS,
   watchSilence,
 } from "./link.ts";
@@ -35,6 +36,7 @@ export interface PeersOptions extends Pick<LinkOptions, "name" | "statusQuestion
   readonly onEnrol?: ((socket: TLSSocket) => void) | undefined;
   /** Called when a voter of the roster connects that Raft does not know yet. */
   readonly onNewVoter?: (name: string) => void;
+  readonly otherVersions?: OtherVersions | undefined;
   /** A caller with a valid certificate was refused. */
   readonly onRefusedCaller?: (caller: RefusedCaller) => void;
   /**
@@ -141,6 +143,12 @@ function dismiss(socket: TLSSocket, { recoveredTerm }: ListenerOptions): void {
   socket.end();
 }
 
+function refuseProtocol(socket: TLSSocket): void {
+  const error = "it runs another version of Azimuth: upgrade the remaining servers";
+  sendFrame(socket, { kind: "answer", id: GREETING_ID, value: null, error } satisfies Frame);
+  socket.end();
+}
+
 /**
  * Handles the frames of one incoming connection. `callers` has the latest connection of each
  * server. Returns a check whether the caller has been removed from the roster.
@@ -174,10 +182,10 @@ function receiveCalls(
     const key = readCertificateKey(socket.getPeerX509Certificate());
     isListed = () => roster?.accepts(frame.name, key, frame.kind === "hello") ?? true;
     const refused = { name: frame.name, key, isVoter: frame.kind === "hello" };
-    if (frame.protocol !== PROTOCOL || frame.name === name || !ownsName) {
-      socket.destroy();
-      return;
-    }
+    if (frame.name === name || !ownsName) return void socket.destroy();
+
+    if (isListed()) options.otherVersions?.greeted(frame);
+    if (frame.protocol !== PROTOCOL) return void refuseProtocol(socket);
 
     if (frame.kind === "follow") {
       if (!isListed()) options.onRefusedCaller?.(refused);

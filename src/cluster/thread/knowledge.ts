@@ -12,6 +12,7 @@ import type { Raft } from "../../state/raft/state.ts";
 import type { Message } from "../../state/raft/types.ts";
 import type { ClusterState } from "../../state/revision/changes.ts";
 import { type WithRoster } from "../identity/roster.ts";
+import { createOtherVersions } from "../protocol.ts";
 import {
   type History,
   hasCaughtUp,
@@ -68,6 +69,7 @@ export function createKnowledge(options: KnowledgeOptions) {
   const moves = new Moves(options);
   // The callers that a recovery has left out.
   const shutOut = createShutOut(state, cluster.roster);
+  const otherVersions = createOtherVersions();
 
   let served: Served = { revision: 0, sinceMs: startedAtMs, reasons: [] };
   let loggedTrouble = "";
@@ -81,6 +83,7 @@ export function createKnowledge(options: KnowledgeOptions) {
       history: summariseHistory(raft, state),
       servers: state.servers,
       shutOut: shutOut.list(),
+      otherVersions: otherVersions.list(),
     };
     const diskTrouble = options.disk.trouble();
     return { ...served, id: raft.id, isMember, diskTrouble, ...ofState, ...measured };
@@ -121,6 +124,7 @@ export function createKnowledge(options: KnowledgeOptions) {
     succession,
     moves,
     shutOut,
+    otherVersions,
     /** The servers to connect to. */
     connected: (current = view()) =>
       moves.redirect(listConnectedServers(cluster.servers, findLatestServers(current), raft)),

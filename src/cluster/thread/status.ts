@@ -25,6 +25,7 @@ import {
   type StoreSyncStatus,
 } from "../../state/revision/served.ts";
 import type { VantageReport } from "../../steering/health/types.ts";
+import { describeSplit, mergeOtherVersions, type OtherVersion } from "../protocol.ts";
 import type { FollowerLists } from "../publish/followers.ts";
 import type { History } from "../raft/history.ts";
 import type { ClusterServer } from "../raft/servers.ts";
@@ -120,6 +121,8 @@ export interface ServerStatus extends Served {
   readonly servers?: ClusterState["servers"];
   /** Servers that a recovery has shut out (../raft/shut-out.ts). */
   readonly shutOut?: readonly string[];
+  /** The callers that it has refused for their protocol. */
+  readonly otherVersions?: readonly OtherVersion[];
   /** Its followers. Only with etcd, where servers cannot ask each other. */
   readonly subscribers?: FollowerLists | null;
   /** Only with etcd: its port for followers, where servers without keys get signed zones. */
@@ -184,9 +187,15 @@ export function clusterDocument(view: ClusterView): ClusterDocument {
     trouble,
     members,
     rollout,
+    otherVersions: listOtherVersions(view),
     ...(shutOut.length > 0 && { shutOut }),
     ...(view.portTrouble ? { lacksPort: true } : {}),
   };
+}
+
+function listOtherVersions({ name, own, statuses }: ClusterView): OtherVersion[] {
+  const refused = [own, ...statuses.values()].flatMap(({ otherVersions = [] }) => otherVersions);
+  return mergeOtherVersions(refused, (other) => other === name || statuses.has(other));
 }
 
 /**
@@ -319,6 +328,12 @@ export function describeClusterTrouble(view: ClusterView): string {
   if (refusedBy.size > 0 || !servers.some((server) => server.name === name)) {
     return `${name} is not a member of the cluster, or was removed${stays}. To add it, use \`azimuth join\`, or with your own certificates \`azimuth fleet add ${name}\` on a voter`;
   }
+
+  const otherVoters = listOtherVersions(view).filter((other) =>
+    servers.some((server) => server.name === other.name),
+  );
+  const lacksMajority = 2 * (statuses.size + 1) <= servers.length;
+  if (lacksMajority && otherVoters.length > 0) return `${describeSplit(otherVoters)}${stays}`;
 
   const missing = servers
     .map((server) => server.name)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Formats the output of `azimuth fleet`, `azimuth history` and `azimuth diff` for a terminal. */
 import { findPartialRevision } from "../../base/common/partial-revision.ts";
+import { describeSplit } from "../../cluster/protocol.ts";
 import { type Cell, cell, paint, type Style, tableText } from "../../runtime/terminal/table.ts";
 import type { ClusterDocument, ClusterMember, HistoryRow } from "../../state/revision/documents.ts";
 import { formatFollowerStatus, formatFollowers, formatRevisionCell } from "./follow-text.ts";
@@ -20,7 +21,7 @@ const ROLE_STYLES: Readonly<Record<ClusterMember["role"], Style>> = {
 };
 
 export function formatFleet(cluster: ClusterDocument, colour: boolean): string {
-  const { members, revision, trouble } = cluster;
+  const { members, revision, trouble, otherVersions = [] } = cluster;
   // In a cluster that uses etcd, the servers have no addresses of each other.
   const hasAddress = members.some(({ address }) => address !== "");
   // The columns for the store, which has the changes made at run time, appear only if it is used.
@@ -29,9 +30,7 @@ export function formatFleet(cluster: ClusterDocument, colour: boolean): string {
   const rows = members.map((member): Cell[] => [
     cell(member.name, member.name === cluster.name ? "bold" : "plain"),
     ...(hasAddress ? [cell(member.address)] : []),
-    // Raft's "follower" is shown as "voter", because here a follower is a server that does not
-    // vote.
-    cell(member.role === "follower" ? "voter" : member.role, ROLE_STYLES[member.role]),
+    cell(describeRole(member, cluster), ROLE_STYLES[member.role]),
     cell(member.since === null ? "" : formatIsoSeconds(member.since)),
     member.role === "unreachable" ? cell("") : formatRevisionCell(member, revision),
     /**
@@ -55,8 +54,10 @@ export function formatFleet(cluster: ClusterDocument, colour: boolean): string {
     ...(hasStore ? [{ heading: "STORE", right: true } as const, { heading: "DIGEST" }] : []),
   ];
 
+  const split = otherVersions.length === 0 ? "" : describeSplit(otherVersions);
   const notes = [
     ...(trouble === "" ? [] : [trouble]),
+    ...(trouble.includes(split) ? [] : [split]),
     ...members.flatMap(({ name, reasons }) => reasons.map((reason) => `${name}: ${reason}`)),
     ...(cluster.following?.reasons ?? []),
     ...describeServerDifferences(cluster),
@@ -75,6 +76,12 @@ export function formatFleet(cluster: ClusterDocument, colour: boolean): string {
       ? tableText(columns, rows, colour)
       : formatFollowerStatus(cluster.name, following, revision);
   return `${table}${lines}${describeRollout(cluster)}${formatFollowers(cluster, colour, formatIsoSeconds)}`;
+}
+
+function describeRole({ name, role }: ClusterMember, { otherVersions }: ClusterDocument): string {
+  if (otherVersions?.some((other) => other.name === name)) return "other version";
+  // Here a follower is a server that does not vote, unlike in Raft.
+  return role === "follower" ? "voter" : role;
 }
 
 function describeRollout({ rollout = null, following }: ClusterDocument): string {

@@ -27,6 +27,7 @@ import {
   secretHash,
   signJoin,
 } from "../../cluster/identity/token.ts";
+import { PROTOCOL } from "../../cluster/protocol.ts";
 import type { Call } from "../../runtime/terminal/command.ts";
 import { request } from "../../runtime/terminal/request.ts";
 import { printable } from "../../runtime/terminal/table.ts";
@@ -279,11 +280,15 @@ async function verifyVoter(
   // The cluster stores an invitation under the hash of its secret. The voter proves that it has
   // this hash, and the proof covers the voter's own key.
   const rowKey = secretHash(token.secret);
-  const question = { kind: "proof", invitation: invitationId(rowKey) } as const;
-  const { value: proof, key } = await askVoter({ ...voter, ca }, question).catch((error) =>
+  const question = { kind: "proof", invitation: invitationId(rowKey), protocol: PROTOCOL } as const;
+  const { value: answer, key } = await askVoter({ ...voter, ca }, question).catch((error) =>
     throwConnectionError(voterLocation, error),
   );
-  if (proof !== computeVoterProof(rowKey, key))
+  if (answer.protocol !== PROTOCOL)
+    throw new Error(
+      `${voterLocation} runs another version of Azimuth: install the same one on both`,
+    );
+  if (answer.proof !== computeVoterProof(rowKey, key))
     throw new Error(`${NO_VOTER}: use the address of another voter`);
   return { ...voter, ca, key, ownHost };
 }

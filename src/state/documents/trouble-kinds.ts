@@ -272,6 +272,12 @@ const warning = {
     advice: "Check the machine and its network, or take it out of the cluster.",
     afterSecs: 5,
   },
+  "server-other-version": {
+    title: "Server {id} runs another version",
+    many: "{n} servers run another version",
+    effect: "Each version answers and probes by itself. Changes need a majority of one version.",
+    advice: "Upgrade the remaining servers: voters first, then relays and followers.",
+  },
   "server-shut-out": {
     title: "Server {id} is shut out of the cluster",
     many: "{n} servers are shut out of the cluster",

@@ -49,7 +49,7 @@ export function assessClusterCondition(
   const states = new Set(servers.map((server) => assessRevisionProgress(server, revision)));
   const hasUnreachable = states.has("unreachable") && revision > 0;
   if (trouble !== "" || hasUnreachable || states.has("refuses")) return "unsound";
-  if (cluster.shutOut?.length) return "unsound";
+  if (cluster.shutOut?.length || cluster.otherVersions?.length) return "unsound";
 
   const hasDifferences = servers.some(
     ({ differs = [], store }) => differs.length > 0 || store?.isShared === false,

@@ -202,6 +202,10 @@ export const clusterShape = deferLooseObject(() => ({
   shutOut: texts
     .optional()
     .describe("Servers that are refused since a recovery, and answer with old data."),
+  otherVersions: z
+    .array(z.looseObject({ name: text, protocol: count }))
+    .optional()
+    .describe("Servers and followers with another protocol, to which this server does not talk."),
   lacksPort: z
     .boolean()
     .optional()

@@ -143,7 +143,7 @@ test("refusals of etcd are reported, and lose no file", { skip }, async (t) => {
   await untilAll(threads, "1 one,2 two; ");
 
   // etcd has lost the files.
-  etcd.ctl("del", "--prefix", "/azimuth/files/");
+  etcd.ctl("del", "--prefix", "/azimuth/protocol-2/files/");
   await threads.stop("ns1");
   for (const name of ["ns1", "ns3"]) threads.start(name);
   await untilAll(threads, "1 one,2 two; ", ["ns3"]);

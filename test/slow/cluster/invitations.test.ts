@@ -25,12 +25,16 @@ test("invitations are listed, revoked singly and used once, and the audit log na
     untilPasses(`the audit log has ${operation}`, async () =>
       assert.deepEqual(await readAudit(operation), wanted),
     );
+  const port = Number(voter.address.split(":")[1]);
+  const to = { host: "127.0.0.1", port, ca: voter.read("state/identity/ca.pem") };
   const askToJoin = (name: string, token: string, key = derivePublicKey(makeKey())) => {
-    const port = Number(voter.address.split(":")[1]);
-    const to = { host: "127.0.0.1", port, ca: voter.read("state/identity/ca.pem") };
     const secret = token.split(".")[2]!;
     return askVoter(to, { kind: "join", name, key, secret, address: "" });
   };
+
+  await t.test("a server of another version cannot join", () =>
+    assert.rejects(askVoter(to, { kind: "proof", invitation: "" }), /runs another version/),
+  );
 
   await t.test("a single-use token admits one server, which may repeat its join", async () => {
     const { id, token } = await runJson("invite follower --once");

@@ -14,7 +14,7 @@ import {
   issueServerCertificate,
   makeKey,
 } from "../../../src/cluster/identity/certificates.ts";
-import { PROTOCOL } from "../../../src/cluster/raft/link.ts";
+import { PROTOCOL } from "../../../src/cluster/protocol.ts";
 import { encodeFrame, receiveFrames } from "../../../src/runtime/net/frames.ts";
 import { createNewcomer, type Newcomer } from "../../support/cluster/newcomers.ts";
 import { httpRequest, until, untilPasses, zoneText } from "../../support/daemon.ts";

@@ -9,6 +9,7 @@ import { askCluster } from "../../../src/cluster/client.ts";
 import { runEtcd } from "../../../src/cluster/etcd/run.ts";
 import { runFollow } from "../../../src/cluster/follow/run.ts";
 import { runRaft } from "../../../src/cluster/raft/run.ts";
+import { moveEtcdData } from "../../../src/migrations/etcd.ts";
 import type {
   ClusterReport,
   RaftCommand,
@@ -142,6 +143,7 @@ export async function createRaftThreads(
           : runEtcd(
               { ...data, cluster: { etcd, publish, verdicts: "majority", rollout } },
               ...ways,
+              moveEtcdData,
             ),
       );
     },

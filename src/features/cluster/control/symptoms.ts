@@ -8,6 +8,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { withTimeout } from "../../../base/system/timeout.ts";
+import { PROTOCOL } from "../../../cluster/protocol.ts";
 import type { Host } from "../../../reconciler/service-host/service.ts";
 import { countZonesByState } from "../../../reconciler/service-host/zone-counts.ts";
 import { type Symptom, symptomsFromWarnings } from "../../../state/documents/symptom.ts";
@@ -142,9 +143,18 @@ export function* findFleetSymptoms(
     yield { kind: "server-shut-out", subject, details: ["the cluster was recovered without it"] };
   }
 
+  const otherVersions = new Set<string>();
+  for (const { name: subject, protocol } of cluster.otherVersions ?? []) {
+    otherVersions.add(subject);
+    const details = [
+      `its version is ${protocol < PROTOCOL ? "older" : "newer"} than that of ${name}`,
+    ];
+    yield { kind: "server-other-version", subject, details };
+  }
+
   const reached = members.filter(({ role }) => role !== "unreachable");
   for (const { name: subject, address, since, reasons } of members.filter(
-    (member) => !reached.includes(member),
+    (member) => !reached.includes(member) && !otherVersions.has(member.name),
   )) {
     const lostAtMs = Date.parse(since ?? "");
     const sinceMs = lostAtMs > ownFindings.startedAtMs + FIRST_CONTACT_MS ? lostAtMs : undefined;
@@ -157,6 +167,7 @@ export function* findFleetSymptoms(
   // `follows` is the server that the follower was last connected to; "" if it has not connected
   // since a recovery.
   for (const { name: subject, follows, revision, seenAt, reasons = [] } of absentSubscribers) {
+    if (otherVersions.has(subject)) continue;
     const details = [
       follows === ""
         ? "it has not connected since the recovery"

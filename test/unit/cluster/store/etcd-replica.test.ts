@@ -53,7 +53,8 @@ test("the store in etcd survives trimming and a restore", {
     async () => {
       const client = createEtcdClient(etcd.config);
       t.after(client.close);
-      const entries = async () => (await client.list("/azimuth/store/live/log/", true)).keys;
+      const entries = async () =>
+        (await client.list("/azimuth/protocol-2/store/live/log/", true)).keys;
       const [first] = await entries();
       await until("the first entry is gone", async () => {
         await store.put("ns1", "b", randomBytes(400_000));
