@@ -19,6 +19,7 @@ const ALLOWED: Readonly<Record<string, RegExp>> = {
   "0BSD": /Permission to use, copy, modify, and\/or distribute/,
   "BSD-2-Clause": /Redistribution and use/,
   "BSD-3-Clause": /Redistribution and use/,
+  "BlueOak-1.0.0": /Blue Oak Model License/,
   "Apache-2.0": /Apache License,? Version 2\.0/,
   "PSF-2.0": /PYTHON SOFTWARE FOUNDATION LICENSE VERSION 2/,
   "Unicode-3.0": /UNICODE LICENSE V3/,
