@@ -12,7 +12,6 @@ const EXCEPTIONS: Readonly<Record<string, string>> = {
   "src/base/common/reason.ts": "rmSync gives no code for a read-only file system",
   "src/cluster/etcd/gateway.ts": "etcd gives one code to several errors",
   "src/cluster/etcd/state.ts": "etcd gives one code to several errors",
-  "src/cluster/fixed-texts.ts": "released servers send these texts without a code",
   "src/base/common/yaml.ts": "the errors of js-yaml have no codes",
   "src/runtime/sources/kubernetes/follow.ts": "Kubernetes names the user only in its text",
   "src/runtime/sources/shapes.ts": "JSON.parse gives the position only in its text",

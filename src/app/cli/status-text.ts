@@ -44,7 +44,7 @@ export function statusText(status: StatusDocument, colour: boolean): string {
       ["endpoints", endpointsCell(status.endpoints)],
       ...(status.shares ?? []).map(shareRow),
       ["listen", cell(status.listen.length === 0 ? "nowhere" : status.listen.join(", "))],
-      ...dropRows(status.socketDrops ?? 0),
+      ...dropRows(status.socketDrops),
       ...overloadRows(status.overload ?? null),
       ...anycastRows(status.anycast ?? null),
       ...(status.upstreams ?? []).map(upstreamRow),

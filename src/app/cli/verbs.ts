@@ -124,7 +124,6 @@ export const exitRows: readonly (readonly [number, string])[] = [
   ],
   [exitCodes.USAGE, "The command line is not valid."],
   [exitCodes.UNREACHABLE, "No server answered."],
-  [exitCodes.UNABLE, "The running server has an older version, which cannot do this."],
   [exitCodes.BREACH, "Internal error. Please report the output."],
 ];
 

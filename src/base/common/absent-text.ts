@@ -6,7 +6,7 @@
 
 export interface AbsentServers {
   readonly absent?: readonly string[] | undefined;
-  /** Those of `absent` that are connected, and only slow. Releases up to 0.5.0 do not send it. */
+  /** Those of `absent` that are connected, and only slow. */
   readonly late?: readonly string[] | undefined;
 }
 

@@ -28,9 +28,8 @@ interface RegionState {
   readonly bestPop: string;
   readonly movedRatio: number;
   readonly triedPop: string | null;
-  /** A server of release 0.5.0 sends neither of these two. */
-  readonly triedNetworks?: number | null;
-  readonly neededNetworks?: number | null;
+  readonly triedNetworks: number | null;
+  readonly neededNetworks: number | null;
   readonly isSlow: boolean;
 }
 

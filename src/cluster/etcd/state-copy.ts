@@ -220,10 +220,7 @@ async function writeBack(
   return next;
 }
 
-/**
- * Throws if another server has a later revision than etcd (S4). A server of an earlier version
- * writes its state back only when it makes a change itself.
- */
+/** Throws if another server has a later revision than etcd, and has not written it back yet (S4). */
 function checkNoServerIsAhead({ store, statuses }: EtcdStateOptions): void {
   const last = store.state.revisions.at(-1)?.number ?? 0;
   for (const [name, { revision }] of statuses()) {

@@ -67,10 +67,7 @@ export interface EtcdState extends Agreement {
   diskTrouble(): string;
   /** Retries a failed save if that is due. Call it periodically. */
   retry(): void;
-  /**
-   * Uploads the files of this server's revisions that etcd lacks. Earlier versions mistook a
-   * refused upload for a success.
-   */
+  /** Uploads the files of this server's revisions that etcd lacks. */
   repair(): Promise<void>;
 }
 

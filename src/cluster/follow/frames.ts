@@ -128,9 +128,9 @@ export interface StateTable {
   readonly generation: Generation;
   /** The health status of each endpoint. */
   readonly beliefs: Beliefs;
-  /** When it was published, by the clock of the cluster (clock.ts). Earlier versions omit it. */
+  /** When it was published, by the clock of the cluster (clock.ts). Set by the server that signs it. */
   readonly atMs?: number;
-  /** The version of the store at that time. Earlier versions omit it. */
+  /** The version of the store at that time; absent for an empty store. */
   readonly storeVersion?: number;
   /** The load estimate (see `LoadUpdate`). Only the first table after a new estimate has it. */
   readonly estimate?: Uint8Array;

@@ -23,8 +23,7 @@ export function createRequestHandler(
   store: Store,
   document: () => ClusterDocument,
 ): (question: unknown) => Promise<unknown> {
-  const names = (): string[] => cluster.follow.map((server) => server.name);
-  const servers = (): string => names().join(" or ");
+  const servers = (): string => cluster.follow.map((server) => server.name).join(" or ");
   const refuse = (): Promise<never> =>
     Promise.reject(new Error(`${name} only follows the cluster: run this on ${servers()}`));
   const agreement: Agreement = { confirmed: refuse, submit: refuse };
@@ -37,10 +36,7 @@ export function createRequestHandler(
     }
 
     // "fleet" asks for the status of the cluster.
-    if (request.kind === "fleet") {
-      const description = document();
-      return { ...description, following: { ...description.following, servers: names() } };
-    }
+    if (request.kind === "fleet") return document();
 
     // A follower has the files of the latest revision only.
     const isKept = (revision: number | null): boolean =>
@@ -55,7 +51,7 @@ export function createRequestHandler(
 }
 
 export function describeCluster(
-  name: string,
+  { name, cluster }: FollowData,
   store: Store,
   saved: SavedState,
   { receiver, sources, board, rows, trouble, doubted, served, otherVersions }: Parts,
@@ -92,6 +88,7 @@ export function describeCluster(
       inForce: served().revision,
       reasons,
       report,
+      servers: cluster.follow.map((server) => server.name),
     },
     subscribers: board.statuses().map(followerDocument),
     otherVersions: otherVersions.list(),

@@ -47,7 +47,7 @@ export async function runFollow(
   const parts = await assembleParts(data, store, saved, post, log);
   const closeOperators = await listenToOperators(
     join(stateFolder, CLUSTER_SOCKET_NAME),
-    createRequestHandler(data, store, () => describeCluster(data.name, store, saved, parts)),
+    createRequestHandler(data, store, () => describeCluster(data, store, saved, parts)),
   );
 
   let savedAt = performance.now();

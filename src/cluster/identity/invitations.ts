@@ -24,14 +24,14 @@ interface NewInvitation {
   readonly isSingleUse?: boolean;
 }
 
-/** A request on the socket of the cluster thread. Commands of version 0.4.0 send no author. */
-export type InviteQuestion = { readonly author?: string } & (
+/** A request on the socket of the cluster thread. */
+export type InviteQuestion = InviteRequest & { readonly author: string };
+
+export type InviteRequest =
   | NewInvitation
-  /** Lists the tokens. */
   | { readonly kind: "invitations" }
   | { readonly kind: "revoke-invitation"; readonly invitation: string }
-  | { readonly kind: "revoke-invitations" }
-);
+  | { readonly kind: "revoke-invitations" };
 
 export interface Invited {
   /** The short id by which the token is listed and revoked. */
@@ -68,7 +68,7 @@ export function answerInvite(
 ): Promise<Invited | readonly ListedInvitation[] | number> {
   switch (question.kind) {
     case "invite":
-      return createInvitation(voter, question, question.author ?? "");
+      return createInvitation(voter, question, question.author);
     case "invitations":
       return listInvitations(voter);
     case "revoke-invitation":

@@ -44,7 +44,7 @@ export interface History {
 }
 
 type State = Pick<SavedCluster, "index" | "revisions" | "recoveredTerm">;
-/** By name. Servers of earlier versions send no history. */
+/** By name. */
 type Statuses = ReadonlyMap<string, { readonly history?: History }>;
 
 export function summariseHistory({ id, log, commit }: Raft, state: State): History {

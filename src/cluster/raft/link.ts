@@ -17,7 +17,7 @@ import { PROTOCOL } from "../protocol.ts";
 import { everySecond } from "../thread/pulse.ts";
 import type { ClusterServer } from "./servers.ts";
 
-/** Optional fields of the `hello` frame. Earlier versions ignore both. */
+/** Optional fields of the `hello` frame. */
 export interface Greeting {
   /** The new address of the caller (moves.ts). */
   readonly movedTo?: string;
@@ -30,7 +30,7 @@ export type Frame =
   | ({ readonly kind: "hello"; readonly protocol: number; readonly name: string } & Greeting)
   | { readonly kind: "raft"; readonly message: Message }
   | { readonly kind: "ask"; readonly id: number; readonly question: unknown }
-  /** A request that needs no reply. Earlier versions ignore it. */
+  /** A request that needs no reply. */
   | { readonly kind: "tell"; readonly question: unknown }
   | {
       readonly kind: "answer";
@@ -40,11 +40,8 @@ export type Frame =
     }
   /** The first frame of a follower (../publish/followers.ts). */
   | FollowHello
-  /**
-   * Refuses a caller that is not a server of this cluster, or no longer is. Earlier versions send
-   * no term.
-   */
-  | { readonly kind: "stranger"; readonly recoveredTerm?: number };
+  /** Refuses a caller that is not a server of this cluster, or no longer is. */
+  | { readonly kind: "stranger"; readonly recoveredTerm: number };
 
 /** The id of the answer that refuses a `hello` or a `follow`. No request has it. */
 export const GREETING_ID = 0;
@@ -214,7 +211,7 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
 
     receiveFrames(opened, FRAME_MAX, (value) => {
       const frame = value as Frame;
-      if (frame.kind === "stranger") onRefused(name, frame.recoveredTerm ?? 0);
+      if (frame.kind === "stranger") onRefused(name, frame.recoveredTerm);
       if (frame.kind === "answer") pending.settle(frame);
     });
   };

@@ -54,8 +54,8 @@ export interface RecoveryPlan {
   readonly revision: number;
   /** The servers that are removed. */
   readonly lost: readonly { readonly name: string; readonly address: string }[];
-  /** The followers that the new cluster knows. Earlier versions omit them. */
-  readonly followers?: readonly string[];
+  /** The followers that the new cluster knows. */
+  readonly followers: readonly string[];
 }
 
 /** A plan with the order to carry it out, and this server's last Raft term. */
@@ -63,7 +63,10 @@ export type Recovery = RecoveryPlan &
   NonNullable<RecoverQuestion["order"]> & { readonly term: number };
 
 /** Throws the reason if this server must not be recovered. */
-export function planRecovery(view: ClusterView, revisionMin: number): RecoveryPlan {
+export function planRecovery(
+  view: ClusterView,
+  revisionMin: number,
+): Omit<RecoveryPlan, "followers"> {
   const refusal = findRecoveryObstacle(view);
   if (refusal !== "") throw new Error(refusal);
 
@@ -151,7 +154,7 @@ export async function writeRecoveredCluster(
   );
   // Puts the files of the revision in place.
   await store.show();
-  await expectFollowers(stateFolder, recovery.followers ?? []);
+  await expectFollowers(stateFolder, recovery.followers);
 
   await beginLogFile(logFolder, {
     incarnation,

@@ -94,6 +94,6 @@ export function formatFollowerStatus(
       ? ""
       : `It has not confirmed ${doubted} failures that the cluster reports, and probes these endpoints itself.\n`;
   const refusals = refused === 0 ? "" : `It has refused ${refused} messages since its start.\n`;
-  const has = (inForce ?? revision) === revision ? "has" : "does not serve all of";
+  const has = inForce === revision ? "has" : "does not serve all of";
   return `${name} ${connection}, and ${has} revision ${revision}.\n${health}\n${doubts}${refusals}`;
 }

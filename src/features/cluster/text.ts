@@ -84,7 +84,7 @@ function describeRole({ name, role }: ClusterMember, { otherVersions }: ClusterD
   return role === "follower" ? "voter" : role;
 }
 
-function describeRollout({ rollout = null, following }: ClusterDocument): string {
+function describeRollout({ rollout, following }: ClusterDocument): string {
   if (rollout === null) return "";
   const { revision, percent } = rollout;
   const where = following ? " on a server of the cluster" : "";

@@ -169,7 +169,7 @@ export function countText(count: number, singular: string, plural = `${singular}
 
 /** `kernel update, until 14:00 UTC, by ops`. */
 export function describeForcedOrigin(
-  { source, author, reason, until, emptyAt = null }: ForcedStatus,
+  { source, author, reason, until, emptyAt }: ForcedStatus,
   now = Date.now(),
 ): string {
   const isLeaving = emptyAt !== null && Date.parse(emptyAt) > now;

@@ -84,9 +84,8 @@ export function formatRecoveryResult(
 ): string {
   return joinLines([
     `${name} accepts changes again.`,
-    followers !== undefined &&
-      `Known followers: ${listText(followers, NAMED_MAX) || "none"}. Any other that joined by token has to join again.`,
-    Boolean(followers?.length) &&
+    `Known followers: ${listText(followers, NAMED_MAX) || "none"}. Any other that joined by token has to join again.`,
+    followers.length > 0 &&
       `If ${name} has a new address, run \`azimuth move ADDRESS --of ${name}\` on each follower.`,
     ...listAccessLines(access),
     lost.length > 0 &&

@@ -5,7 +5,7 @@
  */
 import { listText } from "../../base/common/list-text.ts";
 import { askCluster } from "../../cluster/client.ts";
-import type { InviteQuestion, ListedInvitation } from "../../cluster/identity/invitations.ts";
+import type { InviteRequest, ListedInvitation } from "../../cluster/identity/invitations.ts";
 import { parseToken, secretHash, shortInvitationId } from "../../cluster/identity/token.ts";
 import type { Call } from "../../runtime/terminal/command.ts";
 import { jsonText } from "../../runtime/terminal/context.ts";
@@ -42,7 +42,7 @@ export async function manageInvitations(
 export async function askAboutInvitations(
   { terminal }: Pick<Call, "terminal">,
   site: Installation,
-  question: InviteQuestion,
+  question: InviteRequest,
 ): Promise<unknown> {
   const reply = await askCluster(controlSocketPath(site), { ...question, author: terminal.user() });
   if (reply.kind !== "answer") throw new Error(reply.detail);
@@ -78,7 +78,7 @@ async function revokeInvitations(
   site: Installation,
   idOrToken: string | null,
 ): Promise<void> {
-  const question: InviteQuestion =
+  const question: InviteRequest =
     idOrToken === null
       ? { kind: "revoke-invitations" }
       : { kind: "revoke-invitation", invitation: parseInvitationId(idOrToken) };

@@ -125,10 +125,7 @@ function policyLabels(id: string): { policy: string; branch?: string } {
   return isBranch(id) ? { policy: policyOfBranch(id), branch: wayOfBranch(id) } : { policy: id };
 }
 
-/**
- * The most series by policy and POP: as many as release 0.4.0 could count. A scrape of them takes
- * seconds, and their text 20 MB.
- */
+/** The most series by policy and POP. A scrape of them takes seconds, and their text 20 MB. */
 const POP_SERIES_MAX = 262_144;
 
 /**

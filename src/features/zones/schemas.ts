@@ -206,7 +206,7 @@ export const transfersDocument = {
       .describe("The last request of each client over TCP or TLS, the latest first."),
     hasResults: z.boolean().describe("False if `last` and `sent` could not be collected in time."),
     allowQuery: rulesShape.optional().describe("Missing if everybody may query the zone."),
-    allowUpdateForwarding: rulesShape.optional(),
+    allowUpdateForwarding: rulesShape,
   })),
 };
 

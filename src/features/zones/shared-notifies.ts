@@ -4,8 +4,7 @@
  * servers, so its NOTIFY reaches only one of them.
  *
  * They travel as the question of a survey, which reaches all voters and followers without the log
- * or the store, even through servers of earlier versions. A receiver only queries its own
- * primaries.
+ * or the store. A receiver only queries its own primaries.
  *
  * Invariants
  *   no-loop  A NOTIFY that another server has passed on is never passed on again.

@@ -178,7 +178,7 @@ function findLoadTrouble({ loop, catalogs }: Host, secondaries: Secondaries, zon
 
 function summarizeZone(status: ZoneStatus, trouble: ZoneTrouble | null, warnings: number) {
   const { zone, state, serial, owners, source, origin, dnssec } = status;
-  const [steeredCount, answers] = [status.steeredCount ?? 0, status.answers ?? null];
+  const [steeredCount, answers] = [status.steeredCount ?? 0, status.answers];
   const figures = { serial, owners, steeredCount, answers, warnings };
   return {
     zone,

@@ -113,6 +113,5 @@ export const exitCodes = {
   NEGATIVE: 1,
   USAGE: 2,
   UNREACHABLE: 3,
-  UNABLE: 4,
   BREACH: 70,
 } as const;

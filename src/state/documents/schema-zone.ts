@@ -23,7 +23,7 @@ export const zoneShape = deferLooseObject(() => ({
    * or made by API.
    */
   source: z.enum(["file", "secondary", "dynamic", "forward"]),
-  origin: z.enum(["file", "api", "catalog"]).optional().describe("Where its settings come from."),
+  origin: z.enum(["file", "api", "catalog"]).describe("Where its settings come from."),
   /** The state of a secondary; null for other zones. */
   secondary: z
     .looseObject({
@@ -58,7 +58,6 @@ export const zoneShape = deferLooseObject(() => ({
   loadedAt: time.nullable(),
   answers: count
     .nullable()
-    .optional()
     .describe(
       "Answers since the server started, or since the zone was added. Null if they are counted only together with those of other zones.",
     ),

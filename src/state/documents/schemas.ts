@@ -41,10 +41,7 @@ export const forcedShape = deferLooseObject(() => ({
   /** Null if the state comes from the configuration. */
   since: time.nullable(),
   until: time.nullable().describe("Null if the state has no end."),
-  emptyAt: time
-    .nullable()
-    .optional()
-    .describe("For a gradual drain: when its last clients have left."),
+  emptyAt: time.nullable().describe("For a gradual drain: when its last clients have left."),
   configured: z.boolean().describe("False if the subject has left the configuration."),
   endpoints: count.describe("Number of endpoints that have this forced state."),
   shared: z.boolean().optional().describe("True if all servers of the cluster have it."),
@@ -288,11 +285,9 @@ export const statusShape = deferLooseObject(() => ({
   tableOctetsUsed: count,
   tableOctetsMax: count,
   threads: z.array(threadShape),
-  socketDrops: count
-    .optional()
-    .describe(
-      "Datagrams that the system dropped, because the buffers of the UDP sockets were full.",
-    ),
+  socketDrops: count.describe(
+    "Datagrams that the system dropped, because the buffers of the UDP sockets were full.",
+  ),
   overload: overloadShape.optional().describe("Priority of regular resolvers, and overloads."),
   faults: texts.describe("Errors and warnings of the last reload; empty if there were none."),
   forced: z.array(forcedShape),

@@ -36,8 +36,8 @@ export function assessClusterCondition(
 ): "sound" | "unsettled" | "unsound" {
   const { trouble, revision, members, subscribers = [], following } = cluster;
   const servers: Server[] = [...members, ...subscribers];
-  if (following?.inForce !== undefined) {
-    const { inForce, reasons = [], report } = following;
+  if (following !== undefined) {
+    const { inForce, reasons, report } = following;
     servers.push({
       revision: inForce,
       reasons,

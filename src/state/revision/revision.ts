@@ -55,7 +55,6 @@ export const SHARED_CONFIG_NAME = "azimuth.yaml";
 
 /** This path and the following ones are relative to the state folder. */
 export const FILES_FOLDER = "cluster/files";
-export const UPGRADED_FILE = `${FILES_FOLDER}/upgraded.part`;
 export const SHARED_FOLDER = "cluster/config";
 /** The stamp of the revision in SHARED_FOLDER; see `formatRevisionStamp`. */
 export const SHARED_LOADED = "cluster/loaded";

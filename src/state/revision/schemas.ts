@@ -74,16 +74,14 @@ const serverReport = deferLooseObject(() => ({
     .describe(
       "For a voter: up to 10 secondary zones whose serials differ among the servers, newest serial first.",
     ),
-}))
-  .optional()
-  .describe("Absent until the server has sent one.");
+}));
 
 /** The fields that members and followers have in common. */
 const serverFields = {
   refused: count
     .optional()
     .describe("The revision that the server refuses, completely or in part; 0 for none."),
-  report: serverReport,
+  report: serverReport.optional().describe("Absent until the server has sent one."),
   differs: z
     .array(z.enum(comparedParts))
     .optional()
@@ -125,7 +123,7 @@ export const clusterShape = deferLooseObject(() => ({
       revision: count,
       percent: percent.describe("Percentage of the clients that get it."),
     })
-    .nullish()
+    .nullable()
     .describe("A revision that only some clients get."),
   subscribers: z
     .array(
@@ -182,10 +180,10 @@ export const clusterShape = deferLooseObject(() => ({
       doubted: count.describe("Failures that it has not confirmed yet, and probes itself."),
       refused: count.describe("Messages that it has refused since its start."),
       refusal: text.describe("Why it refuses them now; empty if it does not."),
-      inForce: inForce.optional(),
-      reasons: texts.optional().describe("Why the server does not serve the latest revision."),
+      inForce,
+      reasons: texts.describe("Why the server does not serve the latest revision."),
       report: serverReport,
-      servers: texts.optional().describe("The servers of the cluster, where changes are made."),
+      servers: texts.describe("The servers of the cluster, where changes are made."),
     })
     .optional()
     .describe("Only for a server that follows a cluster."),

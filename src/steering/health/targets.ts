@@ -11,8 +11,7 @@
  * answers. An endpoint that only has a CNAME target is probed at the addresses of that name. Like
  * every endpoint without probes, it counts as up if nobody looks them up.
  *
- * Keys are saved, and compared between servers of different releases. So the key of a probe does not
- * change when settings are added that it does not use.
+ * Keys are saved, so the key of a probe must not change when settings are added that it does not use.
  */
 
 import { addressFromText, addressText } from "../../base/common/address.ts";

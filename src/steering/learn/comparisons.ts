@@ -34,10 +34,7 @@ export interface WantedTrials {
   readonly pops: readonly string[];
   /** By `map region`, for those with enough traffic: the POPs that need no trial. */
   readonly settled: Readonly<Record<string, readonly string[]>>;
-  /**
-   * By `map region`: POPs that were once the fastest, which are tried before all others. A leader
-   * of 0.5.0 does not send it.
-   */
+  /** By `map region`: POPs that were once the fastest, which are tried before all others. Absent means none. */
   readonly urgent?: Readonly<Record<string, readonly string[]>>;
 }
 

@@ -17,7 +17,7 @@ async function treats(server: Server, token: string, isValid: boolean): Promise<
     : null;
 }
 
-/** A program of an earlier release has no stored tokens. */
+/** False while the server does not answer for its tokens. */
 const hasTokens = async (server: Server) => (await api(server, "GET", PATH)).status === 200;
 
 /** When the troubles have ended. A restore may lose a token, but not its revocation. */

@@ -29,6 +29,7 @@ const readTroubles = async (server: Newcomer): Promise<string> =>
 async function makeJoinLine(voter: Newcomer, role: string, { name }: Newcomer): Promise<string> {
   const { value } = await askCluster(socketOf(voter), {
     kind: "invite",
+    author: "",
     role,
     lifetimeMs: 3_600_000,
   });

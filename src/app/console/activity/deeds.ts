@@ -98,7 +98,7 @@ export function describeAuditEntry({ operation, parameters }: Entry): string {
     kind: KIND_NOUNS[parameters["kind"] ?? ""] ?? parameters["kind"],
   };
 
-  // An operation without a title, as from a later version, is spelled out: `changeZone` becomes
+  // An operation without a title is spelled out: `changeZone` becomes
   // "Change zone".
   const spelledOut = name
     .replace(/[A-Z]/g, (capital) => ` ${capital.toLowerCase()}`)

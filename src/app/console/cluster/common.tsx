@@ -43,7 +43,7 @@ export function RevisionLink({ number }: { number: number }) {
 
 /** Shown on a follower: names the servers whose console has the history and the rollouts. */
 export function WhereToChange({ cluster }: { cluster: ClusterDocument }) {
-  const servers = cluster.following?.servers?.join(" or ") ?? "a server of the cluster";
+  const servers = cluster.following?.servers.join(" or ") ?? "a server of the cluster";
   return (
     <p class="soft">
       The whole history, and rollouts with their guards, are in the console of {servers}.

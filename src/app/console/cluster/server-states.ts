@@ -103,7 +103,7 @@ export function describeOwnFollower({
 }: ClusterDocument): Server {
   // `revision` is the latest one that the follower knows, and `inForce` the one that it serves.
   // `reasons` explain why it does not serve the latest.
-  const { inForce = revision, reasons = [], report, server } = following!;
+  const { inForce, reasons, report, server } = following!;
   const progress = reasons.length > 0 ? "refuses" : inForce < revision ? "pending" : "serves";
   const times = { since: null, revisionSince: null };
   const about = { name, address: "", role: server ?? "nobody", isCutOff: trouble !== "" };

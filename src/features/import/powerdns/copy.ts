@@ -125,7 +125,6 @@ const createServerError = (text: string) => new ImportError({ file: "azimuth", l
 
 async function copyKeys(context: CopyContext): Promise<void> {
   const { client, draft, at } = context;
-  // An older Azimuth without this route would also ignore the settings of the zones, so stop here.
   const routeRefusal = await sendForRefusal(context, "/tsigkeys");
   if (routeRefusal !== null)
     throw createServerError(`the server cannot take an import: ${routeRefusal.detail}`);

@@ -42,7 +42,9 @@ export const zone: ZoneStatus = {
   zone: "example.org.",
   serial: 2026112203,
   owners: 12,
+  answers: null,
   source: "file",
+  origin: "file",
   secondary: null,
   member: null,
   catalog: null,
@@ -94,6 +96,7 @@ export const drained: ForcedStatus = {
   reason: "kernel update",
   since: "2026-11-22T10:00:00.000Z",
   until: "2026-11-22T12:00:00.000Z",
+  emptyAt: null,
   configured: true,
   endpoints: 1,
 };
@@ -195,7 +198,7 @@ export const rollout: RolloutDocument = {
 };
 
 function fleetAnswer(question: ClusterQuestion): unknown {
-  const about = { name: "ns1", leader: "ns1", term: 1, trouble: "" };
+  const about = { name: "ns1", leader: "ns1", term: 1, trouble: "", rollout: null };
   const answers = {
     fleet: { ...about, revision: 7, members: [] },
     history: [revision],
@@ -345,6 +348,7 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
       endpoints: { total: 2, up: 1, degraded: 0, down: 0, unknown: 1, draining: 0, forced: 1 },
       tableOctetsUsed: 3 * 1024 * 1024,
       tableOctetsMax: 64 * 1024 * 1024,
+      socketDrops: 0,
       threads: [
         {
           name: "udp-0",

@@ -94,7 +94,7 @@ export function clusterOf(texts: string[], next = "") {
         return { size: 1, offset: 0, data: octets("a") };
       case "fleet": {
         const members = names.map((name) => member(name, texts.length));
-        const about = { name: "ns1", leader: "ns1", term: 1, trouble: "" };
+        const about = { name: "ns1", leader: "ns1", term: 1, trouble: "", rollout: null };
         return { ...about, revision: texts.length, members } as ClusterDocument;
       }
     }

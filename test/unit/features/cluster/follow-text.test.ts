@@ -4,7 +4,15 @@ import { test } from "node:test";
 import { formatFleet } from "../../../../src/features/cluster/text.ts";
 import type { FollowerDocument } from "../../../../src/state/revision/followers.ts";
 
-const FLEET = { name: "ns1", leader: "ns1", term: 3, revision: 12, trouble: "", members: [] };
+const FLEET = {
+  name: "ns1",
+  leader: "ns1",
+  term: 3,
+  revision: 12,
+  trouble: "",
+  members: [],
+  rollout: null,
+};
 
 const subscriber = (name: string, revision: number, reasons: readonly string[] = []) =>
   ({
@@ -35,7 +43,7 @@ test("followers are listed with their stores, if one has changes", () => {
 });
 
 test("a follower shows its source, and how old its health is", () => {
-  const following = { server: "ns2", generation: "12.3.456", ageSecs: 1, doubted: 2 };
+  const following = { server: "ns2", generation: "12.3.456", ageSecs: 1, doubted: 2, inForce: 12 };
   const text = formatFleet(
     { ...FLEET, name: "edge1", following: { ...following, refused: 0, refusal: "" } },
     false,

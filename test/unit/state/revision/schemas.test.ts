@@ -10,7 +10,15 @@ import {
 test("a server without a leader or a revision can be described", () => {
   const server = { name: "ns1", address: "", role: "unreachable", since: null, revision: 0 };
   const members = [{ ...server, revisionSince: null, reasons: [] }];
-  const fleet = { name: "ns1", leader: "", term: 0, revision: 0, trouble: "no majority", members };
+  const fleet = {
+    name: "ns1",
+    leader: "",
+    term: 0,
+    rollout: null,
+    revision: 0,
+    trouble: "no majority",
+    members,
+  };
   assert.deepEqual(clusterShape.parse(fleet), fleet);
   const revision = { number: 0, at: null, author: "", reason: "" };
   assert.deepEqual(revisionShape.parse(revision), revision);

@@ -89,7 +89,8 @@ test("messages become sentences, and name files as the revision does", () => {
 
 test("a follower that receives no updates is not up to date", () => {
   const stateWith = (trouble: string) => {
-    const cluster = { name: "e1", revision: 4, members: [], following: { server: "ns1" }, trouble };
+    const following = { server: "ns1", inForce: 4, reasons: [] };
+    const cluster = { name: "e1", revision: 4, members: [], following, trouble };
     return assessServers([describeOwnFollower(cluster)], cluster, new Map(), 0).rows[0].state.text;
   };
   assert.deepEqual([stateWith(""), stateWith("silence")], ["up to date", "receives no updates"]);
