@@ -7,7 +7,6 @@ import { codeOf, read, sources } from "./tree.ts";
 /** Files and folders that may spell a path, besides the rows of routes. */
 const EXCEPTIONS: Readonly<Record<string, string>> = {
   "src/base/common/api.ts": "the OpenAPI description is no operation",
-  "src/steering/agent/push.ts": "the agent",
   "src/features/import/powerdns/": "the API of PowerDNS",
   "src/features/powerdns/": "the API of PowerDNS",
   "src/runtime/powerdns/": "the API of PowerDNS",

@@ -2,6 +2,7 @@
 /** Sends the load to name servers that cannot reach this machine, for example because of NAT. */
 
 import { readFileSync } from "node:fs";
+import { apiCall } from "../../base/common/api.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { requireText } from "../../base/common/text.ts";
 import { createConnectionPool, sendRequest } from "../../base/system/http-client.ts";
@@ -32,13 +33,8 @@ export async function pushReport(options: PushOptions, report: Report): Promise<
   if (load === undefined)
     throw new Error(`no report is sent, because the load ${name} is not measured: check pushLoad`);
 
-  const capacity = report.capacity[name];
-  const query = new URLSearchParams({
-    endpoint,
-    load: String(load),
-    draining: String(report.draining),
-    ...(capacity === undefined ? {} : { capacity: String(capacity) }),
-  });
+  const query = { endpoint, load, draining: report.draining, capacity: report.capacity[name] };
+  const { method, path } = apiCall("reportLoad", { query });
 
   const token = tokenFile === "" ? "" : requireText(tokenFile, readFileSync(tokenFile)).trim();
 
@@ -59,8 +55,8 @@ export async function pushReport(options: PushOptions, report: Report): Promise<
     urls.map(async (base) => {
       const signal = AbortSignal.timeout(REPLY_TIMEOUT_MS);
       try {
-        const url = new URL(`${base.replace(/\/$/, "")}/api/v1/load?${query}`);
-        const response = await sendRequest({ url, method: "POST", headers, body, signal, pool });
+        const url = new URL(base.replace(/\/$/, "") + path);
+        const response = await sendRequest({ url, method, headers, body, signal, pool });
         // The connection is reused only after the end of the body.
         response.resume();
         return response.statusCode === 200 ? "" : `${base}: status ${response.statusCode}`;

@@ -21,7 +21,7 @@ test("each name server gets the load, and one that refuses it is named", async (
   const report = { at: 1, draining: false, load: { requests: 812 }, capacity: { requests: 2000 } };
   const at = (port: number) => `http://127.0.0.1:${port}`;
   await pushReport({ ...options, urls: ports.slice(0, 2).map(at) }, report);
-  const wanted = "POST /api/v1/load?endpoint=www%2Ffra1&load=812&draining=false&capacity=2000";
+  const wanted = "POST /api/v1/load?endpoint=www%2Ffra1&load=812&capacity=2000";
   assert.deepEqual(asked, [wanted, wanted]);
   const latencies = { at: 5, ms: { "192.0.2.0/24": 12.5 } };
   await pushReport({ ...options, urls: [at(ports[0]!)] }, { ...report, latencies });
