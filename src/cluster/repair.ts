@@ -58,8 +58,8 @@ function repairFile(file: string, copy: string, digest: string, path: string): s
   if (!isIntact(copy, copyOctets))
     return `${copy} is damaged, and ${file} may be damaged too: copy both from another server`;
 
-  // A zone file that differs in another way is left alone: `azimuth zone flush` of release 0.2.0
-  // wrote updates there.
+  // A zone file that differs in another way is left alone, because it may be the only copy of
+  // some records.
   const isTruncated = Buffer.compare(fileOctets, copyOctets.subarray(0, fileOctets.length)) === 0;
   return isTruncated || isConfig ? rewriteFile(file, copyOctets) : null;
 }

@@ -8,6 +8,7 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { createLink, type LinkOptions } from "../../../src/features/discovery/link.ts";
 import { createLooker, UNWANTED_MS } from "../../../src/features/discovery/looker.ts";
+import { NODE_SIGNING_DEFAULT } from "../../../src/state/config/node/section.ts";
 import { readLookups } from "../../../src/state/store/lookup-rows.ts";
 import { openStoreReader } from "../../../src/state/store/reader.ts";
 import type { Transaction } from "../../../src/state/store/transaction.ts";
@@ -42,7 +43,9 @@ function open(t: TestContext) {
     data: { node: { name: "a" } },
     entries: {},
     loop: { core: { desired: {} } },
-    configuration: { state: { isConfigured: true, loaded: { node: {} } } },
+    configuration: {
+      state: { isConfigured: true, loaded: { node: { signing: NODE_SIGNING_DEFAULT } } },
+    },
     store: { head: () => ({ version }), poll },
     transfer: { store },
   } as never;
