@@ -4,7 +4,7 @@
  * request. The console and the commands share it.
  */
 import { isomorphicDecode } from "@exodus/bytes/encoding-lite.js";
-import { decodeVerbatim, ENCODING_HELP, isUtf16 } from "./text.ts";
+import { decodeVerbatim, ENCODING_HELP, hasByteOrderMark } from "./text.ts";
 
 /**
  * The most records of a new zone. The limit exists because the thread that checks them also does
@@ -27,6 +27,7 @@ export function zoneFileToRequestFields(octets: Uint8Array): { text: string; enc
 
   const text = decodeVerbatim(octets);
   if (typeof text === "string") return { text };
-  if (isUtf16(octets) || octets.includes(0)) throw new Error(`it is not text: ${ENCODING_HELP}`);
+  if (hasByteOrderMark(octets) || octets.includes(0))
+    throw new Error(`it is not text: ${ENCODING_HELP}`);
   return { text: isomorphicDecode(octets), encoding: "latin1" };
 }

@@ -61,6 +61,8 @@ export function createDecoder(start: Uint8Array, fatal = true) {
   return new TextDecoder(getBOMEncoding(start) ?? "utf-8", { fatal });
 }
 
+export const hasByteOrderMark = (start: Uint8Array): boolean => getBOMEncoding(start) !== null;
+
 export const isUtf16 = (start: Uint8Array): boolean =>
   getBOMEncoding(start)?.startsWith("utf-16") === true;
 

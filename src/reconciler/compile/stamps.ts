@@ -46,5 +46,3 @@ export function isSameText(a: string, b: string): boolean {
 export function hasGrown(before: string, after: string): boolean {
   return before.split("-")[3] === after.split("-")[3] && sizeOfStamp(after) > sizeOfStamp(before);
 }
-
-export { readFileStamp };

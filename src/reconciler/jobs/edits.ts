@@ -12,13 +12,13 @@
 
 import { Breach } from "../../base/common/assert.ts";
 import { sha256 } from "../../base/system/digest.ts";
+import { readFileStamp } from "../../base/system/file-stamp.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import { verifiesZonemd } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { CompiledZone } from "../compile/batches.ts";
 import { getZoneTextOrFile, type ZoneToCompile } from "../compile/batches.ts";
 import { editRows, isQuickEdit, type RowEdit } from "../compile/row-edit.ts";
-import { readFileStamp } from "../compile/stamps.ts";
 import { createSteeringEditor, type SteeringEditor } from "../compile/steering-edit.ts";
 import type { ZoneResult } from "../compile/zone.ts";
 import { digestOfFiles } from "../compile/zone-digest.ts";

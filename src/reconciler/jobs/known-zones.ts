@@ -15,6 +15,7 @@ import { fileURLToPath } from "node:url";
 import { reasonOf } from "../../base/common/reason.ts";
 import { findLowerBound, type SortedList } from "../../base/common/sorted-list.ts";
 import { SEGMENT_DIGEST } from "../../base/layout/gen/table.ts";
+import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
 import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
@@ -36,7 +37,7 @@ import { apexOf } from "../../steering/resource/changes.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { MANY_ZONES } from "../compile/batches.ts";
-import { type FileStamp, readFileStamp, readFileStamps, sizeOfStamp } from "../compile/stamps.ts";
+import { type FileStamp, readFileStamps, sizeOfStamp } from "../compile/stamps.ts";
 import { steeringKey } from "../compile/steering-diff.ts";
 import { SOURCE_SIZE_MIN } from "../compile/zone-source.ts";
 import type { ZoneRecord } from "../core/state.ts";
@@ -118,8 +119,7 @@ export function createKnownZones(
         return;
 
       publicationsAtLastSave = last.publications;
-      const listRows = (records: Iterable<ZoneRecord>) =>
-        listKnownZoneRows(records, loop, image);
+      const listRows = (records: Iterable<ZoneRecord>) => listKnownZoneRows(records, loop, image);
       // Only the zones whose record has changed (`touched`) are appended. If they are too many, or
       // that fails, the file is rewritten.
       appendableRows -= core.zones.touched.size;

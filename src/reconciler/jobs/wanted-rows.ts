@@ -8,6 +8,7 @@
  * replaces the whole store by a copy.
  */
 
+import { readFileStamp } from "../../base/system/file-stamp.ts";
 import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import type { Row } from "../../state/store/transaction.ts";
 import {
@@ -23,7 +24,6 @@ import {
 } from "../../state/store/zone-rows.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import { readFileStamp } from "../compile/stamps.ts";
 import type { SettledBasis } from "../compile/steering-edit.ts";
 import type { ZoneJob } from "../compile/zone-job.ts";
 import type { RowFacts } from "../core/next-job.ts";

@@ -15,7 +15,7 @@
  *       part of the text changes its meaning. If that is not certain, null is returned.
  */
 import { isUtf8 } from "node:buffer";
-import { decodeText } from "../../base/common/text.ts";
+import { decodeText, hasByteOrderMark } from "../../base/common/text.ts";
 
 /** A range of bytes, from `at` up to but not including `end`. */
 export interface Span {
@@ -36,9 +36,8 @@ const NEWLINE = 0x0a;
 /** Returns the result of `decodeText` as UTF-8, usually without a copy. Null if it cannot be decoded. */
 export function toPlainUtf8(octets: Uint8Array): Buffer | null {
   const buffer = Buffer.from(octets.buffer, octets.byteOffset, octets.length);
-  // 0xef is the first byte of a byte-order mark.
   const isPlain =
-    buffer[0] !== 0xef && !buffer.includes("\r") && !buffer.includes(0) && isUtf8(buffer);
+    !hasByteOrderMark(buffer) && !buffer.includes("\r") && !buffer.includes(0) && isUtf8(buffer);
   if (isPlain) return buffer;
 
   const text = decodeText(buffer);

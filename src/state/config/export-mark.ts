@@ -5,7 +5,7 @@
  * the line, and a file from before the export has a lower number, or none.
  */
 
-import { isUtf16, textOf } from "../../base/common/text.ts";
+import { hasByteOrderMark, textOf } from "../../base/common/text.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 
 const MARK_PREFIX = "# azimuth export ";
@@ -30,7 +30,7 @@ export type ExportMark = Pick<
 
 /** Reads the mark of a configuration file. Returns an empty object if it has none. */
 export function readExportMark(octets: Uint8Array): ExportMark {
-  const text = isUtf16(octets)
+  const text = hasByteOrderMark(octets)
     ? Buffer.from(textOf(octets))
     : Buffer.from(octets.buffer, octets.byteOffset, octets.length);
   for (

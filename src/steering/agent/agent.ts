@@ -162,7 +162,11 @@ function startFetching(state: State): void {
   const file = isAgentConfig ? resolve(configFile) : fetch.file;
   // The callback runs before a new text replaces the file. If it throws, the old file stays.
   const fetched = createFetchedFile({ ...fetch, file }, async (newText) => {
-    if (isAgentConfig) await applyOptions(state, readOptions(configFile, newText));
+    if (!isAgentConfig) return;
+    await applyOptions(
+      state,
+      readOptions(configFile, requireText(configFile, Buffer.from(newText))),
+    );
   });
 
   const poll = async (): Promise<void> => {

@@ -66,7 +66,9 @@ export function readGeofeed(text: string): Geofeed {
     const [prefix, country] = [parseFeedNetwork(network), code.toUpperCase()];
     const isPlaced = continentOf(country) !== null;
     if (typeof prefix !== "string" && isPlaced) {
-      const subdivision = state.toUpperCase().replace(`${country}-`, "");
+      const subdivision = state
+        .toUpperCase()
+        .replace(/^([A-Z]{2})[-_ ]/, (all, of) => (of === country ? "" : all));
       const key = `${country}/${subdivision}/${city}`;
       if (!places.has(key)) places.set(key, { ...EMPTY_RECORD, country, subdivision, city });
       // If a network appears twice, the first line wins.

@@ -29,7 +29,8 @@ test("a list that is deleted, emptied or of another kind does not replace the la
     ["", /it has no entries; the last good version, of \d{4}-\d\d-\d\d, is used/],
     ["network,location\n", /no entries/],
     ["8.8.8.8,Sydney\n8.8.4.4,Perth\n44.1.2.4,EU\n", /most .* line 1: Sydney is not a location/],
-    ["\u0000\u0001\u0002\n\u0003", /no entries/],
+    ["\u0000\u0001\u0002\n\u0003", /line 1 cannot be decoded/],
+    [Buffer.from(`${GOOD}8.8.8.8,EU/CH/ZH/Zürich\n`, "latin1"), /line 2 cannot be decoded: save/],
     [users, /swapped/],
   ] as const) {
     write("resolvers.csv", bad);

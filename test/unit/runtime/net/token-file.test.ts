@@ -18,6 +18,8 @@ test("a token is read again when its file changes, and a broken file keeps the l
   assert.equal(tokenOf(file), "abc.DEF~1+/-_==");
   writeFileSync(file, "next\n");
   assert.equal(tokenOf(file), "next");
+  writeFileSync(file, "\ufeffwide\r\n", "utf16le");
+  assert.equal(tokenOf(file), "wide");
 });
 
 test("an error never quotes any part of a possible secret", (t) => {
@@ -28,4 +30,9 @@ test("an error never quotes any part of a possible secret", (t) => {
     writeFileSync(file, text);
     assert.deepEqual(readToken(file), new Error("the file does not contain a token"));
   }
+  writeFileSync(file, "s3crét", "latin1");
+  assert.match(
+    String(readToken(file)),
+    /^Error: the token cannot be read: line 1 cannot be decoded: save/,
+  );
 });
