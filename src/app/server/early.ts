@@ -9,7 +9,7 @@
  * Until the guess is checked, nothing is bound, written or answered. If it was wrong, the result is
  * discarded.
  *
- * It saves 14 to 23 % of the processor time of a start from a saved table
+ * It saves 14 to 26 % of the processor time of a start from a saved table
  * (docs/internals/decisions/0019-shortcuts-of-the-start.md).
  */
 import type { Worker } from "node:worker_threads";
