@@ -174,7 +174,12 @@ async function copyStore(options: MoveOptions): Promise<void> {
   try {
     const tip = await withFile(async (file) => {
       const applier = createEtcdApplier({
-        ...{ client, keys: storeKeys(prefix), file, stateFolder, log, signal },
+        client,
+        keys: storeKeys(prefix),
+        file,
+        stateFolder,
+        log,
+        signal,
         onResults() {},
         onReplaced() {},
         leaveFork: () => Promise.reject(new Error("etcd was restored while its data was moved")),

@@ -76,7 +76,12 @@ async function startPrevious(t: TestContext, names: string[], followers: string[
 
   return {
     ...world,
-    ...{ program, http, untilFleet, untilAccepting, untilSigned, write },
+    program,
+    http,
+    untilFleet,
+    untilAccepting,
+    untilSigned,
+    write,
     /** Makes a change of each kind on a server of the previous release. */
     async changeAll(name: string) {
       await untilAccepting(name);
