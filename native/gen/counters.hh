@@ -12,8 +12,8 @@ struct alignas(64) Counters {
   double queries_tcp;  // azimuth_queries_total{transport="tcp"}
   double queries_tls;  // azimuth_queries_total{transport="tls"}
   double queries_https;  // azimuth_queries_total{transport="https"}
-  double octets_in;  // azimuth_request_octets_total
-  double octets_out;  // azimuth_answer_octets_total
+  double octets_in;  // azimuth_request_bytes_total
+  double octets_out;  // azimuth_answer_bytes_total
   double hit;  // azimuth_answers_total{result="hit"}
   double nodata;  // azimuth_answers_total{result="nodata"}
   double nxdomain;  // azimuth_answers_total{result="nxdomain"}
@@ -90,7 +90,7 @@ struct alignas(64) Counters {
   double tcp_evicted;  // azimuth_tcp_connections_total{event="evicted"}
   double tcp_stalled;  // azimuth_tcp_connections_total{event="stalled"}
   double tcp_limited;  // azimuth_tcp_connections_total{event="limited"}
-  double stream_micros;  // azimuth_stream_work_microseconds_total
+  double stream_micros;  // azimuth_stream_work_seconds_total
   double tls_accepted;  // azimuth_tls_connections_total{event="accepted"}
   double tls_failed;  // azimuth_tls_connections_total{event="failed"}
   double https_accepted;  // azimuth_https_connections_total

@@ -2,7 +2,6 @@
 /** The page of all metrics, from the rows that the server and the agent expose them by. */
 import { agentMetrics } from "../../src/steering/agent/report.ts";
 import { counters, histograms } from "../../src/base/layout/counters.ts";
-import { findBaseUnit } from "../../src/base/layout/metric-units.ts";
 import { metricSections } from "../../src/runtime/telemetry/metric-rows/index.ts";
 import type { MetricRow } from "../../src/runtime/telemetry/metric-rows/row.ts";
 
@@ -30,8 +29,7 @@ export function files(): Record<string, string> {
     ([title, text, rows]) =>
       `\n## ${title}\n\n${text}| metric | type | labels | meaning |\n|---|---|---|---|\n${rows.map(line).join("")}`,
   );
-  const names = sections.flatMap(([, , rows]) => rows.map(([name]) => name));
-  return { "docs/reference/gen/metrics.md": HEAD + tables.join("") + olderNames(names) };
+  return { "docs/reference/gen/metrics.md": HEAD + tables.join("") };
 }
 
 /** A counter has a row for each value of its label. */
@@ -53,14 +51,5 @@ function dataPlaneRows(): Rows {
 
 function line([name, { type, labels, help }]: Rows[number]): string {
   const shown = labels.map((label) => label.replace(/^\w+/, "`$&`").replace(/^(.*)\?$/, "($1)"));
-  return `| \`${findBaseUnit(name)?.name ?? name}\` | ${type} | ${shown.join(", ")} | ${help} |\n`;
-}
-
-function olderNames(names: readonly string[]): string {
-  const lines = names.flatMap((name) => {
-    const unit = findBaseUnit(name);
-    return unit === null ? [] : [`| \`${name}\` | \`${unit.name}\` |\n`];
-  });
-  return `\n## Older names\n\nThese remain for existing dashboards. \`/metrics?legacy=false\` leaves them out.\n
-| metric | replaced by |\n|---|---|\n${lines.join("")}`;
+  return `| \`${name}\` | ${type} | ${shown.join(", ")} | ${help} |\n`;
 }

@@ -84,6 +84,6 @@ test("no answer is wrong while zones and policies are published in a loop", asyn
   t.diagnostic(`${seen} answers, ${versions.size} versions of ${newest} seen`);
   // Retired space is given back: what is in use is one table, and not all there ever were.
   await until("the space is free again", async () => {
-    return (await server.metrics()).get('azimuth_table_octets{state="retired"}') === 0;
+    return (await server.metrics()).get('azimuth_table_bytes{state="retired"}') === 0;
   });
 });

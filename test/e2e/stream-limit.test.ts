@@ -26,7 +26,7 @@ const NEXT_TO_NOTHING = { streamMode: "on", streamMicrosPerSecond: 1, streamMicr
 const LIMITED = 'azimuth_tcp_connections_total{event="limited"}';
 const OVER = 'azimuth_rate_limited_total{class="stream"}';
 const DRY = "azimuth_rate_limited_dry_total";
-const WORK = "azimuth_stream_work_microseconds_total";
+const WORK = "azimuth_stream_work_seconds_total";
 
 const sections = (rateLimit: object, node: object = {}): Sections => ({
   node: { listen: ["127.0.0.1:0"], streamWorkers: 2, rateLimit, ...node },
@@ -78,7 +78,7 @@ for (const kernel of ["ts", "auto"]) {
     );
     assert.ok((await metric(server, LIMITED)) >= 1);
     assert.ok((await metric(server, OVER)) >= 1);
-    assert.ok((await metric(server, WORK)) > 50_000);
+    assert.ok((await metric(server, WORK)) > 0.05);
     // A /24 has 32 times as much; another network has its own.
     assert.ok(await isServed(server, "127.0.0.2"));
     assert.ok(await isServed(server, "127.77.0.9"));

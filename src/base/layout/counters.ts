@@ -13,7 +13,7 @@
  */
 
 export interface CounterRow {
-  /** The Prometheus name, such as `azimuth_queries_total`. */
+  /** The Prometheus name. The word of a metric in seconds counts microseconds. */
   readonly metric: string;
   /** The labels, such as `transport="udp"`; "" for none. */
   readonly labels: string;
@@ -63,8 +63,8 @@ export const counters = {
   queriesTcp: row("azimuth_queries_total", 'transport="tcp"', QUERIES),
   queriesTls: row("azimuth_queries_total", 'transport="tls"', QUERIES),
   queriesHttps: row("azimuth_queries_total", 'transport="https"', QUERIES),
-  octetsIn: row("azimuth_request_octets_total", "", "Bytes of requests."),
-  octetsOut: row("azimuth_answer_octets_total", "", "Bytes of answers."),
+  octetsIn: row("azimuth_request_bytes_total", "", "Bytes of requests."),
+  octetsOut: row("azimuth_answer_bytes_total", "", "Bytes of answers."),
   hit: row("azimuth_answers_total", 'result="hit"', ANSWERS),
   nodata: row("azimuth_answers_total", 'result="nodata"', ANSWERS),
   nxdomain: row("azimuth_answers_total", 'result="nxdomain"', ANSWERS),
@@ -174,7 +174,7 @@ export const counters = {
   tcpStalled: row("azimuth_tcp_connections_total", 'event="stalled"', TCP),
   tcpLimited: row("azimuth_tcp_connections_total", 'event="limited"', TCP),
   streamMicros: row(
-    "azimuth_stream_work_microseconds_total",
+    "azimuth_stream_work_seconds_total",
     "",
     "Processor time for clients over TCP, TLS and HTTPS, while `streamMode` is not off.",
   ),

@@ -27,8 +27,8 @@ export const service = defineService("memory", () => {
       ...symptomsFromWarnings("memory-full", measureRoom() < 0 ? [describeUse(ledger)] : []),
     ],
     metrics: () => [
-      single("azimuth_memory_limit_octets", ledger.readFigure("limit")),
-      single("azimuth_memory_room_octets", Math.max(0, Math.round(measureRoom()))),
+      single("azimuth_memory_limit_bytes", ledger.readFigure("limit")),
+      single("azimuth_memory_room_bytes", Math.max(0, Math.round(measureRoom()))),
       single("azimuth_work_set_aside", listSetAside().length),
     ],
   };

@@ -27,14 +27,10 @@ export const routes: readonly RouteRow[] = [
     path: "/metrics",
     doc: "Metrics in the text format of Prometheus, version 0.0.4.",
     query: deferStrictObject(() => ({
-      legacy: z
-        .enum(["true", "false"])
-        .default("true")
-        .describe("With `false`, the older names in octets and microseconds are left out."),
+      legacy: z.enum(["true", "false"]).optional().describe("Has no effect."),
     })),
     replies: [{ status: 200, doc: "The metrics.", body: METRICS_MEDIA }],
-    handle: (server, { legacy }) =>
-      textReply(server.metricsText({ legacy: legacy === "true" }), 200, METRICS_MEDIA),
+    handle: (server) => textReply(server.metricsText(), 200, METRICS_MEDIA),
   }),
   route({
     id: "getHealth",

@@ -18,7 +18,7 @@ import { counterBlock } from "../../runtime/dataplane/memory.ts";
 import { tableUse } from "../../runtime/dataplane/publisher.ts";
 import { countReaderQueries, listCountingReaders } from "../../runtime/dataplane/reader-counts.ts";
 import type { ThreadReport, XdpStatus } from "../../runtime/dataplane/threads.ts";
-import { exposition, withBaseUnits } from "../../runtime/telemetry/metrics.ts";
+import { exposition } from "../../runtime/telemetry/metrics.ts";
 import { digestText } from "../../serving/table/digest.ts";
 import { currentEpoch, OFFLINE, observedBy } from "../../serving/table/publish.ts";
 import type { Condition, Status, ThreadStatus } from "../../state/documents/documents.ts";
@@ -42,11 +42,8 @@ import { buildXdpDocument, listXdpWarnings, readXdpCounts } from "./xdp.ts";
 import { RecentXdp } from "./xdp-part.ts";
 
 export interface StatusService extends Service {
-  /**
-   * The metrics of all services in the text format of Prometheus, version 0.0.4. Without `legacy`,
-   * they are converted to base units.
-   */
-  metricsText(options: { readonly legacy: boolean }): string;
+  /** The metrics of all services in the text format of Prometheus, version 0.0.4. */
+  metricsText(): string;
   /** The process works: threads run, sockets are bound. */
   live(): Condition;
   /**
@@ -141,8 +138,7 @@ export const service = defineService("status", (host): StatusService => {
         ...certificates.flatMap((watch) => watch.symptoms()),
       ];
     },
-    metricsText: ({ legacy }) =>
-      exposition(legacy ? services.metrics() : withBaseUnits(services.metrics())),
+    metricsText: () => exposition(services.metrics()),
     live: () => checkLiveness(host),
     ready: () => checkReadiness(host, reported.threads, whyUnserved()),
     status() {

@@ -12,16 +12,13 @@
  *   M1  HELP and TYPE occur once per metric, directly before all of its samples.
  *   M2  No two samples carry the same name and labels: a scraper refuses the whole page for that.
  *   M3  A counter of the data plane is exposed exactly if it has a row in src/base/layout/counters.ts.
- *   M4  A metric in octets or microseconds also has a version in bytes or seconds, which comes
- *       first.
- *   M5  Any other metric takes its type and help from its row in metric-rows/, as the reference does.
+ *   M4  Any other metric takes its type and help from its row in metric-rows/, as the reference does.
  *
  * Source: Prometheus exposition formats, text format 0.0.4.
  */
 import { assert } from "../../base/common/assert.ts";
 import { counters, DURATION_BOUNDS_MICROS } from "../../base/layout/counters.ts";
 import { COUNTER_BLOCK_WORDS, HISTOGRAM_WORDS } from "../../base/layout/gen/counters.ts";
-import { findBaseUnit, legacyHelp } from "../../base/layout/metric-units.ts";
 import { type LabelsOf, type MetricName, metricRows } from "./metric-rows/index.ts";
 import type { MetricRow } from "./metric-rows/row.ts";
 
@@ -34,7 +31,7 @@ export interface Sample {
   readonly suffix?: "_bucket" | "_sum" | "_count";
 }
 
-/** One metric with its samples. `family` and `single` make it from its row (M5). */
+/** One metric with its samples. `family` and `single` make it from its row (M4). */
 export interface Family {
   readonly name: string;
   readonly help: string;
@@ -77,7 +74,7 @@ export interface WorkerBlock {
  */
 export function exposition(families: readonly Family[]): string {
   let text = "";
-  for (const family of mergeFamilies(families).flatMap(withBaseUnit)) {
+  for (const family of mergeFamilies(families)) {
     assert(METRIC_NAME.test(family.name), `metric name ${family.name}`);
     text += `# HELP ${family.name} ${escapeHelp(family.help)}\n`;
     text += `# TYPE ${family.name} ${family.type}\n`;
@@ -106,18 +103,18 @@ export function counterFamilies(
     assert(block.words.length >= COUNTER_BLOCK_WORDS, `counter block of ${block.worker}`);
   }
 
-  return COUNTER_ROWS.map(({ name, help, labels }, index) => {
+  return COUNTER_ROWS.map(({ name, help, labels, divisor }, index) => {
     if (options.perWorker === true) {
       const samples = blocks.map(({ worker, words }) => ({
         labels: { ...labels, worker },
-        value: words[index]!,
+        value: words[index]! / divisor,
       }));
       return { name, help, type: "counter", samples };
     }
 
     let value = 0;
     for (const { words } of blocks) value += words[index]!;
-    return { name, help, type: "counter", samples: [{ labels, value }] };
+    return { name, help, type: "counter", samples: [{ labels, value: value / divisor }] };
   });
 }
 
@@ -157,6 +154,7 @@ const LABEL_NAME = /^[a-zA-Z_][a-zA-Z0-9_]*$/;
 const COUNTER_ROWS = Object.values(counters).map((row) => ({
   name: row.metric as string,
   help: row.help as string,
+  divisor: row.metric.endsWith("_seconds_total") ? 1e6 : 1,
   /** A row has its labels as text, in the form `name="value"`. */
   labels: Object.fromEntries(
     [...row.labels.matchAll(/(\w+)="([^"]*)"/g)].map((match) => [match[1]!, match[2]!]),
@@ -164,7 +162,7 @@ const COUNTER_ROWS = Object.values(counters).map((row) => ({
 }));
 
 /** Merges families of the same name (M1), which must have the same type. */
-function mergeFamilies(families: readonly Family[]): readonly Family[] {
+export function mergeFamilies(families: readonly Family[]): readonly Family[] {
   const byName = new Map<string, Family>();
   for (const family of families) {
     const merged = byName.get(family.name);
@@ -173,25 +171,6 @@ function mergeFamilies(families: readonly Family[]): readonly Family[] {
     byName.set(family.name, { ...(merged ?? family), samples });
   }
   return [...byName.values()];
-}
-
-/**
- * Merges the families and converts them to base units (bytes, seconds), without the legacy names.
- */
-export function withBaseUnits(families: readonly Family[]): readonly Family[] {
-  return mergeFamilies(families).map((family) => withBaseUnit(family)[0]!);
-}
-
-/** For a family in octets or microseconds, puts a copy in bytes or seconds in front of it (M4). */
-function withBaseUnit(family: Family): readonly Family[] {
-  const unit = findBaseUnit(family.name);
-  if (unit === null) return [family];
-  const samples = family.samples.map((sample) => ({
-    ...sample,
-    value: sample.value / unit.divisor,
-  }));
-  const legacy = { ...family, help: legacyHelp(family.help, unit) };
-  return [{ ...family, name: unit.name, samples }, legacy];
 }
 
 function formatLabels(labels: Labels): string {

@@ -5,7 +5,7 @@
  * Why not the SDK of OpenTelemetry: it has 25 packages and would store all numbers a second time.
  * The metrics already exist, and the protocol mostly needs other names for their parts.
  */
-import { type Family, type Labels, type Sample, withBaseUnits } from "./metrics.ts";
+import { type Family, type Labels, mergeFamilies, type Sample } from "./metrics.ts";
 
 /** The resource: attributes of everything that is sent. */
 export interface OtlpSource {
@@ -59,7 +59,7 @@ export function encodeOtlpMetrics(
   atMs: number,
 ): string {
   const time = { startTimeUnixNano: msToNanos(sinceMs), timeUnixNano: msToNanos(atMs) };
-  const metrics = withBaseUnits(families).map(({ name, help, type, samples }) => {
+  const metrics = mergeFamilies(families).map(({ name, help, type, samples }) => {
     const header = { name, description: help, unit: unitOf(name) };
     if (type === "histogram") {
       const dataPoints = encodeHistograms(samples).map((point) => ({ ...point, ...time }));

@@ -71,7 +71,7 @@ test("a collector understands metrics, actions and sampled queries", { skip }, a
     return all.includes("azimuth_zones") ? new Set<string>(all) : null;
   });
   assert.ok(names.has("azimuth_answer_duration_seconds"));
-  assert.ok(names.has("azimuth_answer_bytes_total") && !names.has("azimuth_answer_octets_total"));
+  assert.ok(names.has("azimuth_answer_bytes_total"));
 
   const wanted = ["query", "receive", "look-up", "send", "reload", "compile", "publish"];
   const spans = await until("spans are written", () => {

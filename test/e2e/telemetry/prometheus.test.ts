@@ -119,7 +119,7 @@ test("the server exports every metric that the dashboard, the alerts and their t
 
   await t.test("the reference has each metric, with its type and labels", async () => {
     const reference = readFileSync(join(folder, "../docs/reference/gen/metrics.md"), "utf8");
-    const page = (await server.api("/metrics?legacy=false")).text;
+    const page = (await server.api("/metrics")).text;
     for (const part of page.split("# TYPE ").slice(1)) {
       const [name, type] = part.split(/\s/);
       const row = reference.split("\n").find((one) => one.startsWith(`| \`${name}\` | ${type} |`));
@@ -133,8 +133,7 @@ test("the server exports every metric that the dashboard, the alerts and their t
     }
   });
 
-  await t.test("promtool accepts the page without the legacy names", { skip }, async () => {
-    assert.ok(types.has("azimuth_stream_work_microseconds_total"));
+  await t.test("promtool accepts the page", { skip }, async () => {
     const input = (await server.api("/metrics?legacy=false")).text;
     assert.match(input, /^azimuth_stream_work_seconds_total\b/m);
     execFileSync("promtool", ["check", "metrics"], { input, stdio: "pipe" });

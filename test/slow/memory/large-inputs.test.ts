@@ -134,7 +134,7 @@ test("a server with 256 MiB stays usable", { skip }, async (t) => {
     server.cgroup.setLimit(768);
     await until("the server knows its limit", async () => {
       const { text } = await server.api("GET", "/../../metrics");
-      return text.includes(`azimuth_memory_limit_octets ${768 * 2 ** 20}`);
+      return text.includes(`azimuth_memory_limit_bytes ${768 * 2 ** 20}`);
     });
     assert.deepEqual(await newZone(server, "large.example", 1), { refusal: null, isServed: true });
   });

@@ -2,7 +2,7 @@
 // Generated from the routes of the API by scripts/gen.ts. Not edited.
 
 export interface Operations {
-  getMetrics: { input: { readonly params?: never; readonly query?: { readonly legacy?: "true" | "false" }; readonly body?: never; readonly ifMatch?: never }; reply: string };
+  getMetrics: { input: { readonly params?: never; readonly query?: { readonly legacy?: boolean }; readonly body?: never; readonly ifMatch?: never }; reply: string };
   getHealth: { input: { readonly params?: never; readonly query?: never; readonly body?: never; readonly ifMatch?: never }; reply: Documents["Condition"] };
   getReadiness: { input: { readonly params?: never; readonly query?: never; readonly body?: never; readonly ifMatch?: never }; reply: Documents["Condition"] };
   getStatus: { input: { readonly params?: never; readonly query?: never; readonly body?: never; readonly ifMatch?: never }; reply: Documents["Status"] };

@@ -8,9 +8,9 @@ export const COUNTER_QUERIES_TCP = 1;
 export const COUNTER_QUERIES_TLS = 2;
 /** azimuth_queries_total{transport="https"}: Requests received. */
 export const COUNTER_QUERIES_HTTPS = 3;
-/** azimuth_request_octets_total: Bytes of requests. */
+/** azimuth_request_bytes_total: Bytes of requests. */
 export const COUNTER_OCTETS_IN = 4;
-/** azimuth_answer_octets_total: Bytes of answers. */
+/** azimuth_answer_bytes_total: Bytes of answers. */
 export const COUNTER_OCTETS_OUT = 5;
 /** azimuth_answers_total{result="hit"}: Answers sent, by result of the lookup. */
 export const COUNTER_HIT = 6;
@@ -164,7 +164,7 @@ export const COUNTER_TCP_EVICTED = 79;
 export const COUNTER_TCP_STALLED = 80;
 /** azimuth_tcp_connections_total{event="limited"}: TCP, TLS and HTTPS connections, by event: `accepted`, `refused` (limit per client or network), `timed-out` (idle or too old), `malformed`, `evicted` (closed to make room), `stalled` (the client reads nothing), `limited` (`streamMode`). */
 export const COUNTER_TCP_LIMITED = 81;
-/** azimuth_stream_work_microseconds_total: Processor time for clients over TCP, TLS and HTTPS, while `streamMode` is not off. */
+/** azimuth_stream_work_seconds_total: Processor time for clients over TCP, TLS and HTTPS, while `streamMode` is not off. */
 export const COUNTER_STREAM_MICROS = 82;
 /** azimuth_tls_connections_total{event="accepted"}: TLS handshakes of DNS over TLS and over HTTPS. */
 export const COUNTER_TLS_ACCEPTED = 83;

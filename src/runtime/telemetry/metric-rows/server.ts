@@ -12,16 +12,16 @@ export const serverRows = {
   process_cpu_seconds_total: counter([], "User and system CPU time of all threads."),
   process_resident_memory_bytes: gauge([], "Resident memory."),
   process_start_time_seconds: gauge([], "UNIX time at which the process started."),
-  azimuth_heap_used_octets: gauge([], "JavaScript heap of the thread that collects the metrics."),
-  azimuth_external_octets: gauge(
+  azimuth_heap_used_bytes: gauge([], "JavaScript heap of the thread that collects the metrics."),
+  azimuth_external_bytes: gauge(
     [],
     "Memory outside the heap of the thread that collects the metrics, including shared memory.",
   ),
-  azimuth_memory_limit_octets: gauge(
+  azimuth_memory_limit_bytes: gauge(
     [],
     "Memory of the machine, or of the cgroup if that leaves less.",
   ),
-  azimuth_memory_room_octets: gauge(
+  azimuth_memory_room_bytes: gauge(
     [],
     "Memory that builds, transfers and requests can still take.",
   ),
@@ -63,7 +63,7 @@ export const serverRows = {
     [],
     "Version number of the table in service. It is not the revision of a cluster.",
   ),
-  azimuth_table_octets: gauge(
+  azimuth_table_bytes: gauge(
     ["state"],
     "Table memory by state: `used`, `free`, or `retired` (replaced, but not yet reusable).",
   ),

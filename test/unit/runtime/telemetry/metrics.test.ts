@@ -19,7 +19,6 @@ import {
   exposition,
   type Family,
   single,
-  withBaseUnits,
 } from "../../../../src/runtime/telemetry/metrics.ts";
 import { counter, gauge } from "../../../support/families.ts";
 
@@ -72,21 +71,6 @@ test("M3: every row of the counters is on the page, and no worker's number is lo
     assert.ok(text.includes(`\n${name} `), name);
   }
   assert.match(text, /^azimuth_answers_total\{result="hit"\} 12$/m);
-});
-
-test("M4: octets and microseconds are there in bytes and seconds as well", () => {
-  const text = exposition([
-    counter("a_microseconds_total", "A.", 1_500_000),
-    gauge("b_octets", "B.", 7, { state: "free" }),
-  ]);
-  const samples = text.split("\n").filter((line) => !line.startsWith("#") && line !== "");
-  assert.deepEqual(samples, [
-    "a_seconds_total 1.5",
-    "a_microseconds_total 1500000",
-    'b_bytes{state="free"} 7',
-    'b_octets{state="free"} 7',
-  ]);
-  assert.match(text, /^# HELP b_octets B\. Kept for older dashboards: b_bytes replaces it\.$/m);
 });
 
 test("a histogram is in seconds, and its buckets are cumulative", () => {
@@ -155,19 +139,19 @@ test("names and types that no scraper would accept fail an assertion", () => {
   assert.throws(() => exposition([gauge("a", "", 1), counter("a", "", 1)]), Breach);
 });
 
-test("promtool accepts the name of every metric in the source, in its base unit", {
+test("promtool accepts the name of every metric in the source", {
   skip: spawnSync("promtool", ["--version"]).error !== undefined && "promtool is not installed",
 }, () => {
   const files = globSync(join(import.meta.dirname, "../../../../{src,workers}/**/*.ts"));
   const names = files.flatMap(
     (file) => readFileSync(file, "utf8").match(/(?<=")azimuth_\w+(?=")/g) ?? [],
   );
-  assert.ok(names.includes("azimuth_stream_work_microseconds_total"));
+  assert.ok(names.includes("azimuth_stream_work_seconds_total"));
   // test/e2e/telemetry/prometheus.test.ts checks the real types and labels.
   const families = names.map((name) =>
     (name.endsWith("_total") ? counter : gauge)(name, "Help.", 0),
   );
-  const input = exposition(withBaseUnits(families));
+  const input = exposition(families);
   const { status, stdout, stderr } = spawnSync("promtool", ["check", "metrics"], { input });
   assert.equal(status, 0, `${stdout}${stderr}`);
 });

@@ -15,7 +15,7 @@ test("metrics are encoded in base units, with their kind", () => {
   addDurations(words, 0, 0.007, 2);
   addDurations(words, 0, 5000, 1);
   const families = [
-    counter("a_octets_total", "A.", 7, { side: "in" }),
+    counter("a_bytes_total", "A.", 7, { side: "in" }),
     gauge("b_seconds", "B.", 1.5),
     {
       name: "c_seconds",
