@@ -48,8 +48,7 @@ export function rrsetToLines({ owner, ttl, type, rdatas, isOpaque }: RRset): str
 /**
  * Formats a record from a transfer so that it reads back unchanged. An empty SVCB hint is written
  * in the generic form, because as `auto` it would be filled in. Private types are written by
- * number, so that type 65401 does not become an ALIAS and a release without their mnemonic can read
- * the file.
+ * number, so that type 65401 does not become an ALIAS.
  */
 export function receivedRecordToLine(
   record: Omit<RRset, "rdatas"> & { rdata: Uint8Array },

@@ -12,7 +12,7 @@
  * Invariants
  *   S1  One save runs at a time. Changes during a save are saved by the next one.
  *   S2  After close(), the table that was in force at the call is on disk, or the log has the
- *       reason why not. It has no increments then, so a release without them can read it too.
+ *       reason why not. It has no increments then.
  *   S3  A failed save is repeated automatically, so after a full disk no edit is needed.
  *   S4  A failover is saved without the usual pause. After a crash the saved plans answer, and would
  *       send clients back to the dead endpoint.

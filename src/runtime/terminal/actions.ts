@@ -20,7 +20,7 @@ export interface Refusal {
 }
 
 export interface Actions {
-  /** Version of this program, `0.1.0`. */
+  /** Version of this program, as in package.json. */
   readonly version: string;
   /** Absolute paths of its script and its Node.js, by which a server could start it. */
   readonly program: { readonly script: string; readonly node: string };

@@ -50,7 +50,7 @@ export interface Offer {
   readonly isBundled: boolean;
   /**
    * Some endpoints come from discovery or from host names. This flag is no part of `version`, which
-   * all releases must compute alike.
+   * saved tables hold: another way to compute it would sign all variants again.
    */
   readonly isLookedUp: boolean;
   /** The cliques of a type, given by its mnemonic; distinct and sorted. */

@@ -15,7 +15,7 @@ import { readText, segmentLength, type TableViews } from "./reader.ts";
 
 /**
  * `map` is the ref of the segment. Returns null if it lacks the texts with the locations of
- * regions, as in tables of earlier versions.
+ * regions, as a saved table may.
  */
 export function readMapRegions(table: TableViews, map: number): readonly Region[] | null {
   const { u32 } = table;

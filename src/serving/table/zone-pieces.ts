@@ -16,9 +16,8 @@ import { decodeFacts, encodeFacts } from "./signed-facts.ts";
 import { segmentRefs, sourceOf, type ZoneHeader } from "./table-image.ts";
 
 /**
- * The version of the format of pieces. It changes only if an earlier release would misread a piece,
- * and not with every change of the table's layout. Later releases must go on reading all earlier
- * formats (docs/internals/decisions/0034-zones-without-keys.md).
+ * The format of pieces. A change of their octets is a change of the cluster's protocol
+ * (docs/internals/decisions/0034-zones-without-keys.md).
  */
 export const PIECES_FORMAT = 1;
 

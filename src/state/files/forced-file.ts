@@ -3,8 +3,7 @@
  * Saves forced states, such as an operator's drains, across restarts: `forced.json` in the state
  * folder.
  *
- * The file is read row by row, whatever its version, and unknown keys are ignored. Later releases
- * may add keys, but never change the meaning of one.
+ * The file is read row by row, whatever its version, and unknown keys are ignored.
  *
  * Invariants
  *   P1  When `writeForced` returns, the complete file is on the disk.
@@ -75,7 +74,7 @@ function parseForced(document: unknown): Parsed<readonly ForcedState[]> {
   return { ...parseRows(document, "forced", addRow, "states"), value: [...states.values()] };
 }
 
-/** Parses a row of any release, or returns null. Only `subject` and `state` are required. */
+/** Parses a row, or returns null. Only `subject` and `state` are required. */
 function readRow(row: unknown): ForcedState | null {
   const { subject, state, author, reason, since, until } = (row ?? {}) as Record<string, unknown>;
   const target = subject === SERVER.id ? SERVER : parseSubject(String(subject ?? ""));

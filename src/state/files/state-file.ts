@@ -31,7 +31,7 @@ export interface StateSchema<T> {
    * on disk.
    */
   readonly mayLag?: boolean;
-  /** Gets any JSON value, and may throw. It ignores unknown keys, which a later release may add. */
+  /** Gets any JSON value, and may throw. It ignores unknown keys. */
   readonly parse: (document: unknown) => Parsed<T>;
 }
 

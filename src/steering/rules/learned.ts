@@ -26,7 +26,7 @@ interface LearnedSite {
   readonly pop: string;
   /** The logarithm of the load that a client causes here, relative to other sites. */
   readonly trim: number;
-  /** `Demand.surgeLoad`, under the name that releases have stored. */
+  /** `Demand.surgeLoad`. */
   readonly lead?: number | undefined;
   /** Whether its reports are believed (doubt.ts). */
   readonly trust?: Trust | undefined;

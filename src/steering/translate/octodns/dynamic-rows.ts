@@ -45,10 +45,7 @@ export interface DynamicRows {
 const digest = (text: string, size: number): string =>
   createHash("sha256").update(text).digest("hex").slice(0, size);
 
-/**
- * Derives a map's id from its content. All releases delete a map with such an id when no policy
- * uses it any more.
- */
+/** Derives a map's id from its content. A map with such an id is deleted with its last policy. */
 export const nameMap = (key: object): string => `${OCTODNS}-${digest(JSON.stringify(key), 12)}`;
 
 /**
