@@ -35,9 +35,11 @@ export function copyFile(file: string, target: string): void {
 
 export function readStamps(folder: string): Stamps {
   const files = walk(folder).filter(([, stats]) => stats.isFile());
-  return new Map(
-    files.map(([name, { ino, size, mtimeMs }]) => [name, `${ino} ${size} ${mtimeMs}`]),
-  );
+  return new Map(files.map(([name, stats]) => [name, stampOf(stats)]));
+}
+
+export function stampOf(stats: Stats | undefined): string {
+  return stats === undefined ? "" : `${stats.ino} ${stats.size} ${stats.mtimeMs}`;
 }
 
 /** Yields files and folders, each folder before its content. Sockets are left out. */

@@ -34,8 +34,7 @@ import type { Key, Write } from "../state/store/transaction.ts";
 import { decodeRRset, RRSET_KEYS, rowKey, zoneScope } from "../state/store/zone-rows.ts";
 import { findZoneByApex } from "../steering/resource/changes.ts";
 import type { DesiredState } from "../steering/resource/types.ts";
-import { UNKNOWN_DS_FILE } from "./service.ts";
-import type { Step } from "./step.ts";
+import { type Step, UNKNOWN_DS_FILE } from "./step.ts";
 import { readStore } from "./stores.ts";
 
 interface Delegation {

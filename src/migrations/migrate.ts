@@ -20,7 +20,7 @@ import { makeFolder } from "../base/system/folder.ts";
 import { FORMAT_FILE, readFormat, STATE_FORMAT, writeFormat } from "../state/files/format.ts";
 import { syncFolder } from "../state/files/write-file.ts";
 import { checkpointStore, listReplacedStores, STORE_FILE } from "../state/store/database.ts";
-import { copyFile, copyFolder, readStamps } from "./copy.ts";
+import { copyFile, copyFolder, readStamps, stampOf } from "./copy.ts";
 import type { Draft } from "./step.ts";
 import { STEPS } from "./steps.ts";
 
@@ -50,7 +50,7 @@ export async function migrate(server: Server): Promise<Migration> {
     writeFormat(work);
     backUp(stateFolder, work, changes, backup);
     switchFiles(stateFolder, work, changes);
-    return { backup, finish: () => finish(stateFolder, work, changes) };
+    return { backup, finish: prepareFinish(stateFolder, work, changes) };
   } catch (error) {
     // A part of a copy would keep the disk full.
     rmSync(work, { recursive: true, force: true });
@@ -148,15 +148,23 @@ function switchFiles(stateFolder: string, work: string, { written }: Changes): v
   syncParents(stateFolder, written);
 }
 
-function finish(stateFolder: string, work: string, { removed }: Changes): void {
-  // The log of a store is the server's by now.
-  const obsolete = removed.filter((name) => !name.endsWith(".db-wal"));
-  for (const name of obsolete) rmSync(join(stateFolder, name), { force: true });
-  syncParents(stateFolder, obsolete);
+function prepareFinish(stateFolder: string, work: string, { removed }: Changes): () => void {
+  const readStamp = (name: string): string =>
+    stampOf(statSync(join(stateFolder, name), { throwIfNoEntry: false }));
+  // The log of a store is the server's from now on, and so is any file that it writes again.
+  const stamps = new Map(
+    removed.filter((name) => !name.endsWith(".db-wal")).map((name) => [name, readStamp(name)]),
+  );
 
-  renameSync(join(work, FORMAT_FILE), join(stateFolder, FORMAT_FILE));
-  syncFolder(stateFolder);
-  rmSync(work, { recursive: true });
+  return () => {
+    const obsolete = [...stamps.keys()].filter((name) => readStamp(name) === stamps.get(name));
+    for (const name of obsolete) rmSync(join(stateFolder, name), { force: true });
+    syncParents(stateFolder, obsolete);
+
+    renameSync(join(work, FORMAT_FILE), join(stateFolder, FORMAT_FILE));
+    syncFolder(stateFolder);
+    rmSync(work, { recursive: true });
+  };
 }
 
 function syncParents(folder: string, names: readonly string[]): void {

@@ -73,7 +73,8 @@ function convertFile(
     text = encodePortable(convert(octets));
   } catch (error) {
     warn(`${name} is damaged, or was written by a newer Node.js: ${reasonOf(error)}`);
-    return;
+    // As it is, it would make each start migrate the folder. The copy of the old state keeps it.
+    text = "";
   }
   writeFileSync(file, text);
 }

@@ -8,9 +8,7 @@ import { join } from "node:path";
 import type { Fault } from "../base/common/faults.ts";
 import { defineService, type Host, type Service } from "../reconciler/service-host/service.ts";
 import type { DesiredState, GeoMap } from "../steering/resource/types.ts";
-
-/** In the state folder: the delegations whose DS has no known origin yet (ds-origin.ts). */
-export const UNKNOWN_DS_FILE = "unknown-ds.json";
+import { UNKNOWN_DS_FILE } from "./step.ts";
 
 /** The pause after the store has not accepted a conversion. */
 const RETRY_MS = 30_000;

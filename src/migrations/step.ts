@@ -20,3 +20,6 @@ export interface Step {
   /** Changes nothing at a second run. An error ends the migration, and with it the start. */
   run(draft: Draft): void | Promise<void>;
 }
+
+/** What a step leaves to service.ts: the delegations whose DS has no known origin (ds-origin.ts). */
+export const UNKNOWN_DS_FILE = "unknown-ds.json";

@@ -1,3 +1,10 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Formats the lines that `azimuth fleet` and `azimuth apply` print about the servers of a cluster:
+ * where a revision is in force, which servers differ or are absent, and their warnings. In a
+ * `ClusterDocument`, `name` is the server that was asked, and `subscribers` are the followers.
+ * `following` is set only if that server is a follower itself, and has its own report.
+ */
 import type { ClusterDocument } from "../../state/revision/documents.ts";
 import { assessRevisionProgress } from "../../state/revision/progress.ts";
 import { type ComparedPart, describeSerials } from "../../state/revision/served.ts";

@@ -1,3 +1,9 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Merges the troubles of all servers into one list. Troubles with the same id become one, so the
+ * list does not grow with the number of followers, and the queries that they affect are added up.
+ * They travel in a survey of the cluster, as notes (JSON) and sums (rates).
+ */
 import {
   addSum,
   type Note,

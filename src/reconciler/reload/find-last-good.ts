@@ -17,9 +17,9 @@ import { readLastGood } from "./last-good.ts";
  */
 export function findLastGood(configFile: string): LastGood | null {
   const folder = readStateFolder(configFile);
-  if (folder === null || needsMigration(folder)) return null;
+  if (folder === null) return null;
 
-  return readLastGood(folder, resolve(configFile), (problem) =>
-    writeStderr(`azimuth: ${problem}\n`),
-  );
+  return readLastGood(folder, resolve(configFile), (problem) => {
+    if (!needsMigration(folder)) writeStderr(`azimuth: ${problem}\n`);
+  });
 }

@@ -3,6 +3,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
+import { readFileStart } from "../../base/system/file.ts";
 import { writePieces } from "./write-file.ts";
 
 export const STATE_FORMAT = 7;
@@ -17,6 +18,9 @@ const TRACES = [
   "cluster",
   "restored",
 ];
+
+/** The first octet of the last good configuration in formats 2 to 6. */
+const NOT_TEXT = 0xff;
 
 /**
  * A used folder without a number may have files of any earlier format, so it counts as the first.
@@ -35,7 +39,9 @@ export function readFormat(folder: string, subject = folder): number {
       `${subject} has format ${text}, and this version of Azimuth reads formats up to ${STATE_FORMAT}: use a later version, or a backup from before the upgrade`,
     );
   }
-  return Number(text);
+  // A release without numbers ignores the file, if an operator returns to it on this folder.
+  const isRewritten = readFileStart(join(folder, "configuration.last"), 1)[0] === NOT_TEXT;
+  return isRewritten ? 1 : Number(text);
 }
 
 export function needsMigration(folder: string): boolean {

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { globSync, readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
+import { serialize } from "node:v8";
 import { STATE_FORMAT } from "../../../src/state/files/format.ts";
 import { createSite, startTestDaemon, zoneText } from "../../support/daemon.ts";
 import { runVerb } from "../../support/verbs.ts";
@@ -43,6 +44,13 @@ test("only a state folder of the present format is used as it is", async (t) => 
     await startAndStop();
     await startAndStop();
     assert.equal(listCopies().length, 1);
+  });
+
+  await t.test("a folder is migrated again if an earlier release has run on it", async () => {
+    site.write("state/configuration.last", serialize({}));
+    await startAndStop();
+    await startAndStop();
+    assert.equal(listCopies().length, 2);
   });
 
   await t.test("a backup has the number", async () => {

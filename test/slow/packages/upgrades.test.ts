@@ -118,6 +118,16 @@ test("upgrades lose no query and no confirmed UPDATE, and apply each of them onc
     await api("POST", "/zones", later);
   });
 
+  await t.test("an upgrade confirms no removal of all zones", async () => {
+    const written = readFileSync(site.configFile, "utf8");
+    site.replace("azimuth.yaml", written.replace("one.example", "other.example"));
+    const { code, text } = await upgrade();
+    site.replace("azimuth.yaml", written);
+    assert.equal(code, 1, text);
+    assert.match(text, /1 of 1 zones would be removed/);
+    await untilMoreUpdates();
+  });
+
   await t.test("the next upgrade has what the release has accepted since", async () => {
     const { code, text } = await upgrade();
     assert.deepEqual(
@@ -157,4 +167,18 @@ test("upgrades lose no query and no confirmed UPDATE, and apply each of them onc
   assert.equal(await zone.serial(), 1 + clients.confirmed());
   for (let i = 0; i < clients.confirmed(); i += 1)
     assert.deepEqual(await zone.ask(`u${i}`), ["192.0.2.11"], `u${i}`);
+
+  await t.test("the release starts on the copy, by the commands of the manual", async () => {
+    const last = owner();
+    process.kill(last, "SIGTERM");
+    await until("the server has ended", () => !existsSync(site.path("state/azimuth.pid")));
+    const page = readFileSync(new URL("../../../docs/upgrade.md", import.meta.url), "utf8");
+    const [, script = ""] = /## Go back.*?```sh\n(.*?)```/s.exec(page)!;
+    await promisify(execFile)("sh", ["-ec", script.replaceAll("/var/lib/azimuth", site.path("state"))]);
+
+    const old = await startEarlier(earlierProgram(LAST_COMMIT), site);
+    await dynamicZone(old, "later").serves("a", ["192.0.2.12"]);
+    await until("it takes updates", async () => (await dynamicZone(old, "one").update("z 60 A 192.0.2.1")) === 0);
+    assert.deepEqual(await dynamicZone(old, "one").ask("u0"), ["192.0.2.11"]);
+  });
 });

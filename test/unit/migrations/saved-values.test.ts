@@ -89,7 +89,7 @@ test("an edit is applied to its base, in the same file or in its own", async (t)
   assert.ok(hadLargeFolders(folder) && !readdirSync(folder).includes(LAST_BASE_NAME));
 });
 
-test("a file that cannot be read stays, and is reported", async (t) => {
+test("a file that cannot be read is emptied, and is reported", async (t) => {
   const { folder, write, old } = createOldConfiguration(t);
   const octets = serialize(old).fill(99, 1, 2);
   const file = write(LAST_GOOD_NAME, octets);
@@ -97,5 +97,5 @@ test("a file that cannot be read stays, and is reported", async (t) => {
     (await runStep(savedValues, folder)).join(),
     /configuration\.last .* newer Node\.js/,
   );
-  assert.deepEqual(readFileSync(file), octets);
+  assert.equal(readFileSync(file).length, 0);
 });
