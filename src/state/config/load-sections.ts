@@ -167,7 +167,7 @@ function isPlaceholderFault(
 function findKeptTokens({ sources = [] }: PlainState, placeOf: PlaceOf): Fault[] {
   return sources.flatMap(({ id, lookup }) => {
     if (!("url" in lookup && lookup.url.includes(`=${KEPT_SECRET}`))) return [];
-    const detail = `source ${id}: the address has ${KEPT_SECRET}, which only \`azimuth apply\` of 0.6.0 or later replaces`;
+    const detail = `source ${id}: the address has ${KEPT_SECRET}, which only \`azimuth apply\` replaces`;
     return fault("CONFIG_VALUE", placeOf(["sources", id, lookup.kind, "address"]), detail);
   });
 }
