@@ -174,11 +174,17 @@ test("upgrades lose no query and no confirmed UPDATE, and apply each of them onc
     await until("the server has ended", () => !existsSync(site.path("state/azimuth.pid")));
     const page = readFileSync(new URL("../../../docs/upgrade.md", import.meta.url), "utf8");
     const [, script = ""] = /## Go back.*?```sh\n(.*?)```/s.exec(page)!;
-    await promisify(execFile)("sh", ["-ec", script.replaceAll("/var/lib/azimuth", site.path("state"))]);
+    await promisify(execFile)("sh", [
+      "-ec",
+      script.replaceAll("/var/lib/azimuth", site.path("state")),
+    ]);
 
     const old = await startEarlier(earlierProgram(LAST_COMMIT), site);
     await dynamicZone(old, "later").serves("a", ["192.0.2.12"]);
-    await until("it takes updates", async () => (await dynamicZone(old, "one").update("z 60 A 192.0.2.1")) === 0);
+    await until(
+      "it takes updates",
+      async () => (await dynamicZone(old, "one").update("z 60 A 192.0.2.1")) === 0,
+    );
     assert.deepEqual(await dynamicZone(old, "one").ask("u0"), ["192.0.2.11"]);
   });
 });
