@@ -533,10 +533,13 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
       query.name.startsWith("refused")
         ? { error: "no table is in force" }
         : { ...story, question: { name: query.name, type: query.type }, client: query.client },
-    preview: async () => ({ kind: "answer", value: { overridden: [], broken: [], missing: [] } }),
+    preview: async () => ({
+      kind: "answer",
+      value: { overridden: [], broken: [], missing: [], losses: [] },
+    }),
     previewFiles: async () => ({
       kind: "answer",
-      value: { overridden: [], broken: [], missing: [] },
+      value: { overridden: [], broken: [], missing: [], losses: [] },
     }),
     fleet: async (question) => ({ kind: "answer", value: fleetAnswer(question) }),
     reload: async () => ({ ok: true, reasons: [] }),

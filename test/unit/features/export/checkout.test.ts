@@ -17,6 +17,7 @@ import { exportFiles } from "../../../../src/features/export/export.ts";
 import { writeExport } from "../../../../src/features/export/folder.ts";
 import { chooseServerConfig } from "../../../../src/runtime/terminal/config-path.ts";
 import { withCheckoutLine } from "../../../../src/state/config/checkout.ts";
+import { writeFormat } from "../../../../src/state/files/format.ts";
 import { formatRevisionStamp, treeText } from "../../../../src/state/revision/revision.ts";
 import { createFolder } from "../../../support/control.ts";
 
@@ -45,6 +46,7 @@ test("the checkout of a revision gives that revision again, with its geofeed", (
     "feed.csv": "192.0.2.0/24,DE\n",
   };
   for (const [path, text] of Object.entries(revision)) write(`state/cluster/config/${path}`, text);
+  writeFormat(join(folder, "state"));
   write("state/cluster/loaded", formatRevisionStamp(3, treeText(new Map())));
   write("own.csv", "198.51.100.0/24,US\n");
   write("k", "a private key");

@@ -83,8 +83,8 @@ test("a reload adds networks and turns priority off", (t) => {
   assert.equal(status().refusal, "node.overload.priority is false");
 });
 
-test("without the native pump priority is not in force; an old configuration has defaults", (t) => {
-  const { status } = start(createFolder(t).folder, "dgram", {});
+test("without the native pump priority is not in force", (t) => {
+  const { status } = start(createFolder(t).folder, "dgram");
   assert.equal(status().refusal, "it needs the native pump");
 });
 

@@ -5,7 +5,7 @@ import { createServedDigester } from "../../../../../src/features/cluster/contro
 import { createCore } from "../../../../../src/reconciler/core/core.ts";
 import { createArena } from "../../../../../src/serving/table/arena.ts";
 import { createImage } from "../../../../../src/serving/table/table-image.ts";
-import { toPackedNames } from "../../../../../src/steering/resource/steered-names.ts";
+import { withNames } from "../../../../../src/steering/resource/steered-names.ts";
 import type { DesiredState } from "../../../../../src/steering/resource/types.ts";
 import { createFolder, desiredState } from "../../../../support/control.ts";
 
@@ -60,9 +60,16 @@ test("the digest covers everything that affects answers, and nothing machine-spe
   assert.notEqual(digestOf(state, { forced: [{ ...drain, shared: true }] }).drains, usual.drains);
 });
 
-test("packed names have the same digest as their rows in earlier versions", (t) => {
+test("many steered names have one digest, in whatever order they were added", (t) => {
   const state = desiredState(createFolder(t).folder);
-  const packed = state.zones.map((zone) => ({ ...zone, steered: toPackedNames(zone.steered) }));
-  assert.notDeepEqual(packed, state.zones);
-  assert.equal(digestOf({ ...state, zones: packed }).zones, digestOf(state).zones);
+  const rows = Array.from({ length: 40 }, (_, i) => [
+    `n${i}.example.org.`,
+    [{ types: [1], policy: `p${i % 3}` }],
+  ]);
+  const digestAfter = (changes) => {
+    const steered = changes.reduce((names, change) => withNames(names, [change]), []);
+    return digestOf({ ...state, zones: state.zones.map((zone) => ({ ...zone, steered })) }).zones;
+  };
+  assert.equal(digestAfter(rows), digestAfter(rows.toReversed()));
+  assert.notEqual(digestAfter(rows), digestAfter(rows.slice(1)));
 });
