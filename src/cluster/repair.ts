@@ -70,7 +70,6 @@ function rewriteFile(file: string, octets: Uint8Array): string {
   return `${file} was missing or damaged, and is written again`;
 }
 
-/** Returns -1 for a missing file. */
 function readFileSize(file: string): number {
   return statSync(file, { throwIfNoEntry: false })?.size ?? -1;
 }

@@ -32,9 +32,6 @@ interface CompletionPoint {
   readonly options: readonly OptionRow[];
 }
 
-/**
- * A verb is a command. A group is the common first word of commands with two words, such as `zone`.
- */
 function listCompletionPoints({ verbs, groups }: Table): readonly CompletionPoint[] {
   const rows = verbs.map(({ name, summary, arguments: args, options }) => ({
     name,
@@ -67,7 +64,6 @@ function listCompletionPoints({ verbs, groups }: Table): readonly CompletionPoin
   ];
 }
 
-/** Splits flags such as `-c, --config <file>` into their parts. */
 function parseFlags({ flags }: OptionRow) {
   // `<file>` is a required value, and `[id]` an optional one. Only the former counts as
   // `takesValue`.
@@ -81,7 +77,6 @@ function parseFlags({ flags }: OptionRow) {
   };
 }
 
-/** The script for a shell. */
 export function completionScript(shell: Shell, table: Table): string {
   if (shell === "bash") return bashScript(table);
   return shell === "zsh" ? zshScript(table) : fishScript(table);
@@ -89,7 +84,6 @@ export function completionScript(shell: Shell, table: Table): string {
 
 const shellQuote = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 
-/** Lists the first words of the commands that have two. */
 function listGroupWords({ verbs }: Table): readonly string[] {
   return [
     ...new Set(verbs.flatMap(({ name }) => (name.includes(" ") ? [name.split(" ")[0]!] : []))),

@@ -29,7 +29,6 @@ import {
   json,
 } from "../../runtime/terminal/verb-rows.ts";
 
-/** Imported on first use. */
 const handlers = {
   check: lazy(async () => (await import("../../reconciler/offline/check-config.ts")).checkConfig),
   isCheckout: lazy(
@@ -44,10 +43,6 @@ export type ConfigActions = typeof handlers;
 
 type CheckCall = Call<{ readonly checkout?: true }, ConfigActions>;
 
-/**
- * `negative` says when a command ends with exit code 1. `handlers` reach a command as
- * `call.actions`.
- */
 const verbs: readonly Verb<ConfigActions>[] = [
   {
     name: "check",
@@ -111,8 +106,6 @@ const BETTER_MAP =
 async function runCheck(context: CheckCall, config: string): Promise<number> {
   const { terminal } = context;
   const hasServerVariable = Boolean(terminal.environment["AZIMUTH_SERVER"]);
-  // A checkout is a working copy of a cluster's configuration, on a machine that may lack its
-  // secrets.
   const isCheckout =
     context.options.checkout ?? (await context.actions.isCheckout(config, hasServerVariable));
   // The files of a checkout, or of a run in CI, may come from anybody, and are checked as
@@ -142,7 +135,6 @@ async function runCheck(context: CheckCall, config: string): Promise<number> {
   return faultsToExitCode(report.faults);
 }
 
-/** Names the files of a checkout that only the servers can check. */
 function printUncheckedFiles({ terminal }: CheckCall, files: readonly string[]): void {
   const names = files.map((name) => name.replace(`${terminal.folder}/`, ""));
   const list = printable(listText(names, NAMED_MAX));
@@ -173,7 +165,6 @@ async function runCompile(
   return written === null ? exitCodes.NEGATIVE : faultsToExitCode(faults);
 }
 
-/** Counts what was read, and adds "No findings." if there are no faults. */
 function summaryText({ faults, summary }: CheckReport): string {
   const counts = Object.entries(summary).map(([kind, count]) => `${kind} ${count}`);
   const read = counts.length === 0 ? "" : `Read: ${counts.join(", ")}.\n`;

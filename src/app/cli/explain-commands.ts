@@ -94,7 +94,6 @@ const verbs: readonly Verb<ExplainActions>[] = [
       },
       ...ofServer,
     ],
-    /** When the command ends with exit code 1. */
     negative: "the query is not valid, or the configuration has an error",
     examples: [
       { line: "azimuth explain www.example.org", doc: "the answer for a client on this machine" },
@@ -116,9 +115,6 @@ export const explainCommands: Commands = {
   verbs: withActions(handlers, verbs),
 };
 
-/**
- * There are three sources: --at wins, then --offline, and otherwise the running server is asked.
- */
 async function explain(call: Call<ExplainOptions, ExplainActions>): Promise<Outcome> {
   const { actions, args, options } = call;
   const query: ExplainQuery = {

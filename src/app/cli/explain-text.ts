@@ -61,7 +61,6 @@ function listSourceRows(explanation: ExplainDocument): readonly (readonly [strin
   return explanation.reflected && steering === null ? REFLECTED_ROWS : listSteeringRows(steering);
 }
 
-/** Formats the tables of one plan: its shares, POPs, candidates and dropped endpoints. */
 function formatPlanTables(steering: Steering, colour: boolean): string[] {
   // An ALIAS has no map, or its addresses have no POP. They are all in the reply, and need no
   // tables.
@@ -138,10 +137,6 @@ function pickerText({ picker, machines, bundled }: Steering): string {
   return `${picker}${used}${bundled ? ", from one fixed group of endpoints (a DNSSEC bundle)" : ""}`;
 }
 
-/**
- * Formats each branch's configured and current share. Address families get a column each if their
- * shares differ.
- */
 function formatSharesTable(shares: NonNullable<Steering["shares"]>, colour: boolean): string {
   const percent = (part: number): Cell => cell(`${Number((100 * part).toFixed(2))} %`);
   const families = [
@@ -150,7 +145,6 @@ function formatSharesTable(shares: NonNullable<Steering["shares"]>, colour: bool
     ["OTHER", "partOther"],
   ] as const;
   const used = families.filter(([, key]) => shares.some((share) => share[key] > 0));
-  // Whether each branch has the same share in all families that are used.
   const isAlike = used.every(([, key]) =>
     shares.every((share) => share[key] === share[used[0]![1]]),
   );
@@ -190,10 +184,6 @@ function sharedText({ by, pops }: NonNullable<Steering["shared"]>): string {
   return `${parts.join(", ")}, by ${by}${notes.join("")}`;
 }
 
-/**
- * The most candidates (endpoints of the serving groups) that are shown. Those in the answer come
- * first.
- */
 const CANDIDATES_SHOWN = 16;
 
 function formatCandidateTable(steering: Steering, colour: boolean): string {

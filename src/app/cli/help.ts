@@ -45,7 +45,6 @@ Options:
 `;
 }
 
-/** Formats the examples and exit codes that end the help of a command, and the full help. */
 export function helpFooter(
   examples: readonly ExampleRow[],
   exits: readonly (readonly [number, string])[],
@@ -61,7 +60,6 @@ interface Entry {
   readonly heading: string;
 }
 
-/** Returns one entry for all commands with the same first word. */
 function listTopLevelEntries({ verbs, groups }: Table): readonly Entry[] {
   return [...Map.groupBy(verbs, ({ name }) => name.split(" ")[0]!)].map(([name, rows]) => {
     const { summary } = [...rows, ...groups].find((row) => row.name === name)!;
@@ -69,19 +67,11 @@ function listTopLevelEntries({ verbs, groups }: Table): readonly Entry[] {
   });
 }
 
-/**
- * Formats names and summaries in two columns. The summaries start after the longest name in
- * `aligned`.
- */
 function formatEntries(rows: readonly Entry[], aligned: readonly Entry[]): string {
   const width = Math.max(...aligned.map(({ name }) => name.length));
   return rows.map(({ name, summary }) => wrapText(`  ${name.padEnd(width)}  `, summary)).join("");
 }
 
-/**
- * Wraps `text` at the screen width. The first line begins with `start`, and the others are indented
- * equally far.
- */
 function wrapText(start: string, text: string): string {
   const lines = text.match(new RegExp(`\\S.{0,${COLUMNS - start.length - 1}}(?= |$)`, "g")) ?? [];
   return `${start}${lines.join(`\n${" ".repeat(start.length)}`)}\n`;

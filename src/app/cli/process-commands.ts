@@ -45,7 +45,6 @@ const handlers = {
 
 export type ProcessActions = typeof handlers;
 
-/** `negative` says when a command ends with exit code 1. */
 const verbs: readonly Verb<ProcessActions>[] = [
   {
     name: "serve",

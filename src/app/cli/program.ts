@@ -51,7 +51,6 @@ export function createProgram(actions: Actions, terminal: Terminal = processTerm
     terminal.exit(exitCodes.GOOD);
   });
 
-  // The commands by their first word. Those with two words are added below it.
   const groups = new Map<string, Command>();
   for (const row of verbs) {
     const [first, second] = row.name.split(" ") as [string, string?];
@@ -89,7 +88,6 @@ export async function runProgram(
   };
 
   let words = rewriteHelpArgs(args);
-  // A feature may rewrite the words before they are parsed.
   for (const { prepare } of commandSets) words = prepare?.(words) ?? words;
   await createProgram(actions, recording).parseAsync(words, { from: "user" });
   return code;
@@ -107,7 +105,6 @@ function rewriteHelpArgs(args: readonly string[]): readonly string[] {
   return isKnown ? [...rest, "--help"] : rest;
 }
 
-/** Adds a group: the common first word of commands that have two words. */
 function addGroup(program: Command, name: string): Command {
   const { summary, doc } = verbGroups.find((group) => group.name === name)!;
   return program
@@ -132,7 +129,6 @@ function addVerb(command: Command, row: Verb, actions: Actions, terminal: Termin
     const { json = false, color = "auto" } = options;
     const args = command.processedArgs.flat() as (string | undefined)[];
     const outcome = await runVerb(row, { actions, terminal, json, color, args, options });
-    // The outcome is an exit code, or the message of a usage error.
     if (typeof outcome === "number") terminal.finish(outcome);
     else command.error(`azimuth: ${outcome.misuse}`, { exitCode: exitCodes.USAGE });
   });
@@ -174,10 +170,6 @@ function createOption(row: OptionRow): Option {
   return option;
 }
 
-/**
- * Returns the meaning of an exit code for one command. `doc` is its general meaning. The command's
- * `negative` replaces that of code 1, and its `trouble` is added to that of code 2.
- */
 function describeExitCode({ negative, trouble }: VerbRow, code: number, doc: string): string {
   if (code === exitCodes.NEGATIVE && negative !== null) return toSentence(negative);
   if (code !== exitCodes.USAGE || trouble === undefined) return doc;

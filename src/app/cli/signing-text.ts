@@ -13,7 +13,6 @@ import { termText } from "../../serving/sign/budget.ts";
 /** Zones that are listed by name. A server may sign tens of thousands. */
 const ZONES_MAX = 20;
 
-/** Lists the zones with the most signatures first. */
 export function formatSigningReport({ zones, variantsMax }: SigningReport): string {
   const countSignatures = ({ cost, steeredSignatures }: ZoneBudget) =>
     cost?.signatures ?? steeredSignatures;

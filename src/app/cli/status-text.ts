@@ -20,7 +20,6 @@ import type { UpstreamStatus } from "../../state/documents/upstreams.ts";
 import type { EndpointCounts } from "../../steering/planning/report-shapes.ts";
 
 const MIB = 1024 * 1024;
-/** The most stale zones that the status names. */
 const STALE_NAMED_MAX = 5;
 
 export function statusText(status: StatusDocument, colour: boolean): string {
@@ -76,13 +75,11 @@ export function statusText(status: StatusDocument, colour: boolean): string {
   return `${head}\n${threads}${faultLines("faults of the last reload", status.faults, colour)}`;
 }
 
-/** Returns a row only if there are drops. */
 function dropRows(drops: number): (readonly [string, Cell])[] {
   const text = `${drops} datagrams, because socket buffers were full`;
   return drops === 0 ? [] : [["dropped", cell(text, "warn")]];
 }
 
-/** The regular resolvers, and the last overload with its causes if there was one. */
 function overloadRows(overload: OverloadStatus | null): (readonly [string, Cell])[] {
   if (overload === null) return [];
   const { refusal, regularNetworks, last } = overload;
@@ -106,10 +103,6 @@ function overloadRows(overload: OverloadStatus | null): (readonly [string, Cell]
   ];
 }
 
-/**
- * Returns a row such as `announced since 2026-12-20T11:00:00.000Z`, with the reason if there is
- * one.
- */
 function anycastRows(anycast: AnycastStatus | null): (readonly [string, Cell])[] {
   if (anycast === null) return [];
   const { state: announcement, reason, since } = anycast;
@@ -119,7 +112,6 @@ function anycastRows(anycast: AnycastStatus | null): (readonly [string, Cell])[]
   ];
 }
 
-/** `resolver 10.0.0.1:53   open, answered 7, failed 5: it did not answer` */
 function upstreamRow(status: UpstreamStatus): readonly [string, Cell] {
   const { upstream, state: breakerState, answered, failed, error } = status;
   const reason = error === null ? "" : `: ${error}`;
@@ -140,10 +132,6 @@ function apiRows(api: NonNullable<StatusDocument["api"]> | null): (readonly [str
   ];
 }
 
-/**
- * If XDP is configured, shows for each interface how many queries it answered, and why it passed
- * others to the sockets.
- */
 function xdpRows(xdp: XdpDocument | null): readonly (readonly [string, Cell])[] {
   if (xdp === null) return [];
   if (xdp.refusal !== null) return [["xdp", cell(`not in use: ${xdp.refusal}`, "bad")]];
@@ -185,7 +173,6 @@ function endpointsCell(counts: EndpointCounts): Cell {
   return cell(`${text}${more.join("")}`, style);
 }
 
-/** `policy www   fra gets 81 % of the answers instead of 50 %` */
 function shareRow({ policy, pop, given, wanted }: ShareDifference): readonly [string, Cell] {
   const [actualPercent, wantedPercent] = [given, wanted].map(
     (part) => `${Math.round(100 * part)} %`,
@@ -244,7 +231,6 @@ export function auditText(list: readonly AuditDocument[], colour: boolean): stri
   );
 }
 
-/** `3, stale: example.org.` */
 function zonesCell({ zones, staleZones = [] }: StatusDocument): Cell {
   if (staleZones.length === 0) return cell(zones);
   const more = staleZones.length - STALE_NAMED_MAX;

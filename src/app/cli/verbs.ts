@@ -14,10 +14,6 @@ import { fullHelp, helpFooter, shortHelp } from "./help.ts";
 import { processCommands } from "./process-commands.ts";
 import { statusCommands } from "./status-commands.ts";
 
-/**
- * The commands about the program itself. `negative: null` means that a command never ends with exit
- * code 1.
- */
 const helpVerbs: readonly Verb[] = [
   {
     name: "completion",
@@ -112,10 +108,8 @@ export const verbs: readonly (Verb & Pick<Commands, "heading">)[] = sortForHelp(
   commandSets.flatMap(({ heading, verbs }) => verbs.map((verb) => ({ ...verb, heading }))),
 );
 
-/** The groups of commands with two words, such as `zone`. */
 export const verbGroups = sortForHelp(commandSets.flatMap(({ groups = [] }) => groups));
 
-/** The general meaning of each exit code. */
 export const exitRows: readonly (readonly [number, string])[] = [
   [exitCodes.GOOD, "Success."],
   [
@@ -127,7 +121,6 @@ export const exitRows: readonly (readonly [number, string])[] = [
   [exitCodes.BREACH, "Internal error. Please report the output."],
 ];
 
-/** Examples of the program as a whole: what to try first. */
 export const programExamples: readonly ExampleRow[] = [
   { line: "azimuth check azimuth.yaml", doc: "check a configuration for errors" },
   { line: "azimuth serve azimuth.yaml", doc: "run the server" },

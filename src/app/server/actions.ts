@@ -44,7 +44,6 @@ import { type Daemon, startDaemon } from "./supervisor.ts";
 import type { ServiceManager } from "./systemd.ts";
 import type { Predecessor } from "./upgrade/handover.ts";
 
-/** The options of a start besides its configuration. */
 export type StartOptions = Pick<DaemonOptions, "early" | "predecessor" | "onUpgrade">;
 
 /** Starts the server of `configFile`. Throws with a message for the operator. */
@@ -90,7 +89,6 @@ export async function start(configFile: string, startOptions: StartOptions = {})
   log.level = node.logLevel;
 
   for (const line of repairs) log.warn(line);
-  // The file has errors. The last good configuration is served, or else only the saved table.
   if (!isGood && lastGood !== null) {
     log.error({ file }, "the configuration has errors; the last good one is used");
   } else if (!isGood) {
@@ -304,23 +302,18 @@ async function announceAndAwaitHandover(
   await handedOver;
 }
 
-/** The server that has started this one to take over, if there is one. */
 async function findPredecessor(): Promise<Predecessor | null> {
   const { AZIMUTH_HANDOVER } = process.env;
   if (AZIMUTH_HANDOVER === undefined) return null;
   return (await import("./upgrade/handover.ts")).meetPredecessor(process.env);
 }
 
-/** Connects to systemd, if it started this program and expects notifications. */
 async function connectToSystemd(): Promise<ServiceManager | null> {
   if (!process.env["NOTIFY_SOCKET"]) return null;
   const { connectServiceManager } = await import("./systemd.ts");
   return connectServiceManager(process.env, (text) => writeStderr(`azimuth: ${text}\n`));
 }
 
-/**
- * Returns the actions of the command line. `early` is the work that was already begun for `serve`.
- */
 export function createActions(early: Early | null): Actions {
   return {
     version,

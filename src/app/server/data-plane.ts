@@ -18,7 +18,6 @@ import type { LoadedNative } from "../../runtime/dataplane/native.ts";
 import type { DataPlane } from "../../runtime/dataplane/threads.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
 
-/** One line for the log. */
 export interface Note {
   readonly level: "info" | "warn";
   readonly text: string;
@@ -32,7 +31,6 @@ export interface DataPlaneChoice {
 type Wanted = Pick<NodeConfig, "kernel" | "pump" | "udp">;
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** `native` is the result of loading the C++ addon, and `env` the environment of the process. */
 export function chooseDataPlane(
   wanted: Wanted,
   native: LoadedNative,
@@ -73,10 +71,6 @@ export function chooseDataPlane(
   return { dataPlane, notes };
 }
 
-/**
- * Returns the value of the environment variable if it is one of `words`, or else the configured
- * value.
- */
 function readOverride<T extends string>(
   name: string,
   words: readonly T[],
@@ -93,7 +87,6 @@ function readOverride<T extends string>(
   return configured;
 }
 
-/** Lists the options that are set, but that only the native pump supports. */
 function listNativeOnlyOptions({
   pin,
   spread,

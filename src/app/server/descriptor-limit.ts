@@ -16,7 +16,6 @@ const PER_THREAD = 6;
 /** Descriptors kept for probes: as many as may run at once, but at most half of the free ones. */
 const RESERVE_MAX = 1024;
 
-/** Returns this process's limit of open files, or infinity if it cannot be read. */
 export function readDescriptorLimit(): number {
   try {
     const match = /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"));

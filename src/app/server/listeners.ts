@@ -191,7 +191,6 @@ function groupConfiguredByRole({
   return { udp: listen, tls: tls.listen, https: tls.listenHttps, proxy: proxy.listen };
 }
 
-/** Expands the configured entries, wildcards included, into single addresses without duplicates. */
 function listCandidates(
   node: ListenerOptions["node"],
   machine: readonly MachineAddress[],

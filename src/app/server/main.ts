@@ -18,7 +18,6 @@ export async function start(configFile: string): Promise<Daemon> {
   return (await import("./actions.ts")).start(configFile);
 }
 
-/** Runs the command line, and returns the exit code of the process. */
 export async function main(args: readonly string[]): Promise<number | undefined> {
   const [verb, ...rest] = args;
   // The agent has little memory to spend, and needs nothing of the server, so it skips the imports.

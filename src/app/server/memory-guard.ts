@@ -59,7 +59,6 @@ interface Supervision {
 
 let supervision: Supervision | null = null;
 
-/** Gives the guard the threads that it may terminate. */
 export function guardThreads(threads: Supervision["threads"], log: Log): void {
   supervision = { threads, log };
 }
@@ -197,7 +196,6 @@ class MemoryGuard {
 
     this.#stoppedAt = now;
     if (this.#jobSeenAt === now) this.#jobStoppedAt = now;
-    // All threads stop what they can, and then collect their garbage.
     sendSignal("stop");
     sendSignal("collect");
   }

@@ -21,8 +21,6 @@ export interface DaemonOptions {
    * the file has errors.
    */
   readonly lastGood?: LastGood | null;
-  /** The server that hands over to this one. */
   readonly predecessor?: Predecessor | null;
-  /** Called whenever the status of an upgrade changes. */
   readonly onUpgrade?: (status: UpgradeStatus) => void;
 }

@@ -14,7 +14,6 @@ import { claimFolder, Unwritable } from "../../runtime/threads/claim.ts";
 import { numberNewFolder } from "../../state/files/format.ts";
 import type { DaemonOptions } from "./options.ts";
 
-/** The lock on the state folder. */
 export interface StateFolderLock {
   isTaken(): boolean;
   take(): Promise<void>;

@@ -132,7 +132,6 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
   const { node, lastGood, early } = options;
   const { threads, listeners, loading, inheritance } = server;
   const { control, raft, readers, supervised, transfer, xdp, links } = threads;
-  // True in an upgrade, where the previous server still answers.
   const isTakingOver = inheritance?.isRelief ?? false;
   try {
     // The first threads are starting or up. `others` resolves with the addresses of the stream
@@ -154,19 +153,16 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
     if (needsTransfer(lastGood?.state.zones ?? [])) transfer.need();
     transfer.begin(transferReader, others);
     const data = { ...buildControlData(options, server), transferReader, xdpReader };
-    // `early.spare` is a thread that was started in advance, if there is one.
     const controlStarted = control.start(data, lastGood, early?.spare("control"));
     const [apiAddresses, streams] = await Promise.all([controlStarted, others]);
     // At a first start only the control thread knows whether the transfer thread is needed.
     await transfer.started();
     server.api.addresses = apiAddresses;
-    // Closes the inherited sockets that no thread has taken.
     inheritance?.closeRest();
 
     // XDP passes some queries on to the sockets, so it starts after them.
     if (xdpReader !== null && !isXdpAnswering) void xdp.start(xdpReader, udp);
     raft.start();
-    // Follows the addresses of the machine as they come and go.
     server.watch.start(readers, () => {
       server.sendAddresses();
       xdp.setAddresses(listeners.addresses().udp);
@@ -219,7 +215,6 @@ function releaseFolder({ node, log }: DaemonOptions, { claim }: Wiring): void {
 function createDaemon(options: DaemonOptions, server: Wiring, bound: Bound): Daemon {
   const { control, serving, supervised } = server.threads;
   let ended: Promise<void> | null = null;
-  // Frees the empty buckets of the rate limiter.
   const sweep = (): void => sweepBuckets(server.memory.limits, monotonicMs());
   const sweeper = setInterval(sweep, BUCKET_SWEEP_MS).unref();
 

@@ -36,7 +36,6 @@ import type { Upgrader } from "./upgrade/upgrade.ts";
 
 /** The resources that exist before the first thread runs. */
 export interface StartResources {
-  /** The lock of the state folder. */
   readonly claim: StateFolderLock;
   readonly listeners: Listeners;
   /** Null without a previous server that has left its sockets. */
@@ -80,14 +79,12 @@ export function wireServer(options: DaemonOptions, resources: StartResources) {
   const refusal = createNodeSettings(memory.settings, cookieSecret).apply(node);
   if (refusal !== null) log.error(refusal);
 
-  // Follows the addresses of the machine as they come and go.
   const watch = createListenerWatch(listeners, log);
   const sendAddresses = (): void => threads.control.send({ kind: "listening", ...watch.report() });
   const limited = limitTcpConnections(options, listeners);
   const lateBound = { upgrader: (): Promise<Upgrader> => upgrader, sendAddresses };
   const threads = createThreads(limited, memory, resources, xdpPrerequisites, lateBound);
 
-  // From this call on, systemd's store is kept in step with the sockets and links.
   const storeDescriptors = (): void =>
     store.follow(() => ({
       sockets: threads.readers.sockets(),
@@ -137,7 +134,6 @@ function createThreads(
   const supervised = createSupervisedThreads(log, (threads) =>
     control.send({ kind: "threads", threads }),
   );
-  // Lets the memory guard terminate these threads.
   guardThreads(supervised.threads, log);
 
   const transfer = createTransferThread(entries.transfer, node, memory, supervised);
@@ -192,7 +188,6 @@ function createThreads(
   return { supervised, control, readers, transfer, raft, xdp, links, serving, dataPlane };
 }
 
-/** Lowers the number of TCP connections to what the limit of open files allows. */
 function limitTcpConnections(options: DaemonOptions, listeners: Listeners): DaemonOptions {
   const { node, log } = options;
   const limit = readDescriptorLimit();

@@ -69,13 +69,11 @@ function writeV6(text: string, out: Uint8Array, at: number): 6 {
   return 6;
 }
 
-/** Returns the dotted quad at the end of an IPv6 address, without the zone index. */
 function sliceDottedQuad(text: string, from: number): string {
   const zone = text.indexOf("%");
   return text.slice(from, zone < 0 ? undefined : zone);
 }
 
-/** Moves the groups after `::` to the end, and fills the gap with zeros. */
 function expandGap(out: Uint8Array, at: number, gap: number, octets: number): void {
   const moved = octets - gap;
   out.copyWithin(at + 16 - moved, at + gap, at + octets);
@@ -94,13 +92,11 @@ export function hasInterface({ host }: Pick<BoundAddress, "host">): boolean {
   return host.includes("%");
 }
 
-/** A bound socket. */
 export interface BoundAddress {
   readonly host: string;
   readonly port: number;
 }
 
-/** One address to answer on. */
 export interface ListenAddress {
   readonly host: string;
   readonly port: number;

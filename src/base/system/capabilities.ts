@@ -44,7 +44,6 @@ function listAmbientCapabilities(): number[] {
   return parseCapabilities(readFileSync("/proc/self/status", "latin1"), "CapAmb");
 }
 
-/** The numbers of the capabilities in one set, from the text of /proc/PID/status. */
 export function parseCapabilities(processStatus: string, set: "CapAmb" | "CapEff"): number[] {
   const digits = new RegExp(`^${set}:\\t(\\w+)`, "m").exec(processStatus)?.[1];
   const mask = BigInt(`0x${digits ?? 0}`);

@@ -28,7 +28,6 @@ export const FILE_SIZE_MAX = 0x7fff_ffff;
 /** The most octets of one read call. */
 const CHUNK_SIZE = 64 * 1024 * 1024;
 
-/** Why a file was not read. */
 export interface ReadFailure {
   /** The reason, worded for the operator. */
   readonly reason: string;
@@ -41,7 +40,6 @@ const describeFailure = (error: unknown): ReadFailure => ({
   code: (error as NodeJS.ErrnoException).code,
 });
 
-/** Like `tryReadRegular`, but returns only the reason of a failure. */
 export function readRegular(...request: Parameters<typeof tryReadRegular>): Uint8Array | string {
   const read = tryReadRegular(...request);
   return "reason" in read ? read.reason : read;
@@ -77,8 +75,6 @@ export function tryReadRegular(
     // meanwhile.
     let octets = new Uint8Array(size + 1);
     let offset = 0;
-    // Each round reads one chunk. The loop ends at the end of the file, at the size limit, or at a
-    // refusal.
     for (;;) {
       const room = Math.min(CHUNK_SIZE, octets.length - offset);
       const readSize = readSync(fd, octets, offset, room, null);

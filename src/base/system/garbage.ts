@@ -30,7 +30,6 @@ const LARGE_HEAP_SIZE = 256 * 1024 * 1024;
 
 let collect: Collect | null = null;
 
-/** Collects all garbage of this thread. */
 export function collectGarbage(): void {
   collect ??= obtainCollector();
   const isLarge = getHeapStatistics().used_heap_size > LARGE_HEAP_SIZE;
@@ -113,7 +112,6 @@ export function collectInPause(countRequests: () => number): void {
   setTimeout(collectIfUnused, START_MS).unref();
 }
 
-/** The callbacks of the calls that wait for the next collection. */
 let awaitingCalm: (() => void)[] = [];
 
 /**

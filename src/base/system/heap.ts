@@ -34,7 +34,6 @@ const AMPLE_SIZE = 4 * 1024 ** 3;
 
 const chooseBounds = () => (isMemoryTight() ? BOUNDS.tight : BOUNDS.roomy);
 
-/** The `resourceLimits` of a new thread. */
 export function sizeHeap(kind: ThreadKind): ResourceLimits {
   const maxYoungGenerationSizeMb = chooseBounds().youngMiB[kind];
   const size = measureSize();

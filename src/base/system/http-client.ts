@@ -67,7 +67,6 @@ function createAgent(isSecure: boolean, { keepAlive = false, mayUseProxy = false
   return new (loadHttpModule(isSecure).Agent)(options);
 }
 
-/** The whole body. Rejects with the message `tooLarge` if it has more than `sizeMax` octets. */
 export async function readBody(
   response: IncomingMessage,
   sizeMax = Number.POSITIVE_INFINITY,
@@ -90,7 +89,6 @@ export async function readBody(
   return Buffer.concat(pieces);
 }
 
-/** Keeps connections open between requests. */
 export interface ConnectionPool {
   agent(isSecure: boolean): Agent;
   /** Also ends running requests. */

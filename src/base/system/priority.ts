@@ -51,7 +51,6 @@ export function lowerThreadPriority(more: number): void {
   if (process.platform === "linux") raiseNiceValue(0, more);
 }
 
-/** Lowers the priority of the threads of V8 and libuv. */
 export function lowerEnginePriority(): void {
   // Starts the threads of libuv, which would otherwise take the priority of their first user.
   access(TASKS, () => {});

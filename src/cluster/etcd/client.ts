@@ -60,7 +60,6 @@ export interface EtcdChange {
   readonly compare?: EtcdComparison;
   readonly alsoCompare?: readonly EtcdComparison[];
   readonly puts: readonly EtcdPut[];
-  /** Removes all keys that have one of these prefixes. */
   readonly removedPrefixes?: readonly string[];
   /** Removes the keys from `from` (inclusive) to `to` (exclusive). */
   readonly removedRanges?: readonly (readonly [from: string, to: string])[];
@@ -72,7 +71,6 @@ export interface EtcdEvent extends EtcdKey {
 
 export interface EtcdClient {
   get(key: string): Promise<EtcdRange>;
-  /** Lists all keys with this prefix. `namesOnly` leaves out their values. */
   list(prefix: string, namesOnly?: boolean): Promise<EtcdRange>;
   /** Lists up to `limit` keys from `from` (inclusive) to `to` (exclusive). */
   range(from: string, to: string, limit: number): Promise<readonly EtcdKey[]>;

@@ -82,7 +82,6 @@ export interface JsonKey {
   readonly mod_revision?: string;
 }
 
-/** Sends each request to the endpoint that answered last, and fails over to the next one. */
 export function createCaller(settings: EtcdSettings) {
   const { endpoints } = settings;
   const post = createPoster(settings);
@@ -160,7 +159,6 @@ function createLogin({ user, passwordFile }: EtcdSettings, ask: Ask) {
     try {
       cachedToken = (await ask(endpoint, "auth/authenticate", body, "")).token ?? "";
     } catch (error) {
-      // If etcd has authentication disabled, no token is needed.
       if (!/authentication is not enabled/.test((error as Error).message)) throw error;
     }
     return cachedToken;
@@ -260,7 +258,6 @@ export function parseResponse(text: string, status = 0): JsonResponse {
   throw new Error(`status ${status}, and no answer of etcd v3${hint}`);
 }
 
-/** Explains a refusal. For wrong credentials it names the setting to correct. */
 function describeRefusal({ message }: EtcdError, { user, passwordFile }: EtcdSettings): string {
   if (/authentication failed/.test(message)) {
     return `etcd refuses user ${user} with the password in ${passwordFile}`;

@@ -143,7 +143,6 @@ async function assembleParts(data: EtcdThreadData, context: ThreadContext, gate:
   const awaitRows = async () => (storeFile.isShared() ? replica.confirm() : undefined);
   // With followers, announcements also pass through `publishing`, which sends them on.
   const notifier = createNotifier(store, publishing?.announce(post) ?? post, post, awaitRows);
-  // Runs actions one at a time, in the order of the calls.
   const inTurn = createTurns();
   const onFull = (error: Error): void => session.fail(error);
   const stateParts = { name, client, prefix, store, notifier, inTurn, log, statuses, onFull };

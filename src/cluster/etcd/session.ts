@@ -32,7 +32,6 @@ import { stateKey } from "./state-copy.ts";
 
 /** A server that has not renewed its lease for this long counts as down. */
 const LEASE_S = 10;
-/** How often the lease is renewed. */
 const RENEW_MS = 3000;
 const RETRY_MS = 1000;
 /**
@@ -75,7 +74,6 @@ export interface EtcdSessionOptions {
   readonly client: EtcdClient;
   readonly prefix: string;
   readonly state: EtcdState;
-  /** Returns the current status of this server. */
   readonly status: () => ServerStatus;
   /** Called with each load note of another server. */
   readonly onNote: (from: string, note: unknown) => void;
@@ -184,8 +182,6 @@ async function runSession(
   // The etcd revision of the state key that the watch reported last. Each renewal compares it with
   // etcd (T2).
   const watched = { modified: stateEntry?.modified ?? 0 };
-  // Passes notes and surveys of other servers to their callbacks, the state key to `state`, and all
-  // other keys to the board.
   const onEvents = (events: readonly EtcdEvent[]): void => {
     for (const { isRemoved, ...key } of events) {
       const [kind, server = ""] = key.key.slice(shared.length).split("/");
@@ -246,7 +242,6 @@ function createBoard(name: string, shared: string) {
   // Records the status of another server; null means that it is down.
   const setStatus = (server: string, status: ServerStatus | null): void => {
     if (server === name) return;
-    // Note the time if the server has come up or gone down, or is seen for the first time.
     if (statuses.has(server) !== (status !== null) || !since.has(server))
       since.set(server, Date.now());
     if (status === null) statuses.delete(server);
@@ -263,7 +258,6 @@ function createBoard(name: string, shared: string) {
     if (kind === "alive") setStatus(server, isRemoved ? null : (decode(value) as ServerStatus));
   };
 
-  // Marks all other servers as down.
   const clear = (): void => {
     for (const server of [...statuses.keys()]) setStatus(server, null);
   };
@@ -312,7 +306,6 @@ function createPublisher(
     const everyMs = stage === null ? LATENCIES_MS : STAGE_MS;
     const areFiguresDue =
       figuresText !== lastFiguresText && performance.now() - writtenAt > everyMs;
-    // An unchanged status is not written again (T3).
     if (stateText === lastStateText && !areFiguresDue) return;
 
     await client.change({ puts: [{ key, value: encode({ ...rest, vantage, stage }), lease }] });
@@ -357,7 +350,6 @@ function createPublisher(
           notesInFlight -= 1;
         });
     },
-    /** Writes a key under the lease, and rejects if that fails. */
     async putNow(otherKey: string, value: Uint8Array): Promise<void> {
       if (lease === "") throw new Error("etcd cannot be reached");
       await client.change({ puts: [{ key: otherKey, value, lease }] });

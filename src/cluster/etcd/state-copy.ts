@@ -59,7 +59,6 @@ export function isRemoved({ servers }: Pick<SavedCluster, "servers">, name: stri
 
 export const BUSY = "the change kept conflicting with other changes in etcd: try again";
 
-/** Keeps the local copy of the state in step with etcd. */
 export function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
   const { name, client, prefix, store, notifier, inTurn } = options;
   let latest: SavedCluster | null = null;
@@ -67,7 +66,6 @@ export function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
   // a save fails.
   let announcedForced = store.state.forced;
 
-  // Fetches the files of a state from etcd, saves it on disk, and announces it.
   const save = async (saved: SavedCluster): Promise<void> => {
     latest = saved;
     // A server that was removed keeps what it has.

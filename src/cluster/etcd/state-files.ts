@@ -70,7 +70,6 @@ export function createEtcdFiles(client: EtcdClient, prefix: string, store: Store
   };
 
   return {
-    /** Fetches the files that this server lacks. */
     fetch: (saved: SavedCluster) => fetchMissingFiles(saved, readPiece, store, FILES_AT_ONCE),
     /**
      * Uploads the files among `newFiles` that etcd lacks; null means the files of all revisions. If

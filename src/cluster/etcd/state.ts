@@ -86,7 +86,6 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
     next: ClusterState,
     newFiles: Iterable<FileDigest>,
   ): Promise<boolean> => {
-    // A tree lists the files of a revision, and is named by its digest.
     const trees = new Set(next.revisions.map(({ tree }) => tree));
     const dropsRevision = store.state.revisions.some(({ tree }) => !trees.has(tree));
     const removedPrefixes = await files.prepare(newFiles, next.revisions, dropsRevision);
@@ -94,8 +93,6 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
     return client.change({ compare: { key, modified }, puts, removedPrefixes });
   };
 
-  // Throws the error, extended by the revision that this server goes on serving. Also reports a
-  // full etcd.
   const refuse = (error: Error): never => {
     if (/space exceeded/.test(error.message)) options.onFull(error);
     throw new Error(`${error.message}${describeRevisionInUse(store.state)}`);
@@ -120,8 +117,6 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
       // Once the transaction may have reached etcd, a failure no longer proves that nothing has
       // changed.
       let isSent = false;
-      // Reads the state, applies the commands to a copy, and writes it back. It starts again if
-      // another server has written in between.
       const attempt = async (): Promise<Outcome> => {
         for (let tries = 0; tries < TRIES_MAX; tries += 1) {
           const modified = await replica.catchUp();
@@ -159,7 +154,6 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
 
 const isFinal = (error: unknown): boolean => error instanceof Refusal || error instanceof EtcdError;
 
-/** Retries `act` while etcd is unreachable, for up to `timeoutMs()`. */
 async function retryWhileUnreachable<T>(
   act: () => Promise<T>,
   timeoutMs: () => number,

@@ -32,7 +32,6 @@ export type FollowerFrame =
   | FollowHello
   /** Its own status first, and then those of its own followers. */
   | { readonly kind: "report"; readonly statuses: readonly FollowerStatus[] }
-  /** A load note (../load/notes.ts). */
   | { readonly kind: "load"; readonly note: LoadNote }
   | ({ readonly kind: "progress" } & ProgressReport)
   /** A request. Its reply is the "answer" frame with the same `id`. */

@@ -15,9 +15,6 @@ import type { Parts } from "./parts.ts";
 import type { SavedState } from "./saved.ts";
 import type { FollowData } from "./upstream.ts";
 
-/**
- * Returns the handler for the requests of operators. A follower answers reads and refuses changes.
- */
 export function createRequestHandler(
   { name, cluster }: FollowData,
   store: Store,
@@ -35,7 +32,6 @@ export function createRequestHandler(
       throw new Error(`${name} only follows the cluster: send changes to ${servers()}`);
     }
 
-    // "fleet" asks for the status of the cluster.
     if (request.kind === "fleet") return document();
 
     // A follower has the files of the latest revision only.

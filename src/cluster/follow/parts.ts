@@ -49,7 +49,6 @@ import { connect, type FollowData, installAndAnnounce, openUpward } from "./upst
 const GATHER_MS = 100;
 
 export interface Parts {
-  /** Decides which messages are accepted. */
   readonly receiver: Receiver;
   /** The connection to the followed server, and the choice of that server. */
   readonly sources: Sources;
@@ -57,7 +56,6 @@ export interface Parts {
   readonly board: FollowerBoard;
   readonly otherVersions: OtherVersions;
   readonly rows: Rows;
-  /** Sends load notes to the followed server. */
   readonly load: LoadRelay;
   /** Why no updates arrive; "" if they do. */
   readonly trouble: () => string;
@@ -103,15 +101,12 @@ export async function assembleParts(
     { saved, link, onRefused: onPageRefused, board: () => board },
   );
 
-  // `bulk` fetches signed zones and databases. `passOn` sends any question to the followed server.
-  // `passing` forwards the changes that this server receives.
   const { bulk, passOn, passing } = openUpward(data, link);
   const load = createLoadRelay((note) => link()?.load(note));
   const relaying = { ...rows.relaying, bulk: bulk.answer, onReport: coalesce(report) };
   const surveys = openFollowerSurveys(data, (survey) => board.survey(survey), passOn);
   const upward = { onLoad: load.followed, passOn, survey: surveys.whole };
   const board: FollowerBoard = createFollowerBoard(data.name, store, { ...relaying, ...upward });
-  // Passes revisions and health tables on to the followers of this server.
   const offer = createRelayOffer(board, saved, () => currentRevisionNumber(store.state));
 
   let [trouble, doubted] = ["", 0];
@@ -137,7 +132,6 @@ export async function assembleParts(
   const intake = { saved, install, rows, forward: offer.table, onRefused: onRefusal };
   const receiver = openReceiver(data.cluster, { store, post, log }, intake, () => sources);
 
-  // Provides the TLS context with this server's certificate.
   const context = createIdentity(data.cluster.files);
   await inTurn(notifier.begin);
   receiver.begin();

@@ -36,7 +36,6 @@ const DISK_RETRY_MS = 10_000;
 const LACK_MS = 5000;
 
 export interface Receiver {
-  /** Handles one frame from the followed server. */
   take(frame: Exclude<PublisherFrame, { kind: "answer" | "branch-survey" }>): void;
   /** Records why a page of the store was refused; "" means that one was accepted. */
   refusePage(reason: string): void;
@@ -147,7 +146,6 @@ export function createReceiver(options: ReceiverOptions): Receiver {
       reason === "" ? refusals.clear("changes") : refusals.add("changes", reason),
     take(frame) {
       if (frame.kind === "rows") {
-        // The operator may have removed the file of marks.
         if (saved.checkReset()) options.onReset();
         options.rows?.take({ ...frame.signed });
         return;
@@ -213,8 +211,6 @@ function isNewerThan(
 function createLackTimer({ revision }: ReceiverOptions) {
   let since: number | null = null;
   return (tableRevision: number, offered: number): boolean => {
-    // It is lacking if it is later than both the one that was sent last and the one that this
-    // server has.
     const isLacking = tableRevision > Math.max(offered, revision?.() ?? tableRevision);
     since = isLacking ? (since ?? performance.now()) : null;
     return since !== null && performance.now() - since >= LACK_MS;
@@ -266,7 +262,6 @@ function createRevisionTaker(
       saved.save();
       saved.mark({ index });
       refusals.clear("configuration", "signature");
-      // 0 means that no revision is left unwritten.
       refusals.notWritten(0);
     } catch (error) {
       failure = error;
@@ -317,7 +312,6 @@ function createOrderCheck(
   };
 }
 
-/** Counts refused messages, and keeps the reason of each kind of refusal until it is cleared. */
 function createRefusals(onRefused: (reason: string) => void) {
   let count = 0;
   let unwrittenRevision = 0;

@@ -23,13 +23,11 @@ import { type Generation, NO_GENERATION } from "../../state/revision/generation.
 import type { OwnBeliefs } from "../../steering/planning/state.ts";
 import type { Signed } from "./frames.ts";
 
-/** The newest accepted positions; older messages are refused. */
 export interface Marks {
   /** The index of the cluster state, which covers revisions and forced states. */
   readonly index: number;
   /** The position of the newest health table. */
   readonly generation: Generation;
-  /** Version of the store. */
   readonly store: number;
 }
 

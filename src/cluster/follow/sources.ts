@@ -50,7 +50,6 @@ export function openSources(options: SourcesOptions): Sources {
   // The index in `candidates` of the server in use.
   let current = 0;
   let link: FollowLink | null = null;
-  // The timer of the next connection attempt.
   let timer: NodeJS.Timeout | null = null;
   let updatedAt = performance.now();
   // Both are counted since the last update.
@@ -73,10 +72,6 @@ export function openSources(options: SourcesOptions): Sources {
     timer = setTimeout(open, afterMs);
   };
 
-  /**
-   * Records why the current server is left, and switches to the next. After a full round it reports
-   * the trouble.
-   */
   const leave = (reason: string, afterMs: number): void => {
     const next = (current + 1) % candidates.length;
     reasons.set(candidates[current]!.name, reason);
@@ -102,7 +97,6 @@ export function openSources(options: SourcesOptions): Sources {
 
     updatedAt = performance.now();
     try {
-      // The handlers ignore a link that has been replaced meanwhile.
       const opened: FollowLink = openLink(candidates[current]!, {
         onFrame: (frame) => void (link === opened && options.onFrame(frame)),
         onEnd: (reason) => void (link === opened && fail(reason || "it has ended the connection")),
@@ -113,7 +107,6 @@ export function openSources(options: SourcesOptions): Sources {
     }
   };
 
-  // Looks for a relay with newer health, and returns to it.
   const relayCheck = createRelayCheck({
     relays: candidates.slice(0, options.relays.length),
     open: openLink,
@@ -123,7 +116,6 @@ export function openSources(options: SourcesOptions): Sources {
 
   const isCatchingUp = watchStalls();
   const pollTimer = setInterval(() => {
-    // The argument is true if this follower has relays, but uses a server of the cluster.
     relayCheck.poll(options.relays.length > 0 && current >= options.relays.length);
     if (isCatchingUp(updatedAt)) return;
     if (link === null || performance.now() - updatedAt <= computeBackoff(round, SILENT_MS)) return;
@@ -161,7 +153,6 @@ function watchStalls(): (updatedAt: number) => boolean {
   let resumedAt = Number.NEGATIVE_INFINITY;
   return (updatedAt) => {
     const now = performance.now();
-    // This poll is late, and no stall has been counted since the last update.
     if (now - polledAt > STALL_MS && resumedAt < updatedAt) resumedAt = now;
     polledAt = now;
     return now - resumedAt < STALL_MS;
@@ -195,7 +186,6 @@ function createLinkOpener({
   };
 }
 
-/** Wraps `act`, so that it is called only when the text differs from the last one. */
 function skipRepeats(act: (text: string) => void): (text: string) => void {
   let last = "";
   return (text) => {
@@ -204,7 +194,6 @@ function skipRepeats(act: (text: string) => void): (text: string) => void {
   };
 }
 
-/** Returns the list rotated to a random starting point. */
 function rotateRandomly(list: readonly NamedAddress[]): readonly NamedAddress[] {
   const first = Math.floor(Math.random() * list.length);
   return [...list.slice(first), ...list.slice(0, first)];

@@ -88,7 +88,6 @@ export function createStoreFollower(options: StoreFollowerOptions): StoreFollowe
     return page;
   };
 
-  // Applies the pages in order. A failure stops the loop until the retry timer fires.
   const applyWaitingPages = async (): Promise<void> => {
     if (isRunning || retryTimer !== null) return;
 
@@ -147,7 +146,6 @@ export function createStoreFollower(options: StoreFollowerOptions): StoreFollowe
   };
 }
 
-/** Writes pages to the file of the store, and remembers why that last failed. */
 function createUpdater({ file, saved, onTrouble }: StoreFollowerOptions) {
   let trouble = "";
   const setTrouble = (error: unknown): void => {

@@ -39,7 +39,6 @@ export function openUpward(data: FollowData, link: () => FollowLink | null) {
   return { bulk, passOn: ask, passing: openPassing(stateFolder, ask) };
 }
 
-/** Connects to the relays and servers, and passes their frames to `surveys` or `receiver`. */
 export function connect(
   { name, cluster }: FollowData,
   {

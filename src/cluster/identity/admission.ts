@@ -95,7 +95,6 @@ const markRemoved = (member: Member): Member => {
   return { ...member, generation: member.generation + 1, isRemoved: true };
 };
 
-/** Lists the rows of the roster that must be written to the store, with their new content. */
 function listRowsToWrite(context: EnrolmentContext): Member[] {
   const { servers, raft } = context.view();
   const { voters, learners } = currentMembersOf(raft.log);

@@ -56,7 +56,6 @@ const REFUSALS_MS = 60_000;
 const REMEDY = "run `azimuth invite` on a voter for a new one";
 const WRONG_TOKEN = `the token is wrong, or was revoked: ${REMEDY}`;
 
-/** Answers one question of a caller without a valid certificate. */
 export async function receiveEnrolment(
   context: EnrolmentContext,
   socket: TLSSocket,
@@ -74,7 +73,6 @@ export async function receiveEnrolment(
 
   receiveFrames(socket, QUESTION_SIZE_MAX, (frame) => {
     const { data } = enrolQuestion.safeParse(frame);
-    // A second question or a malformed one ends the connection.
     if (hasQuestion || data === undefined) socket.destroy();
     else
       answerEnrolment(context, data, socket.remoteAddress ?? "").then(
@@ -124,7 +122,6 @@ async function proveInvitation(
   return { proof: computeVoterProof(row.key, roster.members.get(name)!.key), protocol };
 }
 
-/** Issues a member's certificate with the authority in this server's state folder. */
 export async function certifyMember(stateFolder: string, member: Member): Promise<string> {
   const { issueServerCertificate } = await import("./certificates.ts");
   const [ca, caKey] = [readIdentity(stateFolder, "ca"), readIdentity(stateFolder, "caKey")];
@@ -202,7 +199,6 @@ async function admitServer(context: EnrolmentContext, join: Join): Promise<Welco
   });
   context.log.info({ server: member.name, role: member.role }, "a server has used a join token");
 
-  // The new server gets the entries of all voters, and its own.
   const isNeeded = ({ name, role }: Member): boolean => role === "voter" || name === member.name;
   const members = [...context.roster.members.values()].filter(isNeeded);
   return { certificate, members, storeVersion: context.reader().head().version, ...secrets };
@@ -285,7 +281,6 @@ function buildMember(context: EnrolmentContext, join: Join): Member {
   };
 }
 
-/** Throws if the token has expired, is used up, or is for another role. */
 function checkToken(invitation: Invitation, join: Join): void {
   const { name, key, secret } = join;
   const { role, singleUse } = invitation;

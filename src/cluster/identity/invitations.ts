@@ -78,7 +78,6 @@ export function answerInvite(
   }
 }
 
-/** Returns the write that stores an invitation, or deletes it for null. */
 export function putInvitation(key: string, invitation: Invitation | null): Write {
   return { kind: "put", scope: INVITATIONS_SCOPE, key, value: invitation && encodeRow(invitation) };
 }
@@ -103,7 +102,6 @@ async function createInvitation(
   const nowMs = Date.now();
   const expiresMs = nowMs + lifetimeMs;
 
-  // The same write deletes the invitations that expired long ago.
   await writeRows(voter, () => [
     ...readInvitations(voter)
       .filter(({ invitation }) => invitation.expiresMs + KEPT_MS < nowMs)
@@ -116,7 +114,6 @@ async function createInvitation(
   return { id, token: tokenText(token), address: listenText(address), expiresMs };
 }
 
-/** Lists the tokens that can still be used, sorted by expiry. */
 async function listInvitations(voter: VoterContext): Promise<ListedInvitation[]> {
   await voter.replica.confirm();
   voter.roster.read(voter.reader());

@@ -31,7 +31,6 @@ export const enrolQuestion = z.discriminatedUnion("kind", [
 
 export type EnrolQuestion = z.infer<typeof enrolQuestion>;
 
-/** The reply to a successful join. */
 export interface Welcome {
   readonly certificate: string;
   /** The voters, and the new server. */

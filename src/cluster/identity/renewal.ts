@@ -64,7 +64,6 @@ function isRenewalDue(stateFolder: string): boolean {
   }
 }
 
-/** Asks all voters for a new certificate, and returns the first that arrives. */
 async function requestCertificate(
   { roster, stateFolder }: RenewalContext,
   { name, key }: Member,

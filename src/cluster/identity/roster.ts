@@ -25,7 +25,6 @@ export interface Roster {
   accepts(name: string, key: string, asVoter: boolean): boolean;
   /** Adopts the entries of a higher generation, and saves the copy. */
   merge(members: Iterable<Member>): void;
-  /** Merges the rows of the store. */
   read(reader: StoreReader): void;
 }
 
@@ -98,7 +97,6 @@ export function openRoster(stateFolder: string): Roster {
   };
 }
 
-/** Returns a check whether a server was removed, according to the latest rows. */
 export function createRemovalCheck(
   roster: Roster | undefined,
   file: { readonly reader: StoreReader },
@@ -126,7 +124,6 @@ export function withRoster(
   cluster: ClusterConfig,
   { name, stateFolder }: { readonly name: string; readonly stateFolder: string },
 ): WithRoster<ClusterConfig> {
-  // Only certificates that the cluster itself has issued come with a roster.
   if ("etcd" in cluster || !isIssued(stateFolder, cluster.files)) return cluster;
 
   const roster = openRoster(stateFolder);

@@ -11,7 +11,6 @@ import type { Replica } from "../store/replica.ts";
 import type { ClusterView } from "../thread/status.ts";
 import type { Roster } from "./roster.ts";
 
-/** The parts of a voter that are needed to change these rows. */
 export interface VoterContext {
   readonly name: string;
   readonly stateFolder: string;

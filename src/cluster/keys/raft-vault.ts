@@ -35,7 +35,6 @@ export function openRaftVault(
           return ask(server, question);
         });
 
-  // Returns the results of the servers on which the call succeeds.
   const callAllServers = async <T>(call: (vault: Vault) => Promise<T>): Promise<T[]> => {
     const results = await Promise.allSettled(
       view().servers.map(({ name }) => call(openServerVault(name))),

@@ -55,8 +55,6 @@ export interface LoadBoardOptions {
 
 export function createLoadBoard(options: LoadBoardOptions): LoadBoard {
   const { name, now, notify } = options;
-  // What has arrived from this server's control thread, from its followers, and from the other
-  // servers.
   const local = createCollector(now);
   const followers = createCollector(now);
   const otherServers = createCollector(now);
@@ -133,7 +131,6 @@ export function createLoadBoard(options: LoadBoardOptions): LoadBoard {
   };
 }
 
-/** Tracks which server is the estimator. */
 function createRole({ name, now, isConnected }: LoadBoardOptions) {
   // The name of the estimator ("" for none), and its term, which rises with each takeover.
   let [estimator, term] = ["", 0];

@@ -58,8 +58,6 @@ export function createLoadExchange(options: Options): LoadExchange {
     loop.feed({ kind: "estimate-shared", now: sharedAt, estimate });
   };
 
-  // Returns the compressed estimate, if this server is the estimator and has a new one; otherwise
-  // {}.
   const packEstimate = (): Pick<LoadUpdate, "estimate"> => {
     const { balance } = core.planned;
     if (lastSentAt === null || balance === null || balance.observedAt === lastSentAt) return {};
@@ -141,7 +139,6 @@ function createPushes({ loop: { core }, now, reportProbes }: Options) {
   const fromOtherServers = new WeakSet<LoadReading>();
   let { plan } = core.loadTable;
 
-  // Returns the target with this key, if its load is pushed rather than probed.
   const pushedTarget = (key: string) => {
     const target = core.loadTable.plan.targets.get(key);
     return target?.load?.format === "push" ? target : undefined;

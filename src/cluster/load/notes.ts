@@ -56,9 +56,7 @@ export interface Collector {
   take(from: string, update: Omit<LoadUpdate, "estimate"> | null): void;
   /** Returns the latest counts of each sender, and forgets the expired ones. */
   counted(): readonly GatheredAnswers[];
-  /** Returns the collected loads and forgets them. */
   takePushed(): readonly PushedLoad[];
-  /** Returns the collected latency reports and forgets them. */
   takeReports(): readonly LocatedReport[];
 }
 
@@ -73,7 +71,6 @@ export function createCollector(now: () => number): Collector {
       if (update === null) senders.delete(from);
       if (update?.counted) senders.set(from, { counted: update.counted, at: now() });
       for (const load of update?.pushed ?? []) {
-        // Only the latest load of each endpoint is kept.
         if (pushed.size < PUSHED_MAX || pushed.has(load.endpoint)) pushed.set(load.endpoint, load);
       }
     },
@@ -109,7 +106,6 @@ export function sumAnswers(senders: readonly GatheredAnswers[]): GatheredAnswers
   return { servers: senders.reduce((sum, { servers }) => sum + servers, 0), answers };
 }
 
-/** Builds a note; null if there is nothing to send. */
 export function writeNote(
   counted: GatheredAnswers | null,
   pushed: readonly PushedLoad[],

@@ -64,7 +64,6 @@ export function createDepartures(
     if (leftAtByName.size > 0) listAllFollowers().then(markFound, () => {});
   };
 
-  // Schedules the next search, until none is left or no follower is missing.
   const searchLater = (): void => {
     isSearchScheduled = searchesLeft > 0 && leftAtByName.size > 0;
     if (!isSearchScheduled) return;

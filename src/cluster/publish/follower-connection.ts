@@ -29,7 +29,6 @@ const QUESTIONS_MAX = 16;
 
 export interface Follower extends Reporting {
   readonly socket: Duplex;
-  /** Sends surveys to the follower, and matches its replies. */
   readonly surveys: SurveyLink;
   /** Its own status first, and then those of the followers behind it. */
   statuses: readonly FollowerStatus[];
@@ -84,16 +83,12 @@ export function askSurvey(
   };
 }
 
-/**
- * Stores the statuses that a follower has reported, and calls the listeners if they have changed.
- */
 export function takeStatuses(
   server: string,
   options: BoardOptions,
   follower: Follower,
   raw: unknown,
 ): void {
-  // The first status is always that of the follower itself.
   const [own, ...others] = readStatuses(raw);
   if (own === undefined) return;
 
@@ -153,14 +148,12 @@ function dispatchQuestion(
     );
   if (isBulkQuestion(question))
     return bulk?.(question) ?? refuse("the upstream server offers no signed zones or databases");
-  // A change that the follower forwards to the cluster.
   if (isPassed(question)) {
     const from = (follower.socket as Socket).remoteAddress ?? "";
     const change = { ...question, from, follower: follower.name };
     return passOn?.(change) ?? refuse("the upstream server accepts no changes");
   }
 
-  // The remaining kind asks for a piece of a revision's file.
   if (!store.has(question.digest)) throw new Error("no revision has this file");
   return store.piece(question.digest, question.at, PIECE_SIZE);
 }

@@ -93,7 +93,6 @@ export function summariseProgress(
   known: readonly Exception[],
   overdue: number,
 ): FollowersProgress {
-  // A lag is worth waiting for if it has not failed and is not overdue.
   const isAwaited = ({ reason, since }: Lag): boolean => reason === undefined && since > overdue;
   const awaited: Progress[] = [];
   const exceptions = [...known];

@@ -44,7 +44,6 @@ import { createProgressBoard, LATE_MS } from "./progress-board.ts";
 /** The most connections. Further followers are refused, and try another server. */
 export const FOLLOWERS_MAX = 4096;
 
-/** A revision as followers get it. */
 export interface RevisionBroadcast {
   /** The index of the cluster's agreed state, which rises with each revision and each drain. */
   readonly index: number;
@@ -53,22 +52,17 @@ export interface RevisionBroadcast {
   readonly files: readonly Uint8Array[];
 }
 
-/** The followers of one server. */
 export interface FollowerLists {
   readonly present: readonly FollowerStatus[];
   readonly absent: readonly AbsentFollower[];
 }
 
-/** The connected followers of this server. */
 export interface FollowerBoard {
   /**
    * Takes over a connection. Returns the handler for its frames, or null if there are too many
    * followers.
    */
   add(socket: Duplex, hello: FollowHello): ((frame: FollowerFrame) => void) | null;
-  /**
-   * Sends a health table to all followers. The next two send a revision, and a page of the store.
-   */
   table(signed: Signed): void;
   revision(update: RevisionBroadcast): void;
   rows(update: PageUpdate): void;
@@ -79,7 +73,6 @@ export interface FollowerBoard {
   /** The statuses of the connected followers, and of those behind relays. */
   statuses(): readonly FollowerStatus[];
   count(): number;
-  /** Puts a survey to each follower, and returns their pending answers. */
   survey(survey: BranchSurvey): readonly PendingAnswer[];
 }
 
@@ -111,8 +104,6 @@ export function createFollowerBoard(
     add(socket, hello) {
       if (followers.size >= FOLLOWERS_MAX) return null;
 
-      // The follower's greeting names the state that it has. It gets the latest revision if that is
-      // another one.
       const isBehind = latestRevision !== null && latestRevision.index !== hello.index;
       const revision = isBehind ? [latestRevision!.frame] : null;
       const queued = { rows, revision, table };

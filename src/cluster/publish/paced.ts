@@ -12,7 +12,6 @@ const REST_RATIO = 3;
  */
 const REST_MS_MAX = 200;
 
-/** Returns a function that schedules `work`. All calls until it runs cause a single run. */
 export function paceWork(work: () => void): () => void {
   let isScheduled = false;
   let restsUntil = 0;

@@ -33,7 +33,6 @@ export interface ProgressBoard {
 
 /** `onLate` is called when a deadline passes, which may change the summary without any report. */
 export function createProgressBoard(lateMs: number, onLate: () => void): ProgressBoard {
-  // The version of the store that was sent last.
   let latestSent = 0;
   // Followers should serve this version by now.
   let overdue = 0;

@@ -48,7 +48,6 @@ export function createStatePublisher(options: StatePublisherOptions): StatePubli
   let sentAt = Number.NEGATIVE_INFINITY;
   let earlyTimer: NodeJS.Timeout | null = null;
 
-  // Passes a table on to the followers, unless it is no newer than the last.
   const take = (table: StateTable): void => {
     if (compareGenerations(table.generation, lastGeneration) <= 0) return;
     lastGeneration = table.generation;

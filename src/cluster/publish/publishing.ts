@@ -50,7 +50,6 @@ const IN_ETCD_RATE_MAX = 20_000;
 const IN_FULL_MAX = 10;
 
 export interface Publishing extends StatePublisher {
-  /** Takes over the connection of a follower. */
   readonly add: FollowerBoard["add"];
   /**
    * Wraps `post`, which sends reports to the main thread. A report of a new revision, of forced
@@ -84,9 +83,7 @@ export interface PublishingOptions
 
 export function createPublishing(options: PublishingOptions): Publishing {
   const { name, files, store, log, readLeadership, tick, sendAll } = options;
-  // The lasting list of the followers that have been seen, for `azimuth fleet`.
   const absences = openAbsences(options, () => board.statuses());
-  // `board` holds the connections, and `feed` sends the changes of the store to them.
   const { board, feed, miss } = createStorePublishing(options, absences);
   const sign = createSigner(name, files);
   const sendRevision = createRevisionNotifier(store, sign, board);
@@ -96,7 +93,6 @@ export function createPublishing(options: PublishingOptions): Publishing {
    * building the table.
    */
   let unsignedTable: StateTable | null = null;
-  // The estimate of demand that goes out with the next table.
   let estimate: Uint8Array | null = null;
   const signAndSend = (): void => {
     if (unsignedTable !== null) board.table(sign({ kind: "table", ...unsignedTable }));

@@ -54,7 +54,6 @@ export function createRevisionNotifier(
   };
 }
 
-/** Reads as many of the files as fit into SENT_MAX. */
 async function readSmallFiles(
   store: Store,
   digests: readonly FileDigest[],

@@ -46,7 +46,6 @@ export interface StorePublishingOptions {
   readonly surveys?: { readonly whole: NonNullable<BoardOptions["survey"]> };
   /** Takes a follower's note for the estimate of demand; null when it has disconnected. */
   readonly onFollowerLoad?: (name: string, note: unknown) => void;
-  /** Called when the progress of the followers has changed. */
   readonly onFollowersProgress: (progress: FollowersProgress) => void;
 }
 

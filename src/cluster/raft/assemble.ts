@@ -66,12 +66,10 @@ export async function assemble(data: RaftThreadData, context: ThreadContext) {
   const { store, storeFile, log, board, post, bulk } = context;
   const { state } = store;
 
-  // The log and the Raft core.
   const disk = createDisk(log);
   const { file, origin, raft } = await openRaft(data, state.index, board.synced, disk);
   const catchUp = createCatchUp(raft);
 
-  // The status of this server and of the others.
   let peers: Peers | null = null;
   const readLiveState = () => ({
     peers,
@@ -95,7 +93,6 @@ export async function assemble(data: RaftThreadData, context: ThreadContext) {
   const peerTime = createPeerTime(name, view, () => peers);
   const clock = createClusterClock(peerTime, post, log);
 
-  // The receivers of changes: followers, and the other threads of this server.
   const isRemoved = createRemovalCheck(cluster.roster, storeFile);
   const publishing = publishByRaft({
     ...context,
@@ -108,12 +105,10 @@ export async function assemble(data: RaftThreadData, context: ThreadContext) {
     peers: () => peers,
   });
   const notifier = createNotifier(store, publishing.announce(post), post, () => replica.settled());
-  // Runs actions one at a time, in the order of the calls.
   const inTurn = createTurns();
   // `true`: the state is built from entries, so it is not announced if a catch-up was interrupted.
   await notifier.begin(true);
 
-  // The driver runs the core: it writes the log, sends messages, and applies committed entries.
   const connected = Promise.withResolvers<Peers>();
   const driver = createDriver({
     raft,
@@ -132,7 +127,6 @@ export async function assemble(data: RaftThreadData, context: ThreadContext) {
       inTurn(() => applyEntry(entry, { store, raft, notifier, submitter, disk, catchUp, replica })),
   });
 
-  // The services that submit changes to the leader.
   const ask: AskPeer = async (to, question) => (await connected.promise).ask(to, question);
   const vantages = openVantages(view, (question) => peers?.askAll(question), post);
   const gather = createGatherer(driver);
@@ -161,7 +155,6 @@ export async function assemble(data: RaftThreadData, context: ThreadContext) {
   // A cluster of one elects itself without any message, so its log must be repaired before the first poll.
   resumeIfLost(driver, view(), state.index, log);
 
-  // The connections.
   const takePart = createPartJoiner(gather);
   const parts = { driver, gather, takePart, store, vantages, view, own, publishing, replica, bulk };
   const answering = { ...context, ...parts, vault: openRaftVault(data.stateFolder, view, ask) };
@@ -235,7 +228,6 @@ export function resumeIfLost(
   driver.resumeAt(snapshot);
 }
 
-/** Exchanges probe results with the other servers. */
 function openVantages(
   view: () => ClusterView,
   askAll: (question: PeerQuestion) => void,
@@ -249,7 +241,6 @@ function openVantages(
   });
 }
 
-/** Applies a committed entry, notifies the other threads, and answers the request that has submitted it. */
 async function applyEntry(entry: Entry, applying: Applying): Promise<void> {
   const { store, raft, notifier, submitter, disk, catchUp, replica } = applying;
   const command = decodeCommand(entry);
@@ -260,7 +251,6 @@ async function applyEntry(entry: Entry, applying: Applying): Promise<void> {
   const outcome =
     command === null ? null : await store.apply(entry.index, command, snapshot, disk.persist);
 
-  // True if no later committed entry is waiting.
   const isLast = catchUp.isLast(entry);
   if (isLast) replica.committed(entry.index);
   await disk.persist(() => notifier.after(outcome, isLast));

@@ -71,7 +71,6 @@ interface Connecting extends Joins {
   readonly notifier: Notifier;
 }
 
-/** Listens to the other servers and to followers. */
 export async function connect(
   { name, cluster }: RaftThreadData,
   answering: Answering,

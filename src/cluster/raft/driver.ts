@@ -51,7 +51,6 @@ export interface Driver {
   left(name: string): void;
   /** The index of the last applied entry. */
   applied(): number;
-  /** How often the leader has changed. */
   leaderChanges(): number;
   /** Returns false if this server is not the leader. */
   propose(data: readonly Uint8Array[]): boolean;
@@ -123,7 +122,6 @@ export function createDriver(options: DriverOptions): Driver {
   const countLeaders = createLeaderCount(raft);
   let hardState: HardState = { term: raft.term, vote: raft.vote };
   let timer: NodeJS.Timeout | null = null;
-  // When the timer is due.
   let timerAt = Number.POSITIVE_INFINITY;
   let isCompacting = false;
   let isStopped = false;
@@ -160,7 +158,6 @@ export function createDriver(options: DriverOptions): Driver {
     }
   };
 
-  // Processes every pending Ready, and sets the timer.
   const drain = (): void => {
     for (let ready = takeReady(raft); ready !== null; ready = takeReady(raft)) processReady(ready);
     countLeaders();
@@ -264,7 +261,6 @@ export function createDriver(options: DriverOptions): Driver {
   };
 }
 
-/** Proposes the entries. Small ones share a message; a large one is sent at once. */
 function proposeAll(raft: Raft, data: readonly Uint8Array[], now: number): boolean {
   const sendsNow = (i: number): boolean =>
     i === data.length - 1 || data[i]!.length > SHARED_SIZE_MAX;
@@ -275,7 +271,6 @@ function proposeAll(raft: Raft, data: readonly Uint8Array[], now: number): boole
 function findCompactionLimit({ log }: Raft, applied: number): number {
   let index = applied;
   let size = 0;
-  // Go back until KEPT_ENTRIES entries or KEPT_SIZE_MAX octets are passed, whichever comes first.
   while (index > applied - KEPT_ENTRIES && size < KEPT_SIZE_MAX) {
     const entry = log.entries[index - log.snapshot.index - 1];
     size += entry?.kind === "data" ? entry.data.length : 0;

@@ -30,7 +30,6 @@ export async function installSnapshotFrom(
   await store.install(saved);
 }
 
-/** Fetches the files of these revisions that this server lacks. */
 export async function fetchMissingFiles(
   saved: Pick<SavedCluster, "revisions">,
   ask: (question: PieceQuestion) => Promise<unknown>,

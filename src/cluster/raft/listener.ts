@@ -67,7 +67,6 @@ export interface PeersOptions extends Pick<LinkOptions, "name" | "statusQuestion
   readonly onRecovered?: (name: string, recoveredTerm: number) => void;
 }
 
-/** The options for incoming connections. */
 export type ListenerOptions = Omit<PeersOptions, "cluster" | "statusQuestion" | "onTrouble"> & {
   readonly cluster: WithRoster<Pick<RaftCluster, "listen">>;
 };
@@ -137,7 +136,6 @@ export async function listenToPeers(
   };
 }
 
-/** Tells a caller that it is no server of this cluster, and ends the connection. */
 function dismiss(socket: TLSSocket, { recoveredTerm }: ListenerOptions): void {
   sendFrame(socket, { kind: "stranger", recoveredTerm: recoveredTerm?.() ?? 0 } satisfies Frame);
   socket.end();

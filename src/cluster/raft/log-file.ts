@@ -85,7 +85,6 @@ export async function openLogFile(
 ): Promise<LogFile> {
   makeFolder(folder, 0o700);
   const numbers = listFileNumbers(folder);
-  // The file with the highest number is the log; 0 if there is none.
   const number = numbers.at(-1) ?? 0;
   const path = join(folder, formatFileName(number));
   const content = number === 0 ? emptyContent() : parseLog(readFileSync(path), path, onTorn);
@@ -175,7 +174,6 @@ interface OpenFile {
   sum: number;
 }
 
-/** Appends one record with all these writes. */
 async function appendRecord(
   file: OpenFile,
   writes: readonly LogWrite[],

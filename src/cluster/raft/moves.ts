@@ -71,7 +71,6 @@ export class Moves {
     for (const { name, address } of saved.value ?? []) this.add(name, address, true);
   }
 
-  /** Notes the new address of a server. An invalid address is ignored. */
   add(name: string, address: string, isSaved = this.#moves.get(name)?.isSaved ?? false): void {
     if (parsePeerAddress(address) === null) return;
     this.#moves.set(name, { address, overridesMs: this.#findChange(name)?.atMs, isSaved });

@@ -68,17 +68,14 @@ export type PeerQuestion =
 
 export type AskPeer = (to: string, question: PeerQuestion) => Promise<unknown>;
 
-/** The parts that answer questions of other servers. */
 export interface Answering {
   readonly driver: Driver;
-  /** Proposes a batch of the store, possibly together with others. */
   readonly gather: Gather;
   /** Collects the parts of a batch that is too large for one request. */
   readonly takePart: TakePart;
   readonly store: Store;
   /** The probe results of all servers. */
   readonly vantages: VantageBoard;
-  /** The encrypted private keys of zones. */
   readonly vault: RaftVault;
   readonly view: () => ClusterView;
   /** The status of this server. */
@@ -179,7 +176,6 @@ export async function answerPeer(
 ): Promise<unknown> {
   switch (question.kind) {
     case "table":
-      // `foreign` lists the servers that have the history of another cluster.
       if (!view().foreign.includes(from)) publishing.take(question.table);
       return null;
     case "store-file":

@@ -111,8 +111,6 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
     board.forget(link.server.name);
   };
 
-  // Keeps a link to each of these servers except this one, and closes all other connections to
-  // servers.
   const follow = (servers: readonly ClusterServer[]): void => {
     const wanted = new Map(servers.map((server) => [server.name, server]));
     wanted.delete(name);
@@ -171,7 +169,6 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
   };
 }
 
-/** The state of each other server, by name. */
 function createStatusBoard() {
   const statuses = new Map<string, unknown>();
   const since = new Map<string, number>();

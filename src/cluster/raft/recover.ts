@@ -78,7 +78,6 @@ export function planRecovery(
   return { name, lost, revision: chooseRecoveryRevision(state, revisionMin) };
 }
 
-/** Lists the names of the followers: from the roster, or without one, those seen lately. */
 export function listFollowers(
   roster: Roster | undefined,
   publishing: Publishing,

@@ -48,7 +48,6 @@ export function listConnectedServers(
   return [...listCurrentServers(configured, changes), ...leaving];
 }
 
-/** The current state of the cluster, against which a change of servers is checked. */
 export interface MembershipState {
   readonly servers: readonly ClusterServer[];
   readonly changes: readonly ServerChange[];

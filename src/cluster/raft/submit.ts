@@ -132,7 +132,6 @@ export function createSubmitter(
     confirmed,
     submit,
     settle(outcome: Outcome): void {
-      // An outcome with a revision has the request id in that revision.
       const { request } = "revision" in outcome ? outcome.revision : outcome;
       waiting.get(request)?.(outcome);
     },

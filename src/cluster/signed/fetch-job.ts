@@ -91,7 +91,6 @@ export interface FetchState extends FetchesOptions {
 
 export const NO_FAULTS: OfferStatus = { faults: [] };
 
-/** True if this server expects a signed copy of the zone, and the zone has not expired. */
 export const isWanted = ({ loop }: FetchState, apex: string): boolean =>
   loop.received.has(apex) && loop.core.zones.get(apex)?.expired === false;
 
@@ -121,7 +120,6 @@ export function advanceJob(state: FetchState, apex: string): Job | null {
   return advanceJob(state, apex);
 }
 
-/** Replaces a waiting job by the next offer, if there is one. */
 function skipToNextOffer(state: FetchState, { offer: { apex }, next, since }: Job): Job | null {
   if (next === null) return null;
   state.jobs.set(apex, { ...next, since });
@@ -236,9 +234,6 @@ export function refuseOffer(state: FetchState, apex: string, reason: string): vo
   setStatus(state, apex, { faults, lag: detail });
 }
 
-/**
- * Records the result of an offer, and reports it to the loop unless the caller does that itself.
- */
 function setStatus(state: FetchState, apex: string, { faults, lag }: OfferStatus): void {
   state.statuses.set(apex, faults.length === 0 && lag === undefined ? NO_FAULTS : { faults, lag });
   if (!state.isAwaited(apex)) state.loop.received.settle(apex, faults);

@@ -50,7 +50,6 @@ export interface Fetches {
   stampOf(apex?: string): Stamp;
   /** True if an offer of this zone was accepted or refused. */
   isOffered(apex: string): boolean;
-  /** The status of the zone's last offer. */
   statusOf(apex: string): OfferStatus;
   /** When pieces last arrived for a zone that needs more, by `now`; 0 if never. */
   busyAt(): number;
@@ -142,7 +141,6 @@ export function createFetches(options: FetchesOptions): Fetches {
   };
 }
 
-/** Returns the lower of each number; without `b`, those of `a`. */
 const minStamp = (a: Stamp, b = a): Stamp => ({
   revision: Math.min(a.revision, b.revision),
   version: Math.min(a.version, b.version),
@@ -159,7 +157,6 @@ function takePage(
   const { life } = next;
   for (const offer of offers) {
     const current = state.jobs.get(offer.apex);
-    // The current job is downloading, and nothing holds it up.
     const isBegun = current?.download != null && current.obstacle === "";
     // The new job inherits `since` from the one that it replaces: the queued offer behind a running
     // download, or else the current job.
@@ -170,7 +167,6 @@ function takePage(
   }
 
   state.page = { revision, life };
-  // `settled` is null while more pages follow.
   state.stamp = settled ?? state.stamp;
   return resumeJobs(
     state,
@@ -178,14 +174,12 @@ function takePage(
   );
 }
 
-/** Queues the jobs of these zones, and starts the downloads if they are not running. */
 function resumeJobs(state: FetchState, apexes: Iterable<string>): Promise<void> {
   for (const apex of apexes) if (!state.jobs.get(apex)?.isGone) state.ready.add(apex);
   state.running ??= runJobs(state);
   return state.running;
 }
 
-/** Downloads in batches until no job can proceed. */
 async function runJobs(state: FetchState): Promise<void> {
   // Wait a tick, because the steering core may be in the middle of an event.
   await Promise.resolve();
@@ -252,8 +246,6 @@ async function requestPieces(state: FetchState, batch: readonly Job[]): Promise<
     nextPart += parts.length;
 
     const { apex } = job.offer;
-    // Three cases: the source no longer has a piece; a piece cannot be served; or the download goes
-    // on.
     if (!addReceivedParts(job.download!, requested[i]!, parts)) {
       job.obstacle = GONE;
       job.isGone = true;
@@ -266,7 +258,6 @@ async function requestPieces(state: FetchState, batch: readonly Job[]): Promise<
   }
 }
 
-/** Refuses the offer of a failed download, and goes on to the next offer of the zone, if any. */
 function abandonDownload(state: FetchState, { offer: { apex }, download, next }: Job): void {
   refuseOffer(state, apex, download!.trouble);
   if (next === null) state.jobs.delete(apex);

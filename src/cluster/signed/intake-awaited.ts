@@ -42,7 +42,6 @@ export function settleAwaited(state: IntakeState): void {
     // stamp is reached, even without a source, and that proves nothing.
     const hasRevision = Math.min(goal.revision, ownStamp.revision) > 0;
     const isNotOffered = isReached && !hasArrived && hasRevision && trouble === "";
-    // `specOf` is null if the store has no keys for the zone.
     if (isNotOffered && state.specOf(apex) === null && !loop.received.isSigned(apex))
       loop.received.markUnsigned(apex);
 
@@ -96,7 +95,6 @@ export function refuseSteering(state: IntakeState): void {
     state.refusal = null;
   }
 
-  // A new refusal needs a trouble, and new steering that is waiting and not refused already.
   const isRefused = core.steeringRefusal.length > 0;
   if (trouble === "" || !state.loop.serving.hasNewSteering() || isRefused) return;
   const apex = listUncoveredZones(core).find(received.has);

@@ -58,7 +58,6 @@ export interface IntakeState extends IntakeOptions {
   refusal: { readonly apex: string; readonly fault: Fault } | null;
   /** The trouble at the last tick, so that only its start and its end are logged. */
   loggedTrouble: string;
-  /** Set by `close`. It ends the loop of `readOffers`. */
   isClosed: boolean;
 }
 

@@ -27,8 +27,6 @@ export function noteFailure(
  * Leaves a source that does not deliver (T3). A healthy source resets the pause between switches.
  */
 export function judgeSource(state: IntakeState): void {
-  // The source does not deliver if it reports a trouble, has made no progress for long, or lacks a
-  // key.
   if (state.sourceTrouble !== "" || behindMs(state) > TIMES.switchMin || lacksKey(state)) {
     switchSource(state);
     return;
@@ -45,7 +43,6 @@ function switchSource(state: IntakeState): void {
   const count = (state.nextSwitch?.count ?? 0) + 1;
   const waitMs = computeBackoff(count, { min: TIMES.switchMin, max: TIMES.switchMax });
   state.nextSwitch = { at: state.now() + waitMs, count };
-  // "turn" asks for the next source.
   state.ask({ kind: "turn" }).catch(() => {});
 }
 

@@ -189,7 +189,6 @@ function findChangeObstacle(
     return hasCurrentFile ? "" : null;
   }
 
-  // Requests the basis, at most once in `TIMES.failing`.
   if (state.now() >= (state.basesAsked.get(apex) ?? 0)) {
     state.basesAsked.set(apex, state.now() + TIMES.failing);
     state.ask({ kind: "zone-basis", apex }).catch(() => {});

@@ -82,7 +82,6 @@ export function createKeptPieces(publisher: Publisher, now: () => number): KeptP
   // While it is set, the memory of replaced segments is not reused (K1).
   let hold: Hold | null = null;
 
-  // Brings the zone up to date with the table, and extends the life of this offer.
   const touchOffer = (apex: string, sequence: number): KeptZone => {
     hold ??= takeHold(publisher);
     const zone = zones.get(apex) ?? newZone();
@@ -151,7 +150,6 @@ function syncWithTable({ image }: Publisher, apex: string, zone: KeptZone): void
     zone.left.delete(key);
   }
 
-  // The remaining previous keys belong to pieces that have left the table.
   for (const key of previousKeys.values()) {
     const piece = pieces.get(key)!;
     piece.count -= 1;

@@ -18,7 +18,6 @@ export interface Cursor {
 
 export const FIRST_CURSOR: Cursor = { life: "", sequence: 0 };
 
-/** How current a server is: its revision of the configuration, and its version of the store. */
 export interface Stamp {
   readonly revision: number;
   readonly version: number;

@@ -70,9 +70,7 @@ interface OffersState extends OffersOptions {
   last: SourceStatus;
   /** Requests for offers that have not been answered yet. */
   readonly waiting: Set<Waiting>;
-  /** Keeps the pieces of offered versions after the table has replaced them. */
   readonly kept: KeptPieces;
-  /** Schedules `answerNext`. */
   readonly answerSoon: () => void;
 }
 

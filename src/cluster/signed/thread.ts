@@ -18,14 +18,12 @@ import { openLine } from "./line.ts";
 import type { AskZones, OfferPage, OwnQuestion, ZonesQuestion } from "./messages.ts";
 import { shareAnswers } from "./shared-answers.ts";
 
-/** Passes requests for signed zones between other servers and the control thread. */
 export interface ZonesPost {
   /** Answers followers, and servers of the cluster that have no private keys. */
   readonly answer: AskZones;
   close(): void;
 }
 
-/** Access to the other servers of the cluster. */
 export interface Signers {
   /** The status of each reachable server, by name. */
   statuses(): ReadonlyMap<string, Pick<ServerStatus, "report" | "subscribers">>;
@@ -48,13 +46,11 @@ export function openMemberPost(
   let currentSigner = "";
   const listSigners = (): string[] =>
     [...others.statuses()].flatMap(([id, { report }]) => (report?.signing === "signer" ? id : []));
-  // Goes on to the next signer by name, and after the last to the first.
   const switchSigner = (): void => {
     const names = listSigners().sort();
     currentSigner = names.find((signer) => signer > currentSigner) ?? names[0] ?? "";
   };
 
-  // Requests of the own control thread go to the current signer. "turn" asks for another signer.
   const line = openLine<ZonesQuestion, OwnQuestion>(stateFolder, async (question) => {
     if (question.kind === "turn") return switchSigner();
     if (!listSigners().includes(currentSigner)) switchSigner();
@@ -65,8 +61,6 @@ export function openMemberPost(
   });
 
   const sign = files && createSigner(name, files, "offer");
-  // Requests of other servers go to the own control thread, and its offers are signed. Identical
-  // requests share one answer.
   const answer = shareAnswers(async (question: ZonesQuestion) => {
     const value = await line.ask(question);
     return question.kind === "zone-offers" ? sign!(value as OfferPage) : value;

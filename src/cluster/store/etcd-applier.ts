@@ -70,7 +70,6 @@ export function createEtcdApplier(options: EtcdApplierOptions): EtcdApplier {
   let tip: Tip | null = null;
   file.setShared(history.startsWith(ETCD_HISTORY_PREFIX) && file.head().position > 0);
 
-  // Records that the file has reached this tip.
   const markReached = async (reached: Tip): Promise<void> => {
     if (reached.position > 0 && reached.history !== history) {
       // With etcd only the history of the mark is used.
@@ -161,7 +160,6 @@ function compareTip({ keys }: SnapshotOptions, tip: Tip | null) {
  */
 async function readEntriesAfter({ client, keys }: SnapshotOptions, position: number) {
   const entries: LogEntry[] = [];
-  // A page that is not full is the last.
   for (let count = ENTRIES_AT_ONCE; count === ENTRIES_AT_ONCE; ) {
     const from = keys.entry((entries.at(-1)?.position ?? position) + 1);
     const page = await client.range(from, keyAfter(keys.log), ENTRIES_AT_ONCE);
@@ -186,7 +184,6 @@ async function applyAll(options: EtcdApplierOptions, entries: readonly LogEntry[
     }
 
     const { id, revision, data } = content;
-    // For a large batch, `data` is the position under which its pieces are stored.
     const pieces =
       typeof data === "number"
         ? await getPieces(client, keys.pieces(data))

@@ -184,7 +184,6 @@ async function confirm(parts: Parts, applier: EtcdApplier, inTurn: InTurn): Prom
   const attempt = async (): Promise<void> => {
     const others = [...parts.others()];
     const before = file.head().position;
-    // `awaitUnless` gives null if its condition comes true first.
     const tip = await awaitUnless(readTipPosition(parts), () => elapsed() > REFUSAL_MS + 500);
     if (tip === null) throw new Error("etcd does not answer in time");
 

@@ -53,7 +53,6 @@ export interface EtcdRequestsOptions extends SnapshotOptions {
   readonly onGrown: (tip: Tip) => void;
 }
 
-/** A batch that is being appended. */
 interface PendingBatch {
   readonly id: string;
   readonly batch: Uint8Array;
@@ -183,7 +182,6 @@ function createAppender(options: EtcdRequestsOptions) {
     return entry;
   };
 
-  // Catches up with etcd if necessary, and uploads the pieces of a large batch.
   const prepare = async (pending: PendingBatch): Promise<void> => {
     // An unknown position counts as that of the failure, which forces a catch-up.
     const position = applier.end()?.tip.position ?? failedAt;
@@ -196,7 +194,6 @@ function createAppender(options: EtcdRequestsOptions) {
       [revisionState] = await Promise.all([readState(), applier.catchUp()]);
     }
 
-    // The rest is only for a batch that is too large for its entry.
     if (pending.results !== null || pending.batch.length <= PIECE_SIZE) return;
     const { unchanged } = await readSnapshot(options);
     if (JSON.stringify(unchanged) === JSON.stringify(pending.pieces?.unchanged)) return;
@@ -232,8 +229,6 @@ function createAppender(options: EtcdRequestsOptions) {
       pending.isAgreed = true;
       if (!(await applier.take([entry]))) await applier.catchUp();
 
-      // `total` is the size of the log so far. Report it if this entry has passed a multiple of
-      // SNAPSHOT_STEP.
       const steps = (total: number): number => Math.floor(total / SNAPSHOT_STEP);
       if (steps(entry.total) > steps(entry.total - batch.length - ENTRY_SIZE))
         options.onGrown(entry);

@@ -54,7 +54,6 @@ export async function installSnapshot(
   { client, keys, file, signal }: SnapshotOptions,
   { id, position, version, digest }: Snapshot,
 ): Promise<void> {
-  // If the file has the same rows already, only its position changes.
   const localHead = file.head();
   if (localHead.version === version && localHead.digest === digest)
     return file.renumber(version, position);

@@ -98,7 +98,6 @@ export interface StoreFileOptions extends Pick<RaftData, "stateFolder" | "storeE
 
 export function openStoreFile(options: StoreFileOptions): StoreFile {
   const { stateFolder } = options;
-  // Calls a method in the thread that writes the file.
   const call = openWrites(stateFolder, options.storeEntry);
   const { write, guarded, ...state } = watchFile(options, call);
 
@@ -226,7 +225,6 @@ function watchFile({ stateFolder, post, log }: StoreFileOptions, call: CallWrite
     }
   };
 
-  // Runs a write, then reads the new head and announces the change.
   const write = <T>(work: () => Promise<T>): Promise<T> =>
     guarded(async () => {
       const result = await work();

@@ -150,7 +150,6 @@ export function createApplier(options: ApplierOptions): Applier {
 function readMarkedPlace({ stateFolder, file, log, history }: ApplierOptions): Place | null {
   const mark = readMark(stateFolder);
   const { version, position } = file.head();
-  // The mark is missing or belongs to another log, or the file is older than the mark.
   if (mark?.history !== history || version < mark.version) return null;
 
   // The server has run without a cluster in between.

@@ -73,7 +73,6 @@ export function createRaftReplica(options: RaftReplicaOptions): RaftReplica {
   const serving = createServing({ file, others: () => listOtherServers(view()) });
   const push = createPusher(options, serving);
   serving.onChange(push);
-  // If the file stops being shared, the requests that wait for it are notified.
   file.onChange(() => file.isShared() || requests.onLost());
 
   const readPlacedPage = async (after: Cursor): Promise<PlacedPage> => {
@@ -130,8 +129,6 @@ function createLoop(
   let failure = "";
   let searchTimer: NodeJS.Timeout | undefined;
 
-  // Applies the committed entries. If the file is not shared, it seeks the cluster's store, and
-  // then applies the entries after that.
   const catchUp = async (): Promise<void> => {
     if (isClosed) return;
     await file.check();

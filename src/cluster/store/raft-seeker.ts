@@ -57,7 +57,6 @@ export function createSeeker(options: SeekerOptions, applier: Applier) {
   let trouble = "";
   let begunAt = Number.NEGATIVE_INFINITY;
 
-  // Asks a server about its file.
   const askFileState = async (name: string, { statuses, since }: ClusterView): Promise<Other> => {
     const elapsed = stopwatch();
     const request = statuses.has(name) ? ask(name, { kind: "store-file" }) : Promise.reject();
@@ -117,7 +116,6 @@ export function createSeeker(options: SeekerOptions, applier: Applier) {
         view(),
         describeStoreFile(file, applier),
       ];
-      // There is no leader, or no entry has been read yet.
       if (leader === "" || ownFile.position === 0) return false;
 
       const names = cluster.servers.map(({ name }) => name).filter((name) => name !== cluster.name);

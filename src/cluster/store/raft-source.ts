@@ -10,7 +10,6 @@
  *       So a server that reaches no shared store accepts no changes.
  */
 
-/** A server's report about its file. */
 export interface FileState {
   readonly isShared: boolean;
   /** How far it has read the log. */

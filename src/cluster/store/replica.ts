@@ -41,7 +41,6 @@ export function answerCall(replica: Replica, call: ReplicaCall): Promise<unknown
   return call.method === "apply" ? replica.apply(call.batch) : replica.serving.served(call.change);
 }
 
-/** Describes the file for the status of this server. */
 export function describeStoreStatus(file: Pick<StoreFile, "head" | "isShared">): StoreSyncStatus {
   const { version, digest } = file.head();
   return { version, digest: digest.toString(16).padStart(12, "0"), isShared: file.isShared() };

@@ -161,14 +161,12 @@ function createJudges(reports: ReadonlyMap<string, Report>, readOwn: () => Repor
       const since = isDone ? getOrCompute(doneAtMs, server, () => ms) : ms;
       return judgeFollowers(server, followers, change, ms - since);
     };
-    // The followers of a server are examined only if that server serves the change.
     const listUnserved = (name: string) => {
       const report = reports.get(name) ?? { progress: NO_PROGRESS };
       const unserved = judgeServer(name, report.progress, change, elapsed());
       return unserved?.length === 0 ? listFollowers(name, report) : unserved;
     };
 
-    // `servers` maps each other server to the reason why it is not waited for, or to "".
     return (servers: ReadonlyMap<string, string>): readonly Unserved[] | null => {
       const verdicts = [...servers].map(([name, reason]) =>
         reason === "" ? listUnserved(name) : [{ name, reason, isAbsent: true }],

@@ -44,7 +44,6 @@ export function createEtcdSurveys({ name, write, answer }: EtcdSurveyOptions) {
 
   return {
     others: { ask, octetsPerSecond: RATE_MAX } satisfies OtherServers,
-    /** Handles a message that another server has written. */
     take(from: string, octets: Uint8Array): void {
       const message = decode(octets) as Message;
       if (message.kind === "survey-reply" && message.to === name) {

@@ -37,7 +37,6 @@ export interface PendingAnswer {
   readonly behind?: readonly string[];
 }
 
-/** The subject of the line between the control thread and the cluster thread. */
 export const SURVEY_LINE = "surveys";
 
 export const UNREACHABLE = "it cannot be reached";

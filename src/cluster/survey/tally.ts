@@ -35,7 +35,6 @@ export function createTally(): Tally {
   return { sums: new Map(), notes: new Map(), counted: new Set(), missing: new Map() };
 }
 
-/** Makes a tally of one server's answer. */
 export function tallyFromPart(name: string, { sums, notes = new Map() }: SurveyPart): Tally {
   const shared = Array.from(
     notes,

@@ -43,7 +43,6 @@ const WAIT_RATIO = 0.75;
 /** The most concurrent surveys for followers. The console of one operator starts five. */
 const RUNNING_MAX = 64;
 
-/** The result of a survey, for the control thread. */
 export interface Surveyed {
   readonly tally: Tally;
   /**
@@ -139,7 +138,6 @@ export function deferSurveys(opened: Promise<Surveys>): Surveys {
   };
 }
 
-/** Asks the other servers over the connections of Raft. */
 export function surveyOverRaft(
   ask: (name: string, survey: BranchSurvey) => Promise<unknown>,
 ): OtherServers {
@@ -170,7 +168,6 @@ export function openFollowerSurveys(
       if (encoded === null) throw new Error(LATE);
       return { tally: decodeTally(encoded), pauseMs: 0 };
     } catch (error) {
-      // The cluster did not answer, so survey at least this server and its followers.
       const { message } = error as Error;
       const tally = await ownBranch.gather({ kind: "branch-survey", question, waitMs: WAIT_MS });
       tally.missing.set(REST_OF_CLUSTER, message);
@@ -235,7 +232,6 @@ async function gatherAnswers(pending: readonly PendingAnswer[], waitMs: number) 
   const tally = createTally();
   let octets = 0;
 
-  // `behind` names the followers that this answer would cover.
   const take = async ({ name, tally: answer, behind = [] }: PendingAnswer): Promise<void> => {
     try {
       const encoded = await withTimeout(answer, waitMs, { ref: false });

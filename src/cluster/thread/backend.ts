@@ -78,7 +78,6 @@ export interface Backend extends Services {
   readonly vantages: VantageBoard;
   /** Replicates the changes made at run time. */
   readonly replica: Replica;
-  /** The encrypted private keys of zones. */
   readonly vault: Vault;
   /** Null if this server has no port for followers. */
   readonly publishing: Publishing | null;
@@ -101,7 +100,6 @@ export interface Backend extends Services {
   readonly lacksPort?: () => boolean;
   /** There is a leader, or etcd answers. */
   isConnected(): boolean;
-  /** Adds or removes a server. */
   changeServer(options: ServerOptions): Promise<unknown>;
   /** Rejects with the reason if this server must not be recovered. Absent with etcd. */
   planRecovery?(revisionMin: number): Promise<RecoveryPlan>;
@@ -125,7 +123,6 @@ export interface ServicesOptions
   readonly decides: () => boolean;
 }
 
-/** Creates the services for changes, forced states and rollouts on top of the agreement of a backend. */
 export function createServices(
   data: RaftData & { readonly cluster: RaftCluster | EtcdCluster },
   { store, proposals, log, post }: ThreadContext,

@@ -4,7 +4,6 @@
 /** How many files are written in parallel, since each write waits for the disk. */
 const AT_ONCE = 8;
 
-/** Runs `act` for all items, `atOnce` at a time. */
 export async function forEachInBatches<T>(
   list: readonly T[],
   act: (one: T) => Promise<void>,

@@ -35,7 +35,6 @@ export interface BulkPost {
   close(): void;
 }
 
-/** The other servers of the cluster. */
 interface OtherServers {
   /** The status of each reachable server, by name. */
   statuses(): ReadonlyMap<string, unknown>;

@@ -147,7 +147,6 @@ async function orderRevision(store: Store, { files, contents }: ChangeRequest): 
   return { name, stage: "intake", need: estimateRevision(size), waitMsMax: REQUEST_WAIT_MS };
 }
 
-/** Rethrows the error. A refusal by the memory budget gets a note that nothing was changed. */
 function rewordRefusal(error: Error): never {
   throw findRefusal(error)
     ? new Error(`the revision was not made, because ${error.message}`)

@@ -49,7 +49,6 @@ export function createClusterClock(
       if (time === null) return;
 
       const measured = Math.round(time - Date.now());
-      // Ignore small changes (C1).
       if (offsetMs !== null && Math.abs(measured - offsetMs) < CLOCK_TOLERANCE_MS) return;
 
       // A small difference counts as none. After the first time the limit is lower, because a
@@ -109,7 +108,6 @@ export function createPeerTime(
  */
 export function findMajorityClock(clocks: readonly (number | null)[]): number | null {
   const known = clocks.filter((clock) => clock !== null);
-  // For each clock, how many agree with it, including itself.
   const counts = known.map(
     (clock) => known.filter((other) => Math.abs(clock - other) < CLOCK_TOLERANCE_MS).length,
   );

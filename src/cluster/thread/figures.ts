@@ -76,7 +76,6 @@ export function readClusterFigure(shared: SharedArrayBuffer, name: keyof Figures
   return new Float64Array(shared)[NAMES.indexOf(name)]!;
 }
 
-/** Reads the metrics from the shared memory of a board. */
 export function clusterFamilies(shared: SharedArrayBuffer): readonly Family[] {
   const words = new Float64Array(shared);
   const plain = METRICS.map((key, i) => single(ROWS[key], words[i]!));

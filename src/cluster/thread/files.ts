@@ -25,7 +25,6 @@ export interface Files {
    * Stores one part of a file that is uploaded for a future change. The parts must arrive in order.
    */
   keepPart(digest: FileDigest, part: FilePart): Promise<void>;
-  /** Removes all files that are not in use. */
   retain(isUsed: (digest: FileDigest) => boolean): void;
 }
 
@@ -37,7 +36,6 @@ export interface Piece {
   readonly data: Uint8Array;
 }
 
-/** The suffix of a file whose upload is incomplete. */
 const PART_ENDING = ".part";
 
 export function openFiles(folder: string): Files {

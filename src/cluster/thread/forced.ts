@@ -133,7 +133,6 @@ async function submitOrphans(
   await agreement.confirmed();
   const { index, forced } = store.state;
   const isNew = index === 0 || hasFounded();
-  // The orphans that have not expired, and whose subject has no state in the cluster yet.
   const lost = expireForced(isNew ? orphans : [], Date.now()).filter(
     (orphan) => !forced.some(({ subject }) => subject === subjectText(orphan)),
   );

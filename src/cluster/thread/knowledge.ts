@@ -63,11 +63,8 @@ export interface KnowledgeOptions {
 export function createKnowledge(options: KnowledgeOptions) {
   const { name, cluster, state, raft, origin, log } = options;
   const startedAtMs = Date.now();
-  // Remembers whether the cluster was recovered without this server.
   const succession = openSuccession(options.stateFolder, raft.log);
-  // New addresses of voters that are not committed yet.
   const moves = new Moves(options);
-  // The callers that a recovery has left out.
   const shutOut = createShutOut(state, cluster.roster);
   const otherVersions = createOtherVersions();
 

@@ -19,7 +19,6 @@ import {
 import { isDiskError } from "./disk.ts";
 import type { Store } from "./store.ts";
 
-/** Sends changes of the state to the main thread. */
 export interface Notifier {
   /** Announces the revision in force. */
   revision(): void;
@@ -119,7 +118,6 @@ export function createNotifier(
       if (outcome?.kind === "accepted" || outcome?.kind === "moved") pending.add("revision");
       if (outcome?.kind === "done") pending.add("forced");
 
-      // A server that catches up goes straight to the latest state.
       if (!isLast) return;
       if (pending.has("all")) return all();
 
@@ -165,7 +163,6 @@ function ignoreDiskError(error: unknown): void {
   if (!isDiskError(error)) throw error;
 }
 
-/** Announces the revision that is being rolled out in stages. */
 function createStageNotifier(store: Store, post: Post) {
   // The staged revision that was announced last; null for none.
   let notified: StagedRevision | null = null;

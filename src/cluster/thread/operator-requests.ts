@@ -49,7 +49,6 @@ async function addRollbackFiles(
   return { ...question, files: (revisionFiles as RevisionFiles).files };
 }
 
-/** Returns the plan of a recovery. With `order`, also begins it. */
 async function answerRecover(
   backend: Backend,
   { order, revisionMin }: RecoverQuestion,

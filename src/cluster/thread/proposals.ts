@@ -39,7 +39,6 @@ export function createProposals(
   post: (proposal: RevisionProposed | PromotionProposed) => void,
 ): Proposals {
   const waiting = new Map<string, (report: object) => void>();
-  /** Sends a request to the control thread. Returns null if there is no reply within `waitMs`. */
   const ask = async <T>(
     proposal: Parameters<typeof post>[0],
     waitMs: number,

@@ -20,7 +20,6 @@ export function describeLastRollout(revisions: readonly Revision[], prefix: stri
     : `${prefix}${describeRolloutState(last.number, last.rollout.percent)}`;
 }
 
-/** Describes the latest rollout for operators, whether it is running or has ended. */
 export function describeRollout(
   revisions: readonly Revision[],
   servers: readonly StageServer[],

@@ -63,9 +63,7 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
   const announcer = createMoveAnnouncer(state, options);
   // What `decideStage` carries from one poll to the next; null while this server does not decide.
   let watch: StageWatch | null = null;
-  // The move that the last poll has decided on, if any.
   let latestDecision: MoveDecision | null = null;
-  // The move that was started last.
   let lastAttempt: MoveDecision | null = null;
   let polledAt = now();
   // No move starts before this time. It is infinite while one is running.
@@ -137,10 +135,6 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
   };
 }
 
-/**
- * Tracks the state of the staged revision on this server, and how long it has served the current
- * stage.
- */
 function createOwnStage(state: Pick<ClusterState, "revisions">) {
   let loaded: Extract<ClusterReport, { readonly kind: "stage-loaded" }> | null = null;
   let figures: StageFigures | null = null;

@@ -53,7 +53,6 @@ export async function runBackend(
   const { withLoadBoard, ...loadHandlers } = openLoadBoard(data.name, opened.promise, post);
   const proposals = createProposals(store, post);
   const context = { store, storeFile, proposals, onFollowersProgress, bulk, log, board, post };
-  // Hands the changes that followers forward to the thread that handles them.
   const passing = openPassing(stateFolder);
   const surveys = deferSurveys(opened.promise.then((ready) => openMemberSurveys(data, ready)));
 
@@ -90,10 +89,8 @@ export async function runBackend(
 /** Runs `act` as soon as the load board exists. */
 type WithLoadBoard = (act: (board: LoadBoard) => void) => void;
 
-/** Opens the exchange of signed zones, copies of secondary zones and databases with other servers. */
 function openMemberBulkPost(data: RaftData, backend: Backend) {
   const zones = openMemberPost(data, backend.signers);
-  // This server reaches no other, although it is not the only member.
   const isCutOff = (): boolean =>
     backend.signers.statuses().size === 0 && backend.document().members.length !== 1;
   const copies = openMemberCopies(data, askInTurn(backend.signers), isCutOff);
@@ -126,7 +123,6 @@ function startPolling(
   });
 }
 
-/** Passes a command of the main thread to the service that handles it. */
 function dispatchCommand(
   command: Exclude<RaftCommand, { readonly kind: "stop" }>,
   backend: Backend,

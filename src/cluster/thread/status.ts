@@ -50,13 +50,11 @@ export interface Served {
 
 export type ServedReport = Extract<ClusterReport, { readonly kind: "loaded" | "serving" }>;
 
-/** Returns `served` updated by a report of the control thread. */
 export function applyServedReport(served: Served, update: ServedReport): Served {
   if (update.kind === "serving") return { ...served, report: update.report };
 
   const { revision, inForce, reasons } = update;
   const next = { ...served, reasons, loaded: revision };
-  // A revision counts as served only if it is in force without faults.
   const isNew = inForce && reasons.length === 0 && revision !== served.revision;
   return isNew ? { ...next, revision, sinceMs: Date.now() } : next;
 }
@@ -175,7 +173,6 @@ export function clusterDocument(view: ClusterView): ClusterDocument {
 
   const revision = findLatestRevisionNumber(state, view.statuses);
   const rollout = summariseRollout(state);
-  // The callers that any server has shut out after a recovery, unless they are back.
   const refused = [view.own, ...view.statuses.values()].flatMap((status) => status.shutOut ?? []);
   const shutOut = [...new Set(refused)].filter((caller) => !view.statuses.has(caller)).sort();
 
@@ -272,9 +269,6 @@ export function describeMember(
   return { ...identity, since, role, revision, revisionSince, ...describeServed(status, latest) };
 }
 
-/**
- * Returns the suffix of an error message that names the revision still in use; "" if there is none.
- */
 export function describeRevisionInUse(state: Pick<ClusterState, "revisions">): string {
   const revision = currentRevisionNumber(state);
   return revision === 0 ? "" : `; revision ${revision} stays in use`;
@@ -316,7 +310,6 @@ export function describeHistoryTrouble(view: ClusterView): string {
   return `no server has a Raft log, but there are revisions of an earlier cluster on ${withRevisions.sort().join(", ")}. \`azimuth fleet recover\` on the server with the latest revision continues that cluster`;
 }
 
-/** Explains to the operator why this server accepts no changes, and what to do. */
 export function describeClusterTrouble(view: ClusterView): string {
   if (view.portTrouble) return view.portTrouble;
   const historyProblem = describeHistoryTrouble(view);

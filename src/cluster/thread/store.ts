@@ -241,7 +241,6 @@ function createSweeper(state: ClusterState, treeOf: Store["treeOf"], retain: Fil
   };
 }
 
-/** Whether a revision has been dropped from the list. */
 function hasDroppedRevision(before: readonly Revision[], after: readonly Revision[]): boolean {
   const trees = new Set(after.map(({ tree }) => tree));
   return before.some(({ tree }) => !trees.has(tree));

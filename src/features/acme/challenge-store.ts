@@ -61,7 +61,6 @@ export function readRows({ host, rows }: AcmeState, changes: StoreChanges): void
   }
 }
 
-/** Removes the records and the row of a challenge, if it still exists and `isDue` accepts it. */
 export function endChallenge(
   state: AcmeState,
   target: Challenge,
@@ -81,8 +80,6 @@ export function endChallenge(
       by,
       ...planChallengeRemoval(challenge, others),
     });
-    // A conflict, a success and a temporary failure are returned. If the zone refuses the change,
-    // the row is deleted anyway.
     if (reply === null || "challenge" in reply || reply.outcome !== "refused") return reply;
 
     const fields = { ...challengeToStatus(challenge), reason: reply.refusal };
@@ -111,7 +108,6 @@ interface Change {
   readonly by: string;
   /** The records to add or remove, as in an UPDATE. */
   readonly records: readonly ResourceRecord[];
-  /** The changes of the challenges' rows. */
   readonly writes: readonly Write[];
 }
 
@@ -147,7 +143,6 @@ export async function commitChange(
   return { challenge: { ...challengeToStatus(challenge), ...extraFields } };
 }
 
-/** Repeats `attempt` until it does not conflict, each time on the latest version of the store. */
 export function retryOnConflict(
   state: AcmeState,
   zone: string,

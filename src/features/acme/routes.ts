@@ -72,7 +72,6 @@ const listVisibleChallenges = (acme: ChallengeService, request: Holder) =>
 const computeChallengesTag = (acme: ChallengeService, request: Holder): string =>
   digestTag(listVisibleChallenges(acme, request));
 
-/** Returns the author of a request, and the checks of its rights if its token is limited. */
 function describeRequester(request: Holder): Pick<ChallengeRequest, "by" | "guard" | "mayRead"> {
   if (request.rights === undefined) return { by: nameAuthor(request) };
   return {

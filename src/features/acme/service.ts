@@ -166,8 +166,6 @@ async function removeChallenge(
     keys.map((key) => state.rows.get(key)).find(Boolean) ??
     candidates.find(isAllowed) ??
     candidates[0]!;
-  // A client's removal does not depend on the expiry, so the test given to `endChallenge` always
-  // passes.
   return "refusal" in chosen
     ? chosen
     : (checkRights(request, chosen) ?? endChallenge(state, chosen, by, () => true));

@@ -52,7 +52,6 @@ const force: OptionRow = {
   doc: "Proceed even if names lose addresses, or resources made by API would break.",
 };
 
-/** `must` builds the check of an argument from a test, and the message for a text that fails it. */
 const numberCheck = must(
   (text) => /^(0|[1-9]\d{0,8})$/.test(text),
   "It must be the number of a revision, or 0.",
@@ -87,7 +86,6 @@ interface ClusterOptions extends ChangeOptions {
 
 type ClusterCall = Call<ClusterOptions, ClusterActions>;
 
-/** The help text for the negative exit status of `apply` and `rollback`. */
 const reasonsForRefusal =
   "the configuration has an error, names would lose addresses (with --keep-addresses or --staged), resources of the API would break, someone else changed it first, or no majority of the servers can be reached";
 
@@ -322,7 +320,6 @@ const verbs: readonly Verb<ClusterActions>[] = [
   },
 ];
 
-/** `withActions` gives the handlers their functions for I/O, `ownActions`. */
 export const commands: Commands = { heading: "Cluster", verbs: withActions(ownActions, verbs) };
 
 /**
@@ -331,11 +328,9 @@ export const commands: Commands = { heading: "Cluster", verbs: withActions(ownAc
  */
 async function runApplyCommand(call: ClusterCall): Promise<Outcome> {
   const { terminal, args, options } = call;
-  // The argument wins over --config. Without both, the default configuration is used.
   const chosen = chooseConfig(terminal, args[0] ?? options.config, undefined);
   if ("error" in chosen) return { misuse: chosen.error };
 
-  // Undefined without --staged. `misuse` is the message for a wrong command line.
   const staged = parseStagesRequest(options);
   if (staged !== undefined && "misuse" in staged) return staged;
   if (options.markdown && options.json) return { misuse: "choose either --markdown or --json" };

@@ -39,10 +39,6 @@ function listKeyFiles(config: string): string[] {
   return KEY_FILE_SECTIONS.flatMap((name) => findKeyFiles(sections[name], false));
 }
 
-/**
- * Collects the paths in a value, recursively. `isKeyFile`: the value belongs to one of
- * `KEY_FILE_OPTIONS`.
- */
 function findKeyFiles(value: unknown, isKeyFile: boolean): string[] {
   if (typeof value === "string") return isKeyFile ? [normalize(value)] : [];
   if (!isMapping(value)) return [];

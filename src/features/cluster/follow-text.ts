@@ -62,7 +62,6 @@ export function formatFollowers(
   ];
 
   const rest = followers.length - rows.length;
-  // `rest` counts the followers that are not shown.
   const servingCount = followers.filter(
     (follower) => assessRevisionProgress(follower, revision) === "serves",
   ).length;

@@ -142,7 +142,6 @@ function replyMissingRevision(view: ControlView, revision: number | string): Rep
   return problemReply(404, `There is no revision ${revision}, or it is not kept any more.${hint}`);
 }
 
-/** Finds the revision that the path names, and calls `handle` with it. Otherwise replies with the problem. */
 async function withRevision(
   view: ControlView,
   request: RouteRequest,
@@ -165,7 +164,6 @@ async function withRevision(
   });
 }
 
-/** One page of the files in which two revisions differ. With `hasLines`, also the lines that differ. */
 function replyWithChanges(
   view: ControlView,
   request: RouteRequest,

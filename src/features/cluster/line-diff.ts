@@ -11,7 +11,6 @@ export interface DiffLine {
   readonly after: number;
 }
 
-/** Consecutive lines with the same sign. */
 interface Run {
   readonly sign: " " | "-" | "+";
   readonly lines: readonly string[];
@@ -22,7 +21,6 @@ const CONTEXT = 3;
 /** Texts with more differences are shown as replaced: the time grows with the square of this. */
 const DIFFERENCES_MAX = 1000;
 
-/** Empty for equal texts. */
 export function diffTexts(before: string, after: string): Iterable<DiffLine> {
   if (before === after) return [];
   const [oldLines, newLines] = [splitLines(before), splitLines(after)];
@@ -75,7 +73,6 @@ function splitLines(text: string): readonly string[] {
   return text.replace(/\n$/, "").split("\n");
 }
 
-/** Divides all lines of both texts into runs of equal, removed and added lines. */
 function diffLines(oldLines: string[], newLines: string[]): Run[] {
   const parts = diffArrays(oldLines, newLines, { maxEditLength: DIFFERENCES_MAX });
   // Undefined means more than `DIFFERENCES_MAX` differences.

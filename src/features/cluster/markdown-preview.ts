@@ -47,7 +47,6 @@ class Block {
     return !this.isFull;
   }
 
-  /** The fence is longer than any run of backticks in the body. */
   fenced(language: string): string {
     const body = this.lines.join("\n");
     const runs = body.match(/`+/g) ?? [];
@@ -78,7 +77,6 @@ export class MarkdownPreview {
     const rest = lines.length - shown.length;
     const all = [`@@ ${path} (+${added} -${removed}) @@`, ...shown];
     if (rest > 0) all.push(`@ ${rest} more lines of this file are not shown`);
-    // `every` adds the lines until one does not fit.
     if (!all.every((line) => diff.add(line))) counts.hiddenFiles += 1;
   }
 

@@ -51,7 +51,6 @@ interface Proposal {
   readonly printed?: readonly Fault[];
 }
 
-/** Shows what would change, asks for confirmation, and makes the change. */
 export async function propose(
   context: ClusterContext,
   next: Proposal,
@@ -133,7 +132,6 @@ function printUnchanged(
   terminal.out(json ? jsonText({ revision, changed: false }) : `${line}\n`);
 }
 
-/** Lists the contents that the servers do not have yet. */
 function listNewContents(before: RevisionFiles, { contents }: Proposal): Uint8Array[] {
   const onServers = new Set(before.files.map(([, digest]) => digest));
   return [...contents].filter(([digest]) => !onServers.has(digest)).map(([, octets]) => octets);

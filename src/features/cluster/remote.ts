@@ -55,10 +55,6 @@ class Refused extends Error {
   }
 }
 
-/**
- * Translates a question for the cluster into requests of the API, and their replies into its
- * answer.
- */
 async function askByApi(ask: Ask, question: ClusterQuestion): Promise<unknown> {
   switch (question.kind) {
     case "fleet":
@@ -85,13 +81,11 @@ async function askByApi(ask: Ask, question: ClusterQuestion): Promise<unknown> {
       const params = { revision: question.revision ?? "latest" };
       return documentToFiles(parseReply(await ask(apiCall("getRevision", { params }))));
     }
-    /** "content" reads whole files by digest, and "change" makes a new revision. */
     case "content":
       return Promise.all(question.digests.map((digest) => fetchFile(ask, digest)));
     case "change":
       for (const octets of question.contents) await sendFile(ask, octets);
       return postRevision(ask, question);
-    /** "server" adds a server, changes its address, or removes it. */
     case "server": {
       const { name, address, author, removed } = question;
       const params = { server: name };
@@ -112,7 +106,6 @@ async function askByApi(ask: Ask, question: ClusterQuestion): Promise<unknown> {
   }
 }
 
-/** Returns the document of a successful reply. Otherwise throws `Refused`. */
 function parseReply<T>(reply: ServerReply<T>): T {
   if (reply.kind === "unreachable") {
     throw new Refused({ kind: "unreachable", detail: `no server answers: ${reply.reason}` });
@@ -142,7 +135,6 @@ function documentToFiles(document: RevisionDocument): RevisionFiles {
   return { revision: document.number === 0 ? null : documentToRevision(document), files };
 }
 
-/** Fetches a file in parts. The first reply gives its size. */
 async function fetchFile(ask: Ask, digest: FileDigest): Promise<Uint8Array> {
   let octets = new Uint8Array(0);
   for (let offset = 0; offset === 0 || offset < octets.length; offset += PART_MAX) {

@@ -38,7 +38,6 @@ export const reason = z
   .default("")
   .describe("Reason, which the history shows.");
 
-/** `one` describes a possible reply of a route, by its type, its meaning and its status. */
 export const noCluster = one(
   "Problem",
   "This server has no cluster, or the requested item does not exist.",

@@ -39,7 +39,6 @@ type Decision = { readonly force?: true } | null;
 /** The server's review. A string is the reason why it failed. */
 type Preview = PreviewDocument | string;
 
-/** The files of the revision in force and of the new one, and a way to read any of them. */
 interface Revisions {
   readonly before: RevisionFiles["files"];
   readonly after: RevisionFiles["files"];
@@ -64,8 +63,6 @@ export async function confirmReview(
   let confirmed: Preview | undefined;
   let decision: Decision = null;
 
-  // The loop ends when a confirmed review is still the same, when the change is refused or
-  // declined, or at once without a question.
   for (;;) {
     const preview = await requestPreview(context, revisions);
     if (sameValue(preview, confirmed)) return decision;
@@ -108,7 +105,6 @@ function printFindings(
     if (!losses.includes(line)) warn(context, `warning: ${line}`);
 }
 
-/** Decides whether the change may be made, and prints the reason of a refusal. */
 function decideOnChange(
   context: ClusterContext,
   preview: Preview,
@@ -164,7 +160,6 @@ function dropPrintedFindings(
   });
 }
 
-/** Asks the server for its review, and sends it the files that it needs for that. */
 async function requestPreview(
   context: ClusterContext,
   { before, after, read }: Revisions,

@@ -28,7 +28,6 @@ export interface TwoTrees {
 }
 
 export interface DiffJob extends TwoTrees {
-  /** Only files whose path contains this text. */
   readonly find: string;
   /** The number of files before this page. */
   readonly offset: number;
@@ -48,13 +47,9 @@ const SIZE_MAX = 64 * 1024 * 1024;
 /** Characters of a line. */
 const WIDTH_MAX = 1000;
 
-/** The jobs by kind. Each takes the state folder as its first argument. */
 export const revisionJobs = {
-  /** The files that differ between two revisions. */
   changes: listTreeChanges,
-  /** One page of the differences, for the API. */
   diff: diffRevisions,
-  /** Saves the server's own files as revision 0. */
   keepOwn: saveOwnFiles,
 };
 export type RevisionJobs = typeof revisionJobs;
@@ -69,7 +64,6 @@ function listTreeChanges(folder: string, { before, after }: TwoTrees): TreeChang
   return diffTrees(readKeptTree(folder, before), readKeptTree(folder, after));
 }
 
-/** Returns one page of the changed files, with the configuration first. */
 function diffRevisions(folder: string, job: DiffJob): Omit<ChangesDocument, "from" | "to"> {
   const old = readKeptTree(folder, job.before);
   const next = readKeptTree(folder, job.after);
@@ -104,7 +98,6 @@ function diffRevisions(folder: string, job: DiffJob): Omit<ChangesDocument, "fro
   return { count: paths.length, files, next: end < paths.length ? String(end) : "" };
 }
 
-/** The digest of a missing file is "". */
 function classifyChange(before: FileDigest, after: FileDigest): ChangedFile["change"] {
   if (before === "") return "added";
   return after === "" ? "removed" : "changed";
@@ -126,7 +119,6 @@ function diffFile(
   if (Math.max(sizeBefore, sizeAfter) > SIZE_MAX) return { ...sizes, shown: "large" };
 
   const contents = digests.map((digest) => readKeptFile(folder, digest));
-  // A zero byte marks a binary file.
   if (contents.some((octets) => octets.includes(0))) return { ...sizes, shown: "binary" };
 
   const lines = [];
@@ -135,7 +127,6 @@ function diffFile(
     if (line.sign === "+") added += 1;
     if (line.sign === "-") removed += 1;
     count += 1;
-    // Lines beyond the limit are only counted.
     if (count > LINES_MAX) continue;
     // The sign "@" marks the heading of a hunk, which has no text of the file.
     const text = line.sign === "@" ? line.text : mask(line.text);

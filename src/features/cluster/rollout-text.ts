@@ -10,7 +10,6 @@ import { type Cell, cell, paint, printable, tableText } from "../../runtime/term
 import type { RolloutDocument } from "../../state/revision/documents.ts";
 import { formatIsoSeconds } from "./text.ts";
 
-/** The notice for a revision that changes no policy. */
 export const NOT_STAGED =
   "It changes no steering, and only steering is rolled out in stages: it takes effect at 100 %.";
 const POLICIES_SHOWN = 5;
@@ -74,7 +73,6 @@ function describeNextStage({ next, percent: presentPercent }: RolloutDocument): 
 
 function formatGuardTable({ servers }: RolloutDocument, colour: boolean): string {
   const rows = servers.flatMap(({ name, percent, guards }): Cell[][] => {
-    // A server has one row for each guard, with its name only in the first.
     const serverCells = [cell(name, "bold"), cell(`${percent} %`)];
     if (guards.length === 0) return [[...serverCells, cell(""), cell("")]];
     return guards.map(({ guard, holds, text }, i) => [

@@ -227,7 +227,6 @@ export const routes: readonly RouteRow[] = [
         return fieldReply("digest", "It is not a SHA-256 digest in hexadecimal.");
       }
       const octets = Uint8Array.from(Buffer.from(data, "base64"));
-      // "keep" asks the cluster thread to store the part.
       const question = { kind: "keep", digest: params["digest"]!, ...part, data: octets } as const;
       return replyFromCluster(cluster, question, doneReply, 422);
     },

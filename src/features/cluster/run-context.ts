@@ -13,7 +13,6 @@ import type {
 import type { DiffLine } from "./line-diff.ts";
 import { askClusterRemote } from "./remote.ts";
 
-/** The heavier modules that these commands use. Each is imported on first use. */
 export const ownActions = {
   check: lazy(async () => (await import("../../reconciler/offline/check-config.ts")).checkConfig),
   sharedFiles: lazy(async () => (await import("../../cluster/client.ts")).collectSharedFiles),
@@ -59,7 +58,6 @@ export async function tryAskCluster(
     : askClusterRemote(remote, question);
 }
 
-/** Runs a command, and returns its exit code, also if a failed question has ended it early. */
 export async function catchCommandEnd(run: () => Promise<number>): Promise<number> {
   try {
     return await run();

@@ -116,7 +116,6 @@ async function waitForMember(
     const isFormerConnection = hadAddress && member?.since === before.since;
     const role = isFormerConnection ? "unreachable" : (member?.role ?? null);
 
-    // Whether the server "serves" the cluster's revision, "refuses" it, or is still "pending".
     const progress = member && assessRevisionProgress(member, revision);
     // Here "follower" is a role in Raft, and "member" is the role of all servers with etcd.
     const isMember = role === "leader" || role === "follower" || role === "member";

@@ -98,10 +98,6 @@ function chooseDistrust(context: ClusterContext, options: RemoteOptions): Distru
   return { isCheckout: true, tokenFile: findTokenFile(context.terminal, options) };
 }
 
-/**
- * Reads the files for a revision, and puts the real secrets in place of the placeholders of an
- * export.
- */
 async function readSharedFiles(context: ClusterContext, config: string, distrust?: Distrust) {
   const shared = await context.actions.sharedFiles(config, distrust);
   return "error" in shared ? shared : restoreKeptSecrets(context, shared);
@@ -147,7 +143,6 @@ async function readEarlierFiles(context: ClusterContext, revision: number) {
   return "error" in ownFiles ? ownFiles : toProposal(ownFiles);
 }
 
-/** Prints the number of the revision in force, or of the latest one that has the files of `config`. */
 export function runRevision(
   context: ClusterContext,
   config: string | null,

@@ -23,7 +23,6 @@ const PARTS: Readonly<Record<ComparedPart, string>> = {
     "other changes in the store (remove store.db in the state folder, to have it copied again)",
 };
 
-/** One line for each part in which some servers differ. */
 export function describeServerDifferences({
   members,
   subscribers: followers = [],
@@ -37,7 +36,6 @@ export function describeServerDifferences({
   });
 }
 
-/** Describes the forced states that apply to single servers only. */
 export function describeLocalForced({
   name,
   members,
@@ -84,7 +82,6 @@ export function listFleetWarnings(cluster: ClusterDocument): readonly string[] {
   ];
 }
 
-/** The warnings that concern no single server. */
 export function listClusterWideWarnings({
   name,
   members,
@@ -110,10 +107,6 @@ export function listClusterWideWarnings({
   ];
 }
 
-/**
- * Describes where a revision is in force: the members of the cluster by name, and the followers as
- * a count.
- */
 export function describeWhereInForce(
   { members, subscribers: followers = [] }: ClusterDocument,
   revision: number,
@@ -134,13 +127,10 @@ export function describeWhereInForce(
   ];
 }
 
-/** Where a revision is not in force, and why. */
 export function describeRevisionObstacles(
   cluster: ClusterDocument,
   revision: number,
 ): readonly string[] {
-  // A server is left out if it serves the revision, unless it refuses this cluster as older than
-  // its own state.
   const describeServer = (
     server: Parameters<typeof assessRevisionProgress>[0] & { readonly name: string },
   ): string[] => {

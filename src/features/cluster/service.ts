@@ -56,7 +56,6 @@ export const service = defineService("cluster", (host): ClusterAccess => {
   const { data, configuration, log, post, services, stateFolder } = host;
 
   const staged = openStagedRevision(host);
-  // The composer builds the desired state. This step adds the staged revision to it.
   host.composer.use("rollout", { extend: staged.extend });
 
   const drains = services.get(drainService);
@@ -88,7 +87,6 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     { ...host, cluster, certificates, strategies, storeVersion, reportPart, signedZones },
     host.reloadFiles,
   );
-  // Whether this server still waits for its first copy of the store.
   const awaitsFirstRows = createFirstStoreWait(host, cluster, isFollower(host));
   const loadExchange = openLoadExchange(host);
 
@@ -105,18 +103,15 @@ export const service = defineService("cluster", (host): ClusterAccess => {
   const surveys = data.node.cluster ? openSurveys(host) : null;
 
   return {
-    // The interface for other features.
     effectiveRole: cluster.effectiveRole,
     role: cluster.role,
     ask: cluster.ask,
     survey: (question) => surveys?.ask(question) ?? null,
     awaitsFirstRows: () => Boolean(configuration.state.loaded.revision) && awaitsFirstRows(),
 
-    // The interface for the routes of this feature.
     compare: runRevisionJob,
     ...reviews,
 
-    // The hooks of a service.
     configured: createOwnFilesKeeper(host, runRevisionJob),
     onCommand(command) {
       switch (command.kind) {

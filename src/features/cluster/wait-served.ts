@@ -123,7 +123,6 @@ function createSwitchCheck(revision: number): (cluster: ClusterDocument) => bool
   };
 }
 
-/** Polls the state of the cluster until `isReached` or for `waitMs`, and returns the last one. */
 export async function waitForCluster(
   context: ClusterContext,
   waitMs: number,

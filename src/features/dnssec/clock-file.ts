@@ -37,7 +37,6 @@ export interface KeptClock extends SigningClock {
    * none.
    */
   lastExpirySecs: number;
-  /** Saves the clock if the interval has passed, or if `atOnce` is set. */
   save(atOnce?: boolean): Promise<void>;
 }
 

@@ -31,7 +31,6 @@ export interface Doubt {
   readonly offsetSecs: number;
 }
 
-/** The state that is saved for the next run. */
 export interface SavedClock {
   /** The signing time when the boot `boot` had the uptime `uptimeSecs`. */
   readonly timeSecs: number;
@@ -106,7 +105,6 @@ export function createSigningClock(sources: ClockSources): SigningClock {
   const state = createInitialState(sources);
   let [wall, uptime] = [Number.NaN, 0];
 
-  // Reads the wall clock and the uptime unless the last reading is fresh, and updates `state`.
   const poll = (isForced = false): State => {
     const now = sources.wallSecs();
     if (!isForced && Math.abs(now - wall) < FRESH_SECS) return state;
@@ -125,7 +123,6 @@ export function createSigningClock(sources: ClockSources): SigningClock {
       Math.floor(poll().time === wall - uptime ? sources.wallSecs() : state.time + uptime),
     isTrusted: () => poll().isTrusted,
     doubt: () => poll().doubt,
-    /** The distance to the latest of all clocks. */
     aheadSecs: () =>
       poll().doubt === null
         ? 0

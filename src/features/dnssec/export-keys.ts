@@ -56,7 +56,6 @@ export function exportKeys(
   }
 }
 
-/** Reads the zone's key state from the store, or else from the copy in the folder of its keys. */
 function readKeyState(stateFolder: string, apex: string) {
   const reader = openStoreReader(stateFolder);
   try {

@@ -29,7 +29,6 @@ export interface KeyKeeper {
   visit(apexes: Iterable<string>): void;
   /** Queues one batch of the failed zones again. */
   retry(): void;
-  /** The zones whose last check has failed, with the reasons. */
   readonly failures: ReadonlyMap<string, string>;
   isIdle(): boolean;
   close(): void;
@@ -113,7 +112,6 @@ async function syncZoneKeys(
 ): Promise<Map<string, string>> {
   const { stateFolder, sharing, inTurn } = options;
   const failed = new Map<string, string>();
-  // Runs `work`, and records its error as the failure of `zones`.
   const attempt = (zones: readonly { readonly apex: string }[], work: () => Promise<unknown>) =>
     work().catch((error) => {
       for (const { apex } of zones) if (!failed.has(apex)) failed.set(apex, reasonOf(error));
@@ -141,7 +139,6 @@ async function syncZoneKeys(
   return failed;
 }
 
-/** The findings about the key files of a batch of zones. */
 interface KeySurvey {
   readonly rows: Row[];
   /** The keys to fetch from the cluster. */
@@ -152,7 +149,6 @@ interface KeySurvey {
   readonly failed: Map<string, string>;
 }
 
-/** Reads the row and the key files of a zone, and adds the findings to `survey`. */
 function surveyZoneKeys(
   { stateFolder, reader, sharing }: KeyKeeperOptions,
   apex: string,

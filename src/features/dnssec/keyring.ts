@@ -62,13 +62,11 @@ export interface Keyring {
   close(): void;
 }
 
-/** The state that the functions of one keyring share. */
 interface Ring {
   readonly host: Host;
   /** Null on a single server. */
   readonly sharing: KeySharing | null;
   readonly keeper: KeyKeeper;
-  /** Runs writes to the key folder one at a time. */
   readonly inTurn: (work: () => Promise<void>) => Promise<void>;
   /** By zone: the fault that was last returned, and the ids of the requested keys. */
   readonly faulted: Map<string, { readonly fault: Fault; readonly ids: readonly string[] }>;
@@ -144,7 +142,6 @@ function readKeys(ring: Ring, apex: string, ids: readonly string[]): PrivateKeys
       continue;
     }
 
-    // Only a missing key can be fetched from the cluster.
     if (ring.sharing === null || result.key !== "DNSSEC_KEY_MISSING") return result;
 
     const failure = ring.keeper.failures.get(apex);
@@ -155,7 +152,6 @@ function readKeys(ring: Ring, apex: string, ids: readonly string[]): PrivateKeys
   return keys;
 }
 
-/** Notifies the listeners of the zones whose fault has changed or ended. */
 function reportRepairs(ring: Ring, apexes: readonly string[]): void {
   const changed = apexes.filter((apex) => {
     const before = ring.faulted.get(apex);
@@ -168,7 +164,6 @@ function reportRepairs(ring: Ring, apexes: readonly string[]): void {
   if (changed.length > 0) for (const listener of ring.listeners) listener(changed);
 }
 
-/** One call of `add`, with the means to settle its promise. */
 interface Addition extends PromiseWithResolvers<void> {
   readonly apex: string;
   readonly keys: readonly KeyPair[];

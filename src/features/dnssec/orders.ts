@@ -58,7 +58,6 @@ export interface OrderSources {
   readonly isSigned: (apex: string) => boolean;
   /** On a server without keys: whether its signer serves the zone unsigned, by O3. */
   readonly isUnsignedThere: (apex: string) => boolean;
-  /** Whether the zone is a member of a catalog. */
   readonly isMember: (apex: string) => boolean;
   /** The limit for the signed variants of steered answers. */
   readonly variantsMax: () => number;
@@ -168,7 +167,6 @@ function decideFirstSigning({ stepper }: OrderSources, waits: KeyWaits, zone: Zo
   return order;
 }
 
-/** A zone without keys is served unsigned, unless another signer has signed it so far. */
 function decideWithoutKeys(zone: Zone, obstacle: Fault | null): SigningOrder {
   if (!comesFromOtherSigner(zone)) return PLAIN;
 
@@ -196,9 +194,7 @@ function comesFromOtherSigner(zone: Zone): boolean {
  * KEYS_PATIENCE_MS, and then "missed": reloads stop waiting for it (O6).
  */
 class KeyWaits {
-  /** The zones that have waited for FIRST_KEYS_MS. */
   readonly late = new Set<string>();
-  /** The zones that were expected for KEYS_PATIENCE_MS. */
   readonly missed = new Set<string>();
   /** Both maps are in the order of their times, the earliest first. */
   readonly #waitingSince = new Map<string, number>();
@@ -209,7 +205,6 @@ class KeyWaits {
     this.#sources = sources;
   }
 
-  /** Starts or continues the wait of a zone. When its time is over, returns `afterwards`. */
   waitOr({ apex, isFromApi }: Zone, afterwards: SigningOrder): SigningOrder {
     if (this.late.has(apex)) return afterwards;
     if (this.#waitingSince.has(apex)) return WAIT;
@@ -265,7 +260,6 @@ function createLostStateFault(apex: string): Fault {
   return fault("DNSSEC_STATE_UNREADABLE", { file: "", line: 0, column: 0 }, detail);
 }
 
-/** Returns `sign`, or `blocked` if the private keys cannot be read. */
 function makeSignOrder(sources: OrderSources, apex: string, state: KeyState): SigningOrder {
   const { keyring, clock } = sources;
   const privateKeys = keyring.privateKeysOf(apex, signingKeyIds(state));

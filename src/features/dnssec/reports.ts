@@ -94,7 +94,6 @@ export interface Figures {
   readonly watch: Pick<Watch, "zones" | "failures">;
   /** The zones that have series of their own. */
   readonly named: readonly string[];
-  /** The number of signatures made so far. */
   readonly signatures: number;
   readonly doubt: Doubt | null;
 }

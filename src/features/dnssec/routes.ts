@@ -277,7 +277,6 @@ function parseZoneParam(request: RouteRequest): string | Reply {
   return nameToText(lowerName(name));
 }
 
-/** Replies with the status of the zone in the path, after making `change`, if one is given. */
 async function replyWithZone(
   dnssec: DnssecService,
   request: RouteRequest,

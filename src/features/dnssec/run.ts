@@ -84,7 +84,6 @@ export function runConfirm(call: Call<{ readonly ttl?: string }>): Outcome | Pro
   }
 
   if (ttl !== undefined) return { misuse: "--ttl is allowed only with ds and no-ds" };
-  // The statement is `clock`, which takes no name, or `absent`, which needs one.
   if ((statement === "clock") !== (name === undefined)) {
     return {
       misuse:

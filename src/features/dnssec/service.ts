@@ -30,7 +30,6 @@ const NAME = "dnssec";
 
 export const service = defineService("dnssec", (host): DnssecService => {
   const { signing } = host.loop;
-  // Returns the zones with a signing policy, for which `dnssec` is an object.
   const selectSigned = createFilter<Zone>(apexOf, ({ dnssec }) => typeof dnssec === "object");
 
   /**
@@ -69,8 +68,6 @@ export const service = defineService("dnssec", (host): DnssecService => {
     open().catch((error) => host.log.error({ reason: reasonOf(error) }, "signing cannot start"));
   };
 
-  // Until wiring.ts is loaded, a zone is received from a signer, waits, or is served unsigned
-  // (`PLAIN`).
   const decideOrder = (zone: Zone): SigningOrder => {
     if (dnssec !== null) return dnssec.decideOrder(zone);
 

@@ -32,7 +32,6 @@ export function buildDnssecStatus(parts: Parts, apex: string): DnssecDocument | 
   const zoneFacts = parts.factsOf(apex);
   if (zoneFacts === null) return null;
 
-  // `facts` describes the signed version that is served, and is null without one.
   const { zone, facts } = zoneFacts;
   const [now, doubt] = [clock.nowSecs(), clock.doubt()];
   const { phase, condition, problem, lacksOption, expiresAt, servedStep } = assessZoneSigning(

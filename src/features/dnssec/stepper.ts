@@ -50,7 +50,6 @@ export interface Stepper extends Required<Pick<Service, Hooks | "close">> {
    * come from the API.
    */
   findKeyFileFault(apex?: string): Fault | null;
-  /** Calls `listener` with the zones whose state or obstacle has changed. */
   onChange(listener: (apexes: readonly string[]) => void): void;
   /** Begins a rollover. This and the following methods are the commands of `azimuth dnssec`. */
   roll(apex: string, kind: "zsk" | "ksk" | "algorithm"): Promise<Outcome>;
@@ -77,7 +76,6 @@ export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepp
     return loading;
   };
 
-  // Queues these zones for a check. On a signer, the first of them loads the runner.
   const markDue = (apexes: Iterable<string>): void => {
     for (const apex of apexes) due.add(apex);
     if (runner !== null) runner.run();
@@ -191,7 +189,6 @@ function watchKeyFileFaults(shared: Shared): Stepper["findKeyFileFault"] {
   };
 }
 
-/** Builds the state that this file shares with stepping/. */
 function createShared(host: Host, keyring: Keyring, clock: Clock): Shared {
   // The key book needs the zones before the other fields exist. They are added to this object below.
   const shared = { zones: [] as SortedList<Zone> };

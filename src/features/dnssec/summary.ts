@@ -38,14 +38,12 @@ export type ZoneCondition = (typeof CONDITIONS)[number];
 const EXPIRING_RATIO = 0.9;
 const CRITICAL_RATIO = 0.5;
 
-/** Why a zone has no first keys. */
 export interface KeysObstacle {
   /** `late`: the zone only has to wait, as when many zones get their keys at once. */
   readonly kind: "late" | "failed";
   readonly text: string;
 }
 
-/** The inputs from which the summary of a zone is computed. */
 export interface ZoneFacts {
   readonly zone: Zone;
   /** The key state; a fault if it cannot be read, and null without one. */
@@ -139,7 +137,6 @@ function findDsMismatch({ state, obstacle, isSignedElsewhere }: ZoneFacts): stri
   return keepIfDsMismatch(state.phase === "off" ? state.obstacles.keys : state.obstacles.parent);
 }
 
-/** Converts the summary of a zone that watch.ts lists as troubled into a warning or an error. */
 export function summaryToTrouble(summary: SigningSummary | undefined): ZoneTrouble | null {
   if (summary === undefined) return null;
   const isGrave = CONDITIONS.indexOf(summary.condition) >= CONDITIONS.indexOf("critical");

@@ -31,7 +31,6 @@ export interface WatchOptions {
   readonly transitions: Pick<TransitionRing, "record">;
 }
 
-/** The most zones in one update. */
 const UPDATE_MAX = 1000;
 
 export function createWatch({ factsOf, nowSecs, transitions }: WatchOptions): Watch {

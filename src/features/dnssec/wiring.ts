@@ -80,7 +80,6 @@ export interface Dnssec extends Hooks, Parts {
   confirmClock(): Promise<void>;
 }
 
-/** Returns the zones that have a signing policy, by apex. */
 type SelectSigned = (zones: SortedList<Zone>) => ReadonlyMap<string, Zone>;
 
 export function openDnssec(host: Host, selectSigned: SelectSigned): Dnssec {
@@ -133,7 +132,6 @@ export function openDnssec(host: Host, selectSigned: SelectSigned): Dnssec {
     },
     metrics() {
       const { signing, publisher } = host.loop;
-      // The zones that have metrics of their own.
       const named = Array.from(publisher.zoneTallies.zones.values(), (apex) => nameToText(apex));
       const signatures = signing.signaturesMade();
       return collectDnssecMetrics({ watch, named, signatures, doubt: clock.doubt() });
@@ -161,7 +159,6 @@ export function openDnssec(host: Host, selectSigned: SelectSigned): Dnssec {
   };
 }
 
-/** The warnings that concern the server, not one zone. */
 function listServerWarnings({ clock, keyring }: Parts): readonly string[] {
   const doubt = clock.doubt();
   return [...(doubt === null ? [] : [describeClockDoubt(doubt)]), ...keyring.warnings()];
@@ -185,7 +182,6 @@ function openParts(host: Host): Parts {
     keyring,
     clock,
     isSigned,
-    /** On a server without keys: its signer serves the zone unsigned. */
     isUnsignedThere: loop.received.isUnsigned,
     isMember: (apex) => Boolean(host.catalogs.memberOf(apex)),
     variantsMax: () => configuration.state.loaded.node.signing.variantsMax,
@@ -236,7 +232,6 @@ function gatherFacts(sources: FactSources, apex: string): ZoneFacts | null {
   const obstacle = wasNeverSigned ? whyNoFirstKeys(sources, apex) : null;
   const fault = signing.faultOf(apex) ?? findTableFull(serving, apex);
   const facts = signing.factsOf(apex);
-  // The served zone has signatures, but none of ours.
   const isSignedElsewhere = !facts?.windows.length && hasSignatures(host, apex);
   return { zone, state, facts, fault, obstacle, isSignedElsewhere };
 }
@@ -266,7 +261,6 @@ function findTableFull(serving: ServingView, apex: string): Fault | null {
   };
 }
 
-/** The returned function takes each new configuration, and asks for new orders for the zones that it affects. */
 function createConfigTracker(parts: Parts, selectSigned: SelectSigned) {
   const { host, stepper, orders, watch, changed } = parts;
   let last: { readonly zones: SortedList<Zone>; readonly variantsMax: number } | null = null;
@@ -274,8 +268,6 @@ function createConfigTracker(parts: Parts, selectSigned: SelectSigned) {
   return (zones: SortedList<Zone>, variantsMax: number): void => {
     const before = last;
     last = { zones, variantsMax };
-    // The first configuration: every zone that has a policy, a key state or our signatures needs an
-    // order.
     if (before === null) {
       const { signedAtStart } = host.loop.signing;
       const all = [...selectSigned(zones).keys(), ...stepper.states().keys(), ...signedAtStart];
@@ -284,7 +276,6 @@ function createConfigTracker(parts: Parts, selectSigned: SelectSigned) {
     }
 
     const { removed, put } = diffZones(before, last);
-    // Whether signing has had to do with the zone so far.
     const isKnown = (apex: string): boolean =>
       watch.zones.has(apex) ||
       stepper.stateOf(apex) !== null ||
@@ -336,8 +327,6 @@ const KEY_CHECK_MS = 10_000;
  * only at the next renewal of the signatures.
  */
 function createKeyCheck({ host, keyring, stepper, watch, changed }: Parts): () => void {
-  // A round visits each zone once. The next begins no sooner than `KEY_CHECK_MS` after this one
-  // began.
   let round = watch.zones.keys();
   let roundBegunAt = host.now();
 

@@ -27,7 +27,6 @@ import { color, config, exitCodes, json, remote } from "../../runtime/terminal/v
 import { isUsedStateFolder } from "../../state/config/checkout.ts";
 import type { ExportReport } from "./read-export.ts";
 
-/** The operations that use files. Each is imported on first use. */
 const exportActions = {
   exportFiles: lazy(async () => (await import("./export.ts")).exportWhenMerged),
   refuseFullFolder: lazy(async () => (await import("./folder.ts")).refuseFullFolder),
@@ -95,7 +94,6 @@ async function runExport(call: ExportCall): Promise<Outcome> {
   return printReport(call, await actions.exportFiles(chosen.path, folder, force, checkout));
 }
 
-/** Whether `config` belongs to a server on this machine whose state folder this user may enter. */
 async function canExportHere({ actions, terminal }: ExportCall, config: string): Promise<boolean> {
   const socket = await actions.controlSocket(config);
   if (socket === null) return false;

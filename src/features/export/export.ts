@@ -59,7 +59,6 @@ export async function retryUntilMerged<T extends Pick<ExportReport, "warnings">>
   config: string,
   attempt: (needsMerged: boolean) => T | Refusal,
 ): Promise<T | Refusal> {
-  // The reason why this server may be behind its cluster; "" if it is not.
   const behind = await whyBehind(config);
   // The loop ends at the deadline at the latest: `needsMerged` is false from then on, so `attempt`
   // cannot return `MERGING`.
@@ -136,7 +135,6 @@ function isSameFile(file: string, other: string): boolean {
   return [file, other].every(existsSync) && realpathSync(file) === realpathSync(other);
 }
 
-/** Whether both configurations name the same state folder. */
 function namesSameState(file: string, other: string): boolean {
   const stateFolder = findNamedState(other);
   return stateFolder !== null && stateFolder === readStateFolder(file);

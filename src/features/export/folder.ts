@@ -28,7 +28,6 @@ import { readStateFolder, readWrittenNode } from "../../state/config/node/writte
 import { isSafeRelativePath } from "../../state/revision/revision.ts";
 
 export interface ExportContent {
-  /** The text of the configuration file. */
   readonly text: string;
   /** All other files, by path below the folder. */
   readonly files: ReadonlyMap<string, Uint8Array>;
@@ -104,7 +103,6 @@ function findObstacle(folder: string, path: string, obsolete: readonly string[])
   if (!isWorkingPath(path))
     return `the exported file ${JSON.stringify(path)} would be outside the folder or in .git: give it another path in the configuration`;
 
-  // Check each folder on the way, and then the file, for a link that leads out.
   let currentPath = folder;
   for (const part of path.split("/")) {
     currentPath = join(currentPath, part);

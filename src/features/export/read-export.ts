@@ -146,7 +146,6 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader, nodeFile
     return { error: `${file} is too large to be exported`, faults };
   const raw = value as Written;
 
-  // Put the changes of the store into a draft of the configuration.
   const stored = readStoredConfiguration(file, loaded, reader);
   // `state` is the configuration with the changes of the store. `merged` has the steering, and is
   // null if the API has changed none.
@@ -240,7 +239,6 @@ function makeExportMark({ lastExport, merged }: StoredConfiguration, point: Stor
   };
 }
 
-/** Lists the paths below `folder` of the primary zones that the API has deleted. */
 function listDeletedZoneFiles(
   loaded: Loaded,
   stored: StoredConfiguration,
@@ -253,10 +251,6 @@ function listDeletedZoneFiles(
     .filter((path) => isSafeRelativePath(path));
 }
 
-/**
- * Warns of zones whose ZONEMD is verified, but does not match the changed records that the export
- * writes.
- */
 function warnOfDigests(primaries: Iterable<Zone>, reader: StoreReader): string[] {
   return [...primaries]
     .filter(({ transfer }) => transfer.zonemd === "verify" || transfer.zonemd === "both")
@@ -267,7 +261,6 @@ function warnOfDigests(primaries: Iterable<Zone>, reader: StoreReader): string[]
     );
 }
 
-/** The number of most recently written rows that `findLastExportedVersion` searches. */
 const LATEST_ROWS = 10_000;
 
 /**

@@ -50,7 +50,6 @@ export interface ZoneSources {
    * rewritten file.
    */
   readonly point: StorePoint;
-  /** The parsed configuration. */
   readonly raw: Written;
 }
 
@@ -111,14 +110,11 @@ export function buildExportedZoneFiles(
 
 type ReadZone = ReturnType<typeof readChangedZone>;
 
-/** The facts about all zones that decide how each one is exported. */
 interface Survey {
   /** Returns an RRset without the records of ACME challenges. */
   readonly dropChallenges: (apex: string, rrset: RRset) => RRset;
   readonly zonesByFile: ReadonlyMap<string, readonly Zone[]>;
-  /** Whether the zone comes from one of the exported `zoneFolders`, by the name of its file. */
   readonly isInZoneFolder: (zone: Zone) => boolean;
-  /** The zones whose records differ from their files. */
   readonly changed: ReadonlySet<Zone>;
   /**
    * The files in zone folders that are rewritten in place. Other zones may name these files too,
@@ -173,14 +169,12 @@ function placeZone(zone: Zone, folder: string, survey: Survey, draft: Draft) {
   return { exportPath, copiedTexts };
 }
 
-/** Whether the zone's rows in the store belong to another file than the one that was read. */
 function hasRowsOfOtherFile(reader: StoreReader, { apex }: Zone, { basis }: ReadZone): boolean {
   const stored = readZoneHead(reader, zoneScope(apex)).file;
   const digest = basis?.file ?? undefined;
   return stored !== null && digest !== undefined && stored.digest !== digest;
 }
 
-/** Writes a zone that was read without errors from its records, except those of ACME challenges. */
 function buildZoneText(
   sources: ZoneSources,
   zone: Zone,

@@ -139,10 +139,6 @@ function formatPolicyGain(learning: Learning, showsAll: boolean, colour: boolean
   return `${lines.join("\n")}\n`;
 }
 
-/**
- * A region is worth a line if a faster POP than the map's is known, a trial runs, or all POPs are
- * slow.
- */
 function isNotable({ mapPop, bestPop, triedPop, isSlow }: LearnedRegion): boolean {
   return bestPop !== mapPop || triedPop !== null || isSlow;
 }

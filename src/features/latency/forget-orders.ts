@@ -20,7 +20,6 @@ export function createForgetOrders(host: LeaseHost, onChange: () => void) {
     onStore: leases.onStore,
     onCommand: leases.onCommand,
     tick: leases.tick,
-    /** All orders, by id. */
     list: (): ReadonlyMap<string, Selection> =>
       new Map(Array.from(leases.entries(), ([id, { value }]) => [id, value])),
     /** Returns the write that stores an order. It lasts as long as any older result could. */

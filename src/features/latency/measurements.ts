@@ -43,7 +43,6 @@ const PROBES_MS = 60_000;
  */
 const NETWORKS_MAX = 256;
 
-/** The measurement of one POP by a browser. */
 export interface Measurement {
   readonly pop: string;
   readonly ms: number;
@@ -52,9 +51,7 @@ export interface Measurement {
 export interface LatencyService {
   /** Records the measurements of a browser. `client` is a valid address. */
   measured(client: string, list: readonly Measurement[]): ReportOutcome;
-  /** Records the measurements of a user that is already located. */
   readonly measuredBy: Estimator["take"];
-  /** Passes the figures on to the plans. */
   publish(): void;
   /** Records the latencies to client networks that agents send along with their load. */
   reported(readings: readonly LoadReading[]): void;
@@ -74,7 +71,6 @@ export interface LatencyServiceOptions {
   readonly log: Log;
   /** Milliseconds of the monotonic clock. */
   readonly now: () => number;
-  /** Finds the network and the regions of an address. */
   readonly userAt?: UserLocator;
   /** The orders to forget at the start. The file may have been written before them. */
   readonly orders?: ReadonlyMap<string, Selection>;
@@ -85,7 +81,6 @@ export interface LatencyServiceOptions {
 interface LatencyCluster {
   readonly shared: SharedLatencies;
   isLeader(): boolean;
-  /** Forwards a report to the other servers. */
   passOn(report: LocatedReport): void;
 }
 
@@ -137,7 +132,6 @@ export function createLatencyService({
     },
   });
 
-  // Evaluates the new measurements, and passes the results on to the plans.
   const settle = (): void => {
     settledAt = now();
     hasUnsavedChanges ||= table.changed.size > 0;
@@ -244,7 +238,6 @@ function createAgentReportHandler(
     if (loop.publisher.image.maps.length === 0) return;
     for (const { key, figures } of readings) {
       const { at = 0, networks = [] } = figures?.latencies ?? {};
-      // Skip a list that was already handled, or whose time is too far from this server's clock.
       if (at === lastListAt.get(key) || Math.abs(Date.now() - at) > REPORT_AGE_MAX_MS) continue;
 
       const reporter = findAgent(key);
@@ -272,7 +265,6 @@ function createAgentReportHandler(
 function createAgentFinder({ core }: Pick<Loop, "core">) {
   return (key: string): { readonly pop: string; readonly agent: number } | null => {
     const { at, endpoints } = core.endpoints;
-    // The endpoints whose load this request fetches.
     const agentEndpoints = (core.loadTable.users.get(key) ?? []).map(
       (id) => endpoints[at.get(id) ?? -1],
     );

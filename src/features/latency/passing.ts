@@ -20,7 +20,6 @@ export const AGENT_MS_MIN = 0.3;
 /** An agent measures once a minute, and its clock may be wrong by some minutes. */
 export const REPORT_AGE_MAX_MS = 600_000;
 
-/** Gathers reports, and hands them to the cluster thread with each tick. */
 export function createOutbox(post: Host["post"]) {
   const reports: LocatedReport[] = [];
   return {

@@ -211,7 +211,6 @@ function readEffectiveDecision(state: State): Decision {
   };
 }
 
-/** Passes the decision on to the plans. */
 function applyDecision(state: State): void {
   const { loop, now } = state.host;
   const unreached = readDecision(state)
@@ -244,10 +243,6 @@ async function runRound(state: State): Promise<void> {
   state.nextRoundAt = now() + roundMs;
 }
 
-/**
- * Builds the transaction that writes this server's summary and the common decision. Declines if
- * there is nothing to write.
- */
 function prepareWrites(state: State, localSummaries: readonly PairSummary[]): Prepared<null> {
   const { leases, key, host, rules } = state;
   if (rules.size === 0) return { declined: null };
@@ -262,7 +257,6 @@ function prepareWrites(state: State, localSummaries: readonly PairSummary[]): Pr
     ...others.flatMap((summary) => summary.suspects),
   ];
   const pairs = selectRegionSummaries(localSummaries, regionsOfInterest);
-  // Nothing to report, and no earlier summary of this server to remove.
   if (pairs.length === 0 && leases.get(key) === undefined) return { declined: null };
 
   const figures = mergeSummaries([...pairs, ...others.flatMap((summary) => summary.pairs)]);

@@ -87,7 +87,6 @@ function selectResults(
     : refuse(`There is no region ${JSON.stringify(region)}. azimuth learning --all lists them.`);
 }
 
-/** Lists the latencies that steering currently uses. */
 function listResults({ measured }: Loop["core"]): Forgotten["results"] {
   const results: Forgotten["results"] = [];
   for (const source of clientSources) {

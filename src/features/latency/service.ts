@@ -46,7 +46,6 @@ export const service = defineService("latency", (host) => {
   const outbox = createOutbox(host.post);
   const isLeader = (): boolean => role() === "leader";
   const cluster = shared ? { shared, isLeader, passOn: outbox.add } : undefined;
-  // The orders of `azimuth relearn` to forget results.
   const orders = createForgetOrders(createLeaseHost(host), () => latencies.forget(orders.list()));
   const latencies: LatencyService = createLatencyService({
     ...host,
@@ -146,7 +145,6 @@ export const service = defineService("latency", (host) => {
       const region = structure.regions.findIndex(({ name }) => name === place?.region);
       return region < 0 ? [] : chooseBrowserTargets(core, policy, region, tag);
     },
-    /** Records the report of the browser with this address, and forwards it to the cluster. */
     measured(client: string, { latencies: list, name, failed }: BrowserReport): ReportOutcome {
       if (name !== undefined) resolvers.reported(name, client);
       // A report with a name and no latencies only links the browser to its resolver.

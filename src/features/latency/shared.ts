@@ -25,7 +25,6 @@ import { ORDERS_SCOPE } from "./forget-orders.ts";
 
 const SCOPE = "latencies";
 export const LEASE_MS = 3_600_000;
-/** The key of the row with the wanted trials. */
 const TRIALS = "trials";
 /** The key of the row with their progress. It changes with most reports, so it is written less often. */
 const PROGRESS = "progress";
@@ -49,7 +48,6 @@ export interface SharedLatencies extends Required<Pick<Service, "onStore" | "onC
   listed(own: readonly LatencyDocument[]): readonly LatencyDocument[];
   /** The progress of trials; undefined if the leader has not written any. */
   progress(): TrialProgress | undefined;
-  /** The writes that take these results out of the rows. */
   removeSelected(selection: Selection): readonly Write[];
   /**
    * Writes the leader's results. `readOwn` is called again inside the commit, after all earlier

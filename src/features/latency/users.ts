@@ -42,7 +42,6 @@ export interface User {
 export interface UserLocator {
   /** Locates the user with this valid address. */
   (address: string): User;
-  /** Completes a user that another server has located. */
   of(located: Pick<User, "tag" | "regions"> & { readonly checksum?: number }): User;
 }
 

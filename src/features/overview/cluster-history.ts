@@ -115,7 +115,6 @@ function selectSharedColumns(
 }
 
 export interface ClusterSteps extends Steps {
-  /** Tells how many servers are in the sums, and which are missing. */
   readonly coverage: Coverage;
 }
 
@@ -204,7 +203,6 @@ export function createClusterHistory(
 const isSameSet = (a: ReadonlySet<string>, b: ReadonlySet<string>): boolean =>
   a.size === b.size && a.values().every((name) => b.has(name));
 
-/** Copies the steps from `first` up to, but not including, `end`. */
 function copySteps(into: Sums, sums: Sums, first: number, end: number): void {
   for (const [key, list] of sums) {
     for (const [step, rate] of list) if (step >= first && step < end) addSum(into, key, rate, step);

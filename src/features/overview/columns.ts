@@ -93,7 +93,6 @@ function chooseFinestSpan(history: History, wanted: HistorySpan, nowMs: number):
   return spans.find((span) => oldestMs > nowMs - SPAN_MS[span]) ?? wanted;
 }
 
-/** Lists the points after `fromMs`, and inserts a gap wherever two points are too far apart. */
 function listStepsWithGaps(
   points: readonly HistoryPoint[],
   fromMs: number,

@@ -15,11 +15,9 @@ import { isColoured } from "../../runtime/terminal/terminal.ts";
 import { exitCodes, ofServer } from "../../runtime/terminal/verb-rows.ts";
 import { formatTopScreen, type Top } from "./text.ts";
 
-/** Interval between polls. */
 const POLL_MS = 2000;
 /** Changes that one poll requests; more than fit on the screen. */
 const CHANGES = 20;
-/** Number of busiest names that are shown. */
 const BUSIEST = 3;
 
 const verbs: readonly Verb[] = [

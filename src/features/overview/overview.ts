@@ -62,7 +62,6 @@ export interface Overview extends Pick<History, "breakdowns" | "busyAtMs" | "ste
   columns(query: TrafficQuery): TrafficDocument;
 }
 
-/** Interval between samples. */
 export const SAMPLE_MS = 5000;
 
 /**
@@ -147,7 +146,6 @@ function listPolicyStatuses(core: CoreView, traffic: Traffic): readonly PolicySt
 function listPopStatuses(core: CoreView): readonly Omit<PopStatus, "answersPerSecond">[] {
   const { endpoints: index } = servingConfiguration(core);
   const byPop = Map.groupBy(index.endpoints.keys(), (i) => index.endpoints[i]!.pop.id);
-  // The positions of each POP's endpoints in `index.endpoints`.
   return index.pops
     .filter(({ id }) => !isHidden(id))
     .map(({ id, latitude, longitude, country }) => {

@@ -18,7 +18,6 @@ import { scheduleWrites } from "../../state/files/write-schedule.ts";
 import { RECENT_FILE_NAME, readRecent, writeRecent } from "./file.ts";
 import { readTraffic, TRAFFIC_FILE_NAME, writeTraffic } from "./traffic-file.ts";
 
-/** Interval between writes. */
 const WRITE_MS = 60_000;
 const BREAKDOWNS_WRITE_MS = 300_000;
 
@@ -67,7 +66,6 @@ export function readHistory(
   };
 }
 
-/** Collects the points of all spans. */
 export const collectHistoryPoints = (
   history: (span: HistorySpan) => HistoryPoints["hour"],
 ): HistoryPoints => ({
@@ -77,7 +75,6 @@ export const collectHistoryPoints = (
 });
 
 export interface SavedHistory {
-  /** Writes the file when it is due. */
   tick(): void;
   /** Writes the file a last time, at shutdown. */
   close(): Promise<void>;
@@ -97,7 +94,6 @@ export function createSavedHistory(options: SavedHistoryOptions): SavedHistory {
     log: asWarnings(log),
     now: () => performance.now(),
     intervalMs: () => WRITE_MS,
-    /** The first write waits for one interval too. */
     delaysFirst: true,
     write: () =>
       writeRecent(stateFolder, {
@@ -123,10 +119,6 @@ export interface SavedBreakdownsOptions extends Pick<SavedHistoryOptions, "state
   readonly hasTrafficSince: (atMs: number) => boolean;
 }
 
-/**
- * Saves the breakdowns (rates by POP, response code and type) periodically, unless the server is
- * idle.
- */
 export function createSavedBreakdowns(options: SavedBreakdownsOptions): SavedHistory {
   const { stateFolder, breakdowns, hasTrafficSince, log } = options;
   let savedAtMs = Date.now();

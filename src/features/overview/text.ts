@@ -27,7 +27,6 @@ export interface Top {
 const CHANGES_MAX = 8;
 const BAR_WIDTH = 20;
 
-/** Formats the screen in at most `rows` lines. */
 export function formatTopScreen(top: Top, rows: number, colour: boolean): string {
   const head = formatHeadLines(top, colour);
   const room = Math.max(2, rows - head.length);

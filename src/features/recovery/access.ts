@@ -15,9 +15,7 @@ import { openStoreReader } from "../../state/store/reader.ts";
 import { isExpired, isRevoked, readTokens, type TokenRow } from "../../state/store/token-rows.ts";
 
 export interface Access {
-  /** The valid tokens of the API. */
   readonly tokens: readonly Pick<TokenRow, "name" | "role">[];
-  /** The number of valid join tokens. */
   readonly joinTokens: number;
 }
 

@@ -49,7 +49,6 @@ const manifestShape = z.object({
 
 export type Manifest = z.infer<typeof manifestShape>;
 
-/** One file in the archive. */
 export interface Member {
   readonly area: Area;
   /** The path within the area. */
@@ -124,7 +123,6 @@ export async function readArchive(file: string, take: AddMember): Promise<Manife
   const digests = new Map<string, string>();
   let manifest: Manifest | null = null;
   for await (const { header, content } of readTarEntries(file)) {
-    // The manifest must be the last member.
     if (manifest !== null) throw new BadArchive(`${header.name} is not part of the backup`);
     // A manifest that is too large is not read. It is refused below, as an invalid path.
     if (header.name === MANIFEST && (header.size ?? 0) <= MANIFEST_SIZE_MAX) {

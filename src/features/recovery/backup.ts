@@ -140,16 +140,13 @@ function lacksKeys(stateFolder: string, scratch: string): boolean {
 interface Contents {
   /** The paths of the files that are in the archive. */
   readonly taken: Set<string>;
-  /** Needed files that could not be added. */
   readonly lacking: Set<string>;
-  /** The names of the members that a restore may leave out. */
   readonly optional: string[];
   readonly folders: NonNullable<Manifest["folders"]>;
 }
 
 type Collector = ReturnType<typeof createCollector>;
 
-/** Returns the functions that add files to the archive, each at most once. */
 function createCollector(
   configFolder: string,
   stateFolder: string,
@@ -188,7 +185,6 @@ function createCollector(
     noteFolders(dirname(file));
   };
 
-  /** Adds `content` under the name of `file`, with the rights of that file. */
   const put = (file: string, size: number, content: Parameters<AddMember>[1]): Promise<void> => {
     const stats = statSync(file, { throwIfNoEntry: false });
     if (stats === undefined) throw new FileChanged(`${file} was removed during the backup`);
@@ -265,7 +261,6 @@ function copyStoreTo(stateFolder: string, file: string): boolean {
   }
 }
 
-/** Adds the configuration, the files that it needs, and the zone files. */
 async function addConfiguration(
   config: string,
   sources: Sources,

@@ -81,7 +81,6 @@ export function listLackingFiles(config: string, sources: Sources): readonly str
     .filter((file) => !existsSync(file));
 }
 
-/** For systemd's copy of a credential, returns the file that it was copied from. */
 export const findOriginal = (file: string): string => findCredentialSource(file) ?? file;
 
 export function isReadable(file: string): boolean {

@@ -88,7 +88,6 @@ export async function runRecover(context: VerbContext, options: RecoverOptions):
   return exitCodes.GOOD;
 }
 
-/** Returns the plan in a reply. Otherwise prints the reason, and returns the exit code. */
 function unwrapPlan(
   { terminal }: VerbContext,
   reply: Awaited<ReturnType<typeof askCluster>>,
@@ -123,8 +122,6 @@ async function waitUntilServed(
     if (!cluster || !self) continue;
 
     reason = cluster.trouble || `it does not serve revision ${revision} yet`;
-    // The new cluster works when it has no trouble, a later term than the old one, and no change of
-    // this server's address is under way.
     if (cluster.trouble !== "" || cluster.term <= oldTerm || isMoving(stateFolder, name)) continue;
 
     // A cluster without revisions (0) has nothing to wait for.

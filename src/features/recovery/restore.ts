@@ -88,7 +88,6 @@ export interface RestoreReport extends Access, Pick<Manifest, "name" | "madeAt" 
   readonly faults: readonly Fault[];
 }
 
-/** The most files that a message names. */
 const NAMED_MAX = 5;
 const SERIALS_STAY =
   "a restore raises no serials in a cluster: give --serials-from and --raise-serials to `azimuth fleet recover`";
@@ -186,7 +185,6 @@ interface CheckedBackup {
   readonly configMember: Member;
 }
 
-/** Returns the path of each member to write, and a warning for each that is skipped for a reason. */
 function chooseTargets(
   { manifest, members, configMember }: CheckedBackup,
   stateFolder: string,
@@ -208,7 +206,6 @@ function chooseTargets(
     if (placed.has(file)) continue;
     placed.add(file);
 
-    // Most of the present state is moved aside as a whole, and replaced.
     const isMovedAside = area === "state" && isReplaced(path.split("/")[0]!);
     // An existing audit log stays, because it has later entries too.
     if (area === "state" && isAuditLog(path) && hasAudit) continue;
@@ -240,10 +237,6 @@ function findReasonToSkip(
   return existsSync(file) && !options.overwrites ? "use --force to replace the existing file" : "";
 }
 
-/**
- * Whether the member would be written outside the folder of the configuration, and --outside was
- * not given.
- */
 function needsOutside(name: string, file: string, options: RestoreOptions): boolean {
   if (options.writesOutside || !name.startsWith("outside/")) return false;
   return !file.startsWith(`${dirname(options.config)}/`);

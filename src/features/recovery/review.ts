@@ -83,7 +83,6 @@ export async function reviewRestore(
   if (present.node.cluster) return [];
 
   const memory = createMemory(present.node.limits.tableMiB);
-  // Load the saved table. Without a root it is not usable.
   const root = readTable(memory, stateFolder).header?.root;
   if (root === undefined) return [];
 
@@ -144,18 +143,12 @@ async function unpackForReview(
 }
 
 interface Sources {
-  /** The folders of the two stores. */
   readonly folders: readonly [present: string, backup: string];
-  /** The files that the restore writes. */
   readonly written: ReadonlySet<string>;
   /** The temporary copy of each file of the backup, by the path that it is restored to. */
   readonly copies: ReadonlyMap<string, string>;
 }
 
-/**
- * Compares the saved `table` and its state `before` with the state `after` the restore. Returns one
- * line for each harm.
- */
 function findHarms(
   table: ServedTable,
   [before, after]: readonly [DesiredState, DesiredState],
@@ -217,7 +210,6 @@ function findHarms(
     append(repointed, findings.repointed);
   }
 
-  // ALIAS records that lose their targets.
   const recordTypes = (owner: string) =>
     types.get(owner) ?? (findEnclosingZone(after, owner) ? served.recordTypes(owner) : []);
   mergeAliasEffects(aliases, lostAliases.effects(recordTypes));
@@ -234,7 +226,6 @@ function findHarms(
   ];
 }
 
-/** Lists the primary zones that exist before and after, and whose file or stored records may differ. */
 function listChangedZones(
   before: DesiredState,
   after: DesiredState,

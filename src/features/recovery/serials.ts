@@ -70,7 +70,6 @@ export async function planSerials(loaded: Loaded, options: SerialOptions): Promi
 
     const raises: RaisedSerial[] = [];
     for (const [apex, zone] of zones) {
-      // The highest serial that is known elsewhere.
       const seen = known.get(apex);
       if (seen === undefined && options.step === 0) continue;
 
@@ -110,10 +109,6 @@ function listPrimaries({ state }: Loaded, reader: StoreReader): Primaries {
   return zones;
 }
 
-/**
- * Finds the highest known serial of each zone: in the states that earlier restores have replaced,
- * at notified secondaries, and at `servers`.
- */
 async function findSerials(
   { node, state }: Loaded,
   zones: Primaries,

@@ -61,7 +61,6 @@ export function listFolderNames(folder: string): readonly string[] {
   return existsSync(folder) ? readdirSync(folder).sort() : [];
 }
 
-/** Lists the folders in which restores have kept the earlier states of this server. */
 export function listReplacedFolders(stateFolder: string): readonly string[] {
   return listFolderNames(stateFolder)
     .filter((name) => name.startsWith(REPLACED))

@@ -13,7 +13,6 @@ const NAMED_MAX = 20;
 const formatCount = (number: number, noun: string): string =>
   `${number} ${noun}${number === 1 ? "" : "s"}`;
 
-/** Entries that are `false` are left out. */
 const joinLines = (lines: readonly (string | false)[]): string =>
   lines.map((line) => (line === false ? "" : `${printable(line)}\n`)).join("");
 

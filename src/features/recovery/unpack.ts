@@ -45,7 +45,6 @@ type Owner = Pick<Stats, "uid" | "gid">;
 
 type Rights = Owner & Pick<Stats, "mode">;
 
-/** The rename of the member `name`, from its temporary path to its final one. */
 interface Move {
   readonly name: string;
   readonly from: string;
@@ -187,8 +186,6 @@ function replaceAll(stateFolder: string, moves: readonly Move[]): string | null 
     makeFolder(dirname(join(replaced, name)));
     return join(replaced, name);
   };
-  // Whether the file is part of the state that is moved aside as a whole below. Other files are
-  // copied, one by one.
   const isMoved = (file: string): boolean => isReplaced(relative(stateFolder, file).split("/")[0]!);
 
   // Copy first, because only this step needs room on the disk. The rest are renames.
@@ -209,7 +206,6 @@ function replaceAll(stateFolder: string, moves: readonly Move[]): string | null 
   return existsSync(replaced) ? replaced : null;
 }
 
-/** Null if there is no such folder. */
 export function readFolderOwner(folder: string): Owner | null {
   return statSync(folder, { throwIfNoEntry: false }) ?? null;
 }

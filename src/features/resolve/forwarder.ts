@@ -42,7 +42,6 @@ import {
 import { type CachedAnswer, packAnswerForCache, writeAnswer } from "../../serving/forward/reply.ts";
 import { createUpstreams } from "./upstreams.ts";
 
-/** Interval between sweeps of the cache. */
 const SWEEP_MS = 3_600_000;
 /**
  * The most clients that wait for upstreams. It is fewer than an answering thread may pass on, so
@@ -64,13 +63,11 @@ const EDE_NO_AUTHORITY = 22;
 
 type ForwardedZone = WantedZone & Required<Pick<WantedZone, "forward">>;
 
-/** Upstream queries in flight, by question, so that identical questions share one (F2). */
 type QueriesInFlight = Map<string, Promise<CachedAnswer | null>>;
 
 interface Resolution {
   /** Null if there is no answer. */
   readonly cached: Cached | null;
-  /** The counter that records this outcome. */
   readonly counter: number;
 }
 
@@ -83,13 +80,11 @@ export interface Forwarder {
   wanted(): void;
 }
 
-/** Handles queries for forwarded zones, and leaves others to `next`. */
 export function createForwarder(context: TransferContext, next: Handler): Forwarder {
   const cache = createAnswerCache(context.memory.forwarded, randomInt(2 ** 32));
   setInterval(() => cache.sweep(monotonicMs()), SWEEP_MS).unref();
 
   const inFlight: QueriesInFlight = new Map();
-  // The callback runs when the configured upstreams or forwarded zones have changed.
   const findUpstreams = createUpstreams(context, () => {
     cache.clear();
     inFlight.clear();
@@ -208,7 +203,6 @@ function createResolver(cache: AnswerCache, inFlight: QueriesInFlight) {
     waitingFor.set(firstUpstream, waitingForUpstream + 1);
     try {
       const pending = queryUpstreams(query, upstreams);
-      // If there is a stale answer, the client waits only briefly.
       const answer = await (cached === null ? pending : withTimeout(pending, STALE_WAIT_MS));
       // A stale entry is preferred to a SERVFAIL from upstream.
       if (answer === null || (cached !== null && isFailure(answer)))
@@ -240,7 +234,6 @@ function findForwardedZone(context: TransferContext, { questions }: Message): Fo
   return zone?.forward === undefined ? null : (zone as ForwardedZone);
 }
 
-/** Returns the closest enclosing zone of the part of `name` that begins at offset `from`. */
 function findEnclosingZone({ zoneOf }: TransferContext, name: Uint8Array, from: number) {
   // Each turn removes one label. The loop ends at the root, whose length octet is 0.
   for (let offset = from; ; offset += 1 + name[offset]!) {

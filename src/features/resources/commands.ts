@@ -26,12 +26,10 @@ const actions: ResourceActions = {
 
 type Verb = AnyVerb<ResourceActions>;
 
-/** One group of commands, with the words for its help texts. */
 interface Subject {
   readonly name: string;
   /** Null if the command's first argument names the kind. */
   readonly kind: ResourceKind | null;
-  /** The noun in the singular and in the plural. */
   readonly one: string;
   readonly many: string;
   /** The argument of the examples. */
@@ -113,7 +111,6 @@ const fields: ArgumentRow = {
 
 const REFUSED = "the change was refused, or a server does not serve it";
 
-/** `steer add` also takes addresses, and then creates all that the name needs. */
 const steerAdd: Partial<Verb> = {
   summary: "steer a name to the nearest healthy address",
   doc: "Shows which clients get which address, tries the probe, and asks for confirmation. One change then creates the POPs, probe, pool and policy of the name, and deletes its address records; `azimuth undo` takes it back. With `policy=ID` in place of addresses, an existing policy answers for the name.",
@@ -154,7 +151,6 @@ const steerAdd: Partial<Verb> = {
   ],
 };
 
-/** `endpoint add` also takes addresses with their places, and then creates their POPs. */
 const endpointAdd: Partial<Verb> = {
   summary: "add a machine to a pool, and its POP",
   doc: "With addresses, it shows which clients would move, tries the probes, and asks for confirmation. If the place has no POP yet, the same change creates one. With fields, it creates one endpoint at once. Returns when every server serves the change.",

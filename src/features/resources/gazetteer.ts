@@ -109,7 +109,6 @@ function isInArea({ state, country }: Row, area: string): boolean {
   return isNamed || [state, country].includes(code);
 }
 
-/** Finds the places with this search key, by searching the file for `|key|`. */
 function findRows(lines: Buffer, key: string): Row[] {
   const [rows, wanted] = [[] as Row[], `|${key}|`];
   for (
@@ -151,7 +150,6 @@ function placeOfRecord(value: unknown): Place | null {
   const { country, subdivision, subdivisionName, latitude, longitude } = extractGeoRecord(value);
   const countryEntry = countries.get(country);
   if (countryEntry === undefined) return null;
-  // A record without coordinates gets those of its country.
   if (latitude === null || longitude === null) {
     const { name: title, latitude, longitude } = countryEntry;
     return { id: country.toLowerCase(), title, country, latitude, longitude };

@@ -53,7 +53,6 @@ const FAMILY_WORDS = { v4: "IPv4", v6: "IPv6" } as const;
 
 export function planAddition(context: PlanContext, request: Addition): MachinePlan | Refused {
   const pool = findPool(context.served, request.pool.trim());
-  // Anything but the id of a pool is a refusal.
   if (typeof pool !== "string") return pool;
 
   const placed = assignPops(context, request.addresses);
@@ -170,8 +169,6 @@ function refuseFamilyMismatch(
   addresses: readonly PlacedAddress[],
 ): Refused | null {
   const keys = addresses.map(({ address }) => keyForAddress(address));
-  // Each new address must differ from the old one, be the only one of its family, and have a family
-  // that some old endpoint has.
   for (const [i, key] of keys.entries()) {
     const refuse = (detail: string) => refuseField(422, `addresses.${i}.address`, detail);
     const family = FAMILY_WORDS[key];
@@ -184,7 +181,6 @@ function refuseFamilyMismatch(
       );
   }
 
-  // Each family of an old endpoint must get a new address.
   for (const key of ["v4", "v6"] as const) {
     const lacking = keys.includes(key) ? undefined : old.find(({ value }) => key in value);
     if (lacking === undefined) continue;
@@ -216,9 +212,6 @@ function refuseDuplicateAddress(
   return null;
 }
 
-/**
- * Copies an endpoint's settings to new addresses, without its `drain`. A null `pop` keeps the POP.
- */
 function copyToNewMachine(
   old: Written,
   addresses: readonly PlacedAddress[],
@@ -237,9 +230,6 @@ function copyToNewMachine(
   return pop === null ? value : { ...value, pop };
 }
 
-/**
- * Returns a function that builds the change which adds an endpoint to the pool, under a free id.
- */
 function createEndpointAdder({ served, isForced }: PlanContext, pool: string) {
   // An id from the files is not reused even if the API has deleted it, since a reset must find the
   // files' endpoint.

@@ -68,7 +68,6 @@ function runMachineStep(
   return runStep<MachineResult>(call, { ...ADDS_AND_DELETES, buildCall });
 }
 
-/** The texts of a step that only adds and deletes resources. */
 const ADDS_AND_DELETES = {
   question: "Make this change?",
   advice: "`azimuth undo` takes it back.",

@@ -78,7 +78,6 @@ export async function steerName(
   return problemReply(503, "Too many concurrent changes: try again.");
 }
 
-/** Returns the fields of the reply that describe how the new name is steered. */
 function describeSteering(
   spec: SteeredNameSpec,
   sections: Sections,
@@ -98,10 +97,6 @@ function describeSteering(
   };
 }
 
-/**
- * Returns the key for a new steered name, or an error reply if it is in no zone or is steered
- * already.
- */
 function findNewNameKey(served: Readable, name: string): ResourceKey | Reply {
   const key = findSteeredNameKey(
     served,

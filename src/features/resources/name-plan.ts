@@ -69,7 +69,6 @@ export function resolveAddressRequest(
   return { addresses, probe, pops };
 }
 
-/** Validates a request that names an existing pool. */
 export function resolvePoolRequest(
   request: NameRequest,
   served: Readable,
@@ -148,7 +147,6 @@ export function buildSteeredNameChanges(
   const map = existingMap ?? findFreeResourceId(BUILTIN_MAP.id, [sections.maps]);
 
   const nameEndpoint = createEndpointNamer((endpointId) => isForced(`${id}/${endpointId}`));
-  // The addresses, with those of one POP next to each other.
   const byPop = [...Map.groupBy(spec.addresses, ({ pop }) => pop).values()].flat();
   const endpoints = byPop.map(({ address, pop }) => [
     nameEndpoint(pop),

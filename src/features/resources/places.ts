@@ -12,7 +12,6 @@ import { type Gazetteer, kmBetween, type Place } from "./gazetteer.ts";
 
 export interface Placement {
   readonly addresses: readonly PlacedAddress[];
-  /** The POPs that must be created, by id. */
   readonly pops: ReadonlyMap<string, Written>;
 }
 
@@ -88,7 +87,6 @@ function findPlace(gazetteer: Gazetteer, address: string, text: string): Place |
   return `Several cities are called ${JSON.stringify(text)}: write ${titles.join(" or ")}.`;
 }
 
-/** Returns the id of the nearest POP at a place. If there is none, it adds a new one to `pops`. */
 function findOrAddPop(pops: Map<string, PopPlace>, place: Place): string {
   const [near] = [...pops]
     .map(([id, pop]) => ({ id, km: kmBetween(pop, place) }))
@@ -102,7 +100,6 @@ function findOrAddPop(pops: Map<string, PopPlace>, place: Place): string {
   return id;
 }
 
-/** Returns the wanted id, with a number appended if one of the sections has it already. */
 export function findFreeResourceId(
   wanted: string,
   sections: readonly ReadonlyMap<string, unknown>[],

@@ -53,7 +53,6 @@ function listPoolsOfName(view: View, name: ResourceKey): string[] {
   return listUsed(view, name).flatMap(({ kind, id }) => (kind === "pools" ? id : []));
 }
 
-/** Lists a steered name, its policies, and the resources that these refer to. */
 function listUsed(view: View, name: ResourceKey): ResourceKey[] {
   const used = new Map([[keyText(name), name]]);
   // The loop also visits the entries that it adds to the map.
@@ -69,7 +68,6 @@ export function listWrittenAddresses(endpoint: unknown): string[] {
   return ["v4", "v6"].flatMap((key) => normaliseAddress(String(valueAt(endpoint, [key]))) ?? []);
 }
 
-/** Maps each address in a pool to the id of its endpoint. */
 export function indexAddresses(pool: unknown): ReadonlyMap<string, string> {
   const pairs = [...readWrittenEndpoints(pool)].flatMap(([id, endpoint]) =>
     listWrittenAddresses(endpoint).map((address) => [address, id] as const),
@@ -77,7 +75,6 @@ export function indexAddresses(pool: unknown): ReadonlyMap<string, string> {
   return new Map(pairs);
 }
 
-/** The first pools that have all of these addresses. */
 export function findPoolsWith({ pools }: Sections, addresses: readonly string[]): string[] {
   const hasAll = (pool: unknown): boolean => {
     const poolAddresses = indexAddresses(pool);

@@ -104,7 +104,6 @@ function parseChange(
   return isMapping(set) ? { ...change, set } : fieldReply(`${prefix}set`, "set must be a mapping.");
 }
 
-/** Makes the requested changes together, or their dry run, and builds the reply. */
 export function applyChanges(
   resources: Resources,
   documents: readonly ChangeDocument[],
@@ -140,7 +139,6 @@ export function applyChanges(
     const pruned = baseResult.dryRun ? undefined : outcome.resources[allChanges.length];
     const result = { ...baseResult, ...(pruned && findChange(resources.store.reader, pruned)) };
     const [first] = outcome.resources;
-    // An ETag is sent only for a single real change whose resource still exists.
     const hasTag = !result.dryRun && changes.length === 1 && first!.value !== null;
     return hasTag ? { ...jsonReply(result), headers: { etag: first!.etag } } : jsonReply(result);
   });

@@ -47,7 +47,6 @@ export function describeDone(resource: ResourceDocument, verb: DoneVerb): string
   return `${verb} ${title}${remark}.`;
 }
 
-/** Joins the non-empty parts with a blank line between them. */
 export const joinParts = (parts: readonly string[]): string =>
   parts.filter((part) => part !== "").join("\n");
 
@@ -95,8 +94,6 @@ export function formatShortClientMoves(result: ResultDocument, colour: boolean):
   const cases = result.cases.map((whole) => {
     if (!isLong(whole)) return whole;
 
-    // A POP stays listed if its share changes visibly, or it gets its first clients or loses its
-    // last.
     const pops = whole.pops.filter(
       ({ before, after }) =>
         Math.abs(after - before) >= SHARE_CHANGE_MIN || (before === 0) !== (after === 0),

@@ -47,7 +47,6 @@ import { service } from "./service.ts";
 const route = routeOf(service);
 
 const PATH = "/api/v1/resources";
-/** The most changes in one request. */
 const CHANGES_MAX = 1000;
 /** The most characters of YAML in a request, since the control thread parses it without a pause. */
 const YAML_MAX = 16_384;
@@ -299,7 +298,6 @@ function listResourceRoutes({
   ];
 }
 
-/** The path of an endpoint has no `kind` and `id`, but `pool` and `endpoint`. */
 function readKindAndId({
   params: { kind = "endpoints", id, pool, endpoint },
 }: RouteRequest): KindAndId {
@@ -308,7 +306,6 @@ function readKindAndId({
 
 function readReply(served: Readable, named: KindAndId): Reply {
   const key = parseResourceKey(served, named);
-  // A value with `status` is an error reply.
   if ("status" in key) return key;
 
   const resource = readResource(served, key);

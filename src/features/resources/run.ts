@@ -42,7 +42,6 @@ export type ChangeCall = Call<ChangeOptions, ResourceActions>;
 
 type Change = BodyOf<"changeResources">["changes"][number];
 
-/** Runs one verb. `fixedKind` is the kind of resource, or null if the first argument names it. */
 export async function runAction(
   call: ChangeCall,
   action: Action,
@@ -72,8 +71,6 @@ export async function runAction(
   }
   const patch = parseFieldPatch(pairs);
   if (typeof patch === "string") return { misuse: patch };
-  // `set` without a file patches the resource. Otherwise the whole resource is sent: the file, if
-  // any, with the fields merged in.
   if (action === "set" && file === undefined)
     return sendChanges(call, [{ ...target, set: patch }], "Changed");
 
@@ -210,7 +207,6 @@ export function runList(call: Call, query: QueryOf<"listResources">): Promise<Ou
   );
 }
 
-/** The most characters of a value that a list shows. */
 const VALUE_MAX = 80;
 
 function formatResourceList(resources: readonly ResourceDocument[], colour: boolean): string {

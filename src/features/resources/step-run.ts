@@ -23,7 +23,6 @@ export interface StepOptions {
 
 export interface Step<Result extends ResultDocument> {
   buildCall(query: { readonly dryRun: boolean; readonly force: boolean }): ApiCall<Result>;
-  /** The question that asks for confirmation. */
   readonly question: string;
 
   previewText(result: Result, colour: boolean): string;
@@ -70,7 +69,6 @@ export function runStep<Result extends ResultDocument>(
   });
 }
 
-/** Parses words of the form `address` or `address@place`. `usage` is the hint in a usage error. */
 export function parseAddresses(
   words: readonly string[],
   usage: string,

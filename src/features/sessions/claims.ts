@@ -36,7 +36,6 @@ export function readPerson(config: ClaimConfig, token: TokenClaims, userInfo: Cl
     groupsClaim === "email"
       ? address.verified
       : sources.map((claims) => findClaim(claims, groupsClaim)).find(isGroupList);
-  // The claim is one string or a list. Null means that it is missing.
   const groups = claim === undefined ? null : [claim].flat().filter((g) => typeof g === "string");
 
   // If the token is enough to sign in, the name must not depend on whether UserInfo answers.
@@ -141,7 +140,6 @@ function explainMissingClaim(groupsClaim: string, sources: readonly Claims[]): s
   return `${missing} in the ID token or by UserInfo. Check the user's groups there, and scopes and groupsClaim in node.apiAccess.oidc`;
 }
 
-/** The paths of the claims that could be groups. */
 function listPaths(claims: Claims, depth: number): string[] {
   return Object.entries(claims).flatMap(([key, value]) => {
     if (!isMapping(value)) return isGroupList(value) ? [key] : [];

@@ -33,7 +33,6 @@ export function findPermission({ groups }: OidcConfig, person: Person): Permissi
   return { role, rights: highest.flatMap(({ rights = [] }) => rights) };
 }
 
-/** Groups that a refusal names. */
 const SHOWN_GROUPS_MAX = 20;
 
 /** For the person and the log. It shows the groups, since their form is the usual mistake. */

@@ -55,7 +55,6 @@ interface Detail {
   readonly status?: number;
 }
 
-/** Characters that are quoted from a text of the provider. */
 const QUOTE_MAX = 300;
 const DEPTH_MAX = 5;
 

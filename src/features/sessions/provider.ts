@@ -92,7 +92,6 @@ type Method = (typeof METHODS)[number];
 /** The method that the provider took after it had refused the other one. */
 const acceptedMethods = new WeakMap<OidcConfig, Method>();
 
-/** Lists the methods of client authentication in the order in which they are tried. */
 function listMethods(config: OidcConfig, metadata: client.ServerMetadata): [Method, Method?] {
   const offered = metadata.token_endpoint_auth_methods_supported ?? METHODS;
   const [first = "client_secret_post", second] = METHODS.filter((name) => offered.includes(name));

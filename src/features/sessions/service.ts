@@ -27,7 +27,6 @@ export interface SessionService extends Service, Pick<SessionTable, "find" | "li
   config(): OidcConfig | null;
   /** Returns the last valid content of the secret's file. */
   clientSecret(config: OidcConfig): string | Error;
-  /** `from` is the address of the client. */
   start(person: Person, from: string): ReturnType<SessionTable["start"]>;
   /**
    * Ends all sessions of a user. Those on this server end even if the cluster cannot be reached.
@@ -112,9 +111,6 @@ export const service = defineService("sessions", (host): SessionService => {
   };
 });
 
-/**
- * Commits the order to the store, and then counts the sessions that it has ended on all servers.
- */
 async function shareOrder({ store, services }: Host, alias: string, mark: string) {
   const writes = [putText(SIGN_OUT_SCOPE, alias, mark)];
   const shared = await store.commit<never>(() => ({ transaction: { reads: [], writes } }));

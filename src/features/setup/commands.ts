@@ -304,7 +304,6 @@ const verbs: readonly Verb<SetupActions>[] = [
 
 export const commands: Commands = { heading: "Run", verbs: withActions(handlers, verbs) };
 
-/** Advice that is appended to the message of a system error, by its code. */
 const REMEDIES: Readonly<Record<string, string>> = {
   EACCES: ". Run this as root, or as the user of the server",
   ENOSPC: ". Free some space for the configuration and the state folder, and repeat this command",

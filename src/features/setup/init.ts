@@ -76,7 +76,6 @@ export async function runInit(call: Call<SetupOptions>): Promise<number> {
   return code;
 }
 
-/** Returns the exit code after a setup. With --xdp, it first reports what XDP answers. */
 export async function concludeSetup(call: Call<SetupOptions>, site: Installation): Promise<number> {
   if (!call.options.xdp || site.start === "no") return exitCodes.GOOD;
 
@@ -84,7 +83,6 @@ export async function concludeSetup(call: Call<SetupOptions>, site: Installation
   return (await reportXdp(call, site)) ? exitCodes.GOOD : exitCodes.NEGATIVE;
 }
 
-/** Describes the new server for the operator: its addresses, configuration, log and console. */
 export async function formatSetupSummary(
   call: Call<SetupOptions>,
   site: Installation,
@@ -102,7 +100,6 @@ export async function formatSetupSummary(
   const lines = [`Configuration  ${site.file}`];
   if (site.start === "no") lines.push(`Start it       azimuth serve ${site.file}`);
   else {
-    // `every` marks a wildcard listener.
     const addresses = new Set(
       listen.map((listener) => (listener.every ? `*:${listener.port}` : listenText(listener))),
     );

@@ -31,7 +31,6 @@ export interface AgentSetupOptions {
 
 /** The characters of a bearer token (RFC 6750 §2.1). */
 const TOKEN = /^[\w.~+/=-]{16,512}$/;
-/** The name of the token's file in the folder `keys`. */
 const KEY_NAME = "load";
 const START_WAIT_MS = 30_000;
 const REQUEST_MS = 2000;
@@ -138,7 +137,6 @@ async function bringUpAgent(
   return report;
 }
 
-/** Lists the problems that keep a running agent from being useful. */
 async function listWarnings(agent: AgentOptions, { latencyProblem }: Report): Promise<string[]> {
   const warnings: string[] = [];
   // A problem that may only mean that no client is connected is worth no warning.

@@ -16,7 +16,6 @@ import { type Installation, type SetupOptions, warn } from "./site.ts";
 import { controlSocketPath } from "./start.ts";
 
 const HEADINGS = ["ID", "ROLE", "EXPIRES", "FOR", "MADE BY", "USED BY"];
-/** Servers that the column USED BY lists by name. */
 const NAMED_MAX = 5;
 
 export async function manageInvitations(
@@ -72,7 +71,6 @@ async function printInvitations(call: Call<SetupOptions>, site: Installation): P
   terminal.out(tableText(columns, rows, isColoured(terminal, "out", color)));
 }
 
-/** Revokes the token that `idOrToken` names, or all tokens if it is null. */
 async function revokeInvitations(
   call: Call<SetupOptions>,
   site: Installation,

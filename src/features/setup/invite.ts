@@ -56,7 +56,6 @@ import {
 export async function runInvite(call: Call<SetupOptions>, file: string): Promise<number> {
   const { terminal, options, json } = call;
   const role = (call.args[0] ?? "voter") as Role;
-  // `site` is the installation on this machine: its configuration and its state folder.
   let site = await findSite(call, file);
   // From here on, `cluster` is the state before this command: it stays unset when a cluster is
   // founded below.

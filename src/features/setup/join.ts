@@ -67,11 +67,6 @@ import {
 } from "./start.ts";
 import { withXdp } from "./xdp/command.ts";
 
-/**
- * The steps: check this installation, verify the voter, ask it to admit this server, save the
- * identity that it returns, start the server, and wait. A voter is a server that takes part in
- * Raft; a follower only receives its data.
- */
 export async function runJoin(call: Call<SetupOptions>): Promise<number> {
   const { terminal, options } = call;
   const [voterLocation, tokenText] = call.args as [string, string];
@@ -194,7 +189,6 @@ async function requireReachableVoter(
   else throw new Error(text);
 }
 
-/** Whether the server answers, and does not judge its cluster to be unsound. */
 async function isCatchingUp(site: Installation): Promise<boolean> {
   const fleet = await readFleet(site);
   return typeof fleet !== "string" && assessClusterCondition(fleet) !== "unsound";

@@ -53,12 +53,10 @@ type Print = (line: string) => void;
 
 /** How long followers may take to learn the new address, or to turn to another server. Milliseconds. */
 const FOLLOWERS_MS = 10_000;
-/** The most followers that a message names. */
 const NAMED_MAX = 10;
 const EFFECTIVE_AT_START = "This takes effect when the server starts.";
 
 export async function runMove(call: Call<SetupOptions>, file: string): Promise<number> {
-  // `site` is the installation on this machine: its configuration and its state folder.
   const site = await findSite(call, file);
   const print: Print = (line) => call.terminal.out(`${printable(line)}\n`);
   const { of: name = site.loaded.node.name } = call.options;
@@ -128,7 +126,6 @@ async function moveServer(
     print(`If another server still uses the old address, run this there: ${redirect}`);
 }
 
-/** Returns why the cluster does not use the new address yet, or "" if it does. */
 async function findMoveObstacle(site: Installation): Promise<string> {
   const { name, stateFolder } = site.loaded.node;
   const trouble = await findTrouble(site);
@@ -193,7 +190,6 @@ async function listUnnotifiedFollowers(site: Installation): Promise<string[]> {
   return typeof fleet === "string" ? [] : (fleet.subscribers ?? []).map(({ name }) => name);
 }
 
-/** Throws if another member has the address, or if its port is in use. */
 async function requireUnused(site: Installation, { address }: Renumbering): Promise<void> {
   const { node } = site.loaded;
   const fleet = await readFleet(site);
@@ -255,7 +251,6 @@ async function notifyFollowers(
   return fleetBefore.subscribers.map((follower) => follower.name);
 }
 
-/** Names the followers that are not connected, or returns "" if all are. */
 async function findUnconnected(site: Installation, followers: readonly string[]): Promise<string> {
   const fleet = await readFleet(site);
   const connected = new Set(
@@ -284,7 +279,6 @@ async function redirectToServer(
     throw new Error(`--of cannot be used on ${ownName}, because it has no cluster or uses etcd`);
 
   const editor = new NodeEditor(site.text);
-  // The places in the configuration that have the other server's address.
   const paths = ["servers", "follow", "relays"]
     .map((key) => ["cluster", key, name])
     .filter((path) => editor.get(path) !== undefined);
@@ -334,7 +328,6 @@ async function restart(call: Call, site: Installation): Promise<void> {
   });
 }
 
-/** Returns why the server is not connected to its cluster, or "" if it is. */
 async function findTrouble(site: Installation): Promise<string> {
   const fleet = await readFleet(site);
   if (typeof fleet === "string") return fleet;

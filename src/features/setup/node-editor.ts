@@ -31,10 +31,6 @@ export class NodeEditor {
     return path.reduce((value, key) => (isMapping(value) ? value[key] : undefined), this.#node);
   }
 
-  /**
-   * Returns the value at `path` as a list of strings, whether it is a list, a single value or
-   * missing.
-   */
   list(path: Path): string[] {
     return [this.get(path) ?? []].flat().map(String);
   }

@@ -37,7 +37,6 @@ const UNREACHABLE = /^((22[4-9]|23\d|255)\.|(ff\w\w|fe80):)/;
 /** The key of the further names and addresses in the API's self-signed certificate. */
 const API_NAMES = ["apiAccess", "names"];
 const CLUSTER_LISTEN = ["cluster", "listen"];
-/** The keys below `node` with addresses that the server binds. */
 const LISTENERS: readonly Path[] = [
   ["listen"],
   ["api"],
@@ -50,9 +49,7 @@ const LISTENERS: readonly Path[] = [
 ];
 
 export interface Renumbering {
-  /** The new text of the configuration. */
   readonly text: string;
-  /** A description of each change, for the operator. */
   readonly lines: readonly string[];
   /** The new address, with the cluster's port. */
   readonly address: ListenAddress;
@@ -88,10 +85,7 @@ export async function planRenumbering(
       `This machine does not have ${address.address}, so it is taken to be a public address in front of NAT.`,
     );
 
-  // The address to replace in the listeners, if there is one.
   const formerHost = await findFormerHost(editor, address, former, from);
-  // The former address stays beside the new one if the machine still has it, and --from has not
-  // named it.
   const isKept = formerHost !== undefined && from === undefined && (await isOwnAddress(formerHost));
   // Behind NAT the listeners change only if their address is not kept. They then get the address
   // that the machine sends from.
@@ -212,7 +206,6 @@ async function listMissingHosts(addresses: readonly ListenAddress[]): Promise<st
   return hosts.filter((_, i) => !areOwn[i]);
 }
 
-/** Returns a warning for each address that the server would bind, and the machine lacks. */
 export async function warnOfMissingAddresses(text: string, name: string): Promise<string[]> {
   const editor = new NodeEditor(text);
   // Without `cluster.listen`, a voter binds the address of its own entry.

@@ -32,7 +32,6 @@ import { chooseListen, isOwnAddress, splitAddress } from "./addresses.ts";
 import { NodeEditor } from "./node-editor.ts";
 import { canUseSystemd, ensureServiceUser, SYSTEM_CONFIG, SYSTEM_STATE } from "./systemd.ts";
 
-/** The command-line options of all setup commands. commands.ts describes them. */
 export interface SetupOptions {
   readonly name?: string;
   readonly listen?: string;
@@ -55,7 +54,6 @@ export interface SetupOptions {
 }
 
 export interface Installation {
-  /** The path of the configuration file. */
   readonly file: string;
   /** The present content of the file; null if there is none. */
   readonly before: Uint8Array | null;
@@ -156,7 +154,6 @@ export function refuseConflictingOptions(call: Call<SetupOptions>, site: Install
     );
 }
 
-/** Parses and checks the text of a configuration. Throws its first error. */
 export function loadText(file: string, text: string): Loaded {
   const options = { defaultCountryFile: defaultCountryFile() };
   const { value, faults } = loadConfigText(file, Buffer.from(text), options);
@@ -250,7 +247,6 @@ export function warn({ terminal }: Pick<Call, "terminal">, text: string): void {
   terminal.err(`azimuth: warning: ${printable(text)}\n`);
 }
 
-/** Writes files of the server's identity in the cluster, such as its key and certificate. */
 export function saveIdentity(
   { loaded }: Installation,
   texts: Parameters<typeof writeIdentity>[1],

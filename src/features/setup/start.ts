@@ -38,7 +38,6 @@ import {
 } from "./systemd.ts";
 import { XDP_CAPABILITIES, XDP_DROP_IN } from "./xdp/permissions.ts";
 
-/** The default time limit of `waitFor`. */
 const WAIT_MS = 60_000;
 /** The longest wait for a server that is slow, but has not failed. */
 const SLOW_MS = 600_000;
@@ -53,7 +52,6 @@ export const controlSocketPath = ({ loaded }: Installation): string =>
 export const isRunning = ({ loaded }: Installation): boolean =>
   findServerPid(loaded.node.stateFolder) !== null;
 
-/** Where the operator finds the log: a file, or a command for the service. */
 export const serverLogLocation = ({ start, loaded }: Installation): string =>
   start === "service" ? "journalctl -u azimuth" : join(loaded.node.stateFolder, LOG_NAME);
 
@@ -236,7 +234,6 @@ export async function waitFor(
     if (reason === "") return "";
     if (performance.now() <= end) continue;
 
-    // The time is up. It is extended while `goesOn` agrees, but not beyond SLOW_MS.
     if (performance.now() > begin + SLOW_MS || !(await goesOn?.())) return reason;
     end = performance.now() + waitMs;
   }

@@ -41,7 +41,6 @@ const run = (command: string, ...words: string[]): string =>
 const succeeds = (command: string, ...words: string[]): boolean =>
   spawnSync(command, words).status === 0;
 
-/** Returns the ids of the service's user, and creates the user if the machine lacks it. */
 export function ensureServiceUser(): { readonly uid: number; readonly gid: number } {
   if (!succeeds("id", USER))
     run(
@@ -71,7 +70,6 @@ export function planUnits({ node, script }: Actions["program"]): SystemdFile[] {
       `a service cannot read ${unreadablePath}, because systemd hides /home, /root and /tmp from it: install it below /opt or /usr, or use --start background with init or join`,
     );
 
-  // The folder of the installed program, two levels above its script.
   const root = dirname(dirname(launcher));
   return listSystemdFiles(root, { command: [node, launcher], manualFolder: root });
 }
@@ -124,7 +122,6 @@ function makeConfigFolder(): void {
   if (uid === 0 && gid === 0) chmodSync(folder, mode | 0o055);
 }
 
-/** Returns whether it has written the file, and the lines for the operator. */
 function writeSystemdFile({ path, text, mode }: SystemdFile): {
   readonly isWritten: boolean;
   readonly lines: string[];

@@ -32,7 +32,6 @@ import { isBranch, policyOfBranch, wayOfBranch } from "../../steering/resource/s
 import { readSocketDrops } from "./socket-drops.ts";
 import { splitXdpByInterface } from "./xdp.ts";
 
-/** The latest state that the main thread has reported: listeners, threads and XDP. */
 export interface Reported extends ListeningReport {
   readonly threads: readonly ThreadReport[];
   readonly xdp: XdpStatus | null;
@@ -47,10 +46,6 @@ export function readSavedTableTime(memory: Memory): number {
   return Atomics.load(memory.control, CONTROL_BLOCK_STALE_SINCE_SECS >> 2) >>> 0;
 }
 
-/**
- * Counts the served zones. Without a configuration these are the zones of the saved table,
- * placeholders included.
- */
 export function countServedZones({ loop, configuration }: Host): number {
   return configuration.state.isConfigured
     ? countZonesByState(loop).served

@@ -42,7 +42,6 @@ import { buildXdpDocument, listXdpWarnings, readXdpCounts } from "./xdp.ts";
 import { RecentXdp } from "./xdp-part.ts";
 
 export interface StatusService extends Service {
-  /** The metrics of all services in the text format of Prometheus, version 0.0.4. */
   metricsText(): string;
   /** The process works: threads run, sockets are bound. */
   live(): Condition;
@@ -72,13 +71,11 @@ export const service = defineService("status", (host): StatusService => {
   ];
   const listExpiryWarnings = () => certificates.flatMap((watch) => watch.warnings());
 
-  // The secondary zones that could not be transferred, by apex.
   const failedTransfers = new Set<string>();
   const transfers = {
     hasFailed: (apex: string) => failedTransfers.has(apex),
     listUnreadCatalogs: host.catalogs.listUnread,
   };
-  // Returns why the zones are not served well enough for the server to be ready.
   const whyUnserved = createZoneReadiness({
     memory,
     loop,
@@ -128,7 +125,6 @@ export const service = defineService("status", (host): StatusService => {
       ...listXdpWarnings(reported.xdp),
       ...listExpiryWarnings(),
     ],
-    /** This service's part of the report that the server sends to its cluster. */
     reportPart: () => ({ warnings: listExpiryWarnings() }),
     async symptoms() {
       const { listServerSymptoms } = await import("./symptoms.ts");

@@ -28,15 +28,12 @@ import type { RecentXdp } from "./xdp-part.ts";
 
 export interface ServerFacts {
   readonly reported: Reported;
-  /** Why the server is not ready. */
   readonly reasons: readonly string[];
   /** The last restart of each thread, as UNIX time in milliseconds. */
   readonly restartedAt: ReadonlyMap<string, number>;
-  /** Counts how many of the recent queries XDP has answered, if it is attached. */
   readonly recentXdp?: RecentXdp | null;
 }
 
-/** How long the restart of a thread stays a symptom. */
 const RESTART_SHOWN_MS = 3_600_000;
 /** The part of the table that may be used without a symptom. */
 const TABLE_USED_MAX = 0.7;
@@ -55,7 +52,6 @@ export function listServerSymptoms(host: Host, facts: ServerFacts): readonly Sym
     ...symptomsFromWarnings("not-ready", reasons),
     ...symptomsFromWarnings("store-unreadable", textToList(host.store.trouble())),
     ...symptomsFromWarnings("table-refused", core.refusal.map(faultText)),
-    /** `unsaved` returns why the table could not be saved, or null. */
     ...symptomsFromWarnings("disk", textToList(host.unsaved())),
     ...symptomsFromWarnings("listeners", [...reported.missing, ...listXdpWarnings(reported.xdp)]),
     ...symptomsFromWarnings("xdp-unused", facts.recentXdp?.explain(reported.listen.length) ?? []),
@@ -104,7 +100,6 @@ function listConfigurationSymptoms({
     ...[...credentialFaults, ...mapFaults].filter((fault) => !isError(fault)),
   ];
 
-  // The symptom of a refused configuration. It is listed only if `isRefused`.
   const details = [
     ...(isConfigured ? [] : [refusedText(false)]),
     ...faults.filter(isError).map(faultText),

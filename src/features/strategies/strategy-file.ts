@@ -26,7 +26,6 @@ import type { StrategyAnswer } from "../../steering/plugins/strategy.ts";
 /** The first and the longest delay before a retry (G3). Milliseconds. */
 const RETRY_MS = { min: 5000, max: 60_000 } as const;
 
-/** What a strategy file needs from the service. */
 export interface StrategyHost {
   /** The module with which a strategy's thread starts. */
   readonly entry: URL;
@@ -36,7 +35,6 @@ export interface StrategyHost {
   questions(strategy: string): readonly StrategyQuestion[];
   /** Passes the scores of a round on to the plans. */
   scored(questions: readonly StrategyQuestion[], answers: readonly StrategyAnswer[]): void;
-  /** Another file has a strategy of this name. */
   isTaken(name: string, by: StrategyFile): boolean;
   /** Reports a failure, or with null that the file works. */
   report(file: StrategyFile, failure: Failure | null): void;
@@ -113,8 +111,6 @@ export function reloadFile(file: StrategyFile): void {
  */
 export function runStrategyRound(file: StrategyFile, wanted: ReadonlySet<string>): void {
   const { host, current } = file;
-  // The running version is ended if no policy wants it. Otherwise it gets the next questions, if it
-  // is idle (`asked` is null).
   if (current !== null && !wanted.has(current.name!)) {
     void endRunner(file, current);
     file.error = null;
@@ -144,7 +140,6 @@ function startRunner(file: StrategyFile): void {
   worker.on("exit", () => failRunner(file, runner, "its thread has ended"));
 }
 
-/** Fails the runner unless it answers in time (G3). */
 function startAnswerTimer(file: StrategyFile, runner: Runner): void {
   const { answerMs } = file.host;
   runner.timer = setTimeout(
@@ -159,10 +154,6 @@ function sendQuestions(file: StrategyFile, runner: Runner): void {
   runner.worker.postMessage(runner.asked);
 }
 
-/**
- * Handles a message of a thread: it has failed, it has computed scores, or it has loaded the file.
- * After loading, its trial round begins. Messages of ended threads are ignored.
- */
 function handleReport(file: StrategyFile, runner: Runner, report: StrategyReport): void {
   if (runner !== file.current && runner !== file.next) return;
   if (runner.timer !== null) clearTimeout(runner.timer);
@@ -183,7 +174,6 @@ function handleReport(file: StrategyFile, runner: Runner, report: StrategyReport
   }
 }
 
-/** Handles the scores of a round, and makes a new version the current one if it passes (G1). */
 function handleScores(
   file: StrategyFile,
   runner: Runner,
@@ -195,7 +185,6 @@ function handleScores(
   const reason = failed[0]?.error ?? null;
 
   const isNew = runner === file.next;
-  // A new version with an error is refused if the running one has none (G1).
   if (isNew && reason !== null && file.current !== null && file.error === null) {
     failRunner(file, runner, reason);
     return;

@@ -87,7 +87,6 @@ const HANDLED_SCOPES: readonly string[] = [
 export async function takeStore(takeover: Takeover, name: string): Promise<boolean> {
   const { host } = takeover;
   const old = openStoreReader(host.stateFolder, name);
-  // The lines for the operator. All steps add to this list.
   const lost: string[] = [];
   try {
     const [before, now] = [old.head(), host.store.reader.head()];
@@ -227,8 +226,6 @@ async function takeSteering(merging: Merge, state: DesiredState): Promise<void> 
     (old.head().position > 0 && reader.get({ scope: STEERING_SCOPE, key }) !== null);
 
   let lost: readonly string[] = [];
-  // Computes the writes, and sets `lost` to the keys that cannot be merged. A follower needs only
-  // those.
   const prepare = () => {
     const overrides = readOverrides(reader);
     const merged = mergeSteering(viewOfFiles(state), overrides, revision, context);

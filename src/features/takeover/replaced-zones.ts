@@ -145,7 +145,6 @@ function* generateCopyWrites({ host, old }: Merge, apex: string): Generator<read
   }
 
   if (oldHead.file === null) return;
-  // The last serial of a deleted zone of this name in the cluster.
   const last = reader.get({ scope: LAST_SERIALS_SCOPE, key: apex })?.value;
   const serial = last
     ? laterSerial(oldHead.serial, nextCount(decodeCounter(last)))

@@ -25,11 +25,9 @@ const RAISE_MAX = 1_000_000;
 export const service = defineService("takeover", (host): Service => {
   const { cluster = null } = host.data.node;
   const isFollower = cluster !== null && "follow" in cluster;
-  // The files that list for the operator what could not be merged.
   const unmerged = openUnmerged(host.stateFolder, host.log);
   const takeover: Takeover = { host, unmerged, isFollower, serials: new Map() };
 
-  // The file names of the old stores that are not merged yet.
   let stores = cluster === null ? [] : listReplacedStores(host.stateFolder);
   // Infinite while an attempt runs.
   let nextTryAt = 0;

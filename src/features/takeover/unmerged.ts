@@ -16,7 +16,6 @@ import { writePieces } from "../../state/files/write-file.ts";
 
 const FOLDER = "unmerged";
 const ENDING = ".txt";
-/** Files that are named in warnings. */
 const NAMED_MAX = 3;
 
 export interface Unmerged {
@@ -25,7 +24,6 @@ export interface Unmerged {
    * errors of the file system.
    */
   write(name: string, comment: readonly string[], lines: readonly string[]): void;
-  /** Looks for files that were removed. */
   poll(): void;
   warnings(): readonly string[];
 }
@@ -85,7 +83,6 @@ function describeUnmergedFile(path: string): string {
   return `some earlier changes could not be imported: read ${path}, and then remove it`;
 }
 
-/** Formats an RRset as lines of a zone file, or a deleted one as a comment. */
 export function formatUnmergedRRset(rrset: RRset): string {
   const { owner, type, rdatas } = rrset;
   return rdatas.length > 0

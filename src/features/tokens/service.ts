@@ -53,7 +53,6 @@ export const service = defineService("tokens", (host): TokenService => {
   // committed.
   let retryAt = 0;
 
-  // Lists the tokens that are valid in the store, although this server has seen them revoked.
   const listRevived = (storedRows: TokenRows) =>
     [...storedRows].filter(([hash, row]) => !isRevoked(row) && revocations.has(hash));
 
@@ -136,7 +135,6 @@ function openRevocationFile({ stateFolder, log, now }: Host) {
   return {
     ...writes,
     has: (hash: string): boolean => hashes.has(hash),
-    /** Adds the hashes of those rows that are revoked, and saves them. */
     add(rows: TokenRows): void {
       for (const [hash, row] of rows) if (isRevoked(row)) hashes.add(hash);
       writes.tick();

@@ -38,7 +38,6 @@ import {
 } from "./plans.ts";
 import type { Clients } from "./schemas.ts";
 
-/** The most POPs that are named for one country. */
 const POPS_MAX = 3;
 
 interface Country {
@@ -51,7 +50,6 @@ interface Country {
 }
 
 interface Plans {
-  /** Returns each POP's fraction of a plan's answers. */
   readonly partsOf: ReturnType<typeof createPopFractions>;
   /** The endpoints, their health and the strengths of the groups that the plans were made with. */
   readonly planned: PlannedWith;
@@ -97,9 +95,6 @@ const findClientsOfFailed: Finder = function* (record, pops, { planned }) {
   }
 };
 
-/**
- * Returns a finder for the regions of the named policies for whose plan `list` returns anything.
- */
 function createPlanFinder(list: (plan: RegionPlan, planned: PlannedWith) => unknown[]): Finder {
   return ({ structure, plans }, ids, { planned }) => {
     if (!ids.has(structure.policy.id)) return [];
@@ -215,9 +210,6 @@ function findRatesBeforeFailure(
   return rates;
 }
 
-/**
- * Returns the affected clients of all policies, summed by country, and the ids of those policies.
- */
 function* sumAffectedByCountry(
   core: CoreView,
   traffic: Traffic,
@@ -287,10 +279,6 @@ function* listNamesCached(
 /** Zones and names that are scanned between two yields. */
 const STEP = 1000;
 
-/**
- * Counts the names that these policies steer, and their zones, and lists the first NAMED_MAX of
- * each.
- */
 function* listSteeredNames(
   state: DesiredState,
   policies: ReadonlySet<string>,

@@ -32,7 +32,6 @@ const regionKey = (id: string, region = ""): string => `region ${id}\n${region}`
 const encodePops = (pops: readonly string[]): string => pops.join(" ");
 const decodePops = (text = ""): string[] => (text === "" ? [] : text.split(" "));
 
-/** Returns this server's contribution to the survey. */
 export function troublesToSurveyPart({ server, troubles }: TroublesDocument): SurveyPart {
   const sums: Sums = new Map();
   const notes = new Map<string, Note>();

@@ -29,7 +29,6 @@ export interface DatedSymptom {
   readonly onset: Onset;
 }
 
-/** The current symptoms, by kind and subject. */
 export type SymptomsByKind = ReadonlyMap<TroubleKind, ReadonlyMap<string, DatedSymptom>>;
 
 export interface OnsetsOptions {
@@ -45,11 +44,9 @@ export interface Onsets {
    * offers a pause. `ageMs` is the time since the watch began.
    */
   note(symptoms: Symptoms, nowMs: number, ageMs: number): Generator<void, number>;
-  /** Returns the symptoms of the last scan. */
   book(): SymptomsByKind;
   /** Rises whenever `rows` has changed. */
   version(): number;
-  /** Returns the onsets to save. */
   rows(): ReadonlyMap<string, Onset>;
 }
 
@@ -69,7 +66,6 @@ export function symptomToId({ kind, subject }: Pick<Symptom, "kind" | "subject">
   return subject === "" ? kind : `${kind}:${subject}`;
 }
 
-/** Whether a symptom of this kind may first show only some time after the server is ready. */
 const isLate = (kind: TroubleKind): boolean =>
   LATE.test(kind) || troubleKinds.get(kind)?.afterSecs !== undefined;
 
@@ -94,7 +90,6 @@ export function createOnsets(options: OnsetsOptions): Onsets {
     return { sinceMs: nowMs, isKnown: !mayBeOlder, before };
   };
 
-  // Ends the learning phase step by step, and drops the saved onsets that can no longer be used.
   const advanceLearning = (ageMs: number): void => {
     if (ageMs >= LEARNING_MS) learning = "nothing";
     else if (learning === "all" && !UNSETTLED.some((kind) => current.has(kind))) learning = "late";

@@ -18,7 +18,6 @@ import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 export interface TroubledRegions {
   /** Regions for which all endpoints are down. */
   readonly allDown: readonly number[];
-  /** Regions that only their last resort serves (`isLastResort`). */
   readonly lastResort: readonly number[];
   /** By group: regions in trouble that it serves, or would serve if it could. */
   readonly concerned: ReadonlyMap<number, readonly number[]>;
@@ -48,8 +47,6 @@ function readPlans({ plans, structure: { lines, lineOf, groups } }: PolicyRecord
   const concerned = new Map<number, number[]>();
   /** For each plan, the result lists that its regions belong in. Most regions share their plans. */
   const listsByPlan = new Map<RegionPlan, readonly number[][]>();
-  // Returns the lists that the regions of a plan belong in: that of each concerned group, and
-  // perhaps `allDown` or `lastResort`.
   const findLists = (plan: RegionPlan, line: Line): readonly number[][] => {
     const isDown = plan.state === planStates.ALL_DOWN;
     const serving = new Set(plan.entries.map(({ group }) => group));

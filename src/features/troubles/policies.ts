@@ -79,13 +79,11 @@ function findDetours(plans: readonly RegionPlan[], planned: PlannedWith): Detour
   };
 }
 
-/** Returns the prefix "in N of M regions ", or "" if all regions of the policy are affected. */
 function describeRegionCount({ structure }: PolicyRecord, { length }: readonly number[]): string {
   const total = structure.regions.length;
   return length === total ? "" : `in ${length} of ${total} regions `;
 }
 
-/** Lists the distinct plans of these regions. */
 function listPlans({ plans }: PolicyRecord, regions: readonly number[]): RegionPlan[] {
   return [...new Set(regions.map((region) => plans[region]!))];
 }

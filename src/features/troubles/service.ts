@@ -13,7 +13,6 @@ import type { Watch } from "./watch.ts";
 export interface TroubleService extends Service {
   /** Lists this server's troubles. `mayRead` limits them to some zones. */
   list(mayRead: ((zone: string) => boolean) | null): Promise<TroublesDocument>;
-  /** Lists the troubles of all servers and followers. */
   listCluster(): Promise<TroublesDocument>;
 }
 

@@ -37,10 +37,6 @@ interface PopHealth {
   readonly down: { readonly id: string; readonly reason: string }[];
 }
 
-/**
- * Yields a symptom for each degraded or waiting endpoint, one for each POP with endpoints that are
- * down, and one for all endpoints of unknown health.
- */
 function* listHealthSymptoms(core: CoreView): Generator<Symptom> {
   const { endpoints, verdicts } = servingConfiguration(core);
   const pops = new Map<string, PopHealth>();
@@ -89,7 +85,6 @@ function createPopHealth(): PopHealth {
   return { total: 0, living: 0, isDownAnswered: false, isUnreplaced: false, down: [] };
 }
 
-/** Returns the address families whose status is "down", as `endpointFlags`. */
 function findFailedFamilies(v4: string | null | undefined, v6: string | null | undefined): number {
   return (v4 === "down" ? endpointFlags.V4 : 0) | (v6 === "down" ? endpointFlags.V6 : 0);
 }
@@ -127,8 +122,6 @@ function buildPopSymptom(subject: string, health: PopHealth, endpointCount: numb
     return reason === "" ? ids : `${ids}: ${reason}`;
   });
 
-  // The numbers for the title: endpoints that are down at this POP, its total, and the total of all
-  // POPs.
   const figures = { count: down.length, total, all: endpointCount };
   const fields = {
     subject,

@@ -48,7 +48,6 @@ export function createWatch(host: Host): Watch {
   const { loop, services, data, log, now } = host;
   const { core } = loop;
   const { traffic } = services.get(impactService);
-  // Remembers the recent traffic of the POPs, to report what a POP had before it failed.
   const earlier = createEarlierTraffic(core, traffic);
   const listCounterSymptoms = watchCounters(host);
   const listDiskSymptoms = watchDisk(host.stateFolder);

@@ -80,7 +80,6 @@ function summarizeChange({ apex, zone, sets = [], resources = [] }: PastChange):
   return listText(parts, NAMED_MAX) || `changed ${apex ?? "steering"}`;
 }
 
-/** Describes what an undo would do, in at most LINES_MAX lines and a count of the rest. */
 function describeUndo({
   apex = "",
   zone,

@@ -40,7 +40,6 @@ export interface UndoJob {
 }
 
 interface UndoFailure {
-  /** The HTTP status of the reply. */
   readonly status: number;
   readonly reasons: readonly string[];
 }
@@ -138,7 +137,6 @@ async function undoRecords(job: UndoJob, apex: string): Promise<UndoResult> {
   return { status: 503, reasons: ["the undo kept conflicting with other changes: try again"] };
 }
 
-/** Undoes the creation or deletion of a zone, or a change of its settings. */
 async function undoZone(job: UndoJob, apex: string): Promise<ZoneOutcome> {
   const { host, change, request, force, dryRun } = job;
   const zones = host.services.get(zoneService);
@@ -164,7 +162,6 @@ async function undoZone(job: UndoJob, apex: string): Promise<ZoneOutcome> {
   }
 
   const sets = change.sets?.length ? change.sets.map(rrsetFromFormerSet) : undefined;
-  // Prepares the other rows that are committed together with the zone.
   const also = async () => {
     const rows = await prepareOtherRows(job, { newZones: wasDeleted ? [apex] : [] });
     return "refusal" in rows ? makeZoneRefusal(toFailure(rows).reasons.join("; ")) : rows;
@@ -192,7 +189,6 @@ async function undoZone(job: UndoJob, apex: string): Promise<ZoneOutcome> {
 function findLaterChange({ host, change }: UndoJob, apex: string): string | null {
   /** Later changes that were undone, and their undos. They have left nothing but a higher serial. */
   let cancelledCount = 0;
-  // The history is listed from the newest change.
   for (const later of listChanges(host.store.reader)) {
     if (later.id === change.id) break;
     if (!concernsZone(later, apex)) continue;
@@ -236,7 +232,6 @@ async function prepareOtherRows(
   return "refusal" in prepared ? prepared : { ...prepared, writes: [...prepared.writes, ...notes] };
 }
 
-/** Returns the changes that give each resource its former value. */
 function invertResourceChanges({ change, force }: UndoJob): ResourceChange[] {
   return (change.resources ?? []).map(({ etag, note, ...former }) => {
     // later-changes-stay: the resource must be as the change left it. Without an ETag, it was deleted.

@@ -63,7 +63,6 @@ async function runUpgrade(context: ServerContext, waitSecs: number): Promise<num
   if (reply.kind !== "document") return printRefusal(context, reply);
 
   const outcome = await waitForOutcome(context, reply.document.id, waitSecs * 1000 + SPARE_MS);
-  // A number is the exit code of a failure that is printed already.
   if (typeof outcome === "number") return outcome;
   if (context.json) terminal.out(jsonText(outcome));
 
@@ -104,8 +103,6 @@ async function waitForOutcome(
 
     if (performance.now() < deadline) continue;
     const reason = "the outcome of the upgrade is not known";
-    // At the deadline, report the last failure. If a server did answer, it knew of no end of this
-    // upgrade.
     return printRefusal(
       context,
       reply.kind === "document" ? { kind: "unreachable", reason } : reply,

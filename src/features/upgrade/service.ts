@@ -20,7 +20,6 @@ import {
 const ORDER_AFTER_MS = 50;
 
 export interface UpgradeService extends Service {
-  /** The state of the last upgrade. */
   last(): UpgradeStatus;
   /** Starts another program that is to take over; null if an upgrade is under way. */
   begin(request: UpgradeRequest): UpgradeStatus | null;

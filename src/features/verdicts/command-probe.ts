@@ -49,7 +49,6 @@ export function createCommandProbes({ folder, launcher: entry }: CommandOptions)
 
   const run = async ({ probe, address }: ProbeTarget): Promise<Finding> => {
     const [name = "", ...args] = probe.command!;
-    // Only programs in the configured folder may run (C1).
     if (folder === null) return abstain("commands do not run on this server: set node.commands");
     if (!PROGRAM_NAME.test(name))
       return abstain("a command must be the name of a file in the folder node.commands");
@@ -82,7 +81,6 @@ const GONE = abstain("the process that starts commands has ended");
 function createLauncher(entry: string) {
   const running = new Map<number, Running>();
   let child: ChildProcess | null = null;
-  // The earliest time at which the launcher may be started again.
   let startAt = 0;
   let lastId = 0;
   // False while there are no command probes.
@@ -96,7 +94,6 @@ function createLauncher(entry: string) {
       stdio: ["ignore", "ignore", "ignore", "ipc"],
     });
 
-    // When the launcher ends, its running commands are killed, and count as abstained (C2).
     const onEnd = (): void => {
       if (child !== spawned) return;
       child = null;
@@ -112,7 +109,6 @@ function createLauncher(entry: string) {
       .on("message", (notice: Notice) => {
         const command = running.get(notice.id);
         if (command === undefined) return;
-        // The launcher sends the pid when a command starts, and the finding when it ends.
         if ("pid" in notice) command.pid = notice.pid;
         else command.end(notice);
       });

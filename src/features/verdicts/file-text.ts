@@ -21,7 +21,6 @@ type Entries = Iterable<readonly [unknown, unknown]>;
 /** The most characters of YAML. Its parser is slower than that of JSON, and blocks the probes. */
 const YAML_MAX = 128 * 1024;
 
-/** The verdicts, or why the file is refused. */
 export function parseVerdicts(octets: Uint8Array): Verdicts | string {
   const text = decodeText(octets);
   if (typeof text !== "string") return text.reason;
@@ -45,10 +44,6 @@ export function parseVerdicts(octets: Uint8Array): Verdicts | string {
 const quoted = (value: unknown): string =>
   redactParserMessage(JSON.stringify(value) ?? "nothing").slice(0, 80);
 
-/**
- * Detects the format by the first line that is not a comment, and returns the pairs of subject and
- * state.
- */
 function parseEntries(text: string): Entries {
   const first = /^[ \t]*([^\s#;].*)/m.exec(text)?.[1];
   if (first === undefined) return [];

@@ -11,7 +11,6 @@ export interface Finding {
 }
 
 export interface OutsideRunner {
-  /** Sets all targets of this runner's kind. */
   setTargets(targets: readonly ProbeTarget[]): void;
   /** Never rejects. */
   run(target: ProbeTarget): Promise<Finding>;

@@ -25,7 +25,6 @@ export type Notice = { readonly id: number } & ({ readonly pid: number } | Findi
 
 /** The whole environment of a command. The server's own may contain secrets. */
 export const ENVIRONMENT = { PATH: "/usr/local/bin:/usr/bin:/bin", LANG: "C.UTF-8" };
-/** Characters of the output that are kept. */
 const OUTPUT_MAX = 200;
 /** The wait after the exit, for output that is still in the pipes. Milliseconds. */
 const DRAIN_MS = 100;

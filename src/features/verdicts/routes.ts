@@ -20,9 +20,7 @@ import { service } from "./service.ts";
 const route = routeOf(service);
 
 const PATH = "/api/v1/verdicts";
-/** The most verdicts in one request. */
 const VERDICTS_MAX = 10_000;
-/** The most unmatched subjects that a reply lists. */
 const UNMATCHED_MAX = 100;
 
 const subject = z

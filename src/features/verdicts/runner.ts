@@ -6,7 +6,6 @@ import type { CommandOptions } from "./command-probe.ts";
 import type { OutsideRunner } from "./finding.ts";
 
 export interface OutsideProbes {
-  /** Takes the targets of all kinds, and passes each runner its own. */
   setTargets(targets: readonly ProbeTarget[]): void;
   run(target: ProbeTarget): Promise<ProbeResult>;
 }

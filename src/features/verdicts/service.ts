@@ -27,7 +27,6 @@ import { createUnshared, type UnsharedVerdicts } from "./unshared.ts";
 import type { StoredVerdict, Writer, Written } from "./writer.ts";
 
 export const VERDICT_SCOPE = "verdicts";
-/** The most verdicts that may exist at a time. */
 const VERDICTS_MAX = 200_000;
 /** How long a stopping server waits for its renewals to be written. Milliseconds. */
 const FLUSH_MS = 500;
@@ -74,8 +73,6 @@ export const service = defineService("verdicts", (host): VerdictService => {
     onChange: (keys) => reportChangedKeys(keys),
   });
 
-  // The stored verdicts, together with those that this server took while it was cut off, and could
-  // not share (unshared.ts).
   const verdictsInForce = createUnshared(leases, host.now);
   const reportChangedKeys = (keys: readonly string[]): void =>
     reportOutcomes(

@@ -27,7 +27,6 @@ export interface UnsharedVerdicts {
    * verdict may have changed.
    */
   take(prefix: string, changes: Changes): readonly string[];
-  /** Forgets the local verdicts whose rows were written. */
   written(keys: Iterable<string>): void;
   /** Returns the keys that were forgotten. */
   tick(isCutOff: boolean): readonly string[];
@@ -71,7 +70,6 @@ export function createUnshared(
       if (isCutOff) cutOffAt = at;
       if (at < cutOffAt + RETURN_MS) return [];
 
-      // A verdict stays while it hides an overdue stored lease (U2).
       const keys = [...local.keys()].filter((key) => (stored.get(key)?.endsAt ?? at) >= at);
       for (const key of keys) local.delete(key);
       return keys;

@@ -34,14 +34,12 @@ interface WatchedFile {
   changedAt: number;
   /** Content that was read, but has not been stable for long enough. */
   waiting: { readonly octets: Uint8Array; readonly since: number } | null;
-  /** The last valid content. */
   good: { readonly octets: Uint8Array; readonly verdicts: Verdicts; writtenAt: number } | null;
   /** Why the present content does not count; "" if it does, or will. */
   trouble: string;
 }
 
 export interface WatchedFiles extends OutsideRunner {
-  /** Polls all files. */
   look(): void;
 }
 
@@ -83,7 +81,6 @@ function pollFile(path: string, file: WatchedFile, now: number, isFirst = false)
     const stats = statSync(path, { bigint: true });
     const stamp = stampText(stats);
     if (stamp !== file.stamp) {
-      // At the first poll the age comes from the file's time (F4).
       readContent(
         path,
         file,
@@ -96,7 +93,6 @@ function pollFile(path: string, file: WatchedFile, now: number, isFirst = false)
   }
   if (file.waiting === null) return;
 
-  // New content counts only when it has been stable (F1).
   const { octets, since } = file.waiting;
   const settleMs = octets.length === 0 ? EMPTY_SETTLE_MS : SETTLE_MS;
   if (now - since < settleMs) return;

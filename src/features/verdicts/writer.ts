@@ -52,7 +52,6 @@ const GAP_MS = 50;
 interface State {
   readonly host: LeaseHost;
   readonly leases: Leases<StoredVerdict>;
-  /** The renewals that wait in memory, by key (W2). */
   readonly renewals: Map<string, Lease<StoredVerdict>>;
   /** The changes of the requests that wait for the next transaction, and its result. */
   next: {
@@ -141,7 +140,6 @@ async function writeChanges(state: State, changes: Changes): Promise<Written> {
   return { changed, ...listAbsent(result.kind === "done" ? result.unserved : []) };
 }
 
-/** Adds changes to the transaction that all waiting requests share (W1). */
 function joinNextTransaction(state: State, changes: Changes): Promise<Committed<null>> {
   if (state.next === null) {
     const batch = new Map<string, Lease<StoredVerdict> | null>();
@@ -156,9 +154,6 @@ function joinNextTransaction(state: State, changes: Changes): Promise<Committed<
   return state.next.done;
 }
 
-/**
- * Writes the renewals that are due (W2), and drops those whose verdict has changed meanwhile (W3).
- */
 async function writeRenewals(state: State, isDue: (stored: Lease<StoredVerdict>) => boolean) {
   const { leases, renewals } = state;
   const collectDue = (): Changes => {

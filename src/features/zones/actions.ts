@@ -34,7 +34,6 @@ export interface ZoneActions {
 }
 
 export interface ZoneActionsOptions {
-  /** Returns the zones and other resources that the server should serve now. */
   readonly desired: () => DesiredState;
   /** The reconciler's loop. It loads zones when it is fed an event, and knows which are served. */
   readonly loop: Loop;
@@ -64,7 +63,6 @@ const refuse = (reason: string): Condition => ({ ok: false, reasons: [reason] })
 
 export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
   const { desired, loop, transfer, now } = options;
-  /** The callbacks that wait for a flush, by apex. */
   const flushes = new Map<string, (reason: string | null) => void>();
 
   // Resolves with null when the zone is flushed, or with the reason for a failure. Only the latest
@@ -113,7 +111,6 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
         return editedPath === null ? reload(apex) : refuse(`${editedPath} ${NOT_APPLIED}`);
       }
 
-      // In these two cases a flush has nothing to write, and succeeds with an explanation.
       if (action === "flush" && zone.isFromStore) return { ok: true, reasons: [NO_FILE] };
       if (action === "flush" && options.hasCluster && isPrimary(zone))
         return { ok: true, reasons: [NO_FLUSH_IN_CLUSTER] };
@@ -122,7 +119,6 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
         whyNotApplicable(zone, action) ?? (action === "flush" ? whyFileIsShared(loop, zone) : null);
       if (refusal !== null) return refuse(refusal);
 
-      // Only a flush is awaited. The other actions succeed as soon as they are sent.
       const done = action === "flush" ? awaitFlush(apex) : Promise.resolve(null);
       transfer.ask(apex, action);
       const reason = await done;
@@ -155,7 +151,6 @@ function whyFileIsShared({ core, filesRead }: Loop, { apex, file }: Zone): strin
   return null;
 }
 
-/** Resolves symbolic links. A path that does not exist is returned unchanged. */
 function realPath(path: string): string {
   try {
     return realpathSync.native(path);

@@ -26,7 +26,6 @@ export interface ClusterSecondaries {
   onTransfer(report: TransferNotice): void;
   /** Returns this server's answer to a survey, or null if the topic belongs to another service. */
   surveyPart(question: SurveyQuestion): SurveyPart | null;
-  /** Returns the fields that this feature adds to the server's report to the cluster. */
   reportPart(): Partial<ServerReport>;
   listSymptoms(): Symptom[];
 }

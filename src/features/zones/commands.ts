@@ -55,7 +55,6 @@ const configOption: OptionRow = {
   doc: "Also check for conflicts with the names that this configuration steers in the zone.",
 };
 
-/** The help of each action that the server can start on a zone. */
 const actionTexts: Readonly<Record<ZoneAction, Pick<Verb, "summary" | "doc" | "examples">>> = {
   reload: {
     summary: "reload the file of a zone",
@@ -190,7 +189,6 @@ export const commands: Commands = {
   verbs: withActions(ownActions, [...verbs, ...resourceVerbs, ...recordVerbs]),
 };
 
-/** The arguments `<apex> <file>`; `-` is standard input. */
 function readMasterFileArguments(call: Call): MasterFile {
   const [apex, file] = call.args as [string, string];
   return {

@@ -27,7 +27,6 @@ export async function findExportZoneName(file: Export): Promise<string | null | 
   return nameFromText(name) === null ? null : name;
 }
 
-/** Runs a conversion in slices, and turns an unreadable file into a refusal. */
 async function runOrRefuse<T>(work: Generator<void, T>): Promise<T | ZoneFailure> {
   try {
     return await finishInSlices(work);

@@ -30,7 +30,6 @@ import { makeZoneRefusal, type NewZone, type ZoneFailure } from "./resource.ts";
  * A zone with these types is refused, because its signatures would not survive the first change.
  */
 const SIGNING_TYPES: ReadonlySet<number> = new Set([Type.RRSIG, Type.NSEC, Type.NSEC3]);
-/** The types that `dropSignatures` leaves out. */
 export const SIGNER_TYPES: ReadonlySet<number> = new Set([
   ...SIGNING_TYPES,
   Type.NSEC3PARAM,
@@ -59,7 +58,6 @@ export interface GivenRecords {
   readonly warnings: readonly string[];
   /** The details of all findings about the text. A later check finds most of them again, without their lines. */
   readonly reported: ReadonlySet<string>;
-  /** The records that were left out, each with the reason. */
   readonly notes: readonly RecordNote[];
 }
 
@@ -70,7 +68,6 @@ export function measureGivenRecords({ sets = [], text }: Given): Volume {
   const octets = Buffer.from(text);
   // Estimate what $GENERATE adds. The callback gives each $INCLUDE the size 0.
   const generated = estimateDirectiveOutput(octets, () => 0);
-  // The lines that are neither blank nor comments.
   const lineCount = text.match(/^[ \t]*[^\s;]/gm)?.length ?? 0;
 
   // The scan ends at the limit of records.
@@ -139,10 +136,6 @@ export function makeRecordNote(reason: string, { owner, type }: RRset): RecordNo
 
 const fieldOf = ({ text }: Given): string => (text === undefined ? "records" : "text");
 
-/**
- * Returns a refusal with one error for each fault that makes the zone invalid, or null if there is
- * none.
- */
 export function refuseZoneFaults(
   faults: readonly Fault[],
   request: Given,

@@ -14,7 +14,6 @@ import { putStoredZone } from "../../reconciler/desired/stored-zone-rows.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { findZoneByApex } from "../../steering/resource/changes.ts";
 
-/** The most zones in one transaction. */
 const BATCH_MAX = 2000;
 /** The pause after a failed commit, as on a follower or without a majority. Milliseconds. */
 const RETRY_MS = 10_000;

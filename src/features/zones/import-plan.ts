@@ -49,7 +49,6 @@ export interface ImportRequest extends Export {
 }
 
 export interface ImportPlan extends Pick<GivenRecords, "warnings" | "reported"> {
-  /** The serial of the zone at the time of the comparison. */
   readonly serial: number;
   /** The changed RRsets with their new contents. A set without records is deleted. */
   readonly sets: readonly RRset[];
@@ -126,7 +125,6 @@ function* compareWithZone(
     );
   requireRoom(estimateObjects(measureZone(memory.table, header)));
 
-  // Copy the served RRsets.
   const dropChallenges = createChallengeFilter(store.reader);
   const served = new Map<string, RRset>();
   for (const set of copiedRRsets(memory.table, header)) {
@@ -176,7 +174,6 @@ function* compareWithZone(
 const isApexSoaOrNs = ({ owner, type }: RRset, apex: Uint8Array): boolean =>
   (type === Type.SOA || type === Type.NS) && equalName(owner, apex);
 
-/** The zone as it should be after the import. */
 interface Goal {
   /** By `rrsetKey`. */
   readonly wanted: Map<string, RRset>;
@@ -185,7 +182,6 @@ interface Goal {
   readonly notes: RecordNote[];
 }
 
-/** Begins the goal with the SOA and NS of the apex. */
 function beginGoal(apexSets: readonly RRset[], notes: readonly RecordNote[]): Goal {
   const servers = apexSets.find(({ type }) => type === Type.NS)?.rdatas ?? [];
   return {
@@ -195,7 +191,6 @@ function beginGoal(apexSets: readonly RRset[], notes: readonly RecordNote[]): Go
   };
 }
 
-/** Takes an RRset of the file, unless it is the SOA or NS of the apex, or a policy answers it. */
 function takeFileSet(
   { wanted, serversWithoutAddress, notes }: Goal,
   set: RRset,

@@ -18,7 +18,6 @@ import type {
 import { listZoneKeys } from "../../steering/resource/key-uses.ts";
 import type { TsigKey, Zone } from "../../steering/resource/types.ts";
 
-/** The most servers that a warning lists by name. */
 const NAMED_MAX = 5;
 
 /** A group of servers: some of their names, and the number of all. */
@@ -134,7 +133,6 @@ function describeSecretFaults(
   const readable = [...serversBySecret].filter(
     ([key]) => key.startsWith(unreadableKey) && key !== unreadableKey,
   );
-  // Drop the largest group, whose secret counts as right.
   const [, ...differingGroups] = readable
     .map(([, servers]) => servers)
     .sort((a, b) => b.count - a.count);

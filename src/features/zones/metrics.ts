@@ -40,7 +40,6 @@ export function collectZoneMetrics(
   ];
 }
 
-/** Collects three gauges for each catalog. A server without catalogs has none of these families. */
 export function collectCatalogMetrics({ catalogs }: Host): readonly Family[] {
   const rows = catalogs.apexes().flatMap((apex) => {
     const status = catalogs.statusOf(apex);

@@ -22,7 +22,6 @@ import type { ZoneTemplate } from "../../steering/resource/types.ts";
 import { faultsToWarnings, INVALID, readGivenRecords, refuseZoneFaults } from "./given-records.ts";
 import { makeZoneRefusal, type NewZone, type ZoneFailure } from "./resource.ts";
 
-/** The most lines of records that a dry run shows. */
 const LINES_MAX = 200;
 /**
  * The octets of serial, refresh, retry, expire and minimum, which end the SOA RDATA (RFC 1035
@@ -46,7 +45,6 @@ export interface RecordRules {
   readonly lastSerial: number | null;
 }
 
-/** Runs all steps of `buildNewRecordsInSteps` without a pause. */
 export function buildNewRecords(
   ...args: Parameters<typeof buildNewRecordsInSteps>
 ): NewRecords | ZoneFailure {
@@ -122,10 +120,6 @@ function isKnownMetaType(type: number): boolean {
   return isMetaType(type) && typeText(type) !== `TYPE${type}`;
 }
 
-/**
- * Summarizes the records for a dry run: their number, the count of each type, and the first lines,
- * with the SOA and the apex first.
- */
 export function summarizeZoneContents(zone: string, sets: readonly RRset[]) {
   const apex = nameFromText(zone)!;
   const counts = new Map<number, number>();
@@ -182,7 +176,6 @@ export function withNameservers(
   };
 }
 
-/** Adds the NS records and the SOA of the apex, each only if `sets` lacks it. */
 function withTemplateRecords(
   apex: Uint8Array,
   sets: readonly RRset[],

@@ -26,7 +26,6 @@ import { loadConfig } from "../../state/config/load.ts";
 import type { ZoneStatus } from "../../state/documents/documents.ts";
 import type { SteeredNames } from "../../steering/resource/types.ts";
 
-/** The result of checking a master file. */
 export interface ZoneReport {
   readonly faults: readonly Fault[];
   /** Null if a server would refuse it. */
@@ -120,7 +119,6 @@ export function checkZoneFile(request: CheckRequest, text?: string): ZoneReport 
   return { faults, zone: { apex, serial, records: recordCount, owners: ownerCount, signed } };
 }
 
-/** Loads a configuration, and returns the names that it steers in the zone. */
 function loadSteeredNames(config: string, apex: string): SteeredNames | Refusal {
   const loaded = loadConfig(resolve(config), { defaultCountryFile: defaultCountryFile() });
   if (loaded.value === null) return { error: `${config} has errors`, faults: loaded.faults };

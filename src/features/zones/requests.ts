@@ -27,7 +27,6 @@ export const changeQuery = deferStrictObject(() => ({
     ),
 }));
 
-/** The fields that control how the `text` of a zone is read. */
 export const textFields = {
   encoding: z
     .enum(["latin1"])
@@ -51,7 +50,6 @@ export function punycodeToUnicode(apex: string): string | undefined {
   return text === "" || text === apex ? undefined : text;
 }
 
-/** Calls `handle` with the zone of the path, if that is a name. */
 export function withApex<R>({ params }: RouteRequest, handle: (apex: string) => R): R | Reply {
   const text = params["zone"] ?? "";
   const apex = parseApex(text);

@@ -51,7 +51,6 @@ function isJsonObject(text: string): boolean {
   }
 }
 
-/** The handlers are imported only when one of these commands runs. */
 const handlers = () => import("./resource-run.ts");
 
 export const resourceVerbs: readonly Verb<ZoneActions>[] = [

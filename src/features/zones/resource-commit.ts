@@ -123,7 +123,6 @@ export async function commitPlan(
   });
 
   const outcome = toOutcome(result, done);
-  // A deleted zone (`after` is undefined) has no further warnings.
   if (outcome.outcome !== "done" || after === undefined) return outcome;
 
   // The remaining warnings need the other servers, or the zone as it is served now.
@@ -157,7 +156,6 @@ function listPlanWarnings(
   return warnings;
 }
 
-/** Makes the outcome of an accepted plan. A dry run also shows the records of a new primary. */
 function makeDone(
   { resource, sets, notes }: Plan,
   warnings: string[],
@@ -167,7 +165,6 @@ function makeDone(
   return dryRun && sets ? { ...done, contents: summarizeZoneContents(resource.zone, sets) } : done;
 }
 
-/** Adds the history to the writes. In a cluster the transaction also depends on the revision. */
 function makeTransaction(
   { store, data }: Host,
   { reads, writes, entry }: { reads: Range[]; writes: Write[]; entry: HistoryEntry },

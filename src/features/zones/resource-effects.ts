@@ -56,9 +56,7 @@ import {
 } from "./resource.ts";
 
 export interface PlannedZoneChange {
-  /** Undefined if the zone is created. */
   readonly before: Zone | undefined;
-  /** Undefined if the zone is deleted. */
   readonly after: Zone | undefined;
   readonly resource: ZoneResource;
   readonly writes: readonly Write[];
@@ -107,7 +105,6 @@ interface ZoneReview {
   readonly apex: string;
   /** The zone before the change; empty if it is created. */
   readonly old: { readonly zones: readonly Zone[] };
-  /** `removed` has the apex of a deleted zone, and `put` a created or changed zone. */
   readonly changes: { readonly removed: readonly string[]; readonly put: readonly Zone[] };
   /** Reads the names that are served now. */
   readonly served: ReturnType<typeof readServedNames>;
@@ -122,7 +119,6 @@ function listHarms(
   { sets }: ZoneOptions,
   { apex, old, changes, served, isShown }: ZoneReview,
 ): string[] {
-  // A secondary becomes a primary.
   const isPromoted = before && after && !isPrimary(before) && isPrimary(after);
 
   const harms = reviewZones(old, changes, served);
@@ -133,7 +129,6 @@ function listHarms(
   harms.push(
     ...warnOfRemovedCatalogs(old, changes, (name) => catalogs.statusOf(name)?.members ?? 0),
   );
-  // The new primary has no records: the request gives none, and none are served.
   if (isPromoted && sets === undefined && !loop.core.zones.get(apex)?.inForce)
     harms.push(
       `${apex}: all names get NXDOMAIN, because no records were received from its primaries`,
@@ -150,7 +145,6 @@ function listWarnings(
 ): string[] {
   const { memory, loop, configuration } = host;
   const isNewPrimary = before === undefined && after !== undefined && isPrimary(after);
-  // A primary becomes a secondary.
   const isDemoted = before && after && isPrimary(before) && !isPrimary(after);
 
   const hasKeys = records?.some(({ type }) => type === Type.DNSKEY) === true;
@@ -214,7 +208,6 @@ function checkRights(
     return { outcome: "forbidden", reason };
   }
 
-  // The zone becomes a catalog, stops being one, or its catalog settings change.
   if (!sameValue(before?.transfer.catalog ?? null, after?.transfer.catalog ?? null)) {
     const reason = `The catalog ${apex} can list any zone, so this change needs a token that is not limited by \`rights\``;
     return { outcome: "forbidden", reason };

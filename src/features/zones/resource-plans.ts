@@ -67,7 +67,6 @@ export function planApiZoneChange(
 
   const willBeSecondary = hasPrimaries(checked.row.settings!);
   if (willBeSecondary === hasPrimaries(current.settings)) {
-    // The role stays, so only the row changes.
     const plan = planRow(host, { ...checked, row: { ...oldRow, ...checked.row } });
     const becomesStrict = checked.zone.strict && !zone.strict;
     return becomesStrict ? checkStrict(host, checked.zone, plan) : plan;
@@ -81,7 +80,6 @@ export function planApiZoneChange(
   return planPrimary(host, checked, { sets, wereServed: true, dropSignatures });
 }
 
-/** Plans new attributes for a zone that comes from the files or from a catalog. */
 export function planAttributeChange(
   host: Host,
   zone: Zone,
@@ -164,7 +162,6 @@ export async function planPrimary(
   };
 }
 
-/** Plans a secondary zone. Any records of the zone are deleted from the store. */
 export function planSecondary(host: Host, { zone, row }: CheckedProperties): Plan {
   // A random id, so that a copy transferred for an earlier zone of this name is not used.
   const copy = randomBytes(4).toString("hex");
@@ -177,7 +174,6 @@ export function planSecondary(host: Host, { zone, row }: CheckedProperties): Pla
   };
 }
 
-/** Plans to write the row of the zone, and none of its records. */
 function planRow(host: Host, { zone, row }: CheckedProperties): Plan {
   // What the old row notes about an earlier deletion of the zone is carried over.
   const deletion = inheritZoneDeletion(host.storedZones.rowOf(zone.apex));

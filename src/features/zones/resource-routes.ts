@@ -284,7 +284,6 @@ function handleChangeZone(
   });
 }
 
-/** Applies a partial edit. Settings in `unset` and attributes with an empty value are removed. */
 function mergeProperties(current: ZoneProperties, edit: z.infer<typeof editBody>): ZoneProperties {
   const kept = Object.entries(current.settings).filter(
     ([key]) => !edit.unset?.some((unsetKey) => unsetKey === key),

@@ -68,10 +68,6 @@ function listRecordOptions({ nameservers, dropSignatures }: Options) {
   return { nameservers: splitList(nameservers), dropSignatures };
 }
 
-/**
- * Reads the zone file, and returns the fields of the request that describe the
- * records. Prints an error and returns null if the file is empty or unreadable.
- */
 async function readRecordFields(call: Call<Options, ZoneActions>, file: string) {
   let problem: string;
   try {
@@ -134,10 +130,6 @@ export function runZoneRemove(call: Call<Options>): Promise<Outcome> {
   });
 }
 
-/**
- * Sends a change and prints its result. Without `--yes` it goes through `askForChange`, which may
- * ask for confirmation.
- */
 function sendChange(
   call: Call<Options>,
   buildCall: (query: ChangeFlags) => ApiCall<ResourceDocument>,
@@ -166,7 +158,6 @@ function splitList(list: string | undefined): readonly string[] | undefined {
 
 /** Builds the settings of a request. Single options override the JSON of `--settings`. */
 function optionsToSettings(options: Options): Readonly<Record<string, unknown>> {
-  // A word `key:NAME` becomes the rule `{ key: "NAME" }`.
   const parseAccessList = (list: string | undefined) =>
     splitList(list)?.map((word) => (word.startsWith("key:") ? { key: word.slice(4) } : word));
 

@@ -96,7 +96,6 @@ export type ZoneOutcome =
       readonly warnings: readonly string[];
       /** In a dry run that creates a primary: a summary of its records. */
       readonly contents?: ResourceDocument["contents"];
-      /** Notes on the given records that are left out or changed. */
       readonly notes?: readonly RecordNote[] | undefined;
     }
   | ZoneFailure;
@@ -121,7 +120,6 @@ export interface ZoneOptions {
   readonly dropSignatures?: boolean | undefined;
   /** For a deletion: the serial that the zone must have. */
   readonly serial?: number | undefined;
-  /** For a deletion: also deletes the policies, pools, probes and POPs that only this zone uses. */
   readonly prunes?: boolean;
   /** The role of the caller. Only an admin may prune probes. */
   readonly role?: Role;

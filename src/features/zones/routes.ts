@@ -152,7 +152,6 @@ export const routes: readonly RouteRow[] = [
   ...resourceRoutes,
 ];
 
-/** Builds the route of one action, such as `reload` or `notify`. */
 function makeZoneActionRoute(action: ZoneAction): RouteRow {
   const docs = {
     reload: "Reads the file of the zone again. The reply is sent when it is in force or refused.",

@@ -69,10 +69,6 @@ export async function runZoneCheck(
   return code;
 }
 
-/**
- * Runs `azimuth zone diff`: prints the records that the file would remove from the served zone, and
- * add to it.
- */
 export async function runZoneDiff(
   context: ServerContext<ZoneActions>,
   request: MasterFile,
@@ -132,7 +128,6 @@ function toDiffErrorCode(code: number): number {
   return code === exitCodes.NEGATIVE ? exitCodes.USAGE : code;
 }
 
-/** `azimuth zone dump`. */
 export function runZoneDump(context: ServerContext, zone: string): Promise<number> {
   return ask(context, apiCall("getZoneFile", { params: { zone } }), { print: (text) => text });
 }
@@ -165,10 +160,6 @@ export function runZoneAction(
 /** States of a zone that does not serve the content of its file. */
 const FAULTY_STATES: readonly ZoneStatus["state"][] = ["stale", "failed", "expired"];
 
-/**
- * Prints all zones, or the details of one. With `strict`, the exit code is 1 if a zone is in one of
- * `FAULTY_STATES`.
- */
 export function runZones(
   context: ServerContext,
   zone: string | undefined,

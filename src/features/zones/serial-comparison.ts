@@ -41,7 +41,6 @@ export class SerialDigests {
     digest: 0,
   }));
 
-  /** Records the serial of a zone. A null serial removes the zone. */
   set({ apex, serial }: Pick<SecondaryStatus, "apex" | "serial">): void {
     const bucket = this.#buckets[findBucket(apex)]!;
     const before = bucket.serials.get(apex);
@@ -54,7 +53,6 @@ export class SerialDigests {
     }
   }
 
-  /** Returns the digest of all serials, or undefined if there are no zones. */
   digestAll(): string | undefined {
     if (this.#buckets.every(({ serials }) => serials.size === 0)) return undefined;
     return (this.#buckets.reduce((all, { digest }) => all ^ digest, 0) >>> 0).toString(16);
@@ -80,7 +78,6 @@ export class SerialDigests {
 }
 
 interface ComparisonDependencies {
-  /** The serials of this server. */
   readonly own: SerialDigests;
   /** Returns the result of `digestAll` from the report of each server and follower. */
   listDigests(): Promise<readonly string[]>;
@@ -99,7 +96,6 @@ export class SerialComparison {
   lasting: readonly SerialDifference[] = [];
 
   readonly #dependencies: ComparisonDependencies;
-  /** The differences that the last comparison found. */
   #differences: readonly SerialDifference[] = [];
   /** The zones of `#differences` that are new or lasting. */
   #suspects: readonly string[] = [];
@@ -142,7 +138,6 @@ export class SerialComparison {
     this.lasting = [];
   }
 
-  /** Ends the pause between comparisons if any server's digest has changed. */
   #noteDigests(digests: string): void {
     if (digests === this.#digests) return;
     this.#digests = digests;
@@ -150,7 +145,6 @@ export class SerialComparison {
     this.#comparisons = 0;
   }
 
-  /** Runs the two surveys, and has the zones with lasting differences refreshed. */
   async #compare(): Promise<void> {
     const { survey, wakeAll, now } = this.#dependencies;
     const digests = await survey({ topic: "serials" });
@@ -168,7 +162,6 @@ export class SerialComparison {
     );
     const added = this.#differences.filter(({ zone }) => !oldestSerialsBefore.has(zone));
     this.#suspects = [...this.lasting, ...added].map(({ zone }) => zone);
-    // Each zone is sent with its newest serial.
     wakeAll(this.lasting.map((difference) => [difference.zone, difference.serials[0]!.serial]));
 
     this.#notBefore = now() + digests.freshMs + (serials?.freshMs ?? 0);
@@ -192,7 +185,6 @@ export class SerialComparison {
     return [...repeated, ...fresh];
   }
 
-  /** Takes buckets from the front until they hold COMPARED_MAX zones. */
   #limitBuckets(buckets: readonly number[]): number[] {
     const chosen: number[] = [];
     let zoneCount = 0;

@@ -13,7 +13,6 @@ import { currentRoot } from "../../serving/table/publish.ts";
 import type { Rights } from "../../steering/resource/types.ts";
 import { limitAliases } from "./foreign-zones.ts";
 
-/** Warns of each of these ALIAS targets that yields no address. */
 export function findFailingAliases(
   host: Host,
   apex: string,

@@ -98,7 +98,6 @@ export interface ZoneService extends Service {
   records(zone: string, query: RecordsQuery): RecordPart | null;
   /** Returns work for `finishInSlices`, whose result is null if the zone has no data. */
   searchRecords(search: Search): Promise<Generator<void, Found | null>>;
-  /** The status as a caller with these rights may see it. */
   limitStatus(status: ZoneStatus, rights: Rights | undefined): ZoneStatus;
   recordState(zone: string): RecordState | null;
   /**
@@ -117,7 +116,6 @@ export interface ZoneService extends Service {
   zoneFile(zone: string): Iterable<string> | null;
 }
 
-/** Matches `harm=refuse` in the header Prefer. */
 const PREFERS_REFUSAL = /(?:^|,)\s*harm\s*=\s*"?refuse\b/i;
 
 const loadZoneChanges = () => import("./resource-changes.ts");
@@ -165,7 +163,6 @@ export const service = defineService("zones", (host): ZoneService => {
       // If the zones could not be read from the store, this tries again. `take` with no changes
       // only repeats that read, and returns true if a row has changed.
       if (host.storedZones.take([])) configuration.apply();
-      // Hands zones of the API over to the configuration files, once those name them.
       handOver();
       clusterSecondaries?.tick();
     },
@@ -270,7 +267,6 @@ async function changeRecords(
   return { ...result, warnings: [...(result.warnings ?? []), ...warnings] };
 }
 
-/** Warns of the ALIAS records of a change whose targets give no address. */
 function checkNewAliases(
   host: Host,
   zone: string,

@@ -30,7 +30,6 @@ const OCTETS_PER_SECOND = 2000;
 const REMEMBERED_MS = 10_000;
 
 interface NotifyDependencies {
-  /** The name of this server. */
   readonly name: string;
   /** The secondary zones of this server, by apex. */
   readonly secondaries: ReadonlyMap<string, unknown>;
@@ -66,7 +65,6 @@ export class SharedNotifies {
     this.#forgetAt = dependencies.now() + REMEMBERED_MS;
   }
 
-  /** Queues zones for the other servers. */
   passOn(zones: NotifiedZones): void {
     for (const [apex, serial] of zones) {
       const isShared = serial !== null && this.#shared.get(apex) === serial;
@@ -113,7 +111,6 @@ export class SharedNotifies {
     if (bitmap !== null) {
       for (const apex of this.#dependencies.secondaries.keys()) {
         const bit = findBit(apex);
-        // Test bit `bit % 8` of octet `bit / 8`. A bitmap has no serials, hence null.
         if (bitmap[bit >> 3]! & (1 << (bit & 7))) this.#incoming.set(apex, null);
       }
     }

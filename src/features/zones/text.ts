@@ -29,10 +29,6 @@ export function formatZoneDetails(zone: ZoneStatus, now: number, colour: boolean
   return listText(rows, colour) + faultLines("faults of the last load", zone.faults, colour);
 }
 
-/**
- * Formats one ALIAS as `<target> <type>: ...`, followed by its state unless that is ok, its policy
- * or addresses, and its notes.
- */
 function makeAliasCell(alias: NonNullable<ZoneStatus["aliases"]>[number]): Cell {
   const { target, type, state, policy, regions, notes } = alias;
   const answers = regions.map(({ region, addresses }) => {
@@ -78,7 +74,6 @@ function listSecondaryRows(
   ];
 }
 
-/** The most steered names that are listed. The rest are counted. */
 const STEERED_SHOWN = 8;
 
 /** Formats the steered names, as in `www.example.org. A AAAA (nearest), and 3 more`. */
@@ -92,7 +87,6 @@ export function formatSteeredNames({
   return more === 0 ? texts.join(", ") : `${texts.join(", ")}, and ${more} more`;
 }
 
-/** The seconds of each unit, and its symbol, the largest first. */
 const UNITS: readonly (readonly [number, string])[] = [
   [86_400, "d"],
   [3600, "h"],
@@ -160,7 +154,6 @@ function limitFaults({ zone, faults }: ZoneStatus): readonly string[] {
   return [...faults.slice(0, ZONE_FAULTS_SHOWN), `${more} more: azimuth zone status ${zone}`];
 }
 
-/** Lists the problems of a catalog that need an operator. */
 function listCatalogProblems(catalog: ZoneStatus["catalog"]): readonly string[] {
   if (catalog === null) return [];
   const { broken, clashes, withoutPrimaries } = catalog;

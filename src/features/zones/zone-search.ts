@@ -23,7 +23,6 @@ import type { FoundZones, SearchQuery } from "./zone-search-shapes.ts";
 
 type Secondaries = ReadonlyMap<string, SecondaryStatus>;
 
-/** The search yields after this many zones, so that the caller can pause it. */
 const ZONES_PER_YIELD = 500;
 /** The order of the results. A cursor is the digit of a rank, followed by the name of a zone. */
 const RANKS = { named: 0, error: 1, warning: 2, other: 3 } as const;
@@ -83,7 +82,6 @@ export function* searchZones(
   return { ...counts, zones, next: cursors.length > query.limit ? cursors[query.limit - 1]! : "" };
 }
 
-/** Returns a test for the zones that follow `cursor` in the order of the results. */
 function createCursorTest(cursor: string): (rank: number, apex: string) => boolean {
   const [fromRank, after] = [Number(cursor[0] ?? 0), cursor.slice(1)];
   return (rank, apex) => rank > fromRank || (rank === fromRank && apex > after);
@@ -138,7 +136,6 @@ function isInState(
   return state === (record === undefined ? "loaded" : getShownPhase(loop.core, record));
 }
 
-/** Returns the most severe problem of a zone, from this service or from another one. */
 function findWorstTrouble(host: Host, secondaries: Secondaries, zone: Zone): ZoneTrouble | null {
   const loadTrouble = findLoadTrouble(host, secondaries, zone);
   if (loadTrouble?.severity === "error") return loadTrouble;
@@ -146,7 +143,6 @@ function findWorstTrouble(host: Host, secondaries: Secondaries, zone: Zone): Zon
   return serviceTrouble?.severity === "error" ? serviceTrouble : (loadTrouble ?? serviceTrouble);
 }
 
-/** Returns the problem with the loading, the transfers or the catalog of a zone, or null. */
 function findLoadTrouble({ loop, catalogs }: Host, secondaries: Secondaries, zone: Zone) {
   const record = loop.core.zones.unsettled.get(zone.apex);
   const phase = record === undefined ? "loaded" : getShownPhase(loop.core, record);

@@ -26,7 +26,6 @@ export interface OverlayInput extends ScannedFile, ChangedFile {
   readonly steered: Steered;
 }
 
-/** Returns the zone with `rows` in place of its own RRsets, and with this serial. */
 export function applyRowsAndSerial(
   file: OverlayInput,
   rows: Iterable<RRset>,
@@ -70,7 +69,6 @@ function replaceRRsets({ value, index, steered }: OverlayInput, rows: Iterable<R
     isReplaced[copy] = isReplaced[index.order[from]!]!;
   }
 
-  // Copies the records of the file that stay.
   let offset = 0;
   for (let i = 0; i < value.recordCount; i += 1) {
     if (isReplaced[i] === 1) continue;

@@ -71,7 +71,6 @@ export interface BatchState {
   isClosed: boolean;
 }
 
-/** Groups the builds into batches, and starts each in this thread or in the pool. */
 export function buildBatches(
   state: BatchState,
   builds: readonly Build[],
@@ -170,7 +169,6 @@ async function buildInPool(
   buildBatches(state, run.left, options);
 }
 
-/** Takes the build that was being compiled out of a run that has ended early, and reports why. */
 function endFirstBuild(run: Run, threadFailure: Error): void {
   const { zone, done } = run.left.shift()!;
   const { deadlineMs, interruptAfterMs } = run;
@@ -201,7 +199,6 @@ interface BatchAttempt {
   readonly isLarge: boolean;
 }
 
-/** Gives the jobs to a thread, and hands each result to its build as it arrives on the port. */
 async function runBatch(state: BatchState, { pool, work, run, jobs, isLarge }: BatchAttempt) {
   const { port1, port2 } = new MessageChannel();
   const takeResults = (results: readonly ZoneResult[]): void => {
@@ -216,7 +213,6 @@ async function runBatch(state: BatchState, { pool, work, run, jobs, isLarge }: B
       const { zone, done } = run.left.shift()!;
       state.runs.delete(zone.apex);
       collectIfLarge(estimateWrittenSize(result.built), trimMemory);
-      // `withSteered` adds the steered names, which the thread does not send back.
       done(withSteered(result, zone.steered), job);
     }
     setDeadlineTimer(run);
@@ -250,7 +246,6 @@ async function runBatch(state: BatchState, { pool, work, run, jobs, isLarge }: B
   }
 }
 
-/** Sets the timer for the deadline of the zone that is being compiled. */
 export function setDeadlineTimer(run: Run): void {
   clearTimeout(run.timer);
   const { left, begunAt, deadlineMs, interruptAfterMs } = run;

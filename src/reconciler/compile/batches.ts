@@ -88,20 +88,17 @@ export function* groupIntoBatches<T extends Pick<Build, "zone">>(
   if (batch.builds.length > 0) yield batch;
 }
 
-/** Whether the zones form a single batch of at most `sizeMax` octets. */
 export function isOneBatch(zones: readonly Zone[], sizeMax: number): boolean {
   // The generator is lazy, so only two batches are made.
   const [first, second] = groupIntoBatches(zones.values().map((zone) => ({ zone })));
   return second === undefined && (first?.size ?? 0) <= sizeMax;
 }
 
-/** Whether these batches of `count` zones are large enough to justify more threads. */
 export function isWorthMoreThreads(all: readonly Batch[], count: number): boolean {
   const size = all.reduce((sum, batch) => sum + batch.size, 0);
   return size >= Math.max(GROW_OCTETS_MIN, GROW_ZONE_OCTETS * count);
 }
 
-/** The zone's text, or the file that has it. */
 export function getZoneTextOrFile({ file, check, unsaved }: ZoneToCompile): ReceivedText {
   return check?.text ?? unsaved ?? file;
 }

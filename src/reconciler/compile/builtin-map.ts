@@ -27,7 +27,6 @@ export function findPackagedDatabase(): string {
 export const downloadedFile = ({ listFolder = "" }: Pick<GeoMap, "listFolder">): string =>
   join(listFolder, BUILTIN_NAME);
 
-/** Returns the packaged or the downloaded database, whichever was built later. */
 export function chooseBuiltinDatabase(map: Pick<GeoMap, "listFolder">): string {
   const [shipped, downloaded] = [findPackagedDatabase(), downloadedFile(map)];
   return (readDatabaseBuildTime(downloaded) ?? 0) > (readDatabaseBuildTime(shipped) ?? 0)

@@ -65,7 +65,6 @@ export function buildPacks(
       const signal = AbortSignal.any([running.signal, AbortSignal.timeout(jobMs)]);
       return pool.run(job, { name: "packed", signal });
     });
-    // If the whole job fails, all its zones are handed back.
     void packed
       .catch(() => null)
       .then((result) => onOthers(result ? reportPackedZones(pack, result) : pack));

@@ -39,7 +39,6 @@ import { estimateWrittenSize } from "./zone.ts";
 
 export interface Compilers {
   build(builds: readonly Build[], options: BuildOptions): void;
-  /** Interrupts the build of the zone once it has run for `afterMs`. */
   interrupt(apex: string, afterMs: number): void;
   /** Compiles a map. The result is null if a later job for the same map has replaced this one. */
   map(job: MapJob): Promise<MapResult | null>;
@@ -79,7 +78,6 @@ export function createCompilers(entry: URL, jobMs = JOB_MS): Compilers {
     isClosed: false,
   };
   return {
-    /** `buildPacks` takes the small zones that can share a pack, and passes the others on. */
     build: (builds, options) =>
       buildPacks(state, builds, options, (others) => buildBatches(state, others, options)),
     interrupt(apex, afterMs) {

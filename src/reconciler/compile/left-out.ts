@@ -22,7 +22,6 @@ import { isSigned } from "../../dns/zone/signed.ts";
 import { createSteeredTypes, type SteeredIndex, steeredName } from "../../dns/zone/steered.ts";
 import type { ZoneValue } from "../../dns/zone/value.ts";
 
-/** Returns the steered names that stay, and a warning for each that is left out. */
 export function dropConflictingApiNames(
   { zone, index }: { readonly zone: ZoneValue; readonly index: ZoneIndex },
   steered: SteeredIndex,

@@ -21,7 +21,6 @@ import { type FileBounds, isOutside } from "../../state/config/file-bounds.ts";
 import { writePieces } from "../../state/files/write-file.ts";
 import type { FileStamp } from "./stamps.ts";
 
-/** The number of lines that could not be used, and the line number of the first. */
 interface SkippedLines {
   readonly skipped: number;
   readonly firstSkipped: number;
@@ -29,7 +28,6 @@ interface SkippedLines {
   readonly why?: string;
 }
 
-/** How to read and judge one kind of list. */
 export interface ListKind<T> {
   /** The key of its warnings. */
   readonly key: "MAP_LATENCY" | "MAP_RESOLVERS" | "MAP_GEOFEED";
@@ -47,7 +45,6 @@ export interface ListKind<T> {
   readonly isForeign?: true;
 }
 
-/** The place of the last good version of a list. */
 export interface SavedList {
   /** Empty if no copy is kept. */
   readonly file: string;
@@ -55,7 +52,6 @@ export interface SavedList {
   readonly writes: boolean;
 }
 
-/** Collects the files that were read and the faults that were found while a map is compiled. */
 export interface MapFindings {
   readonly files: FileStamp[];
   readonly faults: Fault[];
@@ -66,7 +62,6 @@ export interface MapFindings {
   readonly bounds?: FileBounds | undefined;
 }
 
-/** The name of the last good version of a list. */
 export function savedListFile(
   folder: string,
   list: "latency" | "resolvers" | "geofeed",
@@ -193,7 +188,6 @@ function endsLine(text: string): boolean {
   return /[\r\n]$/.test(text);
 }
 
-/** Returns a warning if any lines could not be used. */
 function warnOfSkippedLines<T extends SkippedLines>(
   file: string,
   { key, lack }: ListKind<T>,

@@ -73,6 +73,5 @@ function stampMapFiles({ map }: MapJob): FileStamp[] {
 
 async function compileMapHere(job: MapJob): Promise<MapResult> {
   const { compileMap } = await import("./map.ts");
-  // `keeps`: save the last good version of the map's lists, as a server does.
   return compileMap({ ...job, keeps: true });
 }

@@ -58,7 +58,6 @@ export interface MapResult {
   readonly regions: readonly Region[];
   readonly faults: readonly Fault[];
   readonly files: readonly FileStamp[];
-  /** Measured latencies between regions and POPs. */
   readonly latencies: readonly Latency[];
   /** Networks of the partition, both families. */
   readonly networkCount: number;

@@ -52,7 +52,6 @@ export interface NextZoneReview extends RecordHarms {
 }
 
 export interface NextZoneJob extends Omit<ZoneJob, "known" | "strict"> {
-  /** The apexes of the zones below this zone. */
   readonly children: readonly string[];
 }
 
@@ -94,10 +93,6 @@ export function createZonesAfterChange(
   };
 }
 
-/**
- * Follows the pointers of each of `owners`, and adds the end of its chain to `ends`, unless it is
- * there already.
- */
 export function addChainEnds(
   ends: Map<string, ChainEnd>,
   owners: readonly string[],
@@ -122,13 +117,10 @@ export function reviewNextZone(
   const types = new Map<string, readonly number[]>();
   const ends = new Map<string, ChainEnd>();
   const overrides = overridden.length > 0;
-  // `repointed` lists the names whose pointer gets another target. It stays empty unless there is a
-  // served version to compare with.
   const result = { aliases: createAliasEffects(), repointed: [], faults, overrides, types, ends };
   if (zone === null) return { ...result, harms: [] };
 
   const { value } = zone;
-  // A view of the child zones in the table, for the review of delegations.
   const servedChildren = createChildZoneView(views, () => root, value.apex, digest);
   const nextAt = createFileTypeLookup(zone, job);
   const nextTypesAt = (name: Uint8Array) => typesAt(zone, name);
@@ -197,7 +189,6 @@ function* listOwners({ value, index }: ScannedFile): Generator<Uint8Array> {
   for (let i = 0; i < index.ownerCount; i += 1) yield ownerName(value, index, i);
 }
 
-/** Collects the ancestors of all owners and steered names, up to but excluding the apex. */
 function collectParents(zone: ScannedFile, { steered }: NextZoneJob): Set<string> {
   const parents = new Set<string>();
   const addParents = (owner: Uint8Array): void => {

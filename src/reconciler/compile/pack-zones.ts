@@ -76,10 +76,8 @@ interface ZoneExtras extends Pick<ZoneResult, "faults" | "basis" | "overridden">
 
 const NOT_CHECKED = 2;
 
-/** A pack that is being filled. */
 interface Packing extends Omit<PackedZones, "octets" | "stamps" | "more"> {
   readonly job: PackJob;
-  /** Writes the buffer of the pack. `w.at` is its end so far. */
   readonly w: Writer;
   readonly stamps: string[];
   readonly more: Map<number, ZoneExtras>;
@@ -138,7 +136,6 @@ export function packZones(
   return { octets, at, stamps: packing.stamps, endsLine, more: packing.more };
 }
 
-/** Takes back all that was written from the offset `to` on, and zeroes it for the next use. */
 function rewind(w: Writer, to: number): void {
   w.octets.fill(0, to, w.at);
   w.at = to;
@@ -183,12 +180,10 @@ function packWithAddon(
   return true;
 }
 
-/** Compiles zone `i` with zone.ts. It records nothing if the zone cannot be packed (P2). */
 function packWithTypeScript(packing: Packing, i: number, hasRows: boolean): void {
   const result = compileSmall(hasRows ? packing.job : { ...packing.job, store: undefined }, i);
   if (!result?.built) return;
 
-  // A zone with ALIAS records has policies, and goes into `more` instead of the buffer (P3).
   const unpacked = result.built.policies.length > 0 ? { built: result.built } : null;
   if (unpacked === null && !putZone(packing.w, result.built)) return;
 
@@ -199,7 +194,6 @@ function packWithTypeScript(packing: Packing, i: number, hasRows: boolean): void
   else if (faults.length > 0 || unpacked) packing.more.set(i, { faults, ...unpacked });
 }
 
-/** The result in which no zone is packed. */
 export function createEmptyPack(count: number): PackedZones {
   return {
     octets: new Uint8Array(SEGMENT_ALIGN),

@@ -44,7 +44,6 @@ const GROW_AFTER_MS = 1000;
 /** The time from the last result until idle threads may end. */
 const REST_MS = 1000;
 
-/** How many threads a pool may have. */
 export const THREADS = Math.max(1, Math.min(THREADS_MAX, availableParallelism()));
 
 /** The `workerData` of a compiler thread. */
@@ -61,15 +60,11 @@ export interface CompilerData {
 /** The pools of `beginPool` that nobody has taken over yet, by the URL of their entry. */
 const earlyPools = new Map<string, Piscina>();
 
-/** Begins a pool for the compiler at `entry`, unless there is one. */
 export function beginPool(entry: URL, control: SharedArrayBuffer | null = null): void {
   if (earlyPools.has(entry.href)) return;
   earlyPools.set(entry.href, createPool(entry, { control, minThreads: 1 }));
 }
 
-/**
- * Hands the pool that `beginPool` has made for `entry` over to the caller. Null if there is none.
- */
 export function takeBegunPool(entry: URL): Piscina | null {
   const pool = earlyPools.get(entry.href) ?? null;
   earlyPools.delete(entry.href);
@@ -117,15 +112,12 @@ export function createPools(entry: URL): Pools {
 
   const run: Pools["run"] = async ({ isLarge = false, ...order }, work) => {
     const { isUrgent = false } = order;
-    // A small urgent task goes to the spare pool while a long one occupies the main pool.
     const slot = isUrgent && !isLarge && isOccupied() ? spare : main;
     const pool = (slot.pool ??= createPool(entry));
-    // A large task counts as long at once, and any other after GROW_AFTER_MS.
     const task = { longFrom: isLarge ? 0 : performance.now() + GROW_AFTER_MS };
     slot.tasks.add(task);
 
     try {
-      // `runStoppable` starts the work when the memory budget has room, and may stop and repeat it.
       return await runStoppable({ ...order, stage: "job" }, (running) => {
         // `close` has taken the pool away meanwhile.
         if (slot.pool !== pool) throw new Error("the server is stopping");
@@ -202,16 +194,11 @@ export function runInPool<T>(
   return runStoppable(orderComparison(subject), ({ signal }) => pool.run(job, { name, signal }));
 }
 
-/**
- * Prepares the pool for jobs: from here on, a lost thread is replaced. `isLarge` means that a job
- * can use all threads.
- */
 export function wakePool(pool: Piscina, isLarge = false): void {
   pool.options.minThreads = 1;
   if (isLarge) growPool(pool);
 }
 
-/** Lets a pool have all its threads, and begins one if a job waits. */
 export function growPool(pool: Piscina): void {
   if (pool.options.maxThreads === THREADS) return;
   pool.options.maxThreads = THREADS;
@@ -246,10 +233,6 @@ export function callHelper(
 
 const growTimers = new WeakMap<Piscina, NodeJS.Timeout>();
 
-/**
- * Restarts the timer that lets the pool grow if jobs are queued and no result comes for
- * GROW_AFTER_MS.
- */
 export function growLater(pool: Piscina): void {
   clearTimeout(growTimers.get(pool));
   if (pool.queueSize === 0) return;

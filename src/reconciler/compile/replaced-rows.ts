@@ -55,7 +55,6 @@ export interface ReplacedRows {
   readonly served: { readonly digest: string; readonly serial: number } | null;
   /** The rows to write, by owner. */
   readonly owners: readonly (readonly RRsetRow[])[];
-  /** The rows of the replaced store that cannot be carried over. */
   readonly lost: readonly RRsetRow[];
 }
 
@@ -109,7 +108,6 @@ function compareStores(
   };
 }
 
-/** The zone as the cluster serves it. */
 interface ServedZone {
   readonly apex: string;
   /** Its records, from the file and the cluster's rows. */
@@ -117,11 +115,6 @@ interface ServedZone {
   readonly isSigned: boolean;
 }
 
-/**
- * Merges each row of the replaced store with the served zone. A row ends in one of three ways: it
- * adds nothing and is skipped, it cannot be merged and is `lost`, or its merge is a candidate to be
- * written.
- */
 function mergeOldRows(
   oldStore: StoreReader,
   reader: StoreReader,
@@ -146,8 +139,6 @@ function mergeOldRows(
     const merged = isUnmergeable
       ? null
       : mergeWithServed(oldRow, served ?? { ...oldRow, rdatas: [] }, ttls);
-    // The merged row keeps the base of the cluster's row. Without one, its base is the served
-    // RRset.
     const base = clusterRow?.value
       ? decodeRRset({ ...clusterRow, value: clusterRow.value }).base
       : null;
@@ -159,9 +150,7 @@ function mergeOldRows(
 }
 
 interface Candidate {
-  /** The row of the replaced store. */
   readonly oldRow: RRsetRow;
-  /** The merged row to write to the cluster. */
   readonly row: RRsetRow;
 }
 

@@ -36,10 +36,8 @@ import { type Written, withDefaultMap, writtenSections } from "../../steering/re
 export interface RevisionSource {
   /** The digest of each file of the revision, by path. */
   readonly tree: Tree;
-  /** Fetches the contents of a file. */
   read(digest: FileDigest): Promise<Uint8Array>;
   readonly scratch: ReturnType<typeof createScratch>;
-  /** The name of the revision's folder in `scratch`. */
   readonly name: string;
 }
 
@@ -51,7 +49,6 @@ export interface RevisionConfig {
   pathOf(zone: Zone): string;
 }
 
-/** A temporary folder that is made only if a file is written. */
 export function createScratch(stateFolder?: string) {
   let folder: string | null = null;
   const pathOf = (path: string): string => {
@@ -70,7 +67,6 @@ export function createScratch(stateFolder?: string) {
   };
 }
 
-/** The files of the revision that a server has loaded. */
 export function readLoadedTree(stateFolder: string): Tree {
   const list = join(stateFolder, SHARED_LOADED);
   return parseStampTree(existsSync(list) ? readFileSync(list, "utf8") : "");
@@ -115,7 +111,6 @@ export async function readRevisionConfig(source: RevisionSource): Promise<Revisi
   // The parser has cut the long lists of steered names out as `blocks`. `withCutNames` adds them
   // again below.
   const raw = withDefaultMap((value ?? {}) as Written);
-  // `zoneFolders` names folders in which each file is a zone.
   const hasFolders = raw["zoneFolders"] !== undefined;
   // The zones of a folder follow from its file names, so empty files are enough.
   for (const path of hasFolders ? [...tree.keys()].filter(isSafeRelativePath) : []) {
@@ -145,7 +140,6 @@ export async function readRevisionConfig(source: RevisionSource): Promise<Revisi
 
 export interface NextConfigJob {
   readonly stateFolder: string;
-  /** The files in which the next revision differs from the loaded one. */
   readonly changes: TreeChanges;
   /** The text of the configuration, if the server has not saved it yet. */
   readonly text?: Uint8Array;

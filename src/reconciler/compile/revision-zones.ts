@@ -77,7 +77,6 @@ export interface NextSignedZone extends SignedZone {
 
 export interface RevisionZonesJob extends ChangedZones {
   readonly stateFolder: string;
-  /** The files in which the next revision differs from the loaded one. */
   readonly changes: TreeChanges;
   /** The folders that the revision in force may name files in. */
   readonly bounds: FileBounds;
@@ -95,14 +94,12 @@ export interface RevisionZones {
   readonly harms: string[];
   /** One line for each zone that servers would not load. */
   readonly rejected: string[];
-  /** The effects of the change on ALIAS records. */
   readonly aliases: AliasEffects;
   readonly faults: Fault[];
   /** The record types of each name in the `owners` of a zone. */
   readonly types: Map<string, readonly number[]>;
   /** For each requested name: where its chain of CNAMEs and similar pointers ends. */
   readonly ends: Map<string, ChainEnd>;
-  /** The names whose pointer gets another target. */
   readonly repointed: Repointed[];
   /** The zones that get other records. */
   readonly edited: Set<string>;
@@ -132,10 +129,6 @@ const DATA_MAX = 120;
 /** Once there are so many findings, those of further zone files are left out. */
 const FAULTS_MAX = 1000;
 
-/**
- * Copies the changed zone files to a scratch folder, reviews each zone, and then the signing. The
- * folder is removed at the end.
- */
 export async function reviewRevisionZones(job: RevisionZonesJob): Promise<RevisionZones> {
   const { stateFolder, changes } = job;
   const missing = new Set<FileDigest>();
@@ -180,7 +173,6 @@ function findStore(reader: StoreReader, stateFolder: string, apex: string): Zone
 
 interface ReviewContext {
   readonly job: RevisionZonesJob;
-  /** The job of each reviewed zone, by apex. */
   readonly jobs: ReadonlyMap<string, NextZoneJob>;
   readonly reader: StoreReader;
   readonly result: RevisionZones;
@@ -210,7 +202,6 @@ function reviewZones(
   return newFiles;
 }
 
-/** Adds the findings about signing to the result. */
 function reviewSignedZones(
   { job, jobs, reader, result }: ReviewContext,
   newFiles: ReadonlyMap<string, string>,
@@ -292,7 +283,6 @@ function isServedFrom(
   return typeof octets !== "string" && hash("sha256", octets) === digest;
 }
 
-/** Yields one line for each change at run time that the new file overrides. */
 function* listOverriddenRows(
   reader: StoreReader,
   { apex, file, bounds }: NextZoneJob,

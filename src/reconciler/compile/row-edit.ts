@@ -41,7 +41,6 @@ export interface RowEdit {
 
 export interface RowsJob {
   readonly inForce: ZoneInForce;
-  /** The basis of `inForce`. */
   readonly basis: ZoneBasis;
   /** All rows that were written after `basis`, by key. */
   readonly rows: ReadonlyMap<string, Row>;
@@ -81,10 +80,6 @@ function mayCountChildren({ key, value }: Row): boolean {
   return rdatas.length === 0 || type === Type.NS || type === Type.DNAME;
 }
 
-/**
- * Runs `editRows` in a thread of the pool, and also verifies the shards, as is done for a compiled
- * zone.
- */
 export function editRowsVerified(job: RowsJob): RowEdit | null {
   const edit = editRows(job);
   return edit?.built ? { ...edit, built: verifyEditedShards(edit.built) } : edit;

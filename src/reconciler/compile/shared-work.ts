@@ -92,13 +92,11 @@ export function doParts<W, R>(
   return results;
 }
 
-/** Signals to the helper that there is no more work. */
 export function dismissHelper(link: WorkLink): void {
   link.port.postMessage(null);
   ringBell(link, BELL_LEADER);
 }
 
-/** The main loop of the helper. It takes parts of each piece of work until it is dismissed. */
 export function assistLeader<W, R>(link: WorkLink, doPart: DoPart<W, R>): void {
   for (;;) {
     const task = waitForMessage(link, BELL_LEADER) as Task | null;

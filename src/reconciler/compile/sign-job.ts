@@ -88,7 +88,6 @@ interface SharedWork {
   readonly isLarge: boolean;
 }
 
-/** Signs one part, in the leader or in the helper. */
 export const doSignPart: DoPart<SharedWork, SignedPart | Fault> = (shared, part) => {
   const signed = signPart(shared.work, part, getSigningTools(shared.privateKeys));
   if (shared.progress !== null) Atomics.add(shared.progress, PARTS_DONE, 1);
@@ -99,7 +98,6 @@ export const doSignPart: DoPart<SharedWork, SignedPart | Fault> = (shared, part)
   };
 };
 
-/** From this many parts on, the results go into shared memory. */
 const LARGE_PARTS_MIN = 32;
 const CHUNK_SIZE = 4 * 1024 * 1024;
 

@@ -33,7 +33,6 @@ export interface SignAnswer {
   readonly zone: BuiltZone | null;
   readonly faults: readonly Fault[];
   readonly facts?: SignedFacts;
-  /** The number of signatures that were made. */
   readonly made?: number;
 }
 
@@ -87,7 +86,6 @@ export async function signInPool(
   }
 }
 
-/** Describes the job for the pool and its memory budget. */
 export function describeSigning(job: SignJob): Task {
   const { apex, ownerCount, serial } = job.source ?? sourceOf(job.inForce!.header);
   const name = { kind: "the signing of", subject: nameToText(apex), input: String(serial) };

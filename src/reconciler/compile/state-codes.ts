@@ -70,9 +70,6 @@ export function createStateCodeLookup(database: WalkedDatabase | null): StateCod
 /** A code has only capitals and digits, so a text with a small letter is a name. */
 const isName = (text: string): boolean => /[a-z]/.test(text);
 
-/**
- * Finds the codes for the state names of the database. The keys of the result are "country name".
- */
 function matchNames({ records }: WalkedDatabase): ReadonlyMap<string, string> {
   const codesByKey = readLibraries();
   const names = new Map(

@@ -26,7 +26,6 @@ const STEERING_EDITS_MAX = 256;
 
 /** Returns a string that is equal only for equal sets of steered names. */
 export function steeringKey(steered: SteeredNames): string {
-  // A long list of names is packed into pages, and is hashed to keep the key short.
   if (isPacked(steered)) return hash("sha256", JSON.stringify(steered));
   return JSON.stringify(steered.map(({ owner, types, policy }) => [owner, types, policy]));
 }

@@ -29,7 +29,6 @@ export interface SteeringEditor {
   /** Must be called with each result of a zone. With null, the zone is forgotten. */
   keep(zone: Zone, result: ZoneResult | null): void;
   has(apex: string): boolean;
-  /** Forgets all zones that are not wanted. */
   retain(isWanted: (apex: string) => boolean): void;
   /** Null if the zone has to be compiled as a whole. */
   edit(
@@ -49,7 +48,6 @@ interface Compiled extends Pick<ZoneResult, "files" | "recordCount"> {
 
 /** A zone with fewer names is compiled as quickly as it is edited. */
 const OWNERS_MIN = 1000;
-/** The arguments of an edit that changes no records. */
 const NO_RECORDS = { removed: [], added: [], fixed: new Set<string>() };
 
 export function createSteeringEditor(): SteeringEditor {

@@ -39,7 +39,6 @@ import { decodeRRset, encodeRRset, type RRsetRow, rowKey } from "../../state/sto
 
 export interface RebaseInput {
   readonly reader: StoreReader;
-  /** The zone's scope in the store. */
   readonly scope: string;
   readonly file: ScannedFile & ChangedFile;
   /** The file was written by a flush, which moves the stored changes into the file for good. */
@@ -94,14 +93,12 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
   };
 }
 
-/** Judges each row, passes its verdict to `nextPast`, and collects the rows to write and to drop. */
 function collectVerdicts(
   file: RebaseInput["file"],
   rows: Iterable<RRsetRow>,
   past: ZonePast,
   nextPast: ReturnType<typeof createNextPast>,
 ) {
-  // A packer holds rows compactly as text.
   const mergedRows = createPacker();
   // The stored rows that are deleted, and those that a merged row replaces.
   const droppedKeys: string[] = [];
@@ -134,7 +131,6 @@ function collectVerdicts(
     // changes something.
     if (past.exported.mayBeEdited)
       isStale ||= !past.exported.later.has(key) && !past.isUnexported(row) && isChange(row);
-    // The merge has left the row as it is, so nothing is written.
     if (row === stored) continue;
 
     mergedRows.add(key, encodeRRset(row));
@@ -155,7 +151,6 @@ function collectVerdicts(
   };
 }
 
-/** Yields the merged rows, and then the stored rows that stay as they are. */
 function* listCountingRows(
   {
     mergedRows,
@@ -197,7 +192,6 @@ function createNextPast({ reader, scope, file, isFlushed }: RebaseInput, past: Z
      * row that is stored now.
      */
     add(key: string, { taken = [], takenText = null, isUntouched }: Verdict): void {
-      // Nothing is stored for this RRset, and nothing needs to be.
       if (takenText === null && (taken.length === 0 || isFlushed)) return;
 
       // The history is unchanged, is forgotten because it is old and too large, or is replaced.

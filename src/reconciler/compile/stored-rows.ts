@@ -40,7 +40,6 @@ import {
 import { applyRowsAndSerial, type OverlayInput } from "./apply-rows.ts";
 import { type Rebased, type RebaseInput, rebaseRows } from "./stored-rebase.ts";
 
-/** The part of a job that finds the rows of a zone. */
 export interface StoreJob {
   readonly stateFolder: string;
   /** In a cluster: the revision that this server has loaded. */
@@ -56,7 +55,6 @@ export interface StoreJob {
 export type SerialFloor = Pick<ZoneBasis, "file" | "counter" | "serial">;
 
 export interface Overlaid extends ScannedFile {
-  /** The file and the version of the store that the zone was made from. */
   readonly basis: ZoneBasis;
   /** The RRsets whose rows the file overrides, as "name TYPE". */
   readonly overridden: readonly string[];
@@ -116,7 +114,6 @@ export function overlayRows(
     const revisionFault = isFileChanged ? refuseEarlierFile(job, head, file.apex) : null;
     if (revisionFault !== null) return revisionFault;
 
-    // Rows that belong to another file are merged with this one (rows-follow-file).
     const rebased: Rebased = isFileChanged
       ? mergeWithFile({ reader, scope, onMany }, head, file, rows)
       : { servedRows: rows(), overridden: [], dropped: [] };
@@ -138,7 +135,6 @@ export function overlayRows(
   });
 }
 
-/** The rows must not be merged with a file of an earlier revision (no-earlier-file). */
 function refuseEarlierFile(job: StoreJob, head: ZoneHead, apex: string): Fault | null {
   const revision = head.file?.revision ?? 0;
   // A server outside a cluster has no revision, so its file is never earlier.

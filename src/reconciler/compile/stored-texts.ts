@@ -113,7 +113,6 @@ function dumpToZoneText(dump: string, resets: number): StoredText | null {
  */
 let lastValueWithoutFile = "";
 
-/** Whether this value of a `file` row, in hex, names no file. */
 function isWithoutFile(digits: string): boolean {
   if (digits !== lastValueWithoutFile && decodeFile(Buffer.from(digits, "hex")).digest !== NO_FILE)
     return false;
@@ -121,7 +120,6 @@ function isWithoutFile(digits: string): boolean {
   return true;
 }
 
-/** Replaces the serial in the data of an SOA. Both are in hex. */
 function withSerial(soa: string, serial: string): string {
   return soa.slice(0, -SOA_NUMBERS_SIZE) + serial + soa.slice(serial.length - SOA_NUMBERS_SIZE);
 }

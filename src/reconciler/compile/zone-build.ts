@@ -29,7 +29,6 @@ import { buildRanges, examineZone } from "./zone-parts.ts";
 import type { Reading } from "./zone-reading.ts";
 import { sharedBuffer } from "./zone-scan.ts";
 
-/** A scanned zone, and the other inputs of its shards. */
 interface Indexed {
   readonly zone: ZoneValue;
   readonly index: ZoneIndex;
@@ -44,10 +43,6 @@ interface Finished {
   readonly faults: readonly Fault[];
 }
 
-/**
- * Turns the ALIAS records into policies, and then fits, checks and builds the zone. `built` is null
- * if it has errors.
- */
 export function fitAndBuild(
   job: ZoneJob,
   scanned: ZoneContents,

@@ -18,7 +18,6 @@ import type { OverlayInput } from "./apply-rows.ts";
 import { isFault } from "./job-faults.ts";
 import { type Overlaid, overlayRows, peekRows, type StoreJob } from "./stored-rows.ts";
 
-/** The fields of a ZoneJob that matter here. */
 interface Job {
   readonly apex: string;
   readonly store?: StoreJob | undefined;
@@ -62,7 +61,6 @@ export function applyChanges(
   return catchStoreErrors(store, onSlow, () => overlayRows(store, file, onSlow));
 }
 
-/** The result for a zone that has no rows: its file as it is. */
 function overlayNothing(
   file: OverlayInput,
   { version, resets }: Pick<Changes, "version" | "resets">,
@@ -74,7 +72,6 @@ function overlayNothing(
   return { value, index, basis, overridden: [] };
 }
 
-/** Turns an error of `read` into the fault that the store cannot be read. */
 function catchStoreErrors<T>(
   { stateFolder }: StoreJob,
   onSlow: () => void,

@@ -41,16 +41,11 @@ interface ChangedScan extends Scanned {
 }
 
 export interface ZoneContents extends ChangedScan {
-  /** The steered names that do not conflict with the records. */
   readonly steered: SteeredIndex;
   /** Steered names have replaced records of a secondary (covered-records.ts). */
   readonly hasCovered: boolean;
 }
 
-/**
- * Scans the text and applies the run-time changes. Returns the records to serve, and the steered
- * names that do not conflict with them.
- */
 export function scanWithChanges(
   reading: Reading,
   changes: Changes,

@@ -71,7 +71,6 @@ interface BuildWork {
   readonly kind: "build";
   readonly zone: ZoneValue;
   readonly draft: ZoneDraft;
-  /** The results of the stage "deal". */
   readonly pieces: readonly DealtNodes[];
   /** The digests of the shards in force. Equal shards are left out of the result. */
   readonly known: Uint8Array | null;
@@ -85,7 +84,6 @@ type Part = ChunkScan | null | readonly Fault[] | ZoneDraft | DealtNodes | Shard
 /** The part of the stage "examine" that checks the zone. Part 0 makes the draft. */
 const CHECK_PART = 1;
 
-/** Does one part of any stage. */
 export const doZonePart: DoPart<Work, Part> = (work, part) => {
   switch (work.kind) {
     case "scan":
@@ -108,16 +106,13 @@ export const doZonePart: DoPart<Work, Part> = (work, part) => {
   }
 };
 
-/** Builds the range of shards with the number `part`, in its own slice of the memory. */
 function buildPart(work: BuildWork, part: number): ShardRange | Fault {
   const { zone, draft, pieces, known, memory } = work;
   const input = { zone, digest: sha256, ...(known === null ? {} : { known }) };
-  // The zone has 2^rangeBits ranges.
   const room = memory.length / 2 ** draft.rangeBits;
   return buildRange(input, draft, pieces, part, memory.subarray(part * room, (part + 1) * room));
 }
 
-/** Allocates `length` words of shared memory. */
 export function allocateSharedWords(length: number): Uint32Array {
   return new Uint32Array(new SharedArrayBuffer(length * 4));
 }
@@ -162,10 +157,8 @@ export function examineZone(
 }
 
 const PAGE_SIZE = 4096;
-/** The number of parts of the stage "deal". */
 const PIECES = 4;
 
-/** Builds the shards of a zone. Returns a fault if one of them cannot be built. */
 export function buildRanges(
   link: WorkLink | null,
   zone: ZoneValue,

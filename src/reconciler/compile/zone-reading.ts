@@ -28,13 +28,11 @@ import { steeredSize } from "./steered-owners.ts";
 import { QUICK_SIZE_MAX, type ZoneJob } from "./zone-job.ts";
 import { LINE_FEED, readInto } from "./zone-text.ts";
 
-/** The text of a job, and what is known after reading it. */
 export interface Reading {
   readonly job: ZoneJob;
   readonly apex: Uint8Array;
   /** It is in shared memory if a helper thread may scan a part of it. */
   readonly text: Uint8Array;
-  /** The files that were read, with their stamps. */
   readonly files: FileStamp[];
   /** Digests of the files in the order in which they were read; empty unless they were requested. */
   readonly digests: Uint8Array[];
@@ -105,8 +103,6 @@ export function openReading(
     return { ...opened, text: new Uint8Array(0), isSlow: namesSize > quickSizeMax };
   }
 
-  // `job.text` is the path of a temporary file to read instead, such as a transfer that is not
-  // renamed yet.
   const path = job.text ?? job.file;
   // Without a helper, the stamp is taken below from the open file.
   const mainFile = { file: job.file, stamp: link === null ? "" : readFileStamp(path) };
@@ -127,8 +123,6 @@ export function openReading(
     noteLineEnd(files, path, sharedText);
     if (needsDigests) digests.push(sha256(sharedText));
   }
-  // The first that exists is used: a large file that was read into shared memory for the helper,
-  // the text that the job brings along, or the file read in the normal way.
   const text =
     sharedText ??
     // A copy, because a text in shared memory is taken for one that a helper reads too.
@@ -147,7 +141,6 @@ export function openReading(
   return { ...opened, text, isSlow };
 }
 
-/** The path to read for `file`. A job may name copies that stand in for some files. */
 const findCopy = ({ copies }: ZoneJob, file: string): string => copies?.get(resolve(file)) ?? file;
 
 /** Notes whether the file ends with a line end, so that the watcher need not open it. */

@@ -44,7 +44,6 @@ export function sharedBuffer(size: number): SharedArrayBuffer {
   return new SharedArrayBuffer(size);
 }
 
-/** Scans the text, unless the zone has none or a transfer has brought its records ready-made. */
 export function scanText(reading: Reading, link: WorkLink | null): Scanned {
   const { job, apex, text } = reading;
   if (job.isFromStore) {
@@ -124,7 +123,6 @@ function scanWhole({ job, apex, text, files, read }: Reading, isShared: boolean)
   const checkpoints = pushPieces(scanner, text, 0, text.length);
   const { value, faults } = scanner.end();
 
-  // `packZone` copies the records into shared memory, for the helper thread.
   const zone = isShared ? packZone(value) : value;
   return { zone, faults, checkpoints, index: indexZone(zone, isShared ? sharedBuffer : undefined) };
 }

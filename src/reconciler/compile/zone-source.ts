@@ -46,7 +46,6 @@ export interface ZoneSource {
   readonly children: Children;
 }
 
-/** The parts of a compiled zone from which its source is made. */
 export interface CompiledZone {
   readonly file: string;
   readonly text: Uint8Array;
@@ -105,12 +104,10 @@ export interface SourceEdit {
   readonly source: ZoneSource;
 }
 
-/** The sources of all zones, in the control thread. */
 export interface Sources {
   /** Keeps the source of a compiled zone. With null, the zone is forgotten. */
   keep(apex: string, source: ZoneSource | null): void;
   has(apex: string): boolean;
-  /** Forgets all zones that are not wanted. */
   retain(isWanted: (apex: string) => boolean): void;
   /**
    * Applies the changes of the zone's file to the zone in force. `text` is the path of a temporary
@@ -158,7 +155,6 @@ export function createSources(): Sources {
   };
 }
 
-/** Whether the table holds exactly the records of the source (Z1). */
 function isInForce(source: ZoneSource, zone: ZoneInForce): boolean {
   return Buffer.compare(source.digests, zone.header.shardDigests) === 0;
 }

@@ -43,7 +43,6 @@ export function readInto(memory: Uint8Array, file: string): Uint8Array | null {
 
     const buffer = fitsMemory ? memory : new Uint8Array(size + SLACK_SIZE);
     let offset = 0;
-    // Reads until the end of the file, where a read returns 0.
     for (;;) {
       const readSize = readSync(
         fd,
@@ -81,7 +80,6 @@ export function findDifferences(text: Uint8Array): number {
   if (text.length <= APPENDABLE_SIZE_MIN) return -1;
   const octets = Buffer.from(text.buffer, text.byteOffset, text.length);
   let offset = octets.indexOf(DIFFERENCE_MARK);
-  // The mark counts only at the start of a line.
   while (offset > 0 && octets[offset - 1] !== LINE_FEED)
     offset = octets.indexOf(DIFFERENCE_MARK, offset + 1);
   return offset;

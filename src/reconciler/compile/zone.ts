@@ -48,7 +48,6 @@ export interface ZoneResult extends StoreFacts {
   /** Null if the zone cannot be used. */
   readonly built: BuiltZone | null;
   readonly faults: readonly Fault[];
-  /** The files that were read, with their stamps. */
   readonly files: readonly FileStamp[];
   readonly recordCount: number;
   /** Lets the next edit compile only the changed lines. Null if it has to compile the whole zone. */
@@ -87,7 +86,6 @@ export function compileZone(
   return faults === result.faults ? result : { ...result, faults };
 }
 
-/** Runs the steps that the head lists. */
 function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): ZoneResult {
   const files: FileStamp[] = [];
   const failWith = (faults: readonly Fault[]): ZoneResult => ({

@@ -17,7 +17,6 @@ import { compileAll } from "./compiled.ts";
 import { checkStrategies } from "./offline-strategies.ts";
 import type { SigningReport } from "./signing-check.ts";
 
-/** The result of checking a configuration and all files that it names. */
 export interface CheckReport {
   readonly faults: readonly Fault[];
   /** Counts in the order of printing, with plural nouns as keys: `{ zones: 3, policies: 2 }`. */
@@ -98,7 +97,6 @@ export async function checkConfig(
   };
 }
 
-/** Whether a map with a database file measures direct distances from one point for each country. */
 function isCoarseMap({ isRouted, granularity, cityFile, countryFile }: GeoMap): boolean {
   return !isRouted && granularity === "country" && Boolean(cityFile || countryFile);
 }

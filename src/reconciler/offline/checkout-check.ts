@@ -82,7 +82,6 @@ export function findPresentFileFaults({ state }: Loaded, bounds: Bounds): readon
   return faults.filter(({ place }) => present.has(place.file));
 }
 
-/** Lists the files and options that only a server can check, for the report. */
 export function listLeftToServers(loaded: Loaded, bounds: Bounds): string[] {
   const { state, node } = loaded;
   const files = [...listSharedCredentialFiles(state), ...state.maps.flatMap(listMapFiles)];

@@ -90,7 +90,6 @@ function prepareSavedTablePath(folder: string): string {
   return join(folder, SAVED_TABLE_NAME);
 }
 
-/** If `path` is a folder, appends the file name that a server looks for. */
 function resolveOutputFile(path: string): string {
   const isFolder = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
   return isFolder ? join(path, SAVED_TABLE_NAME) : path;

@@ -35,13 +35,10 @@ import { findPresentFileFaults, withoutAbsentFiles } from "./checkout-check.ts";
 import { runEffect } from "./run-effect.ts";
 
 export interface Compiled {
-  /** The configuration that was compiled. */
   readonly loaded: Loaded;
   readonly core: ControlCore;
-  /** The memory that holds the compiled table. */
   readonly memory: Memory;
   readonly publisher: Publisher;
-  /** Passes a further event to the core, such as a forced state, and runs its effects. */
   feed(event: ControlEvent): void;
   /**
    * Adds the hidden policies that the ALIAS records of its zones need. Each ALIAS is answered by
@@ -65,7 +62,6 @@ export interface CompileOptions {
    * steered names are compiled, because no others depend on a database.
    */
   readonly databases?: ReadonlyMap<string, string> | undefined;
-  /** Set by `azimuth check`, and passed on to the compiler of zones (`ZoneJob.isCheck`). */
   readonly isCheck?: boolean;
   /** Assumes that all probes pass. Otherwise, endpoints with probes count as not yet confirmed. */
   readonly allUp?: boolean;
@@ -91,8 +87,6 @@ export function compileAll(
   faults: readonly Fault[];
 } {
   const { served = false, anywhere = false } = options;
-  // A checkout is a copy of a cluster's shared configuration, on a machine that is none of its
-  // servers.
   const isCheckout = anywhere || (!served && isCheckoutFile(config));
   // Bounds limit the files that a configuration may read. Those of a checkout are known before
   // loading. Those of a cluster's revision come from the loaded configuration. The operator's own
@@ -104,8 +98,6 @@ export function compileAll(
 
   const bounds = checkoutBounds ?? findRevisionBounds(loadResult.value);
   const { stateFolder = loadResult.value.node.stateFolder } = options;
-  // Two things are added from the state folder: the changes of steering through the API, and the
-  // saved results of lookups.
   const storedChanges = anywhere ? null : applyStoredChanges(config, loadResult.value, stateFolder);
   const mergedState = storedChanges?.state ?? loadResult.value.state;
   const withLookups = addStoredLookups(
@@ -169,8 +161,6 @@ export function compileLoaded(
     databases: databases ?? new Map(),
   };
 
-  // Passes an event to the core and runs its effects, whose results are further events, until none
-  // is left.
   const feed = (first: ControlEvent): void => {
     const queue = [first];
     // The queue grows during the loop. Events are not removed from its front, because each removal

@@ -25,9 +25,7 @@ import type { Compiled } from "./compiled.ts";
 /** The scores of the POPs, with one entry for each `StrategyInput`, in the same order. */
 type Scores = readonly StrategyAnswer["scores"][];
 
-/** A thread that has loaded the strategies. */
 interface StrategyRunner {
-  /** The names of the loaded strategies. */
   readonly names: readonly string[];
   score(inputs: readonly StrategyInput[]): Promise<Scores | { readonly error: string }>;
   close(): Promise<void>;
@@ -56,7 +54,6 @@ export function createScorer(
   let opening: ReturnType<typeof openStrategies> | null = null;
   return {
     async score() {
-      // A question is the input for one call of a strategy.
       const questions = listStrategyQuestions(core);
       // Without a folder of strategies, a server ranks by distance too.
       if (questions.length === 0 || folder === null) return null;
@@ -103,7 +100,6 @@ export async function checkStrategies({ core, loaded }: Compiled): Promise<reado
 
   try {
     const { names } = strategies;
-    // A fault is made for every policy, and kept only if its strategy is not among the loaded ones.
     const faultsOfAllPolicies = createReferenceFaults(
       (name) => `${folder} has no strategy of that name${suggestionText(name, names)}`,
     );
@@ -160,10 +156,6 @@ function extractScores(
   return failed === undefined ? answers.map(({ scores }) => scores) : { error: failed.error! };
 }
 
-/**
- * Waits for the next message of the thread. An error, an exit or a timeout becomes a `failed`
- * report.
- */
 function awaitReport(worker: Worker, answerMs: number): Promise<StrategyReport> {
   const { promise, resolve } = Promise.withResolvers<StrategyReport>();
   const fail = (error: string): void => resolve({ kind: "failed", error });

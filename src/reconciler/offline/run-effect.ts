@@ -25,7 +25,6 @@ import { freeMaps, publishEffect } from "../jobs/publish.ts";
 interface Sources {
   /** Undefined if no rows of the store are to be applied. */
   readonly store: StoreJob | undefined;
-  /** Finds the file with the saved dynamic updates of a zone. */
   readonly isCheck: boolean;
   readonly zoneText: Uint8Array | undefined;
   readonly bounds: FileBounds | undefined;
@@ -34,10 +33,6 @@ interface Sources {
   readonly databases: ReadonlyMap<string, string>;
 }
 
-/**
- * Runs one effect of the core synchronously, and returns its results as events. It appends to
- * `faults`.
- */
 export function runEffect(
   core: ControlCore,
   publisher: Publisher,

@@ -93,8 +93,6 @@ export function checkSigning(
     const spec = signingSpecFromState(createFirstKeyState(policy, [key], 0));
     const tools = { signer, digest: sha256, createHash };
     const input = { inForce, source: null, spec, states: [state], nowSecs: 0, variantsMax };
-    // Signing has three steps. `prepareSigning` divides the work into parts. The callback signs
-    // them, and `finish` assembles the zone.
     const finish = prepareSigning(
       { ...input, isFlattened: sendsFlattened(zone, entry.policies) },
       tools,
@@ -105,8 +103,6 @@ export function checkSigning(
     for (const finding of signed.faults) faults.push({ ...finding, place: placeOfZone(zone) });
     if (signed.value === null) return null;
 
-    // `shards` has the signed records, `denial` the proofs of non-existence, and `signing.made` the
-    // number of signatures.
     const { shards, denial, signing } = signed.value;
     const signatures = signing!.made ?? 0;
     const shardsSize = shards.at.at(-1)!;
@@ -156,9 +152,6 @@ function createBlankSigner(algorithm: number): BlankSigner {
   return { key, signer: { sign, verify: () => true } };
 }
 
-/**
- * Returns a fault if the used part of the table, plus the cost of all signing, exceeds `tableMiB`.
- */
 function checkTableRoom({ loaded, publisher }: Compiled, budgets: readonly ZoneBudget[]): Fault[] {
   const { total, free } = arenaUse(publisher.image.arena);
   const neededMiB =

@@ -12,9 +12,6 @@ import type { Zone } from "../../steering/resource/types.ts";
 
 export type SigningZone = Pick<Zone, "apex" | "dnssec">;
 
-/**
- * Returns a predicate for a name: whether the closest enclosing zone in `zones` is to be signed.
- */
 export function createToBeSignedPredicate(zones: Iterable<SigningZone>): Kernel["isToBeSigned"] {
   let byApex: ReadonlyMap<string, boolean> | null = null;
   return (name) => {

@@ -78,7 +78,6 @@ const selectCertified = createFilter<Zone>(apexOf, needsCertificate);
  * client is asked for one.
  */
 function findUnmetRules({ zones, catalogs = [] }: KeyUsers): Fault[] {
-  // This is the first zone with such a rule, or else the first such catalog.
   const [zone = catalogs.find(needsCertificate)] = selectCertified(zones).values();
   if (zone === undefined) return [];
 
@@ -86,7 +85,6 @@ function findUnmetRules({ zones, catalogs = [] }: KeyUsers): Fault[] {
   return [fault("TLS_CLIENT_CA_MISSING", { file: "node.tls", line: 0, column: 0 }, detail)];
 }
 
-/** Like `listCredentialFaults`, but only for the sections that the servers of a cluster share. */
 export function sharedFileFaults(
   state: Pick<DesiredState, "probes" | "loads" | "keys" | "remotes">,
 ): readonly Fault[] {
@@ -137,9 +135,6 @@ export function authorityFaults({
   ];
 }
 
-/**
- * Finds the reasons why probes cannot be sent from this machine: no ICMP, or an unreadable secret.
- */
 function probeFaults({ probes }: Pick<DesiredState, "probes">): readonly Fault[] {
   return probes.flatMap(({ id, kind, secrets = [] }) => {
     const placeOfFile = (file: string) => ({ file, line: 0, column: 0 });

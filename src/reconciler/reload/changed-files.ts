@@ -48,7 +48,6 @@ const REVISION_END_MAX = 12;
 export interface ChangedFiles {
   /** Checks all files now, also those that jobs have only just reported. */
   check(): void;
-  /** Whether `check` is still running, which takes a while with very many files. */
   isChecking(): boolean;
   /**
    * Called after a configuration has come into force. Watches its files, and all that jobs have
@@ -236,7 +235,6 @@ function isReceived(
   return !configuration().state.loaded.folders.includes(dirname(path));
 }
 
-/** Counts the files of `before` that are not in `files`. */
 function countGone(before: readonly FileStamp[], files: readonly FileStamp[]): number {
   const names = new Set(files.map(({ file }) => file));
   return before.filter(({ file }) => !names.has(file)).length;
@@ -281,10 +279,6 @@ function retryTransient({ state, reload, refresh }: Configuration): void {
   else if (hasTransient(state.credentialFaults)) refresh();
 }
 
-/**
- * Reloads the configuration, rereads credentials, and reports the zones and maps that have read a
- * changed file. `members` are the changed files of zone folders, or null if they are unknown.
- */
 function handleChangedFiles(
   options: ChangedFilesOptions,
   backgroundReload: ReturnType<typeof createBackgroundReload>,

@@ -22,7 +22,6 @@ import {
 import { openLastGood, readLastGood } from "./last-good.ts";
 
 interface FirstChoice {
-  /** The reading of the file. */
   readonly first: ReturnType<ReturnType<typeof createConfigReader>>;
   /** The configuration to use; null if only the saved table can serve. */
   readonly good: LastGood | null;
@@ -54,7 +53,6 @@ export function chooseFirst(
   return { good, first, refusal };
 }
 
-/** The state after the first reading. */
 export function createFirstState(
   options: ConfigurationOptions,
   { good, first, refusal }: FirstChoice,

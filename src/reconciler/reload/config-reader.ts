@@ -100,7 +100,6 @@ export function createConfigReader(
 
     const lastOctets = last?.octets;
     const isSameText = last !== null && isTextOf(readOctets, last.value, lastOctets);
-    // The same text keeps its earlier buffer.
     const octets = (isSameText && lastOctets) || readOctets;
     if (last !== null && isSameText) last = { ...last, octets };
 
@@ -111,12 +110,10 @@ export function createConfigReader(
     // Only a good result replaces `last`, and it includes all changed members.
     if (value !== null) [last, changedMembers] = [{ ...next, value, octets }, new Set()];
 
-    // The buffer that `last` does not keep is free for the next read (C3).
     spareBuffer = last?.octets === readOctets ? lastOctets : readOctets;
     return { value, faults };
   };
 
-  /** Loads only the edited entries if that is possible, and otherwise the whole text. */
   function load(octets: Uint8Array): Result<Loaded> {
     const edited =
       last?.octets && loadEdit(file, { ...last, octets: last.octets }, octets, changedMembers);

@@ -46,7 +46,6 @@ export function findRefusal(
     : null;
 }
 
-/** Returns a fault if the server lacks the memory for the plans of `after`. */
 export function refuseSteeringGrowth(
   before: DesiredState,
   after: DesiredState,

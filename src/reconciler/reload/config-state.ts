@@ -54,7 +54,6 @@ export interface ConfigurationOptions {
   readonly onApply: (loaded: LastGood, keep: () => Packed | null) => void;
 }
 
-/** The state before the first reading, with an empty stand-in for the configuration. */
 export function createUnreadState({ node, configFile }: ConfigurationOptions["data"]): {
   -readonly [K in keyof ConfigurationState]: ConfigurationState[K];
 } {

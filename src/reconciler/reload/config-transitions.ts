@@ -9,16 +9,13 @@ import type { LastGood } from "../../runtime/threads/messages.ts";
 import { faultText } from "../desired/unserved-text.ts";
 import type { ConfigurationOptions, ConfigurationState } from "./config-state.ts";
 
-/** The two endings of the log line about a refused configuration. */
 const LAST_GOOD = "the last good one stays in use";
 
 const SAVED = "there is no last good one, so only the saved table is served";
 
 const TAKEN_BACK = "the refused edit was taken back, so the files are those in force";
 
-/** Records the transitions of the configuration: a change, a refusal, and the end of a refusal. */
 export function createTransitionRecorder({ log, transitions }: ConfigurationOptions) {
-  /** The reason of the current refusal, if any. */
   let refusal: string | null = null;
   const record = (from: string, to: string, reason: string): void => {
     const about = { kind: "server", subject: "configuration" } as const;

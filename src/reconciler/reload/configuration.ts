@@ -45,7 +45,6 @@ export interface Configuration {
    * applied. A POP, pool or endpoint counts as drained outside its scheduled period.
    */
   desired(): DesiredState;
-  /** Finds the file and line of a path in the configuration in force. */
   readonly placeOf: PlaceOf;
   /** Reads the file, unless that was done when it was opened. */
   readFirst(): void;
@@ -77,7 +76,6 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
   const read = createConfigReader(data.configFile, AS_SERVED, passedLastGood);
   const state = createUnreadState(data);
   let saveLastGood = createLastGoodSaver(options, null);
-  /** Why the first reading was refused although it has no error: it removes most zones, or is too large. */
   let startRefusal: Fault | null = null;
 
   const readFirst = (): void => {
@@ -94,8 +92,6 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
   if (!callerReadsLater) readFirst();
 
   const recorder = createTransitionRecorder(options);
-  // `wanted` is the configuration with what the API, catalogs and lookups add. `desired` also has
-  // the active periods applied.
   const wanted = (): DesiredState => composer.extend(state.loaded.state);
   const { desired, check } = createPeriods(wanted, () => apply());
   const apply = (): void => {
@@ -169,7 +165,6 @@ export async function reloadAfterShortage(
   return reload(asked);
 }
 
-/** Returns the present faults of certificates and secrets, and logs the new ones. */
 function readCredentials(
   { loaded, credentialFaults }: ConfigurationState,
   wanted: () => DesiredState,

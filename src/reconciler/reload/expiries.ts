@@ -216,7 +216,6 @@ function expiryOf(file: string, { validFromDate, validToDate }: X509Certificate)
 
 /** Returns none for a file that cannot be used, which is reported as a fault elsewhere. */
 function readCertificates(file: string): readonly X509Certificate[] {
-  // `readRegular` returns a string if it fails.
   const octets = file === "" ? "" : readRegular(file, PEM_SIZE_MAX);
   const pems =
     typeof octets === "string" ? [] : (new TextDecoder().decode(octets).match(PEM) ?? []);

@@ -58,7 +58,6 @@ export function createKeyring(warn: (text: string) => void): Keyring {
           return [];
         }
 
-        // A string is the secret in base64. Anything else is an error.
         const secret = readTsigSecret(key);
         const rights = key.rights === undefined ? {} : { rights: key.rights };
         if (typeof secret === "string") {
@@ -148,7 +147,6 @@ export function secretFaults(
   return "error" in secrets ? [...faults, secretFault(secretFile, "cookies", secrets)] : faults;
 }
 
-/** Like `secretFaults`, but only for the sections that the servers of a cluster share. */
 export function sharedSecretFaults(
   state: Pick<DesiredState, "keys" | "loads">,
   spared?: ReadonlySet<string>,

@@ -63,7 +63,6 @@ export function packLastGood(
 export function createPacker(configFile: string): (lastGood: LastGood) => Packed {
   let lastWhole: { lastGood: LastGood; octets: Uint8Array; id: string } | null = null;
   return (lastGood) => {
-    // A result has one piece, the whole configuration, or two: the edit and its base.
     const changes =
       lastWhole &&
       findSmallChanges(lastWhole.lastGood, withEqualParts(lastWhole.lastGood, lastGood));

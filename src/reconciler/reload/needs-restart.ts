@@ -5,7 +5,6 @@
 
 import type { NodeConfig } from "../../state/config/node.ts";
 
-/** The fields of `NodeConfig` that have another name in the file. */
 const NODE_KEYS: Readonly<Record<string, string>> = {
   stateFolder: "state",
   strategiesFolder: "strategies",
@@ -13,7 +12,6 @@ const NODE_KEYS: Readonly<Record<string, string>> = {
   logLevel: "log.level",
 };
 
-/** The fields of section node that take effect with a reload. */
 const AT_ONCE: ReadonlySet<keyof NodeConfig> = new Set([
   "edns",
   "requireForce",

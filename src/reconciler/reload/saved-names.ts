@@ -70,7 +70,6 @@ export function withoutEqualNames(before: PlainState, changes: StateChanges): St
   return changedCount > PAGES_MAX ? null : { ...changes, zones: { ...changes.zones, put } };
 }
 
-/** Reverses `withoutEqualNames`. */
 export function withAllNames(before: PlainState, changes: StateChanges): StateChanges {
   const put = changes.zones.put.map(({ pages, ...zone }: SavedZone) => {
     if (pages === undefined) return zone;

@@ -6,7 +6,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { readFileStamps } from "../compile/stamps.ts";
 
-/** Files that are examined in one turn. */
 export const SLICE_FILES = 4096;
 
 export interface Swept {

@@ -137,7 +137,6 @@ function checkFiles(
   if (changed.length > 0) state.onChange(changed, events.take(holdsFolder));
 }
 
-/** One run of `checkFiles`, and what it has found so far. */
 interface FileCheck {
   readonly careful: boolean;
   readonly now: number;
@@ -152,7 +151,6 @@ interface FileCheck {
   holdsFolder: boolean;
 }
 
-/** Compares the stamp of one file, and records in `check` whether it is skipped, held back or changed. */
 function checkFile(state: WatchState, check: FileCheck, file: string): void {
   const { events, files, pending, written } = state;
   const { careful, now, named } = check;
@@ -210,10 +208,6 @@ function isFolderDue({ events, files, written }: WatchState, folder: string, now
   return events.isRecheck(folder, now) && ![...written.keys()].some((path) => files.has(path));
 }
 
-/**
- * The files that a partial check examines: those that events have named, those that wait, and all
- * folders (W6).
- */
 function listCandidates(state: WatchState): Iterable<string> {
   return new Set([
     ...(state.touched ?? []),

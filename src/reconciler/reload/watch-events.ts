@@ -10,7 +10,6 @@ import { QUIET_MS } from "./half-written.ts";
 import { AWAITED, inodeOf, type Known, readKnown, type WatchState } from "./watch-state.ts";
 import { QUIET_RENAME_MS } from "./watch-timers.ts";
 
-/** The most paths that are tracked as being written. Further ones are not recorded. */
 const WRITTEN_MAX = 1000;
 
 /** A report that does not examine the folders keeps their changed members for a later one. */

@@ -25,7 +25,6 @@ export const AWAITED = "awaited";
  */
 export type Known = Pick<FileStamp, "stamp" | "endsLine">;
 
-/** The entry of a file while its stamp is AWAITED. */
 export const AWAITED_FILE: Known = { stamp: AWAITED, endsLine: true };
 
 /** A file that differs from what was reported, and may not be complete yet. */
@@ -37,7 +36,6 @@ interface Pending {
 
 export interface WatchState {
   readonly onChange: OnChange;
-  /** Collects the members of folders that events have named. */
   readonly events: FolderEvents;
   /** If false, there are no events and no timers, and files are checked only on request. */
   readonly active: boolean;
@@ -55,7 +53,6 @@ export interface WatchState {
   readonly awaitingStamp: Set<string>;
   /** Paths that were written to in place, and when last. */
   readonly written: Map<string, number>;
-  /** Those among `files` that are folders. */
   folderNames: ReadonlySet<string>;
   /**
    * The files that events have named for the next check, in addition to the pending ones. Null

@@ -14,9 +14,7 @@ const WAIT_MS_MAX = 2000;
 
 const POLL_INTERVAL_MS = 5000;
 
-/** The timers that schedule the next check. */
 export interface CheckTimers {
-  /** Checks once no further event has come for QUIET_RENAME_MS. */
   soon(): void;
   /** Checks after `waitMs`, for pending files. The earliest request counts. */
   within(waitMs: number): void;

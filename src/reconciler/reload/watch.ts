@@ -181,7 +181,6 @@ function recheck(state: WatchState, files: readonly string[], readAt: number): v
   }
 }
 
-/** Forgets all files but these. */
 function retain(
   { files, pending, awaitingStamp, unread }: WatchState,
   wanted: ReadonlySet<string>,

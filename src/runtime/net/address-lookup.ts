@@ -58,7 +58,6 @@ export function createAddressLookup(now = () => performance.now()): AddressLooku
     running.delete(resolver);
     if (isClosed) return new Promise<never>(() => {});
 
-    // Pass the slot on to the first waiting lookup, or free it.
     const [next] = waiting;
     if (next === undefined) freeSlots += 1;
     else if (waiting.delete(next)) next();

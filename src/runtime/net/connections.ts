@@ -36,7 +36,6 @@ const IDLE_MAX = 64;
 /** For this long, no connection is kept to a server that has ignored a second query. */
 const SINGLE_USE_MS = 60_000;
 
-/** Everything that identifies the two ends of a connection. */
 export interface Route {
   /** Equal for routes that may share a connection. */
   readonly key: string;
@@ -66,7 +65,6 @@ interface IdleConnection {
   readonly connection: Connection;
   /** The message id of the last query. */
   readonly id: number;
-  /** Removes it from the pool. */
   readonly remove: () => void;
 }
 
@@ -92,7 +90,6 @@ export function buildConnectionRoute(
   return { key, address, source, tls: tlsFiles };
 }
 
-/** Reads the PEM files that are configured. `own` is this server's client certificate and key. */
 function readTls({ hostname, ca, own }: NonNullable<Remote["tls"]>): RouteTls | string {
   const contents: Record<string, Buffer> = {};
   for (const [option, file] of Object.entries({ ca, cert: own?.certificate, key: own?.key })) {
@@ -148,7 +145,6 @@ export function poolConnection(connection: Connection, id: number): void {
   }, IDLE_MS).unref();
 
   const entry: IdleConnection = { connection, id, remove };
-  // An idle connection must stay silent. One that receives data, or closes, is discarded.
   stream.on("data", discard).on("close", discard).unref();
 
   if (idleConnections.push(entry) <= IDLE_MAX) return;

@@ -16,7 +16,6 @@ import { reasonOf } from "../../base/common/reason.ts";
 import { readBody, sendRequest } from "../../base/system/http-client.ts";
 
 const REDIRECTS_MAX = 5;
-/** The longest wait for data. */
 const IDLE_MS = 30_000;
 
 export interface DownloadRequest {

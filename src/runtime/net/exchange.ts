@@ -28,7 +28,6 @@ import {
 } from "./connections.ts";
 import { tsigCrypto } from "./tsig.ts";
 
-/** A server, with the TSIG key for queries to it. */
 export interface ZoneServer {
   readonly remote: Remote;
   /** Null for none. */

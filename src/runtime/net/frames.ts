@@ -6,7 +6,6 @@
 import type { Duplex } from "node:stream";
 import { Decoder, Encoder } from "@msgpack/msgpack";
 
-/** Size of the length prefix. */
 const PREFIX_SIZE = 4;
 
 /** Reused, because servers send each other some hundred small messages per second. */

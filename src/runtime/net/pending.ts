@@ -11,7 +11,6 @@ export interface Reply {
   readonly error?: string;
 }
 
-/** A request has failed because its connection is not open. */
 export class Disconnected extends Error {}
 
 export interface Pending {

@@ -76,7 +76,6 @@ export async function exchangeJson(post: JsonPost, bodyMax: number): Promise<Pos
   }
 }
 
-/** Up to `lengthMax` characters of the body. Ends the response, and never rejects. */
 async function readBodyStart(response: IncomingMessage, lengthMax: number): Promise<string> {
   let text = "";
   try {

@@ -80,7 +80,6 @@ export function createResolver(
     const result =
       asked.signal?.aborted === true ? "cancelled" : await queryUpstreams(listUpstreams(), asked);
 
-    // Pass the slot on to the first waiting question, or free it.
     const [next] = waiting;
     if (next === undefined) freeSlots += 1;
     else if (waiting.delete(next)) next();

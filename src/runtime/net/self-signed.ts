@@ -19,7 +19,6 @@ export interface Pem {
 /** In the state folder. */
 export const API_CERTIFICATE_NAME = "api.crt";
 
-/** Whether clients that use this host name or address accept the certificate. */
 export function coversName(pem: string | Buffer, name: string): boolean {
   const certificate = new X509Certificate(pem);
   const match =

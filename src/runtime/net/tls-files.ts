@@ -7,7 +7,6 @@ import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import type { PeerCertificate, SecureContext, SecureContextOptions } from "node:tls";
 import { readRegular } from "../../base/system/file.ts";
 
-/** Returns node:tls. It is loaded on first use, because a start does not need it. */
 export const tls = () => process.getBuiltinModule("node:tls");
 
 export interface TlsFiles {
@@ -47,7 +46,6 @@ const CIPHERS = [
   "ECDHE-RSA-CHACHA20-POLY1305",
 ].join(":");
 
-/** Reads the files; returns a short reason if they cannot be used. */
 export function loadTls({ certificate, key, clientCa }: TlsFiles): LoadedTls | string {
   const chain = readRegular(certificate, PEM_SIZE_MAX);
   if (typeof chain === "string") return `${certificate}: ${chain}`;

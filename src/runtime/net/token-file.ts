@@ -50,7 +50,6 @@ export function createSecretHeaderCache(): (secret: SecretHeader) => string | Er
   };
 }
 
-/** Reads the value of a secret header from its file. */
 export function readSecret({ header, file, isToken }: SecretHeader): string | Error {
   const failure = (why: string) => new Error(`no value for the header ${header}: ${why}`);
   const written = readTextFile(file, SECRET_SIZE_MAX);

@@ -110,8 +110,6 @@ export function createUpstream(
       isLoop &&= typeof received === "string" || received.rcode === Rcode.SERVFAIL;
       const answer = isLoop ? "it is this server itself, so queries would loop" : received;
 
-      // The breaker is "closed" while the upstream works, and "open" while it is skipped. An
-      // `answer` that is a string is the reason for a failure.
       const wasClosed = breaker.state === "closed";
       if (typeof answer !== "string") {
         noteAnswer(breaker);
@@ -294,8 +292,6 @@ export function firstAnswer(
       isDone = true;
       resolve(answer);
     };
-    // Starts the next upstream. With none left and none running, the search ends without a useful
-    // answer.
     const askNext = (): void => {
       const upstream = untried.shift();
       if (isDone) return;

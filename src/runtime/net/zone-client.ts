@@ -87,7 +87,6 @@ function readExpireOption({ edns }: Message): number | null {
   return option?.data.length === 4 ? get32(option.data, 0) : null;
 }
 
-/** Queries the server for the SOA record of the zone. */
 export async function askSoa(
   server: ZoneServer,
   apex: Uint8Array,
@@ -194,8 +193,6 @@ async function fetchOnce(
     (octets) => {
       receipt = takeMessage(receiver, octets);
       if (receipt.kind === "more") limits.onProgress?.(receiver);
-      // True ends the exchange after the last message, false waits for more, and "unwanted"
-      // abandons the rest.
       return receipt.kind === "failed" ? "unwanted" : receipt.kind !== "more";
     },
   );
@@ -213,7 +210,6 @@ async function fetchOnce(
   }
   if (lastReceipt.kind === "more")
     return { kind: "failed", reason: "the transfer ended early", rcode: Rcode.NOERROR };
-  // `left` is the seconds until the primary's copy expires, as in `SoaAnswer`.
   return lastReceipt.kind === "failed" ? lastReceipt : { ...lastReceipt, left: receiver.left };
 }
 

@@ -120,7 +120,6 @@ function locateInstance({ Node, Service }: Instance, tag: string) {
   return location && { ...location, ...(port > 0 && port <= 65_535 && { port }) };
 }
 
-/** Returns the weight, phase and labels of an instance. */
 function describeInstance(
   { Node, Service, Checks }: Instance,
   lookup: ConsulLookup,

@@ -38,7 +38,6 @@ interface Reply extends Instances {
 
 export const watchConsul: Source<ConsulLookup> = (lookup, sink, signal) => {
   let index = 0n;
-  // One round of `repeat`. Returns the pause before the next, in milliseconds.
   const step = async (): Promise<number> => {
     const mayBeStale = lookup.staleMaxMs > 0;
     let reply = await askHealth(lookup, index, mayBeStale, signal);

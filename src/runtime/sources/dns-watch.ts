@@ -26,7 +26,6 @@ const MISSING_MS = 300_000;
 const CHANGE_MS = 30_000;
 /** Each wait is randomly shortened by up to this fraction, so that names drift apart. */
 const SPREAD_RATIO = 0.1;
-/** The number of recent answers from which the full TTL is estimated. */
 const TTLS_KEPT = 8;
 
 /** The clock and resolver of a source, which tests replace. */
@@ -96,7 +95,6 @@ export function acceptDnsAnswer(
   return answer;
 }
 
-/** The result of one round of queries. */
 export interface Round {
   /** Sorted by id; null: nothing new is known. */
   readonly targets: readonly Target[] | null;

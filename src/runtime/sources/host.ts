@@ -84,10 +84,6 @@ function applyAnswer(family: Family, received: Answered | string, now: number): 
   family.scope = answer.scope;
 }
 
-/**
- * Combines the state of both families into the result of a round. `before` has the facts of the
- * previous round.
- */
 function summarizeRound(
   families: readonly Family[],
   hasSubnet: boolean,
@@ -130,7 +126,6 @@ function summarizeRound(
   return { targets, facts, failure, timing };
 }
 
-/** The result of a round in which neither family was answered. */
 function summarizeFailedRound(
   targets: readonly Target[],
   { failure }: Family,

@@ -12,7 +12,6 @@ import { createTokenCache } from "../net/token-file.ts";
 import { DOCUMENT_SIZE_MAX, parseJson } from "./shapes.ts";
 
 const ERROR_SIZE_MAX = 16_384;
-/** The most characters of a server's own message that are quoted. */
 const QUOTE_SIZE_MAX = 200;
 
 export interface SourceRequest extends Omit<HttpRequest, "signal" | "headers"> {
@@ -58,7 +57,6 @@ export async function exchange<T>(
   }
 }
 
-/** Describes a connection error for the operator; null for an error without a code. */
 function describeConnectionError(code: unknown): string | null {
   if (typeof code !== "string") return null;
   if (code === "ECONNREFUSED") return "connection refused";

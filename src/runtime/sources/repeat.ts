@@ -9,7 +9,6 @@ import { computeBackoff } from "../../base/common/backoff.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 
 const BACKOFF_MS = { min: 500, max: 15_000 } as const;
-/** The longest Retry-After that is honoured. */
 const RETRY_AFTER_MS_MAX = 300_000;
 
 /**

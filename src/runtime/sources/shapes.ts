@@ -64,7 +64,6 @@ function checkBounds(text: string): void {
   }
 }
 
-/** A value does not have the expected shape. */
 export class ShapeError extends Error {
   readonly path: readonly (string | number)[];
   constructor(path: readonly (string | number)[], problem: string) {
@@ -74,7 +73,6 @@ export class ShapeError extends Error {
   }
 }
 
-/** Returns the value as parsed by `schema`, or throws a ShapeError for the first issue. */
 export function requireShape<T>(schema: z.ZodType<T>, value: unknown): T {
   const { data, error } = schema.safeParse(value);
   if (error === undefined) return data;

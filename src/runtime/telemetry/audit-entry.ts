@@ -27,7 +27,6 @@ const CLAIM_SIZE_MAX = 64;
 const ELLIPSIS = "…";
 const ODD_CHARACTERS = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]/gu;
 
-/** Escapes and shortens the texts of an entry. An entry that needs neither comes back equal. */
 export function boundEntry(original: AuditDocument): AuditDocument {
   const allParameters = Object.entries(original.parameters);
   let isShortened = allParameters.length > PARAMETERS_MAX;
@@ -65,7 +64,6 @@ export function boundEntry(original: AuditDocument): AuditDocument {
   return { ...entry, parameters, ...(isShortened && { shortened: true }) };
 }
 
-/** Shortens and escapes a name that a client gives itself. */
 export function fitClaim(name: string): string {
   return fitText(name, CLAIM_SIZE_MAX).text;
 }
@@ -95,7 +93,6 @@ export function createLocalEntry(
   return { at, who, from: "command line", operation, parameters, status: 200, detail: "" };
 }
 
-/** Escapes odd characters, and cuts the text between two characters if it is too long. */
 function fitText(original: string, sizeMax: number): { text: string; isCut: boolean } {
   // No character has less than one byte, so the rest of a long text need not be read.
   const start = original.slice(0, sizeMax + 1);

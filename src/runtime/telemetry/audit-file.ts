@@ -184,7 +184,6 @@ function matchesQuery(entry: AuditDocument, { who, result, find = "" }: AuditQue
   // Also match the verified name in brackets, so that a caller cannot hide its token behind a
   // claimed name.
   if (who !== undefined && entry.who !== who && !entry.who.endsWith(` (${who})`)) return false;
-  // A status of 400 or more is "failed", and any other is "done".
   if (result !== undefined && entry.status >= 400 !== (result === "failed")) return false;
   if (find === "") return true;
 
@@ -202,7 +201,6 @@ function matchesQuery(entry: AuditDocument, { who, result, find = "" }: AuditQue
 function* mergeSeries(readers: readonly Generator<StoredEntry, void>[]): Generator<StoredEntry> {
   try {
     const heads = readers.map((reader) => reader.next().value);
-    // Takes the newest of the series' next entries, until all series have ended.
     for (;;) {
       const stamps = heads.map((head) => head?.stamp ?? Number.NEGATIVE_INFINITY);
       const newest = stamps.indexOf(Math.max(...stamps));
@@ -259,7 +257,6 @@ function tryOpenFile(file: string): number | null {
 
 const PIECE_SIZE = 16 * 1024;
 
-/** Yields each non-empty line before `end` in the file, the last line first. */
 function* readLinesBackwards(fd: number, end: number): Generator<string> {
   /** The part of a line whose beginning is not read yet. */
   let rest = Buffer.alloc(0);

@@ -39,7 +39,6 @@ export function createBreakdown(rowsMax: number, saved?: SavedBreakdown): Breakd
   return { rowsMax, times: saved?.times.slice(-rowsMax) ?? [], columns };
 }
 
-/** Appends a row, and drops the oldest one if the table is full. */
 export function addRow(
   breakdown: Breakdown,
   atMs: number,
@@ -49,7 +48,6 @@ export function addRow(
   if (times.length === rowsMax) {
     times.shift();
     for (const [key, column] of columns) {
-      // Moves the rates up by one row, and clears the last.
       column.copyWithin(0, 1).fill(0, -1);
       if (!column.some((rate) => rate > 0)) columns.delete(key);
     }
@@ -79,7 +77,6 @@ function findOrAddColumn({ columns, rowsMax, times }: Breakdown, key: string): F
   return column;
 }
 
-/** Returns a copy with one more row. */
 export function withRow(breakdown: Breakdown, atMs: number, rates: ReadonlyMap<string, number>) {
   const columns = new Map(Array.from(breakdown.columns, ([key, column]) => [key, column.slice()]));
   const copy: Breakdown = { rowsMax: breakdown.rowsMax, times: [...breakdown.times], columns };

@@ -37,7 +37,6 @@ const PROTOCOLS: Readonly<Record<number, number>> = {
   [TRANSPORT_HTTPS]: 4,
 };
 
-/** The identity of the server in each message. */
 export interface DnstapSource {
   readonly identity: string;
   readonly version: string;

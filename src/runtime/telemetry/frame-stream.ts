@@ -19,14 +19,12 @@ const ACCEPT = 1;
 const START = 2;
 const READY = 4;
 const CONTENT_TYPE_FIELD = 1;
-/** A longer control frame is invalid. */
 const CONTROL_SIZE_MAX = 512;
 /** With more unsent octets than this, the receiver is too slow and frames are refused. */
 export const UNREAD_MAX = 1 << 20;
 const RETRY_MS = { min: 500, max: 30_000 } as const;
 
 export interface FrameStream {
-  /** Returns false if no stream is open, or too much data is unsent (F1). */
   send(frame: Uint8Array): boolean;
   close(): void;
 }

@@ -56,7 +56,6 @@ export interface History {
   list(span: HistorySpan): readonly HistoryPoint[];
   /** Like `list`, with the breakdown and with the step that is not over yet. */
   steps(span: HistorySpan): Steps;
-  /** The breakdown of each span in the form for saving, with at most `popsMax` POPs. */
   breakdowns(popsMax: number): SavedBreakdowns;
   /**
    * Unix time at which the last step with queries ended; 0 if there was none since this process
@@ -171,7 +170,6 @@ function computePoint(first: Sample, sample: Sample): HistoryPoint {
   return { at, queriesPerSecond, p50Micros, p99Micros };
 }
 
-/** The increase of a counter. One that has fallen was reset, and counts from 0 (Y1). */
 function counterIncrease(previous: number, current: number): number {
   return current < previous ? current : current - previous;
 }

@@ -38,7 +38,6 @@ export interface LogOptions {
   readonly destination?: DestinationStream;
 }
 
-/** Makes the log of the calling thread. */
 export function createLog(options: LogOptions): Log {
   const config = {
     level: options.level ?? "info",
@@ -75,7 +74,6 @@ const DEPTH_MAX = 8;
 const SECRET_NAME =
   /^(.*(secret|password|passwd|passphrase|token|credentials?)|(private|api|tsig|signing)key|authorization|cookie|setcookie)$/;
 
-/** A copy of `fields` in which every secret is replaced. */
 export function redact(fields: Record<string, unknown>): Record<string, unknown> {
   return redactRecord(fields, 0);
 }

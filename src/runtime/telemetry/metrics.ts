@@ -161,7 +161,6 @@ const COUNTER_ROWS = Object.values(counters).map((row) => ({
   ),
 }));
 
-/** Merges families of the same name (M1), which must have the same type. */
 export function mergeFamilies(families: readonly Family[]): readonly Family[] {
   const byName = new Map<string, Family>();
   for (const family of families) {

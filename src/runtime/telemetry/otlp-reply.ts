@@ -6,7 +6,6 @@
 
 export interface OtlpRefusal {
   readonly reason: string;
-  /** Whether the same data may be sent again. */
   readonly isRetryable: boolean;
   /** How long the collector wants no requests; 0 if it gives no time. */
   readonly waitMs: number;

@@ -129,12 +129,10 @@ function msToNanos(ms: number): string {
   return String(BigInt(Math.round(ms * 1000)) * 1000n);
 }
 
-/** A collector of OpenTelemetry. */
 export interface OtlpSettings {
   readonly url: string;
   /** Absolute path, or "". */
   readonly tokenFile: string;
-  /** The interval between two exports of all metrics. */
   readonly intervalMs: number;
   /** One of this many queries is traced; 0 for none. */
   readonly every: number;

@@ -30,7 +30,6 @@ export interface LineWriter {
 let stderr: LineWriter | undefined;
 let thread = "main";
 
-/** Sets the thread name that `logLine` writes. */
 export function nameThread(name: string): void {
   thread = name;
 }

@@ -14,7 +14,6 @@ import type { Transition } from "./transitions.ts";
 export interface Tracer {
   /** Runs and traces a reload. `work` returns whether it succeeded. */
   reload(work: () => boolean): boolean;
-  /** Starts the span for compiling a zone or map. */
   compiling(subject: string): void;
   /** Ends that span. `error` is "" on success. */
   compiled(subject: string, error: string): void;
@@ -95,7 +94,6 @@ export function createTracer(onSpan: (span: Span) => void): Tracer {
   };
 }
 
-/** Creates the ids of a new span, in the trace of its parent if it has one. */
 export function createSpanContext(parent: Context | null): Context {
   const traceId = parent?.traceId ?? randomBytes(16).toString("hex");
   return { traceId, spanId: randomBytes(8).toString("hex") };

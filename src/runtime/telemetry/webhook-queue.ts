@@ -17,7 +17,6 @@ import { type Family, single } from "./metrics.ts";
 import type { Transition, TransitionKind } from "./transitions.ts";
 
 export const WAITING_MAX = 1000;
-/** The most transitions in one request. */
 export const BATCH_MAX = 100;
 /** With the pauses between them, these attempts take about half an hour. */
 export const TRIES_MAX = 14;
@@ -25,7 +24,6 @@ const RETRY_MS = { min: 1000, max: 300_000 } as const;
 
 export interface WebhookQueue {
   push(transition: Transition): void;
-  /** The metrics of this queue. */
   families(): readonly Family[];
   close(): void;
 }
@@ -92,7 +90,6 @@ export function createWebhookQueue(options: WebhookQueueOptions): WebhookQueue {
 export function isNotable({ kind, from, to }: Pick<Transition, "kind" | "from" | "to">): boolean {
   if (kind === "endpoint" || kind === "pop") return from !== "unknown" || to !== "up";
   if (kind !== "zone") return true;
-  // A change of a zone is notable if its phase changes to or from a bad one.
   const [before, after] = [from, to].map((state) => state.split(" ")[0]!);
   return before !== after && [before, after].some((state) => ZONE_TROUBLE.has(state!));
 }
@@ -103,7 +100,6 @@ export function isNotable({ kind, from, to }: Pick<Transition, "kind" | "from" |
  */
 const ZONE_TROUBLE: ReadonlySet<string> = new Set(["stale", "failed", "expired"]);
 
-/** Whether a webhook subscribes to this kind, and the transition is notable. */
 export function isWanted(kinds: readonly string[], transition: Transition): boolean {
   return kinds.includes(transition.kind satisfies TransitionKind) && isNotable(transition);
 }

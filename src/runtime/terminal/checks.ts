@@ -40,7 +40,6 @@ export const reasonCheck = must(
   `It must have at most ${REASON_MAX} characters and no control characters.`,
 );
 
-/** Accepts the address of a server, with or without a port, but no wildcard address. */
 export const serverAddressCheck = must((text) => {
   const server = parseServer(text, 53);
   return typeof server !== "string" && !/^(0\.0\.0\.0|::)$/.test(server.host);

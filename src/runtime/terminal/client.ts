@@ -59,7 +59,6 @@ export interface RemoteServer {
   readonly pinned: readonly string[];
 }
 
-/** Like `askServer`, for a server on another machine. */
 export async function askRemote<T>(
   { url, token, ca, pinned }: RemoteServer,
   call: ApiCall<T>,
@@ -70,7 +69,6 @@ export async function askRemote<T>(
 
   const target: RequestOptions = {
     protocol,
-    /** A URL has an IPv6 address in brackets, which must be removed. */
     host: hostname.replace(/^\[|\]$/g, ""),
     ...(port === "" ? {} : { port }),
     headers: {
@@ -200,7 +198,6 @@ function describeConnectionError(error: NodeJS.ErrnoException): string {
 }
 
 const UNTRUSTED = "its certificate is not trusted; give the certificate or its authority with --ca";
-/** Messages for errors of TLS and of name resolution. */
 const TLS_REASONS: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: "its certificate has expired",
   DEPTH_ZERO_SELF_SIGNED_CERT: UNTRUSTED,

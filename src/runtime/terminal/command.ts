@@ -51,7 +51,6 @@ export interface Commands {
   readonly prepare?: (words: readonly string[]) => readonly string[];
 }
 
-/** A function whose module is imported at its first call. */
 export function lazy<Args extends readonly unknown[], Result>(
   load: () => Promise<(...args: Args) => Result | Promise<Result>>,
 ): (...args: Args) => Promise<Result> {
@@ -72,7 +71,6 @@ export function withActions<Own>(
   }));
 }
 
-/** The absolute path of a file that the command line names. */
 export function resolveArgumentPath({ terminal }: VerbContext, file: string): string {
   return resolve(terminal.folder, file);
 }
@@ -97,7 +95,6 @@ export async function withServer<Own>(
   if (target === null) return withSocket(call, run);
   if ("misuse" in target) return target;
 
-  // A string is the reason why the connection cannot be made.
   const remote =
     (await actions.openRemote?.(target)) ?? "connections to other machines are not available";
   if (typeof remote !== "string") return run({ ...call, socketPath: "", remote });

@@ -19,7 +19,6 @@ export interface VerbContext<Own = unknown> {
   readonly color: ColourOption;
 }
 
-/** JSON as all verbs print it. */
 export function jsonText(document: unknown): string {
   return `${JSON.stringify(document, null, 2)}\n`;
 }
@@ -30,14 +29,12 @@ export function printFaults({ terminal, color }: VerbContext, faults: readonly F
   terminal.err(reportFaults(faults, { colour, folder: terminal.folder }));
 }
 
-/** Prints why there is no result, and returns the exit code. */
 export function refuse(context: VerbContext, { error, faults = [] }: Refusal): number {
   printFaults(context, faults);
   context.terminal.err(`azimuth: ${printable(error)}\n`);
   return exitCodes.NEGATIVE;
 }
 
-/** Prints a result on stdout: as JSON with `--json`, else as text. */
 export function printDocument<T>(
   { terminal, json, color }: VerbContext,
   document: T,

@@ -96,7 +96,6 @@ export function wantsColour(
   return stream.isTTY === true && environment["TERM"] !== "dumb";
 }
 
-/** One finding for programs. */
 export interface FaultReport {
   readonly file: string;
   /** From 1; 0 for the file as a whole. */
@@ -111,7 +110,6 @@ export interface FaultReport {
   readonly see?: string;
 }
 
-/** One finding as plain data. */
 export function faultReport(fault: Fault): FaultReport {
   const row: FaultRow = faults[fault.key];
   const { severity, text, see } = row;

@@ -17,7 +17,6 @@ import { printDocument, type VerbContext } from "./context.ts";
 import { printable } from "./table.ts";
 import { exitCodes } from "./verb-rows.ts";
 
-/** A verb's context, and the control socket of the server it asks. */
 export interface ServerContext<Own = unknown> extends VerbContext<Own> {
   readonly socketPath: string;
   /** The configuration by which the socket was found. */
@@ -28,14 +27,12 @@ export interface ServerContext<Own = unknown> extends VerbContext<Own> {
   readonly remote?: RemoteServer | null;
 }
 
-/** How a command shows the document of a reply. */
 export interface Output<T> {
   readonly print: (document: T, colour: boolean) => string;
   /** Derives the exit code from the document. The default is success. */
   readonly code?: ((document: T) => number) | undefined;
 }
 
-/** Sends the request, prints the reply as text or JSON, and returns the exit code. */
 export async function ask<T>(
   context: ServerContext,
   call: ApiCall<T>,
@@ -85,7 +82,6 @@ export async function request<T>(
   }
 }
 
-/** Prints why there is no document, and returns the exit code. */
 export function printRefusal(
   { terminal, socketPath, remote = null }: ServerContext,
   reply: Exclude<ServerReply, { readonly kind: "document" }>,

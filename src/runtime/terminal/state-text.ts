@@ -6,7 +6,6 @@
 import { type HealthStatus, healthStatuses } from "../../steering/health/types.ts";
 import { type Cell, cell, paint, type Style } from "./table.ts";
 
-/** The style of each state of an endpoint, a zone or a thread. */
 const STATE_STYLES: Readonly<Record<string, Style>> = {
   up: "good",
   loaded: "good",

@@ -16,7 +16,6 @@ export interface Cell {
 
 export interface Column {
   readonly heading: string;
-  /** Aligns the column to the right, as for numbers. */
   readonly right?: true;
 }
 
@@ -76,7 +75,6 @@ export function tableText(
   return allRows.map(formatRow).join("");
 }
 
-/** Formats one name and value per line, with the values aligned. */
 export function listText(rows: readonly (readonly [string, Cell])[], colour: boolean): string {
   const width = Math.max(...rows.map(([word]) => word.length));
   return rows

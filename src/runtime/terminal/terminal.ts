@@ -35,7 +35,6 @@ export interface Terminal {
 
 export type ColourOption = "auto" | "always" | "never";
 
-/** The terminal of this process. */
 export function processTerminal(): Terminal {
   // A closed pipe, as with `head`, is not a failure. The command continues, because it may have a
   // change to make.
@@ -82,7 +81,6 @@ function userName(sudoUser: string | undefined): string {
   }
 }
 
-/** Whether text on `stream` is coloured. */
 export function isColoured(
   terminal: Terminal,
   stream: "out" | "err",

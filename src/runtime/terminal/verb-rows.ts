@@ -89,7 +89,6 @@ export const socket: OptionRow = {
   flags: "--socket <path>",
   doc: "Control socket of the running server. Default: the one in the state folder of the configuration.",
 };
-/** For a server on another machine. */
 export const remote: readonly OptionRow[] = [
   {
     flags: "--server <url>",

@@ -21,10 +21,6 @@ import { explainListenFailure, reasonOf } from "../../base/common/reason.ts";
 import { hasInterface, type ListenAddress } from "../../base/system/address.ts";
 import { isRunning } from "../../base/system/running.ts";
 
-/**
- * Checks that all addresses are free. Otherwise rejects with a message for people that names the
- * address.
- */
 export async function claimAddresses(
   addresses: readonly ListenAddress[],
   transports: readonly ("UDP" | "TCP")[] = ["UDP", "TCP"],
@@ -80,7 +76,6 @@ function tryTcp({ host, port, family }: ListenAddress): Promise<void> {
   });
 }
 
-/** Throws an error for people that explains why the server cannot listen on an address. */
 export function refuseAddress(
   { host, port }: ListenAddress,
   transport: string,
@@ -114,8 +109,6 @@ export async function claimFolder(folder: string, socketName: string | null): Pr
   const ownClaim = `${process.pid} ${readProcessIdentity(process.pid)}\n`;
 
   try {
-    // Creates the lock file, which fails ("wx") if it exists. A living owner ends the attempt. A
-    // stale lock is removed, at most three times.
     for (let tries = 0; ; tries += 1) {
       try {
         writeFileSync(file, ownClaim, { flag: "wx", mode: 0o640 });
@@ -126,7 +119,6 @@ export async function claimFolder(folder: string, socketName: string | null): Pr
 
       const pid = findLivingOwner(file);
       if (pid !== null) throw createTakenError(folder, `process ${pid}`);
-      // The lock is stale. Remove it once its process has closed its sockets.
       await waitForProcessEnd(Number(readOrEmpty(file).split(" ", 1)[0]));
       rmSync(file, { force: true });
     }

@@ -79,7 +79,6 @@ export interface ClusterAudited {
   readonly entry: AuditDocument;
 }
 
-/** The start data of the cluster thread. */
 export interface RaftData {
   readonly name: string;
   readonly cluster: ClusterConfig;
@@ -212,6 +211,5 @@ export type RaftReport =
   | { readonly kind: "vantages"; readonly vantages: Vantages }
   /** A part of the clients gets this revision; null: there is none. Also sent at the start. */
   | { readonly kind: "staged"; readonly staged: StagedRevision | null }
-  /** The share of a rollout has changed. */
   | RolloutMoved
   | ClusterAudited;

@@ -9,7 +9,6 @@
 import { Worker } from "node:worker_threads";
 import { sizeHeap } from "../../base/system/heap.ts";
 
-/** The URL of each thread's entry file. */
 export interface Entries {
   readonly udp: URL;
   readonly stream: URL;

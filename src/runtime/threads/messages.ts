@@ -67,7 +67,6 @@ export interface ListeningReport {
   readonly missing: readonly string[];
 }
 
-/** The start data of the control thread. */
 export interface ControlData extends ListeningReport {
   readonly memory: SharedMemory;
   readonly configFile: string;
@@ -101,7 +100,6 @@ export interface ControlData extends ListeningReport {
   readonly cookieSecret: Uint8Array;
 }
 
-/** Main → control. */
 export type ControlCommand =
   | { readonly kind: "reload" }
   /** Load this revision of the shared configuration. The report "loaded" has the outcome. */
@@ -150,7 +148,6 @@ export interface ProberChannel {
   readonly port: MessagePort;
 }
 
-/** Main → failover. */
 export type FailoverCommand =
   | FailoverChannel
   | ProberChannel
@@ -174,7 +171,6 @@ export interface KnownHealth extends Required<Pick<Restored, "earlier" | "recall
   readonly delays: Delays;
 }
 
-/** Control → main. */
 export type ControlReport =
   /**
    * The API listens at the addresses `api`; sent once. `task` is the operating system's id of the
@@ -197,19 +193,15 @@ export type ControlReport =
   | { readonly kind: "takes-transfers" }
   /** A heartbeat. One is sent at once when the first table is in force. */
   | { readonly kind: "alive"; readonly serving: boolean }
-  /** An operator has requested a reload. */
   | { readonly kind: "reload" }
-  /** An operator has requested an upgrade. */
   | { readonly kind: "upgrade"; readonly order: UpgradeOrder }
   /** The last message. `unsaved` describes what could not be saved. */
   | { readonly kind: "stopped"; readonly unsaved: string | null };
 
 export interface UpgradeOrder extends UpgradeRequest {
-  /** Identifies this upgrade. */
   readonly id: string;
 }
 
-/** The start data of the transfer thread. */
 export interface TransferData {
   readonly memory: SharedMemory;
   /** Its number among the WORKERS_MAX readers of the table. */
@@ -224,7 +216,6 @@ export interface TransferData {
   readonly isFollower?: boolean;
 }
 
-/** Main → transfer. */
 export type TransferCommand =
   /** `finishMs` is given in an upgrade: requests that write get this much time to finish. */
   | { readonly kind: "stop"; readonly finishMs?: number }

@@ -54,7 +54,6 @@ export function listStrategyFiles(folder: string): {
     });
     return { files, stamp: JSON.stringify(stamps) };
   } catch {
-    // A folder that is not there has no strategies.
     return { files: [], stamp: "" };
   }
 }

@@ -24,11 +24,9 @@ const HOLD_MS_MAX = 30_000;
 /** How long a held thread may go on with the client requests that it has accepted. */
 const FINISH_MS_MAX = 5000;
 
-/** One supervised thread. */
 export interface SupervisedThread {
   readonly name: string;
   readonly start: () => Worker;
-  /** Called whenever its worker has ended. */
   readonly onEnd: () => void;
   /** Null while no worker runs. */
   worker: Worker | null;
@@ -80,14 +78,12 @@ interface State {
   readonly log: Log;
   readonly supervised: Map<string, SupervisedThread>;
   readonly threads: Map<string, Worker>;
-  /** Passes the states of all threads to `onChange`. */
   readonly report: () => void;
   stopping: boolean;
   /** The threads stopped for an upgrade; null outside `hold` and `release`. */
   held: readonly SupervisedThread[] | null;
 }
 
-/** `onChange` gets the states of all threads whenever one of them changes. */
 export function createSupervisedThreads(
   log: Log,
   onChange: (threads: readonly ThreadReport[]) => void,

@@ -4,7 +4,6 @@ import type { PlainState } from "../../steering/resource/types.ts";
 import { NO_ACCESS } from "./node/api.ts";
 import type { NodeConfig } from "./node.ts";
 
-/** Returns the absolute paths of all certificates and secret files, without duplicates. */
 export function listCredentialFiles({
   node,
   state,
@@ -37,7 +36,6 @@ export function listCredentialFiles({
   return [...files];
 }
 
-/** Returns the certificates and secret files that sections other than `node` name. */
 export function listSharedCredentialFiles(
   state: Pick<PlainState, "keys" | "probes" | "loads" | "remotes">,
 ): readonly string[] {

@@ -54,7 +54,6 @@ export interface LoadedText {
   readonly faults: readonly Fault[];
 }
 
-/** An edit may have this many bytes, or a quarter of the file if that is more. */
 const SMALL_SIZE = 4096;
 /** The other sections that are needed to decode a zone. */
 const ZONE_SECTIONS = ["keys", "remotes", "signing", "zoneDefaults"];
@@ -188,7 +187,6 @@ function createFragmentParser(
   return parser;
 }
 
-/** Patches the loaded state with the edited rows, and with the zone files that were added or removed. */
 function applyEdit(
   file: string,
   loaded: Loaded,
@@ -203,7 +201,6 @@ function applyEdit(
   };
 
   const zoneFiles = listZoneFiles(file, loaded, parser, options, changedPaths);
-  // The edited rows, before and after the edit. Both are empty if the text is unchanged.
   const rows = edited === undefined ? ([{}, {}] as const) : parser.parseRows(edited);
   if (zoneFiles === null || rows === null) return null;
 

@@ -64,7 +64,6 @@ export function findSectionSpans(octets: Buffer): ReadonlyMap<string, Span> | nu
   return sections;
 }
 
-/** Returns the ranges of the sections after the edit. */
 export function shiftSectionSpans(
   sections: ReadonlyMap<string, Span>,
   { span, rows }: EditedRows,
@@ -153,7 +152,6 @@ function areRows(text: string, indent: string): boolean {
   return isIndented && /^[\w"']/.test(lines[0]?.slice(indent.length) ?? "");
 }
 
-/** Counts the newlines in a range of the text. */
 export function countLines(text: Buffer, at = 0, end = text.length): number {
   let count = 0;
   for (let i = at; i < end; i += 1) if (text[i] === NEWLINE) count += 1;

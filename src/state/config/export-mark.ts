@@ -57,7 +57,6 @@ function readOmittedChanges(text: Buffer): ExportMark {
   return { exportOmits: list.trim().split(", ") };
 }
 
-/** Puts the mark at the top of the text, and removes any earlier mark. */
 export function withExportMark(text: string, mark: ExportMark): string {
   const { exportNumber, exportPoint, exportOmits = [] } = mark;
   if (exportNumber === undefined) return text;

@@ -50,7 +50,6 @@ interface FolderLimits {
   readonly bounds?: FileBounds | undefined;
 }
 
-/** Expands the section `zoneFolders`. */
 export function expandFolders(
   raw: unknown,
   resolvePath: (path: string) => string,
@@ -97,7 +96,6 @@ export function expandFolders(
   };
 }
 
-/** Decodes one entry of `zoneFolders`, which must have either `folder` or `glob`. Returns null after a fault. */
 function decodeFolderEntry(row: unknown, path: Path, placeOf: PlaceOf, faults: Fault[]) {
   const longForm = typeof row === "string" ? { folder: row } : row;
   const shape = checkWithSchema(zoneFolderFields, longForm, path, placeOf);
@@ -117,7 +115,6 @@ function decodeFolderEntry(row: unknown, path: Path, placeOf: PlaceOf, faults: F
   return shape.value;
 }
 
-/** Reports a folder or glob that is unreadable or empty, and files whose names are unlikely to be zones. */
 function checkListing(listing: Listing, folderOrGlob: string, place: Place, faults: Fault[]): void {
   if (listing.error !== null) {
     faults.push(fault("FILE_UNREADABLE", place, listing.error));
@@ -151,7 +148,6 @@ export function updateZoneFileList(
   const paths = [...changedPaths].filter(
     (path) => !IGNORED_FILE.test(basename(path)) && matchers.some((matches) => matches(path)),
   );
-  // The changed paths that exist now, and are not folders.
   let put: readonly string[];
   try {
     put = paths.filter(
@@ -219,7 +215,6 @@ function listGlobWithin(bounds: FileBounds | undefined, pattern: string): Listin
     return refusal ? { files: [], folders: [], error: `${pattern}: ${refusal}` } : undefined;
   };
 
-  // The glob is not even expanded if its fixed part is out of bounds.
   const listing = refuseAny([findFixedFolder(pattern)]) ?? listGlob(pattern);
   return refuseAny(listing.folders) ?? listing;
 }

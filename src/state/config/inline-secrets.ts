@@ -49,7 +49,6 @@ function listIds(sections: unknown, section: string): string[] {
 /** The id of a source's secret has a space, as in `eu consul`. That of a key has none. */
 const isSourceId = (id: string): boolean => id.includes(" ");
 
-/** Returns the path of YAML keys at which the secret with this id is written. */
 function findSecretPath(id: string): string[] {
   return isSourceId(id) ? ["sources", ...id.split(" "), "address"] : ["keys", id, "secret"];
 }
@@ -57,7 +56,6 @@ function findSecretPath(id: string): string[] {
 const listSecretParameters = (address: string): string[] =>
   Array.from(address.matchAll(SECRET_PARAMETER), (match) => match[2]!);
 
-/** Returns the value as a checkout has it, with the placeholder instead of the secret. */
 function withPlaceholder(id: string, value: string): string {
   return isSourceId(id) ? value.replace(SECRET_PARAMETER, `$1${KEPT_SECRET}`) : KEPT_SECRET;
 }

@@ -139,7 +139,6 @@ export function parsePeerAddress(text: string): PeerAddress | null {
   return { address: name.endsWith(".") ? `${host}.` : host, port };
 }
 
-/** Another server, and where it is reached. */
 export interface NamedAddress {
   readonly name: string;
   readonly address: PeerAddress;

@@ -68,7 +68,6 @@ export function decodeOwnNode({ raw, resolvePath, placeOf }: Sections, options: 
   return { node, lacksNode };
 }
 
-/** Returns the sections of the cluster's revision, and appends their faults to `faults`. */
 export function readSharedSections(
   own: Sections & { readonly file: string; readonly octets: Uint8Array },
   node: NodeConfig,
@@ -206,7 +205,6 @@ export function checkResolverLearning(
       );
 
     const name = canonicalName(agent);
-    // The closest zone that contains the name.
     const [zone] = zones
       .filter(({ apex }) => apex === "." || `.${name}`.endsWith(`.${apex}`))
       .sort((a, b) => b.apex.length - a.apex.length);

@@ -140,7 +140,6 @@ export function loadConfigText(
     resolvePath,
     resolveZones: resolvePath,
   };
-  // `node.node` is the decoded section, or null if it has errors. `node.faults` has its findings.
   const { node, lacksNode } = decodeOwnNode(own, options);
   const stateFolder = node.node?.stateFolder ?? folder;
 
@@ -190,7 +189,6 @@ export function loadConfigText(
   return good(isWaiting ? { ...loaded, awaitsRevision: true } : loaded, faults);
 }
 
-/** Returns a fault unless the parsed file is a mapping, or empty. */
 function refuseNonMapping(file: string, value: unknown): Fault | null {
   if (value === null || (typeof value === "object" && !Array.isArray(value))) return null;
 
@@ -279,7 +277,6 @@ function isError(finding: Fault): boolean {
   return severityOf(finding) === "error";
 }
 
-/** Orders faults by their position in the text. The sort is stable. */
 export function byPlace(a: Fault, b: Fault): number {
   return a.place.line - b.place.line || a.place.column - b.place.column;
 }

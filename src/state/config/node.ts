@@ -136,7 +136,6 @@ export interface NodeProxy {
   readonly allow: readonly Prefix[];
 }
 
-/** Facts about the machine. */
 export interface Machine {
   readonly hostName: string;
   readonly cpuCount: number;

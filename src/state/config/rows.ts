@@ -45,7 +45,6 @@ interface Schema {
   readonly "x-type"?: string;
 }
 
-/** Lists the sections with their options, in the order of the schema. */
 export function listOptionSections(): readonly OptionSection[] {
   const file = z.toJSONSchema(fileFields, { io: "input" }) as Schema;
   return Object.entries(file.properties ?? {}).map(([key, schema]) => {
@@ -57,7 +56,6 @@ export function listOptionSections(): readonly OptionSection[] {
   });
 }
 
-/** Appends a row for each option below `schema`, recursively. */
 function collectRows(prefix: string, schema: Schema, rows: OptionRow[]): void {
   // `additionalProperties` describes the values of a mapping whose keys the operator chooses, and
   // `items` those of a list.
@@ -77,7 +75,6 @@ function collectRows(prefix: string, schema: Schema, rows: OptionRow[]): void {
   }
 }
 
-/** Whether a schema has nested options, directly or in its items or values. */
 function hasNestedOptions(schema: Schema): boolean {
   if (schema.properties !== undefined) return true;
   const { items, additionalProperties: inner } = schema;
@@ -85,10 +82,6 @@ function hasNestedOptions(schema: Schema): boolean {
   return typeof inner === "object" && hasNestedOptions(pickLongForm(inner));
 }
 
-/**
- * Returns the mapping form of an option that also has a short form. Other schemas are returned as
- * they are.
- */
 function pickLongForm(schema: Schema): Schema {
   return schema.anyOf?.find((branch) => branch.properties !== undefined) ?? schema;
 }

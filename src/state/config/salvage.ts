@@ -78,7 +78,6 @@ function describeThisMachine(): Machine {
   return { hostName: hostname(), cpuCount: availableParallelism() };
 }
 
-/** Keeps the valid addresses of the option `listen`. */
 function keepValidListen({ listen }: Options): Options {
   if (!Array.isArray(listen)) return {};
   const isValid = (address: unknown): boolean =>

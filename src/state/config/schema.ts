@@ -47,7 +47,6 @@ const apiField = z
   .check((context) => {
     if (context.value === "off") return;
     const meansOff = /^(?:off|false|no|none|disabled)$/i.test(context.value);
-    // A string is an error message. It suggests port 8443 if the text has none.
     const listen = meansOff ? "write off for no API" : parseListen(context.value, "8443");
     if (typeof listen === "string") pushFieldIssue(context, "CONFIG_LISTEN", listen);
   })

@@ -68,7 +68,6 @@ export interface Sections {
   readonly revision?: { readonly number: number; readonly stamp: string };
 }
 
-/** The sections of the machine's own file. */
 interface OwnSections extends Sections {
   readonly file: string;
   readonly octets: Uint8Array;

@@ -49,7 +49,6 @@ export function applyServerLocation(
   return state;
 }
 
-/** Returns the state as a server at `site` has it. */
 export function withServerSite(state: PlainState, site: ServerPlace): PlainState {
   const policies = state.policies.map((policy) =>
     policy.client === "site" ? { ...policy, site } : policy,

@@ -55,9 +55,7 @@ const KEY = String.raw`(\w[\w./*-]*)|"([ !#-\[\]-~]+)"|'([ -&(-~]+)'`;
 
 interface Source {
   readonly text: string;
-  /** The indentation of the keys. */
   readonly indent: string;
-  /** Converts keys to owner names in this zone. */
   readonly keys: KeyReader;
 }
 
@@ -203,7 +201,6 @@ function completeBlock(
     });
   }
 
-  // Remove repeated entries, sort the rest, and detach their strings from the text.
   const kept = [...new Map(entries.map((entry) => [entry.at, entry])).values()]
     .sort((a, b) => a.at - b.at)
     .map((entry) => {
@@ -256,7 +253,6 @@ function scanEdit(source: Source, before: SteerBlock): SteerBlock | null {
   return completeBlock(source, withEntries(before.values, changes), kept);
 }
 
-/** Drops the entries that begin in `[from, to)`, and moves the later ones by `growth`. */
 function shiftEntries(
   entries: readonly SteerEntry[],
   from: number,
@@ -285,7 +281,6 @@ function findEditedSpan(old: string, text: string, indent: string): readonly [nu
   do from = from < 2 ? 0 : old.lastIndexOf("\n", from - 2) + 1;
   while (from > 0 && !beginsEntry(from));
 
-  // Go forward from the last difference to the start of the next entry, or to the end.
   let to = old.length - suffixSize;
   do to = old.indexOf("\n", to) + 1 || old.length;
   while (to < old.length && !beginsEntry(to));

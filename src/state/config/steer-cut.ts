@@ -138,7 +138,6 @@ function* findBlocks(text: Buffer, uncut: UncutBlock[]): Generator<FoundBlock> {
     // Only a comment may follow the key on its line.
     if (!/^ steer:(?: +#.*| *)\n$/.test(text.toString("latin1", matchAt, blockAt))) continue;
 
-    // The enclosing key must be the name of a zone.
     const [, plainKey, doubleQuoted, singleQuoted] =
       ZONE_LINE.exec(findParentLine(text, keyAt, indent)) ?? [];
     const zone = plainKey ?? doubleQuoted ?? singleQuoted;
@@ -149,7 +148,6 @@ function* findBlocks(text: Buffer, uncut: UncutBlock[]): Generator<FoundBlock> {
     const before = lastBlocks.get(apex)?.deref();
     const keys = createKeyReader(origin);
     const block = readSteerBlock(text.toString("latin1", blockAt, end), keys, before);
-    // The search goes on after this block.
     matchAt = end - 1;
     if (block === null) {
       uncut.push({ at: blockAt, end, keys });
@@ -197,7 +195,6 @@ function parseCut(file: string, text: Buffer, blocks: readonly FoundBlock[]): Pa
   if (blocks.length === 0) return null;
 
   const pieces: Buffer[] = [];
-  /** Where lines were cut out of the shortened text. */
   const gaps: Gap[] = [];
   // The line of each block's `steer` key in the shortened text.
   const keyLines: number[] = [];
@@ -233,7 +230,6 @@ function parseCut(file: string, text: Buffer, blocks: readonly FoundBlock[]): Pa
     parsed.placeOf(["zones", zone, "steer"], "key").line === keyLines[i];
   if (parsed.value !== null && !blocks.every(isZoneSteerBlock)) return null;
 
-  // Runs the garbage collector after a large text.
   collectIfLarge(text.length);
   const toOriginalPlace = createPlaceMapper(gaps);
   // The parser reports an unclosed bracket at the next entry. In the original text, that is the
@@ -277,7 +273,6 @@ interface Gap {
   lines?: number;
 }
 
-/** Returns a function that maps a position in the shortened text to that in the original text. */
 function createPlaceMapper(gaps: readonly Gap[]): (place: Place) => Place {
   const countGapLines = ({ block: { text }, from, to }: Gap): number => {
     let count = 0;

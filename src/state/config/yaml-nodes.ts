@@ -165,7 +165,6 @@ class EventReader {
     return text === null ? findMisspeltKey(key, isAlone) : { at: 0, text };
   }
 
-  /** Consumes the next event if it ends a list or a mapping. */
   #takeEnd(): boolean {
     const isEnd = this.#events[this.#next]!.type === EVENT_ID.POP;
     if (isEnd) this.#next += 1;

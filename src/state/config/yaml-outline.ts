@@ -13,7 +13,6 @@
 import type { Place } from "../../base/common/faults.ts";
 import type { Path, PlaceOf } from "../../steering/resource/place.ts";
 
-/** The key whose mappings are merged into the enclosing mapping. */
 export const MERGE_KEY = "<<";
 
 /** The offset of something absent, as in js-yaml. */
@@ -65,7 +64,6 @@ export class Outline {
     this.#words[entry * ENTRY_WORDS + END] = this.#keys.length;
   }
 
-  /** Points an alias at the entry of its anchor. */
   link(alias: number, target: number): void {
     this.#words[alias * ENTRY_WORDS + CONTENT] = target;
   }
@@ -167,9 +165,6 @@ export class Outline {
   }
 }
 
-/**
- * Returns a function that converts an offset to a line and column.
- */
 export function createOffsetLocator(file: string, text: string): (offset: number) => Place {
   const lineStarts = [0];
   for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1))

@@ -55,7 +55,6 @@ export const MAPPING: Content = { kind: "mapping" };
 export class NodeList {
   readonly outline: Outline;
   readonly contents: Content[] = [];
-  /** The name of the anchor of each entry that defines one. */
   readonly anchors = new Map<number, string>();
 
   /** `nodesExpected` is at least 1. A good guess lowers the peak of memory, since growing makes copies. */
@@ -76,7 +75,6 @@ export class NodeList {
  */
 export function convertNodes(list: NodeList): Parsed {
   const converter = new Converter(list);
-  // Start with entry 0, the whole document, at depth 0. It is no copy.
   const value = list.contents.length === 0 ? null : converter.convertNode(0, 0, false);
 
   const { faults, nodes, hasSlip, lacksAnchor } = converter;
@@ -85,7 +83,6 @@ export function convertNodes(list: NodeList): Parsed {
   return { value, placeOf, faults, nodes, ...(lacksAnchor && { lacksAnchor }) };
 }
 
-/** Returns the result for a rejected text: faults, and no value. */
 export function refuseText(file: string, faults: readonly Fault[]): Parsed {
   return { value: null, placeOf: () => ({ file, line: 0, column: 0 }), faults };
 }

@@ -78,7 +78,6 @@ export interface DatabaseOutcome {
   readonly report: WhatIfReport | null;
 }
 
-/** A request to update a database, or to roll it back. */
 export interface DatabaseRequest {
   readonly id: string;
   readonly action: "update" | "rollback";

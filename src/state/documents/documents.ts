@@ -36,7 +36,6 @@ export type Condition = Plain<z.infer<typeof schemas.conditionShape>>;
  */
 export type UpgradeStatus = Plain<z.infer<typeof schemas.upgradeShape>>;
 
-/** Names the program that is to take over. */
 export interface UpgradeRequest {
   /** Absolute path of its script; null for the one that this process was started with. */
   readonly program: string | null;
@@ -51,7 +50,6 @@ export const UPGRADE_WAIT_SECS = 60;
 
 export const noUpgrade: UpgradeStatus = { state: "none", id: "", from: "", to: "", reason: "" };
 
-/** The result of a reload. */
 export interface ReloadResult extends Condition {
   /** The configuration is in force, even if `reasons` names some of its zones. */
   readonly inForce?: boolean;
@@ -59,7 +57,6 @@ export interface ReloadResult extends Condition {
   readonly isPending?: true;
 }
 
-/** The actions that an operator can request for one zone. */
 export const zoneActions = ["reload", "refresh", "retransfer", "notify", "flush"] as const;
 export type ZoneAction = (typeof zoneActions)[number];
 
@@ -95,7 +92,6 @@ export interface AnycastReport {
   readonly trouble: string;
 }
 
-/** The server's reply to an `AnycastReport`. */
 export type AnycastOrder = Plain<z.infer<typeof schemas.anycastOrderShape>>;
 
 /** Whether the anycast prefixes of the server are announced. */
@@ -139,7 +135,6 @@ export interface XdpDocument {
   readonly passed: Readonly<Record<string, number>>;
 }
 
-/** The reply of `/api/v1/status`: the status, with liveness and readiness. */
 export interface StatusDocument extends Status {
   readonly live: Condition;
   readonly ready: Condition;
@@ -153,11 +148,9 @@ export type PopStatus = Plain<z.infer<typeof schemas.popShape>>;
 
 export type PolicyStatus = Plain<z.infer<typeof schemas.policyShape>>;
 
-/** The periods that a history can cover. */
 export const historySpans = ["hour", "day", "week"] as const;
 export type HistorySpan = (typeof historySpans)[number];
 
-/** The stored history for each period. */
 export type HistoryPoints = Readonly<Record<HistorySpan, readonly HistoryPoint[]>>;
 
 export type HistoryPoint = Plain<z.infer<typeof schemas.historyShape>>;
@@ -166,10 +159,8 @@ export type TrafficDocument = Plain<z.infer<typeof trafficShape>>;
 
 export type BusiestDocument = Plain<z.infer<typeof busiestShape>>;
 
-/** The caller of a request, and its role. */
 export type CallerDocument = Plain<z.infer<typeof schemas.callerShape>>;
 
-/** The result of a change of records. */
 export interface ChangeResult {
   /**
    * conflict: the zone has another serial than expected. unavailable: the change may be retried
@@ -230,7 +221,6 @@ export interface RecordsQuery {
   readonly limit: number;
 }
 
-/** One page of a zone's records. */
 export interface RecordPart {
   readonly serial: number;
   readonly sets: readonly RecordSet[];
@@ -301,5 +291,4 @@ export type FoundName = Plain<z.infer<typeof schemas.steeredNameShape>>;
 /** The destination that a client currently gets. */
 export type SelectDocument = Plain<z.infer<typeof schemas.selectShape>>;
 
-/** The explanation of one answer, for people and programs. */
 export type ExplainDocument = Plain<z.infer<typeof schemas.explainShape>>;

@@ -16,7 +16,6 @@
 export const roles = ["verdicts", "read", "report", "operate", "admin"] as const;
 export type Role = (typeof roles)[number];
 
-/** Whether `role` has the permissions of `needed`. */
 export function includesRole(role: Role, needed: Role): boolean {
   // The exception to the order: verdicts move clients, so `read` and `report` do not include them.
   if (needed === "verdicts") return role === needed || includesRole(role, "operate");

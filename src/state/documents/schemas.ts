@@ -148,7 +148,6 @@ export const endpointShape = deferLooseObject(() => ({
   source: text.optional().describe("The source that lists it."),
   listedSince: time.optional().describe("Since when that source lists it."),
   unresolved: text.optional().describe("Why its `host` or `target` has no address."),
-  /** One row per address that is probed. */
   addresses: z.array(probedAddress),
   observed: z.array(probedAddress).optional().describe("Results of probes that only observe."),
   probesUpMin: count.optional().describe("Number of probes that must pass, if not all."),
@@ -355,7 +354,6 @@ export const transitionShape = deferLooseObject(() => ({
   at: time,
   /** UNIX time in milliseconds: the same moment as `at`. */
   atMs: z.number(),
-  /** The kind of thing that changed: endpoint, pop, zone, worker … */
   kind: text,
   subject: text,
   from: text,

@@ -69,13 +69,11 @@ export interface SharedNote extends Note {
   readonly count: number;
 }
 
-/** The answer of one server. */
 export interface SurveyPart {
   readonly sums: Sums;
   readonly notes?: ReadonlyMap<string, Note>;
 }
 
-/** The merged answers of all servers. */
 export interface Survey {
   readonly sums: Sums;
   readonly notes: ReadonlyMap<string, SharedNote>;
@@ -118,7 +116,6 @@ export const coverageShape = z
 
 export type Coverage = Plain<z.infer<typeof coverageShape>>;
 
-/** The query parameter of routes that can count the whole cluster. */
 export const scopeField = z
   .enum(["server", "cluster"])
   .describe("`cluster` counts all servers and followers that can be reached.")

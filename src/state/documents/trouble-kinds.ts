@@ -32,7 +32,6 @@ export interface KindRow {
   readonly title: string;
   /** The title for several subjects together. Absent if the kind has only one subject. */
   readonly many?: string;
-  /** The effect on clients. */
   readonly effect: string;
   readonly advice: string;
   /**

@@ -40,9 +40,7 @@ import type { TransferStep } from "../../serving/transfer/receive.ts";
 import { type AppendLog, createAppendLog } from "./append-log.ts";
 
 export interface JournalBounds {
-  /** The most bytes of one journal. */
   readonly octetsMax: number;
-  /** The most versions that one journal keeps. */
   readonly versionsMax: number;
 }
 
@@ -72,7 +70,6 @@ export function journalPath(folder: string, apex: string): string {
   return join(folder, `${Buffer.from(sha256(Buffer.from(apex))).toString("hex")}.jnl`);
 }
 
-/** Removes the journals of all zones but `apexes`. */
 export function sweepJournals(folder: string, apexes: readonly string[]): void {
   const wanted = new Set(apexes.map((apex) => journalPath(folder, apex)));
   try {
@@ -105,7 +102,6 @@ export function openJournal(
     }
   };
 
-  /** Runs a change of the file. If it fails, the journal is discarded (F2). */
   const tryOrDiscard = (change: () => void): void => {
     try {
       change();
@@ -115,7 +111,6 @@ export function openJournal(
     }
   };
 
-  // Load the existing entries, and cut off a damaged end (F1).
   tryOrDiscard(() => {
     if (!existsSync(path)) return;
     const index = readJournal(readFileSync(path), checksum);

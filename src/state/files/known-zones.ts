@@ -20,7 +20,6 @@ import { replaceFile } from "./write-file.ts";
 
 export const KNOWN_ZONES_NAME = "zones.known";
 
-/** The version of the file format. */
 const FORMAT = 2;
 /** The bytes that are read at once: a few thousand rows. */
 const READ_SIZE = 256 * 1024;
@@ -48,7 +47,6 @@ export interface KnownZone {
   readonly settings: string;
   /** The zone's own file has the name "". */
   readonly files: readonly Stamp[];
-  /** The number of owner names in the zone. */
   readonly owners: number;
   readonly faults: readonly Fault[];
 }
@@ -128,7 +126,6 @@ export function* readKnownZones(
   try {
     let isFirst = true;
     for (const lines of readLines(join(stateFolder, KNOWN_ZONES_NAME))) {
-      // The first line of the file is its header, and is taken out of the batch.
       if (isFirst && lines.shift() !== JSON.stringify({ format: FORMAT, program })) return;
       isFirst = false;
       yield lines.map(parseRow);
@@ -138,7 +135,6 @@ export function* readKnownZones(
   }
 }
 
-/** Yields the complete lines of a file, in batches. */
 function* readLines(file: string): Generator<string[]> {
   const fd = openRegular(file);
   try {

@@ -33,7 +33,6 @@ export function decodePortable(text: string): unknown {
   }
 }
 
-/** A callback that gets one sentence about a file that exists but cannot be used. */
 export type ReportUnreadable = (problem: string) => void;
 
 class Encoder {
@@ -125,7 +124,6 @@ class Decoder {
 
   #decodeCollection(tag: string, items: Node[]): object {
     if (tag === "list") {
-      // The nodes are replaced by their values in place.
       const list = this.#register<unknown[]>(items);
       for (const [i, item] of items.entries()) list[i] = this.decode(item);
       return list;

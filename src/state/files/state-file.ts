@@ -80,7 +80,6 @@ const PADDING_SIZE_MIN = 4096;
 /** Paths whose last read failed with a system error (S3). */
 const unreadPaths = new Set<string>();
 
-/** Declares a state file. Its methods take the folder as an argument. */
 export function defineStateFile<T>(name: string, schema: StateSchema<T>): StateFile<T> {
   const encode = (document: object): Buffer =>
     Buffer.from(`${JSON.stringify(document, null, schema.indent)}\n`);
@@ -153,7 +152,6 @@ export interface StateLog {
   error(details: { readonly reason: string }, message: string): void;
 }
 
-/** Logs the problem of a read, if there is one. */
 export function logReadProblem(
   log: StateLog,
   name: string,
@@ -227,7 +225,6 @@ function preserveUnread(path: string): void {
  * file in place, provided that the content fits.
  */
 async function writePadded(path: string, content: Buffer): Promise<number> {
-  // The content, followed by spaces up to `size`.
   const padded = (size: number): Buffer => Buffer.alloc(size, " ").fill(content, 0, content.length);
   try {
     const size = content.length + Math.max(PADDING_SIZE_MIN, content.length >> 2);

@@ -45,7 +45,6 @@ export interface FileWriter {
   discard(): void;
 }
 
-/** Text is buffered up to this many bytes before it is written. */
 const BUFFER_SIZE = 256 * 1024;
 
 /** Begins a new version of `file` under a temporary name. Throws errors of the file system. */
@@ -224,7 +223,6 @@ export function writeSynced(file: string, content: string | Uint8Array): Promise
   });
 }
 
-/** As `syncFolder`, without blocking the thread. */
 export async function syncFolderAsync(folder: string): Promise<void> {
   const handle = await open(folder, "r");
   await handle.sync().finally(() => handle.close());

@@ -270,7 +270,6 @@ function applyRolloutMove(
   { kind: _, request, ...move }: Extract<Command, { kind: "rollout" }>,
 ): Outcome {
   const last = state.revisions.at(-1);
-  // The same request again succeeds without another move.
   if (last?.rollout?.request === request) return { kind: "moved", request };
   if (!isRunning(last?.rollout) || last.number !== move.revision) return { kind: "late", request };
   if (last.rollout.step !== move.step) return { kind: "late", request };
@@ -335,7 +334,6 @@ function decideChange(state: ClusterState, command: Extract<Command, { kind: "ch
   const current = currentRevisionNumber(state);
   if (base !== current) return { kind: "conflict", request, current };
 
-  // Only files that have arrived completely count.
   const files = new Map<FileDigest, Uint8Array>();
   for (const [digest, { octets, got }] of state.incoming) {
     if (got === octets.length) files.set(digest, octets);

@@ -30,7 +30,6 @@ export type HistoryRow = Omit<Revision, "rollout"> & {
 /** The rollout that is under way, or else the last one; revision 0 if there was none. */
 export type RolloutDocument = Plain<z.infer<typeof schemas.rolloutShape>>;
 
-/** A request to give the revision that is rolled out to another share of the clients. */
 export interface MoveRequest {
   /** The new percentage of the clients; null for the next stage. 0 withdraws the revision. */
   readonly percent: number | null;
@@ -61,7 +60,6 @@ export type PreviewDocument = Plain<z.infer<typeof schemas.previewShape>>;
 /** What the staged revision would do if all clients got it now. */
 export type PromotionDocument = Plain<z.infer<typeof schemas.promotionShape>>;
 
-/** The files in which two revisions differ. */
 export type ChangesDocument = Plain<z.infer<typeof schemas.changesShape>>;
 
 /** What a return to an earlier revision would do. */
@@ -143,7 +141,6 @@ export interface FilePart {
 /** A part as the API shows it: `data` is base64. */
 export type FilePartDocument = Plain<z.infer<typeof schemas.filePartShape>>;
 
-/** The reply to a `ClusterQuestion`. */
 export type ClusterReply =
   | { readonly kind: "answer"; readonly value: unknown }
   | {
@@ -153,7 +150,6 @@ export type ClusterReply =
       readonly hasNoCluster?: true;
     };
 
-/** A request to add a server to the cluster, to change its address, or to remove it. */
 export interface ServerOptions {
   readonly name: string;
   /** "" keeps the current address. */
@@ -168,7 +164,6 @@ export type ChangeResult =
   /** Another revision is being rolled out. */
   | { readonly kind: "busy"; readonly revision: number; readonly percent: number };
 
-/** Answers by the kind of question. */
 export interface ClusterAnswers {
   readonly fleet: ClusterDocument;
   readonly history: readonly HistoryRow[];

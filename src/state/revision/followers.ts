@@ -6,7 +6,6 @@
 import type { ClusterDocument } from "./documents.ts";
 import type { ServerSyncStatus } from "./served.ts";
 
-/** The status that a follower reports. */
 export interface FollowerStatus extends ServerSyncStatus {
   readonly name: string;
   /** The server that it is connected to. */
@@ -21,7 +20,6 @@ export interface FollowerStatus extends ServerSyncStatus {
   readonly reasons: readonly string[];
 }
 
-/** The status of a follower as the API shows it. */
 export type FollowerDocument = NonNullable<ClusterDocument["subscribers"]>[number];
 
 /** A follower that cannot be reached. */

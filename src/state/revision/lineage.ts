@@ -32,7 +32,6 @@ import { isRunning, moveRollout } from "./rollout.ts";
  */
 const MARKS_MAX = 100;
 
-/** Returns the marks of a state after this command has changed it. */
 export function appendChangeMark(
   { index, marks = [] }: SavedCluster,
   command: Exclude<Command, { kind: "part" }>,
@@ -149,10 +148,6 @@ function mergeRevisions(
   return merged;
 }
 
-/**
- * Takes the stored forced state for each subject that the `later` changes have touched, and the own
- * one for the others.
- */
 function mergeForced(
   own: readonly SharedForced[],
   { forced: stored, marks }: SavedCluster,
@@ -184,7 +179,6 @@ function hasRequest(list: readonly Requested[], { request }: Requested): boolean
   return list.some((change) => change.request === request);
 }
 
-/** Whether `list` contains the last change of `other`. */
 function hasLastOf(list: readonly Requested[] = [], other: readonly Requested[] = []): boolean {
   return other.length > 0 && hasRequest(list, other.at(-1)!);
 }

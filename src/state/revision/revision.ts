@@ -27,7 +27,6 @@ export interface Revision {
   readonly restores?: number;
 }
 
-/** Whether a revision has reached all clients. One without a rollout has. */
 export const wasInForce = ({ rollout }: { readonly rollout?: Pick<Rollout, "percent"> }): boolean =>
   (rollout?.percent ?? 100) === 100;
 
@@ -76,7 +75,6 @@ export function formatRevisionStamp(revision: number, tree: string, restores?: n
   return `${revision}${restores === undefined ? "" : ` restores ${restores}`}\n${tree}`;
 }
 
-/** Parses the revision numbers in the first line of a stamp. */
 export function parseStampNumbers(text: string): { revision: number; restores?: number } {
   const match = /^\d+ restores (\d+)\n/.exec(text);
   return { revision: Number.parseInt(text, 10), ...(match && { restores: Number(match[1]) }) };

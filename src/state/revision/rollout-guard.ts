@@ -72,7 +72,6 @@ export interface GuardResult {
 /** A smaller increase of latency never fails the guard. */
 const LATENCY_MIN_MS = 10;
 
-/** Evaluates the guards for which there are measurements. */
 export function evaluateGuards(figures: StageFigures, limits: GuardLimits): readonly GuardResult[] {
   const results = [
     checkSuccess(figures, limits),
@@ -125,7 +124,6 @@ function checkLoad({ load }: StageFigures, { loadMaxRatio }: GuardLimits): Guard
   return { guard: "load", holds, text };
 }
 
-/** Whether a count is higher than chance explains. */
 function exceedsChance(count: number, expected: number): boolean {
   return count > expected + 3 * Math.sqrt(expected) + 3;
 }

@@ -86,7 +86,6 @@ export function decideStage(
 
   for (const { name, stage } of servers) {
     if (stage === null || stage.revision !== number) continue;
-    // A refusal ends the rollout at once, but a guard has to fail for a while (P3).
     if (stage.isRefused) return withdraw(refusalText(name, stage));
     for (const { guard, text } of listFailingGuards(stage, rollout)) {
       const key = `${name} ${guard}`;

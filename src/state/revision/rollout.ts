@@ -37,12 +37,10 @@ export interface Rollout extends RolloutPlan {
   readonly request: string;
 }
 
-/** Another share of the clients for the revision that is rolled out. */
 export interface RolloutMove {
   readonly revision: number;
   /** The step that it replaces (O2). */
   readonly step: number;
-  /** See Rollout. */
   readonly percent: number;
   readonly author: string;
   readonly reason: string;
@@ -76,7 +74,6 @@ export function createFailedReview(why: string) {
   return { warnings: [`the effects of the files could not be checked: ${why}`], refusals: [] };
 }
 
-/** Explains that a change is refused because of a running rollout, and what to do. */
 export function describeBusyRollout(revision: number, percent: number): string {
   return `revision ${revision} is being rolled out, and ${percent} % of the clients have it. End that with \`azimuth rollout promote --to 100\` or \`azimuth rollout abort\`, and repeat the change`;
 }

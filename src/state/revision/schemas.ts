@@ -21,7 +21,6 @@ const inForce = count.describe(
   "The last revision that the server has served completely; 0 for none.",
 );
 
-/** What a server or follower reports of itself. */
 const serverReport = deferLooseObject(() => ({
   digest: z
     .looseObject({
@@ -76,7 +75,6 @@ const serverReport = deferLooseObject(() => ({
     ),
 }));
 
-/** The fields that members and followers have in common. */
 const serverFields = {
   refused: count
     .optional()
@@ -215,7 +213,6 @@ export const rolloutShape = deferLooseObject(() => ({
   revision: count.describe("0 if there was no rollout yet."),
   author: text.describe("Author of the revision."),
   reason: text.describe("Reason for the revision."),
-  /** ISO 8601. */
   at: time.nullable(),
   percent: percent.describe(
     "Percentage of the clients that get the revision. 100: it is in force. 0: it was withdrawn.",
@@ -262,10 +259,8 @@ export const promotionShape = z.looseObject({
   refusals: texts.describe("The warnings for which the promotion needs `force`."),
 });
 
-/** One revision of the history. */
 export const revisionShape = deferLooseObject(() => ({
   number: count,
-  /** ISO 8601. */
   at: time.nullable(),
   author: text,
   reason: text,

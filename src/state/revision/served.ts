@@ -31,7 +31,6 @@ export type ServedPart = (typeof servedParts)[number];
 export const comparedParts = [...servedParts, "store", "signals"] as const;
 export type ComparedPart = (typeof comparedParts)[number];
 
-/** A digest of each part. */
 export interface ServedDigest extends Readonly<Record<ServedPart, string>> {
   /** The revision that the digests describe. */
   readonly revision: number;

@@ -133,7 +133,6 @@ export function writesOfMember(
     const key = rowKey(rrset);
     const value = reader.get({ scope, key })?.value;
     const present = value ? decodeRRset({ key, value }) : null;
-    // Write only an RRset that differs. One without records deletes its row.
     return baseOf(present) === baseOf(rrset) ? [] : [putRRset(scope, { ...rrset, base: "" })];
   });
 }

@@ -57,7 +57,6 @@ export interface ChallengePlace {
 type SavedRecord = z.infer<typeof recordShape>;
 export type Challenge = z.infer<typeof challengeShape>;
 
-/** The keys of all challenges of a zone begin with this. */
 export const challengeKeyPrefix = (zone: string): string => `${zone} `;
 
 export const challengeRowKey = ({ zone, name, value }: Challenge): string =>
@@ -98,7 +97,6 @@ export function createChallenge(place: ChallengePlace, value: string, until: str
   return { name: nameToText(owner), zone, value, until, beside: beside.flatMap(toSavedRecords) };
 }
 
-/** Returns the TXT record of a challenge, and its copies of wildcard records. */
 export function listChallengeRecords({ name, value, beside }: Challenge): ResourceRecord[] {
   const rdata = Uint8Array.from([value.length, ...Buffer.from(value, "latin1")]);
   const txtRecord = {

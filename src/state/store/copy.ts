@@ -27,7 +27,6 @@ const PAGE_SIZE = 256 * 1024;
 /** More changes than these are not held in memory, and not merged in one step. */
 const MERGED_ROWS_MAX = 20_000;
 
-/** Reads the next page of changed rows from the source store. */
 export function readCopyPage(reader: StoreReader, after: Cursor): Page {
   return reader.consistently(() => {
     const candidates = reader.changes(after, PAGE_ROWS);

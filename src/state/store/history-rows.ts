@@ -134,7 +134,6 @@ export function withHistory(
   if (allEntries.length === 0) return writes;
 
   const encoded = encode(allEntries);
-  // An entry that exceeds even the large ring is kept without its replaced data.
   const value =
     encoded.length > RINGS[1].sizeMax ? encode(allEntries.map(withoutReplacedData)) : encoded;
   const key = takeNextRingKey(reader, writer, RINGS[value.length > RINGS[0].sizeMax ? 1 : 0]);
@@ -293,7 +292,6 @@ function readNote(reader: StoreReader, apex: string, key: string): string | null
   return value ? toBase64(value) : null;
 }
 
-/** Whether any note of this entry has been changed again since. */
 export function hasLaterNotes(
   reader: StoreReader,
   { apex = "", notes = [] }: HistoryEntry,
@@ -301,7 +299,6 @@ export function hasLaterNotes(
   return notes.some(([key, , after]) => readNote(reader, apex, key) !== after);
 }
 
-/** Returns the writes that restore the notes that an entry has replaced. */
 export function writesOfNotes({ apex = "", notes = [] }: HistoryEntry): Write[] {
   return notes.map(([key, text]) => {
     return {

@@ -32,7 +32,6 @@ export function readKeyRow(reader: Pick<StoreReader, "get">, apex: string): KeyR
   return { state: decodeKeyState(apex, row.value), version: row.version };
 }
 
-/** Reads the row without decoding it. */
 export function readKeyOctets(reader: Pick<StoreReader, "get">, apex: string): Uint8Array | null {
   return reader.get({ scope: keyScope(apex), key: STATE_KEY })?.value ?? null;
 }

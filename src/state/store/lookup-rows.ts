@@ -119,7 +119,6 @@ export function createLookupBook(): LookupBook {
         else changed.get(key)!.push(...applyTargetRow(entry, Number(slot), row.value));
       }
 
-      // Drop cached results, and lookups that have no rows left.
       for (const key of changed.keys()) {
         const entry = lookups.get(key)!;
         resultCache.delete(entry);

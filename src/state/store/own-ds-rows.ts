@@ -28,7 +28,6 @@ export function putDsOrigins(apex: string, origins: DsOrigins): Write {
   return putText(OWN_DS_SCOPE, apex, JSON.stringify(origins));
 }
 
-/** Returns the warnings about what the removal of a zone does to its DS. */
 export function describeDsOnRemoval(reader: StoreReader, apex: string): string[] {
   const origins = readDsOrigins(reader, apex);
   const warnings = warnOfRemainingDs(apex, origins);
@@ -41,7 +40,6 @@ export function describeDsOnRemoval(reader: StoreReader, apex: string): string[]
   return [...warnings, `${apex}: the DS that Azimuth added to the parent zone is removed too`];
 }
 
-/** Returns a warning if a DS of the operator stays in the parent after the zone is removed. */
 export function warnOfRemainingDs(apex: string, { byOperator }: DsOrigins): string[] {
   if (byOperator.length === 0) return [];
   return [

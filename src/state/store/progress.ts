@@ -24,7 +24,6 @@ export interface Lag {
   readonly isOfDisk?: boolean;
 }
 
-/** A change that has been stored. */
 export interface StoredChange {
   readonly version: number;
   /** The scopes that it has written. */

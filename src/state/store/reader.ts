@@ -16,7 +16,6 @@ import {
 } from "./database.ts";
 import type { Key, Row } from "./transaction.ts";
 
-/** A row that is not deleted. */
 export interface LiveRow extends Row {
   readonly value: Uint8Array;
 }
@@ -66,7 +65,6 @@ export interface StoreReader {
   close(): void;
 }
 
-/** Returns a string that is greater than every string that begins with `prefix`. */
 export const prefixUpperBound = (prefix: string): string => `${prefix}\u{10ffff}`;
 
 const COLUMNS = "SELECT scope, key, value, version FROM rows";
@@ -241,7 +239,6 @@ function createReader(
 /** By position, or by name. */
 type Bindings = SQLInputValue[] | [Readonly<Record<string, SQLInputValue>>];
 
-/** The methods that read many scopes or rows at once. */
 function createScopeQueries(
   select: <T>(text: string, ...values: Bindings) => T[],
 ): Pick<StoreReader, "scopes" | "versions" | "texts" | "across" | "dumps"> {

@@ -209,7 +209,6 @@ export function readZoneHeads(reader: StoreReader, scopes: readonly string[]): Z
     reader.across(scopes, SERIAL_KEY),
   ]);
 
-  // `across` gives each row as "<version> <value in hexadecimal>".
   const hexValueOf = (row: string | null): string => row?.slice(row.indexOf(" ") + 1) ?? "";
   const versionOf = (row: string | null): number => (row === null ? 0 : Number.parseInt(row, 10));
 

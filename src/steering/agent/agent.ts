@@ -38,7 +38,6 @@ interface State {
   readonly trouble: ReturnType<typeof createTroubleReporter>;
   options: AgentOptions;
   sampler: Sampler;
-  /** The listening HTTP server. */
   server: AgentServer;
   /** The token that requests must carry. "" if none is required; null refuses every request. */
   token: string | null;
@@ -49,7 +48,6 @@ interface State {
 /** Parses the text of the configuration file. Throws an error that lists all its faults. */
 export function readOptions(configFile: string, text: string): AgentOptions {
   const parsed = parseOptions(text, (path) => resolve(dirname(configFile), path));
-  // `parsed` is either the options, which have `listen`, or a list of faults.
   if ("listen" in parsed) return parsed;
 
   const lines = parsed.map(({ line, text: why }) => `${configFile}:${line}: ${why}`);
@@ -108,7 +106,6 @@ async function applyOptions(state: State, next: AgentOptions): Promise<void> {
   await measure(state);
 }
 
-/** Reloads the token and certificate, measures once, and schedules the next measurement. */
 async function measure(state: State): Promise<void> {
   const { sampler, server, options, timers, trouble } = state;
   clearTimeout(timers.sample);
@@ -171,7 +168,6 @@ function startFetching(state: State): void {
 
   const poll = async (): Promise<void> => {
     try {
-      // Null if the file is unchanged. `hookError` is the failure of the operator's `hook` command.
       const changed = await fetched.poll();
       if (changed !== null) log("info", `${file} has changed`);
       trouble("fetch", null);
@@ -186,7 +182,6 @@ function startFetching(state: State): void {
   void poll();
 }
 
-/** Delay between the first measurement and the second. */
 const SECOND_SAMPLE_DELAY_MS = 500;
 
 /** The drain file is checked for each request, so that a drain need not wait for a measurement. */

@@ -116,14 +116,12 @@ export const agentRows = [
   { key: "hook", default: "", doc: "Command that is run after the file has changed." },
 ] as const satisfies readonly AgentRow[];
 
-/** Where a number comes from. */
 export type Source =
   | { readonly kind: "constant"; readonly value: number }
   | { readonly kind: "file"; readonly file: string }
   | { readonly kind: "command"; readonly command: string }
   | { readonly kind: "metric"; readonly url: string; readonly metric: string };
 
-/** Where latencies of clients come from. */
 export type LatencySource = { readonly kind: "ss" } | Extract<Source, { kind: "file" | "command" }>;
 
 export interface AgentOptions {

@@ -41,7 +41,6 @@ export function parseOptions(
   return results.find((result) => "listen" in result) ?? results[0]!;
 }
 
-/** Indexes the entries by key. Unknown and repeated keys are added to `faults`. */
 function indexEntries(entries: readonly Entry[], faults: AgentFault[]): ReadonlyMap<string, Entry> {
   const known = new Map<string, Entry>();
   for (const entry of entries) {
@@ -131,7 +130,6 @@ function createOptionReader(
     refuse(key, parsed);
     return { kind: "constant", value: 0 };
   };
-  // Reads all options `<group>.<name>`, where `group` is "number" or "capacity".
   const readNamedSources = (group: string): ReadonlyMap<string, Source> =>
     new Map(
       [...entries.keys()].flatMap((key) => {
@@ -143,7 +141,6 @@ function createOptionReader(
   return { readText, readPath, readInteger, readSource, readNamedSources, refuse };
 }
 
-/** Refuses invalid ports, incomplete TLS settings, and reserved names of loads. */
 function checkOptions(
   options: Omit<AgentOptions, "listen" | "fetch">,
   { refuse }: OptionReader,

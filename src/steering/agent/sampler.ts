@@ -32,7 +32,6 @@ interface Counters {
 }
 
 export interface Sampler {
-  /** Measures once. */
   sample(): Promise<void>;
   /** Null before the first measurement. */
   readonly last: () => Omit<Report, "draining"> | null;
@@ -256,8 +255,6 @@ function readConnectionCount(ports: ReadonlySet<number>, root: string): number |
     openedCount += 1;
 
     try {
-      // `take` moves an incomplete last line to the start of `chunk`, and returns its size. The
-      // next read appends to that line, until the file ends.
       let leftoverSize = 0;
       for (;;) {
         const readSize = readSync(fd, chunk, leftoverSize, chunk.length - leftoverSize, null);

@@ -32,7 +32,6 @@ const REQUEST_MS = 10_000;
 
 export type AgentServerOptions = Pick<AgentOptions, "listen" | "certificate" | "key" | "clientCa">;
 
-/** A listening server. */
 export interface AgentServer {
   readonly port: number;
   /**
@@ -146,7 +145,6 @@ function readTlsOptions({ certificate, key, clientCa }: AgentServerOptions) {
   return { ...pair, ca: readFileSync(clientCa), requestCert: true, rejectUnauthorized: true };
 }
 
-/** Returns a text that changes when one of the certificate files is modified. */
 function readCertificateStamp({ certificate, key, clientCa }: AgentServerOptions): string {
   const files = [certificate, key, clientCa].filter((file) => file !== "");
   return files.map(readFileStamp).join();

@@ -49,7 +49,6 @@ function extractMetric(page: string, metric: string): number | Error {
     : new Error(`${metric} is not a positive number`);
 }
 
-/** The first octets of a file. */
 function readStart(file: string): string {
   const fd = openSync(file, "r");
   try {

@@ -40,8 +40,6 @@ export function Audit() {
   const [result, setResult] = useQuery("result");
   // Empty if no filter is set. As the `key` of the list, it resets the list when a filter changes.
   const filter = find + who + result;
-  // `after` and `before` build the queries for the entries that are newer and older than a given
-  // one.
   const log = useLog<Entry, AuditQuery>({
     buildCall: (query) => apiCall("listAudit", { query }),
     filter: { find, who, result: result as AuditQuery["result"] },
@@ -88,7 +86,6 @@ export function Audit() {
 
 /** Builds the row for a group of repeated entries. `entries` are newest first. */
 function describeEntries(entries: readonly Entry[]): Line {
-  // The newest entry stands for the group.
   const [entry] = entries as readonly [Entry];
   const { at, who, from, follower, detail, parameters } = entry;
   const title = describeAuditEntry(entry);

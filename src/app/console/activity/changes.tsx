@@ -133,7 +133,6 @@ const COLUMNS: readonly Column<Change>[] = [
   { title: "Why", kind: "long", cell: ({ reason }) => withLocalTimes(reason) },
 ];
 
-/** The subject of a change, as a link if the console has a page for it. */
 function Subject({ change }: { change: Change }) {
   const { kind, id } = findChangeSubject(change);
   // The subject of a DNSSEC change is a zone if it ends in a dot.

@@ -9,7 +9,6 @@ import { Empty } from "../parts/layout.tsx";
 import { Badge } from "../parts/values.tsx";
 import type { Tone } from "../parts/words.ts";
 
-/** The content of one row of a log. */
 export interface Line {
   /** Must stay the same while entries join the row, so that an expanded row stays expanded. */
   readonly key: string;

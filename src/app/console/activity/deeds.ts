@@ -85,13 +85,10 @@ const KIND_NOUNS: Readonly<Record<string, string>> = {
   names: "the steered name",
 };
 
-/** Returns the title of an entry, such as "Delete the zone example.com". */
 export function describeAuditEntry({ operation, parameters }: Entry): string {
   // An operation of the PowerDNS API has a prefix: `powerdns.createZone` gives the dialect
   // "powerdns" and the name "createZone". Other operations have no dialect.
   const [, dialect, name = operation] = /^(powerdns)\.(.*)$/.exec(operation) ?? [];
-  // The values for the placeholders of the title. The PowerDNS API gives the zone as `id` or
-  // `name`.
   const values: Record<string, string | undefined> = {
     ...(dialect && { zone: parameters["id"] ?? parameters["name"] }),
     ...parameters,
@@ -112,7 +109,6 @@ export function describeAuditEntry({ operation, parameters }: Entry): string {
 
 export const hasFailed = ({ status }: Entry): boolean => status >= 400;
 
-/** By HTTP status. */
 const RESULTS: Readonly<Record<number, string>> = {
   401: "not allowed",
   403: "not allowed",
@@ -154,8 +150,6 @@ export function groupRepeatedEntries(entries: readonly Entry[]): readonly (reado
     // Only adjacent entries are grouped, or the order of a drain and its end would be lost. Health
     // reports are exempt, because they arrive between all other entries.
     const isAdjacent = group === groups.at(-1) || entry.operation === "sendVerdicts";
-    // Either the entry joins the group, or it starts a new one, which becomes the latest of its
-    // key.
     if (isNear && isAdjacent) group.push(entry);
     else groups.push(latestGroupByKey.set(key, [entry]).get(key)!);
   }
@@ -163,7 +157,6 @@ export function groupRepeatedEntries(entries: readonly Entry[]): readonly (reado
   return groups;
 }
 
-/** Formats the value of a parameter as lines. A JSON list gets one line for each element. */
 export function valueLines(value: string): readonly string[] {
   if (!/^[[{]/.test(value)) return [value];
   try {

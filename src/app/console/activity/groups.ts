@@ -31,7 +31,6 @@ const filterByKind = (group: Group, kind: string): Group =>
 /** Removes the serial that ends the state of a zone: "loaded 7" becomes "loaded". */
 const stripSerial = (state: string): string => state.replace(/^([a-z]+) \d+$/, "$1");
 
-/** Splits changes into the steps of steering that recorded them. */
 function splitIntoSteps(changes: readonly Change[]): readonly Group[] {
   const steps: Change[][] = [];
   for (const change of changes) {
@@ -56,14 +55,12 @@ function splitIntoSteps(changes: readonly Change[]): readonly Group[] {
  */
 function continuesGroup(group: Group, step: Group): boolean {
   const [first, next] = [group[0]!, step[0]!];
-  // An operator's command, or a long pause, always starts a new group.
   if (next.kind === "forced" || next.atMs - group.at(-1)!.atMs > POP_MS) return false;
   // A step without endpoints is a late effect of the group, if it follows within a second.
   if (next.kind !== "endpoint") return next.atMs - group.at(-1)!.atMs <= 10 * STEP_MS;
   // Endpoints only join a group that began with an endpoint going to the same state.
   if (first.kind !== "endpoint" || first.to !== next.to) return false;
 
-  // The latest state of each POP that has changed in the group.
   const popStates = new Map(filterByKind(group, "pop").map(({ subject, to }) => [subject, to]));
   const popChanges = filterByKind(step, "pop");
 
@@ -96,7 +93,6 @@ export function groupChangesByCause(changes: readonly Change[]): readonly Group[
   for (const change of changes.filter(({ kind }) => !STEERING_KINDS.has(kind))) {
     const key = `${change.kind} ${stripSerial(change.to)}`;
     const last = latestGroupByKey.get(key);
-    // Either the change joins the last group of its key, or it starts a new one.
     if (last !== undefined && change.atMs - last.at(-1)!.atMs <= SAME_MS) last.push(change);
     else groups.push(latestGroupByKey.set(key, [change]).get(key)!);
   }
@@ -194,7 +190,6 @@ export interface Headline {
 }
 
 const WORST_FIRST: readonly Tone[] = ["bad", "warn", "", "good"];
-/** The most subjects, causes or other POPs that a headline names. */
 const NAMED_MAX = 3;
 
 /**
@@ -206,7 +201,6 @@ export function buildGroupHeadline(group: Group): Headline {
   const kind =
     ["forced", "pop"].find((candidate) => filterByKind(group, candidate).length > 0) ??
     group[0]!.kind;
-  // The last change of each subject: in the map, a later one replaces an earlier one.
   const finalChanges = [
     ...new Map(filterByKind(group, kind).map((change) => [change.subject, change])).values(),
   ];
@@ -234,8 +228,6 @@ export function buildGroupHeadline(group: Group): Headline {
     equallyBad.length === 1 &&
     stripSerial(worst.to) !== worst.to &&
     worst.to.replace(/^[a-z]+/, "serial");
-  // Empty and false parts are dropped below. With several POPs, the endpoints' `cause` replaces the
-  // reason of the worst one.
   const reasons = [
     serial,
     equallyBad.length === 1 || !cause ? worst.reason : "",
@@ -253,7 +245,6 @@ export function buildGroupHeadline(group: Group): Headline {
   };
 }
 
-/** Whether one change of the group contains all words of the search text. */
 export function hasWords(group: Group, text: string): boolean {
   const words = text.toLowerCase().split(/\s+/);
   return group.some((change) => {

@@ -26,7 +26,6 @@ interface Limit {
 export interface LogSource<T, Q> {
   readonly buildCall: (query: Q | Limit) => ApiCall<readonly T[]>;
   readonly filter: Q;
-  /** The number of entries in the first request. */
   readonly limit: number;
   readonly keyOf: (entry: T) => string;
   /** The query for the entries after the newest one of the last poll. */

@@ -16,7 +16,6 @@
  * announces it by an event, and such a POP is reported as blocked, never as failed.
  */
 
-/** The most POPs of `data-pops` that one page view measures. */
 const POPS_MAX = 3;
 /** Requests to each POP. The first opens the connection and is not measured. */
 const REQUESTS = 3;
@@ -134,9 +133,6 @@ function sendReport(report: object): void {
   navigator.sendBeacon(send, new Blob([JSON.stringify(report)], { type: "application/json" }));
 }
 
-/**
- * Fetches the POPs that the server wants this browser to measure, and returns them with their URLs.
- */
 async function fetchTargets(): Promise<[string, string][]> {
   if (template === "") return [];
   const reply = await fetch(targets, {

@@ -60,7 +60,6 @@ const secsText = (secs: number): string => timeText(new Date(secs * 1000).toISOS
 const fractionOfRange = ({ from, to }: Range, secs: number): number => (secs - from) / (to - from);
 const percent = (fraction: number): string => `${100 * fraction}%`;
 
-/** Returns the one of `places` whose time is nearest to `secs`, or -1 if there is none. */
 function findNearestPlace(times: readonly number[], places: readonly number[], secs: number) {
   const distance = (i: number): number => Math.abs(times[i]! - secs);
   return places.reduce((best, i) => (distance(i) < distance(best) ? i : best), places[0] ?? -1);
@@ -143,7 +142,6 @@ export function Chart({ title, timeline, series, text, empty, isLogarithmic }: C
   );
 }
 
-/** Describes the lowest and highest value of each series, for screen readers. */
 function summariseSeries(
   series: readonly Series[],
   times: readonly number[],
@@ -164,7 +162,6 @@ function summariseSeries(
 }
 
 interface SurfaceProps extends Pick<ChartProps, "title" | "timeline"> {
-  /** The visible places. */
   readonly places: readonly number[];
   /** The place whose values are shown; -1 if there is none. */
   readonly place: number;
@@ -182,7 +179,6 @@ function Surface({ title, timeline, places, place, valueText, children }: Surfac
   // The time at which a drag began, in UNIX seconds; null without a drag.
   const [draggedFrom, setDraggedFrom] = useState<number | null>(null);
 
-  // Moves the cursor to the pointer, and returns the time there.
   const moveCursorToPointer = (event: PointerEvent): number => {
     const { left, width } = (event.currentTarget as Element).getBoundingClientRect();
     const fraction = Math.min(1, Math.max(0, (event.clientX - left) / width));
@@ -214,7 +210,6 @@ function Surface({ title, timeline, places, place, valueText, children }: Surfac
         setDraggedFrom(atSecs);
       }}
       onPointerUp={() => {
-        // A drag over at most 2 % of the width, or two steps, does not zoom.
         if (dragged && draggedFraction > 0.02 && dragged.to - dragged.from > 2 * stepSecs)
           zoom(dragged);
         setDraggedFrom(null);
@@ -239,10 +234,6 @@ function Surface({ title, timeline, places, place, valueText, children }: Surfac
   );
 }
 
-/**
- * Arrow keys, Home and End move the cursor, and PageUp and PageDown jump between marks. "+" zooms
- * in, "-" ends the zoom.
- */
 function handleChartKey(
   event: KeyboardEvent,
   chart: string,

@@ -14,15 +14,12 @@ export interface Event {
   readonly text: string;
 }
 
-/** Events that are too close to be drawn apart. */
 export interface Mark {
   readonly atSecs: number;
-  /** The tone of the worst event. */
   readonly tone: Tone;
   readonly events: readonly Event[];
 }
 
-/** The most marks in one chart. */
 const MARKS_MAX = 60;
 const WORST_FIRST: readonly Tone[] = ["bad", "warn", "good", ""];
 

@@ -21,7 +21,6 @@ export interface Range {
 
 /** The theme has the colours `--series-0` to `--series-9`. */
 const COLOUR_COUNT = 10;
-/** The most query types that get a line of their own. */
 const TYPES_MAX = 6;
 /**
  * The name of the series that sums the rest. It cannot clash with a POP, because ids have no
@@ -71,7 +70,6 @@ export function assignColours(colours: Map<string, number>, names: readonly stri
     return known === undefined || taken.size === taken.add(known).size;
   });
 
-  // Each of those gets the lowest free colour. If none is free, they share the last one.
   for (const name of uncoloured) {
     let colour = 0;
     while (taken.has(colour) && colour < COLOUR_COUNT - 1) colour += 1;
@@ -82,7 +80,6 @@ export function assignColours(colours: Map<string, number>, names: readonly stri
 
 type NamedColumns = TrafficDocument["pops"];
 
-/** Builds a series for each named column, and one for the sum of all others if there is one. */
 function buildSeriesWithOthers(
   named: NamedColumns,
   others: readonly number[],
@@ -143,7 +140,6 @@ export function findTrafficRange({
   return { from: Math.max(fromSecs, Math.min(began, toSecs - RANGE_MIN_SECS)), to: toSecs };
 }
 
-/** Returns the indexes of the times that are within a range. */
 export function listIndexesInRange(times: readonly number[], { from, to }: Range): number[] {
   return [...times.keys()].filter((i) => times[i]! >= from && times[i]! <= to);
 }
@@ -157,7 +153,6 @@ export interface Scale {
 /** The most intervals between the ticks of a linear scale. */
 const TICKS_MAX = 5;
 
-/** Chooses a vertical scale with round ticks that covers the values. */
 export function chooseScale(values: readonly number[], isLogarithmic = false): Scale {
   // The 3 % leave room above the highest value.
   const largest = Math.max(...values) > 0 ? 1.03 * Math.max(...values) : 1;

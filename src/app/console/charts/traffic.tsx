@@ -30,7 +30,6 @@ import {
   type Range,
 } from "./series.ts";
 
-/** `everyMs` is the poll interval. */
 const SPANS = [
   { value: "hour", title: "Hour", everyMs: 5000 },
   { value: "day", title: "Day", everyMs: 15_000 },
@@ -82,10 +81,6 @@ function History() {
   );
 }
 
-/**
- * Returns the events that the charts mark. It reads all state transitions once, and then only new
- * ones.
- */
 function useEvents(): readonly Event[] {
   // `after` is the sequence number of the last transition read. It is part of the path, so each
   // advance starts a request for newer ones.

@@ -41,7 +41,6 @@ export function RevisionLink({ number }: { number: number }) {
   );
 }
 
-/** Shown on a follower: names the servers whose console has the history and the rollouts. */
 export function WhereToChange({ cluster }: { cluster: ClusterDocument }) {
   const servers = cluster.following?.servers.join(" or ") ?? "a server of the cluster";
   return (
@@ -63,7 +62,6 @@ export function NeedsAdmin({ what }: { what: string }) {
   );
 }
 
-/** Lists messages from the server under a heading. Renders nothing if there are none. */
 export function Findings(props: { tone: Tone; title: string; lines: readonly string[] }) {
   if (props.lines.length === 0) return null;
   return (

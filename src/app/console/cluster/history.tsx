@@ -24,7 +24,6 @@ import { findRevisionInForce, isRunning, refusalText, revisionState } from "./se
 
 export const useRevisions = () => useDocument(apiCall("listRevisions"));
 
-/** A rollback can go to any revision but the one in force and one that is being rolled out. */
 const isRollbackTarget = ({ number, rollout }: RevisionDocument, inForce: number): boolean =>
   number !== inForce && !(rollout && isRunning(rollout));
 
@@ -33,7 +32,6 @@ function State({ revision, inForce }: { revision: RevisionDocument; inForce: num
   return state && <Badge tone={state.tone}>{state.text}</Badge>;
 }
 
-/** Warns if a server refuses the latest revision, which the cluster has agreed on. */
 function Refused({ cluster }: { cluster: ClusterDocument }) {
   const text = refusalText(cluster);
   if (text === "") return null;

@@ -105,10 +105,6 @@ function Review({ warnings, refusals }: PromotionDocument) {
   );
 }
 
-/**
- * Always throws. If the request failed because the rollout has moved meanwhile, the error explains
- * how.
- */
 async function explainConflict(error: unknown, seen: RolloutDocument): Promise<never> {
   if (errorToRefusal(error).status !== 422) throw error;
   const { data: current } = await request(apiCall("getRollout"));

@@ -65,7 +65,6 @@ function Rollback({ revision, close }: { revision: number; close(): void }) {
   );
 }
 
-/** Always throws. If another revision was made since the preview, the error names it. */
 async function explainConflict(error: unknown): Promise<never> {
   const { status } = errorToRefusal(error);
   if (status !== 409 && status !== 412) throw error;

@@ -40,7 +40,6 @@ interface Props {
 }
 
 export function Rollout({ cluster }: { cluster: ClusterDocument }) {
-  // A follower (a server without a vote) shows only the summary that the cluster document has.
   const call = cluster.following ? null : apiCall("getRollout");
   const loaded = useDocument(call, POLL_INTERVAL_MS);
   if (call === null) {

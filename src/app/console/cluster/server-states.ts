@@ -15,7 +15,6 @@ import type {
 import type { ComparedPart } from "../../../state/revision/served.ts";
 import type { Tone } from "../parts/words.ts";
 
-/** A server of the cluster, or a follower. */
 export interface Server extends Omit<ClusterMember, "role"> {
   /**
    * The text to display: the role of a member, or the name of the server that a follower follows.
@@ -30,7 +29,6 @@ export interface Note {
   readonly text: string;
 }
 
-/** A server with the state and notes that its row displays. */
 export interface AssessedServer extends Server {
   readonly state: Note;
   readonly notes: readonly Note[];
@@ -142,8 +140,6 @@ export function assessServers(
     const isLate =
       server.progress === "pending" &&
       nowMs - Math.min(noteFirstSeen(`${server.name} ${revision}`), ...servedSinceMs) >= LAG_MS;
-    // The parts of its data, such as "zones", that have differed from those of the other servers
-    // for long enough.
     const differs = (server.differs ?? []).filter(
       (part) => nowMs - noteFirstSeen(`${server.name} ${part}`) >= DIFFERENCE_MS,
     );
@@ -216,7 +212,6 @@ export function shortenSharedPaths(text: string): string {
   return text.replace(/(?<!\S)\/\S*\/cluster\/(?:config|staged)\//g, "");
 }
 
-/** Names the members that refuse the latest revision. Returns "" if none does. */
 export function refusalText({ members }: ClusterDocument): string {
   const names = members.filter(({ progress }) => progress === "refuses").map(({ name }) => name);
   return names.length === 0 ? "" : `Refused by ${names.join(", ")}, whole or in part`;
@@ -298,7 +293,6 @@ export interface GuardRow {
   readonly guard: RolloutDocument["servers"][number]["guards"][number] | null;
 }
 
-/** Lists the guards of all servers, the failing ones first. */
 export function listGuardRows({ servers }: RolloutDocument): readonly GuardRow[] {
   const holds = ({ guard }: GuardRow): number => Number(guard?.holds ?? true);
   return servers

@@ -80,12 +80,9 @@ function Members({ cluster }: Props) {
   const { members, trouble, leader, term } = cluster;
   const reached = members.filter(({ role }) => role !== "unreachable").length;
   const isEtcd = hasEtcd(cluster);
-  // How many more servers may fail before Raft loses its majority; negative if it has. With etcd
-  // this does not apply.
   const spare = countSpareServers(cluster);
   const marginText = spare === 0 ? "No more may fail" : `${spare} more may fail`;
   const etcdText = trouble === "" ? "Changes need etcd and one server" : "As last reported by etcd";
-  // Unreachable servers are a warning, and bad once the majority is lost.
   const missingTone = !isEtcd && spare < 0 ? "bad" : "warn";
   const reachedTone = reached === members.length ? "" : missingTone;
 
@@ -147,7 +144,6 @@ function FollowersTile({ cluster: { followers, revision } }: Props) {
   );
 }
 
-/** Shown on a follower: the server that it follows, and how current its own data is. */
 function Following({ cluster }: Props) {
   // `ageSecs` and `generation` describe the last health data that the follower has accepted.
   // `doubted` counts reported failures that it has not confirmed yet. `refused` counts the messages

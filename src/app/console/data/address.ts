@@ -52,7 +52,6 @@ export function setQuery(values: Query): void {
   dispatchEvent(new Event("hashchange"));
 }
 
-/** Like `useState` for a value that is kept in the query of the address, such as a filter. */
 export function useQuery(name: string, defaultValue = ""): readonly [string, (to: string) => void] {
   const value = useAddress().query.get(name) ?? defaultValue;
   return [value, (to) => setQuery({ [name]: to === defaultValue ? "" : to })];

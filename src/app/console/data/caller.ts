@@ -14,7 +14,6 @@ export const Caller = createContext<CallerDocument | null>(null);
 /** Never null, because the shell renders no view before the caller is known. */
 export const useCaller = (): CallerDocument => useContext(Caller)!;
 
-/** Returns a function that checks whether the user may call an operation. */
 export function useMay(): (operation: OperationId) => boolean {
   const { operations } = useCaller();
   return (operation) => operations.includes(operation);

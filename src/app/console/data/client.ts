@@ -15,7 +15,6 @@ export class Refusal extends Error {
   readonly status: number;
   readonly code: Problem["code"];
   readonly reasons: readonly string[];
-  /** The errors that belong to single fields of the request. */
   readonly errors: readonly FieldError[];
   readonly tags: Problem["tags"];
   readonly signInUrl: Problem["signInUrl"];

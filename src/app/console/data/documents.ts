@@ -39,7 +39,6 @@ interface Entry {
   answeredAtMs: number;
   /** The callback of each component, with its poll interval in milliseconds. */
   readonly listeners: Map<() => void, number>;
-  /** The timer of the next poll. */
   timer: number;
   /** The poll that is under way, or null during the pause. */
   running: Promise<void> | null;
@@ -57,7 +56,6 @@ function isSameAnswer(a: Answer<unknown>, b: Answer<unknown>): boolean {
   return a.text === b.text && a.tag === b.tag && a.next === b.next && totalA === totalB;
 }
 
-/** Requests a document once, and calls the listeners if the answer or the error has changed. */
 async function fetchDocument(path: string, entry: Entry): Promise<void> {
   const [answerBefore, errorBefore] = [entry.answer, entry.error?.message];
   try {
@@ -76,7 +74,6 @@ async function fetchDocument(path: string, entry: Entry): Promise<void> {
   for (const listener of entry.listeners.keys()) listener();
 }
 
-/** Fetches a document, and schedules the next fetch. */
 async function poll(path: string, entry: Entry): Promise<void> {
   let startMs: number;
   // Repeats if `load` was called during the request, because that reply may be older than the
@@ -110,13 +107,11 @@ function load(path: string, entry: Entry): Promise<void> {
   return entry.running;
 }
 
-/** Fetches one document again, if a component shows it. */
 export function reloadDocument({ path }: ApiCall): void {
   const entry = entries.get(path);
   if (entry !== undefined) void load(path, entry);
 }
 
-/** Fetches all shown documents again. */
 export async function refreshDocuments(): Promise<void> {
   await Promise.all([...entries].map(([path, entry]) => load(path, entry)));
 }
@@ -148,10 +143,6 @@ export async function sendApiChange<T>(call: ApiCall<T>): Promise<Answer<T>> {
   }
 }
 
-/**
- * Adds a listener to a path, and starts polling if it is the first. Returns the function that
- * removes the listener; removing the last one ends the polling.
- */
 function subscribe(path: string, everyMs: number, listener: () => void): () => void {
   const existing = entries.get(path);
   const entry: Entry = existing ?? {

@@ -27,7 +27,6 @@ import { buildExplainVerdict } from "./verdict.ts";
 
 const TYPES = ["A", "AAAA", "CNAME", "HTTPS", "MX", "NS", "SOA", "SRV", "TXT"];
 const TRANSPORTS = ["udp", "tcp"].map((value) => ({ value, title: value.toUpperCase() }));
-/** The delay from the last keystroke to the search for names. */
 const TYPING_MS = 250;
 
 const buildExplain = (typed: QuestionForm) =>
@@ -40,12 +39,10 @@ const buildExplain = (typed: QuestionForm) =>
 function usePolicyOfLink(query: URLSearchParams) {
   const policy = query.has("name") ? "" : (query.get("policy") ?? "");
   const call = policy === "" ? null : apiCall("findSteeredNames", { query: { policy } });
-  // The interval `Infinity` turns polling off.
   const names = useDocument(call, Infinity);
   useEffect(() => {
     // While `isOutdated`, the names are still those of the previous policy.
     const { data = [], isOutdated } = names;
-    // A name that is no wildcard is preferred.
     const firstName = data.find(({ name }) => !name.startsWith("*")) ?? data[0];
     if (firstName === undefined || isOutdated) return;
     // The link's type wins. Otherwise it is A, which "" stands for, or the name's first type if it
@@ -95,7 +92,6 @@ export function Explain() {
   );
 }
 
-/** Returns the steered names that match the typed text, once the user pauses typing. */
 function useSuggestions(name: string): readonly string[] {
   const [find, setFind] = useState("");
   useEffect(() => {

@@ -140,15 +140,10 @@ function Policy({ steering }: { steering: Steering }) {
  */
 const FAMILIES = { partV4: "A", partV6: "AAAA", partOther: "other types" } as const;
 
-/**
- * The branches of a policy with their configured and current shares. Address families get a column
- * each if their current shares differ.
- */
 function Shares({ shares }: { shares: NonNullable<Steering["shares"]> }) {
   const exactPercent = (part: number): string => `${Number((100 * part).toFixed(2))} %`;
   const keys = Object.keys(FAMILIES) as (keyof typeof FAMILIES)[];
   const usedFamilies = keys.filter((key) => shares.some((branch) => branch[key] > 0));
-  // Whether each branch has the same share in all used families. One column is then enough.
   const isAlike = usedFamilies.every((key) =>
     shares.every((branch) => branch[key] === branch[usedFamilies[0]!]),
   );
@@ -201,12 +196,10 @@ function sharedText({ by, pops }: NonNullable<Steering["shared"]>): string {
   return [`Shared by ${by}: ${parts.join(", ")}`, ...notes].join("; ");
 }
 
-/** How many POPs the first page of the table shows after the last serving one. */
 const SITES_AFTER_SERVING = 4;
 
 function Sites({ steering: { sites, shared } }: { steering: Steering }) {
   const lastServing = sites.findLastIndex(({ serves }) => serves);
-  // A site is passed over if it does not serve, although one that ranks after it does.
   const isPassedOver = (site: ExplainedPop): boolean =>
     !site.serves && site.rank < (sites[lastServing]?.rank ?? 0);
   const resultBadge = (site: ExplainedPop) => {

@@ -101,7 +101,6 @@ function buildSteeredVerdict(steering: SteeringExplanation, type: string): Verdi
   const because = reason && `, because ${reason}`;
   const isSplit = (destination?.pops.length ?? 0) > 1;
   const split = isSplit ? ` The region is split: ${targetText(destination!)}.` : "";
-  // Moved clients give the tone. Otherwise it is good, unless a branch has a problem.
   const tone = (destination && movedTone(destination)) || (branchProblems === "" ? "good" : "warn");
   return { tone, text: `${client} goes to ${where}${because}.${split}` };
 }
@@ -118,13 +117,11 @@ function buildNoEndpointVerdict(
   return { tone: isAllDown ? "bad" : "warn", text: `${client} gets no endpoint, because ${why}.` };
 }
 
-/** Names the chosen POPs. A single one also gets the distance of its `site`. */
 function describePops(pops: readonly string[], site: ExplainedPop | undefined): string {
   const km = pops.length === 1 ? (site?.distanceKm ?? null) : null;
   return pops.join(" and ") + (km === null ? "" : `, ${kmText(km)} away`);
 }
 
-/** Explains the branches that have a share of the clients, but are not up. */
 function describeBranchProblems({ shares = [] }: SteeringExplanation): string {
   const troubledBranches = shares.filter(({ state, share }) => state !== "up" && share > 0);
   return troubledBranches.map(({ why }) => why).join("; ");
@@ -162,7 +159,6 @@ function explainDestination(
   return explainByDistance(steering, site);
 }
 
-/** Names up to two POPs that rank before the first serving one, but are not up. */
 function describeSkippedPops({ sites }: SteeringExplanation): string {
   const servingRank = sites.find(({ serves }) => serves)?.rank ?? 0;
   return sites
@@ -175,13 +171,10 @@ function describeSkippedPops({ sites }: SteeringExplanation): string {
     .join("");
 }
 
-/** Explains that `site` is the nearest POP, or why a nearer one is not used. */
 function explainByDistance({ sites }: SteeringExplanation, site: ExplainedPop | undefined): string {
   const siteKm = site?.distanceKm ?? 0;
   const nearer = sites.find(({ distanceKm }) => distanceKm !== null && distanceKm < siteKm);
   if (site === undefined || nearer === undefined) return "that is the nearest POP";
-  // A nearer POP exists. Either it has the same rank, or the same pool orders it later, or it is a
-  // standby or in a later pool.
   if (nearer.rank === site.rank) return `it is about as near as ${nearer.pop}`;
   if (nearer.pool === site.pool && !nearer.standby)
     return `that is the first POP of pool ${site.pool} for it`;

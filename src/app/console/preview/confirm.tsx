@@ -64,7 +64,6 @@ export function Confirm({ subject, order, close, onDone, children }: ConfirmProp
 
   // While only the terms of the order are edited, the previous preview stays visible.
   const shown = preview?.action === order.action ? preview : null;
-  // The state that a command has forced on the subject itself, before this order.
   const ownForced = findOwnForcedState(preview?.states ?? [], subject);
   // The order would leave a policy without endpoints in service. `lastLiving` lists those policies.
   const needsForce = shown !== null && shown.result.lastLiving.length > 0;
@@ -104,7 +103,6 @@ export function Confirm({ subject, order, close, onDone, children }: ConfirmProp
     }
   };
 
-  // The children show errors about the duration (`for`) and the rate at their fields.
   const isFieldError = error?.errors.some(({ field }) => ["for", "rate"].includes(field));
   return (
     <Form
@@ -172,7 +170,6 @@ function StaleNotice({ text }: { text: string }) {
 const LOSSES_MAX = 5;
 const ENDPOINTS_MAX = 10;
 
-/** The result of the dry run: endangered policies, warnings, and the clients that would move. */
 function Outlook({ result, children }: { result: ForcedResult; children: ComponentChildren }) {
   const { lastLiving, warnings, impact, moves, endpoints } = result;
   return (

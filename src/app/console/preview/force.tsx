@@ -45,7 +45,6 @@ export function ForceButton(props: { subject: string; isForced: boolean }) {
   if (!isAllowed) return null;
 
   const ownForced = findOwnForcedState(data, subject);
-  // "auto" ends the forced state, so that the probes decide again.
   const action = ownForced === undefined ? "drain" : "auto";
   // The caller reports a forced state, but the list has none for this subject, or has not loaded
   // yet.

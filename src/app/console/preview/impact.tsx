@@ -23,7 +23,6 @@ import {
   sumText,
 } from "./words.ts";
 
-/** Renders nothing if the reply has no impact. */
 export function ImpactView({ impact }: { impact: Impact | undefined }) {
   if (impact === undefined) return null;
   // `lost` sums up the clients that would be left without an endpoint in service.
@@ -70,7 +69,6 @@ export function ImpactView({ impact }: { impact: Impact | undefined }) {
   );
 }
 
-/** Explains which traffic figures the prediction is based on. */
 function sourceText(impact: Impact): string {
   const { moves, pops, endpoints } = impact;
   if (moves.length + pops.length + endpoints.length === 0) return "";
@@ -83,7 +81,6 @@ function sourceText(impact: Impact): string {
 
 /** `fullRatio` is the load divided by the capacity. A figure is null if it is not known. */
 type Figure = "queriesPerSecond" | "fullRatio";
-/** `Sides` has the figures `before` and `after` the change. */
 type Row = Sides & { readonly name: string };
 
 /**
@@ -98,7 +95,6 @@ function Receivers({ kind, rows, more }: { kind: string; rows: readonly Row[]; m
 
   const largest = (key: Figure): number =>
     Math.max(...rows.flatMap(({ before, after }) => [before[key] ?? 0, after[key] ?? 0]));
-  // Only one column has bars: the load if it is known, and otherwise the queries.
   const columns: (Column<Row> | false)[] = [
     { title: kind, kind: "name", cell: ({ name }) => name },
     hasRate && {

@@ -32,7 +32,6 @@ const NAME_MAX = 48;
  */
 export const isMachine = (subject: string): boolean => normaliseAddress(subject) !== null;
 
-/** Names a subject: `POP fra`, `pool www`, `endpoint www/fra1`, `machine 192.0.2.1`. */
 export function describeSubject(subject: string): string {
   const [, scope, id = subject] = /^(pop|pool):(.*)$/.exec(subject) ?? [];
   if (subject === "server") return "this server";
@@ -64,7 +63,6 @@ export function actionText(action: Action, ownForced: ForcedStatus | undefined):
 
 export const endsState = (action: Action): boolean => action === "auto" || action === "undrain";
 
-/** `Drain POP fra`, `End drain of POP fra`. */
 export function orderText(
   action: Action,
   ownForced: ForcedStatus | undefined,
@@ -82,9 +80,6 @@ export const ACTION_HINTS: Readonly<Record<Action, string>> = {
   resume: "Endpoints that are held back after a failure get their clients again.",
 };
 
-/**
- * Builds the order that restores an earlier forced state, with its end time, reason and drain rate.
- */
 export function buildRestoringOrder(former: ForcedStatus | undefined, nowMs: number): Order {
   if (former === undefined || (former.until !== null && Date.parse(former.until) <= nowMs)) {
     return { action: "auto", terms: {}, reason: "" };
@@ -122,7 +117,6 @@ export function describeForcedAuthor({ source, author }: ForcedStatus): string {
 
 const CHANGES_MAX = 3;
 
-/** Describes how the forced states have changed between two readings. */
 export function changesText(
   before: readonly ForcedStatus[],
   after: readonly ForcedStatus[],
@@ -150,7 +144,6 @@ export function changesText(
   return `Meanwhile ${shown.join("; ") || "the forced states have changed"}.`;
 }
 
-/** Writes the message after an order: the resulting state, and anything that did not work. */
 export function doneText(action: Action, former: ForcedStatus | undefined, result: ForcedResult) {
   // `shared` is whether all servers of the cluster have the change; undefined without a cluster.
   const { saved, shared, warnings } = result;

@@ -14,7 +14,6 @@ import { describeForcedAuthor, describeSubject, STATE_WORDS } from "./order.ts";
 interface PresentProps {
   readonly subject: string;
   readonly states: readonly ForcedStatus[];
-  /** Opens the dialog of another subject. */
   readonly open: (subject: string) => void;
 }
 

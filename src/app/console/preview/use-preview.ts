@@ -39,7 +39,6 @@ interface PreviewState {
   readonly error: Refusal | null;
 }
 
-/** The delay from the last keystroke to the request. */
 const TYPING_MS = 300;
 
 export function usePreview(subject: string, order: Order) {

@@ -7,7 +7,6 @@ import type { Impact } from "../../../state/documents/documents.ts";
 import { countText, numberText, percentText, regionText, type Tone } from "../parts/words.ts";
 
 export type Move = Impact["moves"][number];
-/** The traffic and load of a POP or endpoint, before and after the change. */
 export type Sides = Pick<Impact["pops"][number], "before" | "after">;
 
 /** From this load on, a pool passes clients on to the next one. */
@@ -75,10 +74,6 @@ export function regionsText({ regions, count }: Move): string {
   return more > 0 ? `${list} and ${numberText(more)} more` : list;
 }
 
-/**
- * Lists the POPs on one side of a move. Pools are named if the move involves several, and a share
- * is given unless a POP has all clients.
- */
 export function placesText({ from, to }: Move, places: Move["from"]): string {
   const hasPools = new Set([...from, ...to].map(({ pool }) => pool)).size > 1;
   const texts = places.map(({ pop, pool, part }) => {

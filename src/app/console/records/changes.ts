@@ -28,7 +28,6 @@ export interface Step {
   readonly after: RecordSet;
 }
 
-/** A change that was made from this page. */
 export interface RecordChange {
   readonly id: number;
   readonly zone: string;
@@ -40,7 +39,6 @@ export interface RecordChange {
   isUndone: boolean;
 }
 
-/** Thrown when another writer has changed the set that the user was editing. */
 export class Conflict extends Error {
   readonly theirs: RecordRow;
 
@@ -58,7 +56,6 @@ const TRIES_MAX = 5;
 let recentChanges: readonly RecordChange[] = [];
 const listeners = new Set<(all: readonly RecordChange[]) => void>();
 
-/** The sets that this page has changed. */
 const touched = new Set<string>();
 const touchedKey = (zone: string, { name, type }: SetName): string => `${zone} ${name} ${type}`;
 
@@ -139,7 +136,6 @@ function acceptIfSaved(error: unknown): SavedChange {
   throw error;
 }
 
-/** Sends a change, remembers it for undo, and shows a message. */
 async function commitChange(zone: string, text: string, steps: readonly Step[]): Promise<void> {
   // `unchanged` means that the records are as before, apart from the serial of the SOA.
   const { unchanged, tags, lacking } = await sendSteps(zone, steps);
@@ -166,7 +162,6 @@ export async function undoRecordChange(recordChange: RecordChange): Promise<void
     const conflictingSet = steps[findConflictingStep(error)]?.after;
     if (conflictingSet === undefined) throw error;
 
-    // Whether a later change from this page, not undone, has touched the conflicting set.
     const isLater = ({ id, zone, isUndone, steps }: RecordChange): boolean =>
       id > recordChange.id &&
       zone === recordChange.zone &&
@@ -225,8 +220,6 @@ export async function addRecords(
   wanted: Wanted,
   { defaultTtl, from }: { defaultTtl: number; from: RecordRow | null },
 ): Promise<void> {
-  // Each attempt reads the set again. The loop ends with success, with any error but a conflict of
-  // that set (step 0), or after `TRIES_MAX` attempts.
   for (let tries = 1; ; tries += 1) {
     const before = await readSet(zone, wanted);
     const exists = before.data.length > 0;

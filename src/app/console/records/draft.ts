@@ -29,7 +29,6 @@ export interface Wanted extends Omit<RecordSet, "ttl"> {
   readonly ttl: number | null;
 }
 
-/** The result of parsing a draft. */
 export interface Reading {
   /** Invalid parts are left out. An invalid name is "". */
   readonly wanted: Wanted;
@@ -86,7 +85,6 @@ export function readDraft(draft: Draft, zone: string): Reading {
   return { wanted: { ...wanted, type, data }, errors, fields };
 }
 
-/** Returns the serial of a SOA set, or null for any other. */
 export function readSoaSerial({
   type,
   data: [first],

@@ -31,7 +31,6 @@ import { Data, Versions } from "./lines.tsx";
 import { secondsText } from "./names.ts";
 import { createBlankRecordValue, isSingle } from "./types.ts";
 
-/** The delay from the last keystroke to looking up the existing records of the name. */
 const TYPING_MS = 250;
 
 interface EditorProps {
@@ -59,8 +58,6 @@ export function Editor({ zone, defaultTtl, set, close }: EditorProps) {
   const [theirs, setTheirs] = useState<RecordRow | null>(null);
   const { box, focusName } = useKeys(set ? null : close);
 
-  // `draft` is the typed text. `reading` is the result of parsing it, and `wanted` the set that it
-  // describes.
   const reading = readDraft(draft, zone);
   const { wanted } = reading;
   // The set that saving replaces; null when records are only added.
@@ -96,7 +93,6 @@ export function Editor({ zone, defaultTtl, set, close }: EditorProps) {
     focusName();
   };
 
-  // Merges the user's edits with those of the other writer, and goes on editing from their version.
   const combine = (): void => {
     setDraft(rrsetToDraft(mergeRrsetChanges(base!, wanted, theirs!), zone));
     setBase(theirs);
@@ -155,7 +151,6 @@ function useKeys(onEscape: (() => void) | null) {
   return { box, focusName };
 }
 
-/** Returns the existing set to which the typed records would be added, once it has loaded. */
 function useExistingSet(zone: string, wanted: Wanted | null): RecordRow | undefined {
   const call = wanted?.name && wanted.type ? buildSetSearch(zone, wanted) : null;
   const [requested, setRequested] = useState<typeof call>(null);

@@ -144,5 +144,4 @@ export function Values({ draft, edit }: FieldsProps) {
   );
 }
 
-/** One row, and another for each 80 characters, up to six. */
 const countTextRows = ({ length }: string): number => Math.min(6, 1 + Math.floor(length / 80));

@@ -4,7 +4,6 @@
  * argument has its final dot.
  */
 
-/** A parse error, with the message to show. */
 export interface InputError {
   readonly wrong: string;
 }
@@ -25,7 +24,6 @@ function findRelativeLabels(name: string, zone: string): readonly string[] | nul
   return isInside ? labels.slice(0, relativeCount) : null;
 }
 
-/** Converts labels with non-ASCII letters to their `xn--` form, by the browser's URL parser. */
 function toPunycode(text: string): string {
   return text.replace(LABEL, (label) => {
     if (!/\P{ASCII}/u.test(label) || /[/?#@:\\]/.test(label)) return label;

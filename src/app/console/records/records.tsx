@@ -41,8 +41,6 @@ export function Records({ zone }: { zone: string }) {
     query: { find, type, dnssec, cursor, limit: PAGE_SIZE },
   });
   const page = useDocument(call, Infinity);
-  // The polled state of the zone's records: serial, digest, default TTL, and why they cannot be
-  // changed.
   const state = useDocument(apiCall("getRecordState", { params: { zone } })).data;
   useReloadOnZoneChange(call, page, state);
 
@@ -112,7 +110,6 @@ function useReloadOnZoneChange(
   state: RecordState | undefined,
 ): void {
   const lastDigest = useRef<string>(undefined);
-  // The zone's state has arrived, and the page has an answer or an error.
   const isKnown = state !== undefined && (page.answer ?? page.error) !== null;
   useEffect(() => {
     if (!isKnown) return;

@@ -17,7 +17,6 @@ import { Removal } from "./removal.tsx";
 interface RecordTableProps {
   readonly zone: string;
   readonly rows: readonly RecordRow[];
-  /** The search text. */
   readonly find: string;
   readonly canEdit: boolean;
   readonly defaultTtl: number;
@@ -105,7 +104,6 @@ function Actions({ zone, row, canEdit, defaultTtl }: RecordTableProps & { row: R
   // `denied`: the user's rights do not include this set.
   if (!canEdit || row.denied) return null;
 
-  // Builds a click handler that opens a dialog with the latest version of the row's set.
   const withLatestSet = (open: (set: RecordRow) => void) => async () => {
     const set = await readLatestSet(zone, row);
     if (set.data.length === 0) showMessage(`${rrsetToText(set)} has no records any more.`);

@@ -116,7 +116,6 @@ const PARTS_BY_TYPE: Readonly<Record<string, readonly Part[]>> = {
   TXT: [textPart("Text", "v=spf1 mx -all", true)],
 };
 
-/** The single field for all other types. */
 const AS_IN_FILE: readonly Part[] = [
   {
     ...plainPart("data", "Data, as in a zone file"),
@@ -152,10 +151,6 @@ export interface Value {
   readonly isOpaque?: boolean;
 }
 
-/**
- * Returns the fields of a record. Opaque data, and a type without fields of its own, get the single
- * field `AS_IN_FILE`.
- */
 export function listRecordParts(
   type: string,
   { isOpaque }: Pick<Value, "isOpaque">,
@@ -200,7 +195,6 @@ export function formValueToRdata(
   value: Value,
   zone: string,
 ): string | Map<string, string> {
-  // An untouched record keeps its exact data, unless the type of the form has changed.
   if (value.kept?.type === type) return value.kept.data;
 
   const errors = new Map<string, string>();

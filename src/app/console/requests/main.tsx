@@ -19,7 +19,6 @@ interface Description {
 /** The description is no operation of the API that it describes. */
 const DESCRIPTION: ApiCall<Description> = { method: "GET", path: OPENAPI_PATH };
 
-/** Returns the routes that match the search text, grouped by their tags. */
 function groupRoutes({ paths }: Description, find: string) {
   const routes: Route[] = Object.entries(paths).flatMap(([path, methods]) =>
     Object.entries(methods).map(([method, operation]) => ({

@@ -8,10 +8,6 @@ import { apiPathToUrl } from "../data/client.ts";
 import { Field, Form, type Values } from "../parts/form.tsx";
 import { Badge, Marked } from "../parts/values.tsx";
 
-/**
- * The parts of the API's OpenAPI description that this page reads: `Schema`, `Parameter` and
- * `Operation`.
- */
 interface Schema {
   readonly type?: string;
   readonly description?: string;
@@ -83,7 +79,6 @@ export function Request({ route, isAllowed }: { route: Route; isAllowed: boolean
   );
 }
 
-/** The form that really sends the request, and its reply. */
 function Trial({ route }: { route: Route }) {
   const [reply, setReply] = useState("");
   const body = route.requestBody?.content[JSON_MEDIA]?.schema;
@@ -120,7 +115,6 @@ function Trial({ route }: { route: Route }) {
   );
 }
 
-/** Builds a sample body with all keys of a schema, for the user to fill in. */
 function buildSample({ type, properties = {}, items, default: defaultValue }: Schema): unknown {
   if (defaultValue !== undefined) return defaultValue;
   if (type === "array") return [buildSample(items!)];
@@ -142,8 +136,6 @@ async function sendRequest(
   let target = path;
   for (const { name, in: where } of parameters) {
     const value = values[name] ?? "";
-    // A path parameter fills its placeholder. Any other is sent as a header or in the query, unless
-    // it is empty.
     if (where === "path") target = target.replace(`{${name}}`, encodeURIComponent(value));
     else if (value === "") continue;
     else if (where === "header") headers.set(name, value);

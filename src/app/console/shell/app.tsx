@@ -57,7 +57,6 @@ export function App() {
  */
 function Frame({ caller, error }: { caller: CallerDocument; error: Refusal | null }) {
   const { parts } = useAddress();
-  // The views whose required API operation (`needs`) the user may path.
   const offered = views.filter(({ needs }) => caller.operations.includes(needs));
   const view = parts.length === 0 ? offered[0] : offered.find(({ path }) => path === parts[0]);
   const pageHref = href(parts);
@@ -174,7 +173,6 @@ function Following({ caller: { server, follows, operations } }: { caller: Caller
   );
 }
 
-/** Warns that the server no longer answers the polls, so the page shows old data. */
 function CutOff({ error }: { error: Refusal }) {
   const lastAnswerTime = timeText(new Date(answeredAtMs(CALLER_CALL)).toISOString());
   return (

@@ -32,7 +32,6 @@ interface DialogCallbacks {
   readonly onDone?: Done | undefined;
 }
 
-/** Starts the dry run at once, and then shows its review. */
 function ReviewWithoutForm({ edit, ...callbacks }: DialogCallbacks & { edit: ResourceEdit }) {
   const { run, error } = useAction();
   const [trial, setTrial] = useState<Trial | null>(null);
@@ -48,7 +47,6 @@ function ReviewWithoutForm({ edit, ...callbacks }: DialogCallbacks & { edit: Res
 }
 
 interface ChangeFormProps extends DialogCallbacks {
-  /** Builds the edit from the values of the form. */
   readonly editOf: (values: Values) => ResourceEdit | Promise<ResourceEdit>;
   /**
    * The fields. Each shows the errors about the resource key that is its `name`; `id` gets those
@@ -57,7 +55,6 @@ interface ChangeFormProps extends DialogCallbacks {
   readonly children: ComponentChildren;
 }
 
-/** The content of a dialog: a form, and then the review of its change. */
 export function ChangeForm({ editOf, children, ...callbacks }: ChangeFormProps) {
   const [trial, setTrial] = useState<Trial | null>(null);
   const form = useRef<HTMLDivElement>(null);
@@ -147,7 +144,6 @@ interface ConfirmProps extends Omit<FormProps, "submit"> {
   readonly details?: ComponentChildren;
 }
 
-/** The result of a dry run, with the button that makes the change. */
 export function ConfirmForm(props: ConfirmProps) {
   const { subject, isDeletion, isBlocked, details, children, ...form } = props;
   const [consentedTrial, setConsentedTrial] = useState<object | null>(null);

@@ -61,7 +61,6 @@ function resourceToText(value: Mapping): string {
   return yaml.length <= YAML_MAX ? yaml : JSON.stringify(value, null, 2);
 }
 
-/** Parses the text as JSON, or else has the server parse it as YAML. */
 async function parseResourceText(yaml: string): Promise<Mapping> {
   let value: unknown;
   try {
@@ -209,7 +208,6 @@ function TextField(props: {
   );
 }
 
-/** Names the keys of the resource that the form has no field for. */
 function OtherKeys({ base, rows }: { base: Mapping; rows: readonly FieldRow[] }) {
   // A key is shown if the form's rules can represent it (`match`), or if a field can. The key
   // `pool` is shown in the field `pools`.

@@ -93,7 +93,6 @@ function Details({ of, members }: { of: EndpointStatus; members: readonly string
   );
 }
 
-/** For an endpoint that comes from a source or a host name, and so has no definition of its own. */
 function NoDefinition({ of: { source, memberOf, host } }: { of: EndpointStatus }) {
   return (
     <Card title="Definition">
@@ -171,7 +170,6 @@ function Probes({ of: { addresses, observed = [], probesUpMin } }: { of: Endpoin
 function Loads({ of: { load } }: { of: EndpointStatus }) {
   if (!load) return null;
   const amount = (value: number | null) => (value === null ? "unknown" : numberText(value));
-  // The main load, and then that of each further resource.
   const rows = [{ ...load, name: "load" }, ...(load.resources ?? [])];
   return (
     <Card title="Load">

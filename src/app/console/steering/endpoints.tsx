@@ -20,7 +20,6 @@ import { answerTexts, listEndpointFindings } from "./words.ts";
 
 const STRIP_MS = 3_600_000;
 
-/** A coloured timeline of an endpoint's states over the last hour, or over `spanMs`. */
 export function Strip({ of, spanMs = STRIP_MS }: { of: EndpointStatus; spanMs?: number }) {
   const { history = [] } = of;
   const fromMs = useNow(30_000) - spanMs;
@@ -68,7 +67,6 @@ function findFullRatio({ load }: EndpointStatus): number | null {
   return ratios.length === 0 ? null : Math.max(...ratios);
 }
 
-/** A bar if the capacity is known, and otherwise the reported load as a number. */
 function EndpointLoad({ of }: { of: EndpointStatus }) {
   const ratio = findFullRatio(of);
   if (ratio !== null || !of.load) return <Load of={ratio} />;
@@ -154,7 +152,6 @@ const rowToneOf = ({ status }: EndpointStatus): Tone =>
  */
 function Filter(props: { name: string; label: string; all: string; values: readonly string[] }) {
   const [value, choose] = useQuery(props.name);
-  // The current value is offered even if `values` lacks it.
   const values = new Set([...props.values, ...(value === "" ? [] : [value])]);
   const choices = [...values].map((id) => ({ value: id, title: idText(id) }));
   return (

@@ -48,7 +48,6 @@ export const ALL_DOWN = {
   servfail: "answer with SERVFAIL",
 } as const;
 
-/** `otherwise` is the default, which is shown as the placeholder. */
 const numberField = (key: string, label: string, otherwise: string, hint = ""): FieldRow => {
   return { key, label, type: "number", otherwise, hint };
 };
@@ -69,7 +68,6 @@ function listProbeChoices(): Record<string, string> {
   return { ...choices, push: "verdicts by API" };
 }
 
-/** Shows a field only for the kinds of probe that have its key. */
 const limitToKinds = (row: FieldRow): FieldRow => ({ ...row, kinds: listKindsWith(row.key) });
 
 export const FIELDS: Readonly<Record<Kind, readonly FieldRow[]>> = {
@@ -208,7 +206,6 @@ export const FIRST_ENDPOINT: readonly FieldRow[] = [
   },
 ];
 
-/** Adds the endpoint of the `FIRST_ENDPOINT` fields to a pool, unless they are all empty. */
 function withFirstEndpoint(pool: unknown, typed: Readonly<Record<string, string>>): unknown {
   const [id, pop, address] = FIRST_ENDPOINT.map(({ key }) => typed[key]?.trim() ?? "");
   if (!id && !pop && !address) return pool;

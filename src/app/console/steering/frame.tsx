@@ -31,7 +31,6 @@ export const steeringTabLink = (title: Tab) => ({
 });
 
 export function Frame({ tab, children }: { tab: Tab; children: ComponentChildren }) {
-  // The tab Sources is offered only if there are sources of endpoints or ALIAS records.
   const sourceLists = [
     useDocument(apiCall("listSources"), RARE_POLL_MS),
     useDocument(apiCall("listAliasTargets", { query: { limit: 1 } }), RARE_POLL_MS),
@@ -48,7 +47,6 @@ export function Frame({ tab, children }: { tab: Tab; children: ComponentChildren
   );
 }
 
-/** The search box of a list. Its text is kept in the address. */
 export function Find({ label }: { label: string }) {
   const [find, setFind] = useQuery("find");
   return <Search label={label} value={find} onSearch={setFind} />;
@@ -61,7 +59,6 @@ interface PagedProps<T> extends Omit<TableProps<T>, "rows" | "columns"> {
   readonly columns: (rows: readonly T[]) => TableProps<T>["columns"];
 }
 
-/** A table of a list that the server filters and pages, with troubled rows first. */
 export function PagedTable<T>({ buildCall, columns, ...table }: PagedProps<T>) {
   const { cursor, pager } = useCursor(buildCall({}).path);
   const list = useDocument(buildCall({ order: "trouble", limit: PAGE_SIZE, cursor }));
@@ -82,7 +79,6 @@ export function PagedTable<T>({ buildCall, columns, ...table }: PagedProps<T>) {
 
 const SUGGESTED_MAX = 200;
 
-/** Returns the ids of the resources of a kind, as suggestions for a field. */
 export function useIds(kind: "pops" | "pools" | "probes" | "maps" | undefined): readonly string[] {
   const limit = SUGGESTED_MAX;
   // Pools are read from their summaries, because their resources contain all their endpoints.
@@ -91,7 +87,6 @@ export function useIds(kind: "pops" | "pools" | "probes" | "maps" | undefined): 
       ? apiCall("listPoolSummaries", { query: { limit } })
       : apiCall("listResources", { query: { kind, limit: kind === "pops" ? undefined : limit } });
   const { data = [] } = useDocument(kind ? call : null, Infinity);
-  // Ids that belong to the revision of a rollout are not suggested.
   return data.map((row) => ("id" in row ? row.id : row.pool)).filter((id) => !isStagedId(id));
 }
 
@@ -109,7 +104,6 @@ export const resourcePageParts = (kind: Linked, id: string): readonly string[] =
   ];
 };
 
-/** A link to the page of a resource. */
 export function ResourceLink({ kind, id }: { kind: Linked; id: string }) {
   return <a href={href(resourcePageParts(kind, id))}>{idText(id)}</a>;
 }

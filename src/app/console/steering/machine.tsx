@@ -61,10 +61,6 @@ export function AddMachineButton({ title = "Add a machine", given = {} }: AddPro
   );
 }
 
-/**
- * `isWritten` is true if the endpoint is defined in the configuration, and not derived from a
- * source or a host name.
- */
 export function MachineCard({ of, isWritten }: { of: EndpointStatus; isWritten: boolean }) {
   const may = useMay();
   const addresses = [of.v4, of.v6].flatMap((address) => address ?? []);
@@ -117,7 +113,6 @@ function openRemoval(address: string): void {
   openDialog({ title: `Delete machine ${address}`, isWide: true, content });
 }
 
-/** A request with the result of its dry run. */
 type TriedMachine = Tried<MachineResult>;
 type MachineStep = Step<MachineResult>;
 
@@ -127,10 +122,8 @@ interface DialogCallbacks {
 }
 
 interface MachineFormProps extends DialogCallbacks {
-  /** The initial content of the first address row. */
   readonly first: AddressRow;
   readonly hint?: string;
-  /** Builds the request from the address rows and the other fields. */
   readonly toStep: (addresses: readonly AddressRow[], values: Values) => MachineStep;
   readonly children: ComponentChildren;
 }

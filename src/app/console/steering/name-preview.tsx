@@ -31,7 +31,6 @@ export function NameSummary({ result, needsForce }: { result: NameResult; needsF
 }
 
 function healthText({ probe, sharedPool, copiedPolicy }: NameResult): string {
-  // The name reuses an existing pool, with that pool's probes.
   if (sharedPool !== undefined) return describeSharedPool(sharedPool, copiedPolicy);
   if (probe === "") return "Without a probe, an address that fails stays in the answers.";
   return `Each address is probed with ${probe}. If it fails, its clients get the next one.`;

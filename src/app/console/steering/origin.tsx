@@ -119,7 +119,6 @@ function ResetButton({ of: before }: { of: ResourceDocument }) {
   );
 }
 
-/** The badge and the explanation for each origin. */
 const ORIGINS: Readonly<Record<ResourceDocument["source"], readonly [string, string]>> = {
   file: ["file", "As defined in the configuration file."],
   api: [
@@ -137,7 +136,6 @@ function Origin({ of: { source, problem } }: { of: ResourceDocument }) {
   return <Badge tone={source === "held" ? "warn" : ""}>{ORIGINS[source][0]}</Badge>;
 }
 
-/** A card with the resource as YAML, and its origin. */
 export function Definition({ kind, id }: ResourceRef) {
   const isStaged = isStagedId(id);
   // A pool is polled less often, because its document contains all its endpoints.
@@ -254,7 +252,6 @@ const TITLES: Readonly<Record<Kind, string>> = {
   names: "Steered names",
 };
 
-/** Lists the resources of a kind that differ from the files. Renders nothing if none does. */
 function ChangedCard({ kind }: { kind: Kind }) {
   const { data, error } = useResources(kind, true).list;
   if (!data?.length && error === null) return null;

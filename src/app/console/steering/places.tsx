@@ -38,7 +38,6 @@ function Force({ subject }: { subject: string }) {
   return <ForceButton subject={subject} isForced={useForced(subject)?.source === "verb"} />;
 }
 
-/** Describes the forced state of a subject. Only the notice names the subject. */
 function Forced({ subject, isNotice = false }: { subject: string; isNotice?: boolean }) {
   const forced = useForced(subject);
   if (forced === undefined) return null;
@@ -56,7 +55,6 @@ type Place = Pick<PopStatus, "endpoints" | "fullRatio"> & { readonly isFull?: bo
 const toneOfPlace = ({ endpoints, fullRatio, isFull }: Place) =>
   rowTone(endpoints, fullRatio) || (isFull ? "warn" : "");
 
-/** Returns a function that adds `isFull` to a POP, from the current troubles. */
 function useFullMarker(): <T extends { readonly pop: string }>(pop: T) => T & { isFull: boolean } {
   const full = findFullPops(useTroubles().data?.troubles ?? []);
   return (status) => ({ ...status, isFull: full.has(status.pop) });

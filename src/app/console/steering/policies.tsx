@@ -63,7 +63,6 @@ function Entry({ entry, isShared }: { entry: Rule["steps"][0]["entries"][0]; isS
   );
 }
 
-/** Shows the failover steps of a rule, such as `own 90 % and rented 10 % then backup`. */
 function Steps({ rule }: { rule: Rule }) {
   return (
     <span class="steering-links">
@@ -249,7 +248,6 @@ function Destinations({ policy }: { policy: string }) {
     apiCall("listDestinations", { params: { policy }, query: CLUSTER_SCOPE }),
     10_000,
   );
-  // A usual reason gives -1, and so is sorted last.
   const rank = ({ why }: Destination): number => UNUSUAL_REASONS.indexOf(why);
   const rate = ({ queriesPerSecond }: Destination): number => queriesPerSecond ?? 0;
   const mapLink = <a href={href(["overview"], { policy })}>Show on the map</a>;

@@ -6,12 +6,9 @@
 import { Field, type FieldProps } from "../parts/form.tsx";
 
 interface RowListProps<Key extends string, Row extends Readonly<Record<Key, string>>> {
-  /** The word for one row, used on the buttons. */
   readonly noun: string;
   readonly rows: readonly Row[];
-  /** The minimum number of rows. */
   readonly least?: number;
-  /** The values of a newly added row. */
   readonly empty: Row;
   readonly hint: string;
   readonly fields: (index: number) => Readonly<Record<Key, FieldProps>>;

@@ -174,7 +174,6 @@ function ProbeField() {
   );
 }
 
-/** Offers to reuse existing pools that have the typed addresses. */
 function OfferedPools(props: { pools: readonly string[]; share: (pool: string) => Promise<void> }) {
   const { run, error } = useAction();
   if (props.pools.length === 0) return null;
@@ -193,10 +192,6 @@ function OfferedPools(props: { pools: readonly string[]; share: (pool: string) =
   );
 }
 
-/**
- * Creates the zone that a name lacks. It proposes the name's parent, or the name itself if that has
- * at most two labels.
- */
 function ZoneForm(props: { name: string; back: () => void; onMade: () => Promise<void> }) {
   const name = bareName(props.name);
   const labels = name.split(".");

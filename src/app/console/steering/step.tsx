@@ -22,7 +22,6 @@ export type Step<Result> = (query: {
   readonly force: boolean;
 }) => ApiCall<Result>;
 
-/** A step with the result of its dry run. */
 export interface Tried<Result> {
   readonly step: Step<Result>;
   readonly result: Result;
@@ -30,7 +29,6 @@ export interface Tried<Result> {
   readonly needsForce: boolean;
 }
 
-/** Makes the dry run of a step. */
 export function tryStep<Result>(step: Step<Result>): Promise<Tried<Result>> {
   return withForceIfNeeded(async (force) => {
     const { data } = await request(step({ dryRun: true, force }));
@@ -38,7 +36,6 @@ export function tryStep<Result>(step: Step<Result>): Promise<Tried<Result>> {
   });
 }
 
-/** Sends the change, closes its dialog, and shows a message with a button to undo it. */
 export async function commitStep<Result extends Pick<ResultDocument, "change" | "absent" | "late">>(
   { step, needsForce }: Tried<Result>,
   close: () => void,
@@ -50,10 +47,6 @@ export async function commitStep<Result extends Pick<ResultDocument, "change" | 
   return data;
 }
 
-/**
- * Returns a function that undoes the whole change on the server, or undefined if the result has no
- * change id.
- */
 export function createUndo({ change: id }: Pick<ResultDocument, "change">) {
   return id === undefined
     ? undefined

@@ -37,7 +37,6 @@ export function TrialView({ trial }: { trial: Trial }) {
   const { edit, result } = trial;
   const [oldValue, updated] = [edit.before?.value ?? null, result.resources[0]!];
   const resourceName = `${KIND_WORDS[edit.kind]} ${edit.id}`;
-  // The resource comes from the configuration file now, and would no longer.
   const overrides = edit.before?.source === "file" && updated.source !== "file";
   const isNameDeleted = edit.kind === "names" && updated.value === null;
 
@@ -84,10 +83,6 @@ function FormerClients({ impact }: Pick<ResultDocument, "impact">) {
 export const describeResource = ({ kind, id }: ResourceDocument): string =>
   `${KIND_WORDS[kind as Kind] ?? kind} ${id}`;
 
-/**
- * Shows the results of the probes that the dry run has sent. Only those that did not pass are
- * listed.
- */
 export function TriedProbes({ probes = [] }: { probes: readonly TriedProbe[] | undefined }) {
   if (probes.length === 0) return null;
   const notPassed = probes.filter(({ outcome }) => outcome !== "passed");
@@ -129,7 +124,6 @@ export function Warnings(props: { warnings: readonly string[]; needsForce: boole
   );
 }
 
-/** Warns if a rollout is under way or held, which the server reports among its troubles. */
 function DuringRollout({ what }: { what: string }) {
   const troubles = useTroubles().data?.troubles;
   const rollout = troubles?.find(({ kind }) => kind === "rollout" || kind === "rollout-held");

@@ -107,9 +107,6 @@ function dryRun(edit: ResourceEdit): Promise<Trial> {
   });
 }
 
-/**
- * Merges the edit into the version that another writer has left, and makes the dry run with that.
- */
 async function dryRunOnTheirs(edit: ResourceEdit): Promise<Trial> {
   const theirs = await readResource(edit.kind, edit.id).catch((error) => {
     if (errorToRefusal(error).status !== 404) throw error;
@@ -144,14 +141,10 @@ export async function tryEdit(edit: ResourceEdit): Promise<Trial> {
 function mapErrorsToFields({ kind, id, before }: ResourceEdit, refusal: Refusal): Refusal {
   const { status, message, reasons } = refusal;
   const errors = refusal.errors.map(({ field, detail }) => {
-    // The path within the edited resource: "" for the resource as a whole, and null for a field of
-    // another one.
     const formField = findFieldInResource(kind, id, field);
     if (formField === null) return { field: `/${field}`, detail };
     // The error about a rule is shown at the rule's row, so its path is removed from the text.
     const text = formField.startsWith("match.") ? detail.replace(`${field}: `, "") : detail;
-    // An error about the whole resource is shown at the field `id`, if it is the refusal's own
-    // message.
     return { field: formField === "" && detail === message ? "id" : formField, detail: text };
   });
   // The id of a new resource is taken.

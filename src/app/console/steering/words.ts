@@ -28,7 +28,6 @@ export function describeEndpointCounts(counts: EndpointCounts): {
   return { tone: up + degraded === 0 && down > 0 ? "bad" : "warn", text };
 }
 
-/** The sort order of tones, worst first. */
 export const TONE_RANKS: Readonly<Record<Tone, number>> = { bad: 0, warn: 1, good: 2, "": 3 };
 
 /** `fullRatio` is the load divided by the capacity; null if it is not known. */
@@ -135,7 +134,6 @@ export function orderText({ order, spread, scorer, allocator, strategy }: Policy
   ].join("");
 }
 
-/** Describes how many endpoints an answer has, and how they are picked. */
 export function answerText({ picker, answers }: PolicySummary): string {
   const endpoints = countText(answers, "endpoint");
   const words: Readonly<Record<string, string>> = {

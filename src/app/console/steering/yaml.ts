@@ -5,7 +5,6 @@
  */
 import { isMapping } from "./difference.ts";
 
-/** A value is written on one line if it takes at most this many characters. */
 const INLINE_WIDTH_MAX = 60;
 /**
  * Strings that need no quotes: identifiers and paths, IPv4 addresses and networks, and percentages.
@@ -18,7 +17,6 @@ function scalarText(value: unknown): string {
   return isPlain ? value : JSON.stringify(value);
 }
 
-/** Writes a value on one line, in YAML's flow style. */
 function flowText(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(flowText).join(", ")}]`;
   if (!isMapping(value)) return scalarText(value);
@@ -28,7 +26,6 @@ function flowText(value: unknown): string {
   return parts.length === 0 ? "{}" : `{ ${parts.join(", ")} }`;
 }
 
-/** Writes the value after a key: on the same line if it is short, or else as a block below. */
 function nestedText(value: unknown, indent: string): string {
   const flow = flowText(value);
   if (flow.length <= INLINE_WIDTH_MAX || typeof value !== "object") return ` ${flow}\n`;

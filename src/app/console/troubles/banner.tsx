@@ -28,7 +28,6 @@ type State = "critical" | "warning" | "calm" | "unknown";
 /** How many troubles are listed: none, the worst few, or all. */
 type Extent = "folded" | "worst" | "all";
 
-/** How many troubles are listed at first, by the width of the screen. */
 const LISTED_MAX = { wide: 3, narrow: 1 } as const;
 const NARROW = "(max-width: 30rem)";
 /** How long an announcement stays in the page, so that a screen reader can read it. */
@@ -45,11 +44,6 @@ const ICONS: Readonly<Record<State, readonly [string, string]>> = {
   unknown: ["#66738a", "M4.5 8h7"],
 };
 
-/**
- * The severity of the worst trouble, if that is more than a notice. Otherwise the state is
- * "unknown" if some servers of the cluster have not reported or the health of some endpoints is not
- * known, and else "calm".
- */
 function deriveState({ troubles, coverage }: TroublesDocument): State {
   const worst = troubles[0]?.severity ?? "notice";
   if (worst !== "notice") return worst;
@@ -182,7 +176,6 @@ function Notices({ notices }: { notices: readonly Trouble[] }) {
   );
 }
 
-/** The server's name, readiness and version, and the age of the data. */
 function Server(props: { of: TroublesDocument; state: State; isCurrent: boolean }) {
   const { of, state, isCurrent } = props;
   // Beside a list of troubles, "ready" would sound like an all-clear.
@@ -220,7 +213,6 @@ function useAnnouncement(document: TroublesDocument | undefined): string {
     if (document === undefined) return;
     const text = announceNewTroubles(document.troubles, announcedKeys.current);
     announcedKeys.current = new Set(document.troubles.map(troubleAnnouncementKey));
-    // A poll without news leaves the announcement standing, unless all troubles are gone.
     if (text !== "" || document.troubles.length === 0) setAnnouncement(text);
   }, [document]);
 

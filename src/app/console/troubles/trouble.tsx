@@ -82,7 +82,6 @@ export function TroubleItem(props: Props) {
   );
 }
 
-/** Names the servers that report a trouble. Renders nothing if all do. */
 function Reporters({ trouble: { servers = [], serverCount = 0 }, counted }: Props) {
   if (servers.length === 0 || serverCount >= counted) return null;
   const more =
@@ -90,7 +89,6 @@ function Reporters({ trouble: { servers = [], serverCount = 0 }, counted }: Prop
   return <li>{`reported by ${servers.join(", ")}${more}`}</li>;
 }
 
-/** Lists some of the affected subjects. Those with the same cause share a line. */
 function Examples(props: Props) {
   const { trouble, isWhole } = props;
   // A trouble stands for `count` subjects, and `examples` has some of them. Each line is a cause

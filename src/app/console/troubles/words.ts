@@ -6,7 +6,6 @@
 import type { Subject, Trouble } from "../../../features/troubles/schemas.ts";
 import { countText, numberText, timeText } from "../parts/words.ts";
 
-/** A link to a page of the console: its text, and the parts and query of its address. */
 export interface Place {
   readonly title: string;
   readonly parts: readonly string[];
@@ -74,7 +73,6 @@ export function findSubjectPage(kind: string, { kind: subjectKind, id }: Subject
   }
 }
 
-/** Counts troubles by severity: `1 critical, 2 warnings`. */
 export function summaryText(troubles: readonly Trouble[]): string {
   const nouns = { critical: "critical", warning: "warning", notice: "notice" };
   return Object.entries(nouns)
@@ -87,14 +85,12 @@ export function summaryText(troubles: readonly Trouble[]): string {
     .join(", ");
 }
 
-/** Lists the first two names, and how many more there are. */
 export function namesText(names: readonly string[], count: number): string {
   const shown = names.slice(0, 2).map((name) => name.replace(/(?<=.)\.$/, ""));
   const rest = count - shown.length;
   return shown.join(", ") + (rest > 0 ? ` and ${numberText(rest)} more` : "");
 }
 
-/** Rewrites the UTC timestamps in a text from the server to the browser's time zone. */
 export function withLocalTimes(text: string): string {
   return text.replace(/\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, (at) =>
     Number.isNaN(Date.parse(at)) ? at : timeText(at),

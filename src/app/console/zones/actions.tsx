@@ -24,10 +24,6 @@ const ACTIONS: Readonly<Record<ZoneAction, readonly [button: string, done: strin
   notify: ["Send NOTIFY", "NOTIFY is being sent."],
 };
 
-/**
- * Renders nothing if the user lacks the right. NOTIFY needs write access to the zone, and the other
- * actions need "manage".
- */
 export function ActionButton({ zone, action }: { zone: ZoneStatus; action: ZoneAction }) {
   const { run, isBusy } = useAction();
   if (zone.access !== "manage" && (action !== "notify" || zone.access !== "write")) return null;
@@ -86,10 +82,6 @@ interface AskProps {
   readonly children: ComponentChildren;
 }
 
-/**
- * A button that opens a dialog to confirm an action. Renders nothing without the right to manage
- * the zone.
- */
 export function ZoneDialogButton({
   zone,
   title,

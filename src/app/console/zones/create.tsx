@@ -24,13 +24,11 @@ export function openCreateZoneDialog(): void {
   openDialog({ title: "New zone", content: (close) => <Create close={close} /> });
 }
 
-/** Creates the zone, and goes to its page. */
 export async function createZone(body: BodyOf<"createZone">): Promise<void> {
   const { zone, role } = await addZone(body);
   navigateTo(["zones", bareName(zone), ...(role === "secondary" ? ["transfers"] : [])]);
 }
 
-/** Creates the zone, and shows a message. With warnings, the message stays until it is closed. */
 export async function addZone(body: BodyOf<"createZone">): Promise<ResourceDocument> {
   const { data } = await sendApiChange(apiCall("createZone", { body }));
 
@@ -46,10 +44,6 @@ export async function addZone(body: BodyOf<"createZone">): Promise<ResourceDocum
   return data;
 }
 
-/**
- * Returns the typed zone name in ASCII. Throws a `Refusal` for the field `zone` if it looks like a
- * mistake.
- */
 export function readTypedZoneName({ zone = "" }: Values): string {
   const detail = checkTypedName(zone);
   if (detail === "") return asciiName(zone);
@@ -67,7 +61,6 @@ export function buildPrimaryZoneBody(values: Values) {
 
 function buildRequestBody(values: Values, isSecondary: boolean) {
   if (!isSecondary) return buildPrimaryZoneBody(values);
-  // A secondary shares the name and the DNSSEC setting, but needs no name servers.
   const { zone, settings } = buildPrimaryZoneBody(values);
   const key = values["settings.key"]!.trim() || undefined;
   return {

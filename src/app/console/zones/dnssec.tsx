@@ -71,9 +71,6 @@ function Unsigned({ zone }: { zone: ZoneStatus }) {
   );
 }
 
-/**
- * For a zone that was not created by API: explains where in the configuration signing is switched.
- */
 function ConfigurationHint({ zone: { origin }, to }: { zone: ZoneStatus; to: "on" | "off" }) {
   if (origin === "api") return null;
   return (
@@ -85,7 +82,6 @@ function ConfigurationHint({ zone: { origin }, to }: { zone: ZoneStatus; to: "on
 }
 
 function Progress({ zone, dnssec }: Props) {
-  // `at` is the index of the current step.
   const { title, steps, at } = findSigningProcedure(dnssec.phase);
   const [state, tone] = describeSigningState(dnssec);
   // `dnssec.step` numbers the latest state of the keys, and `servedStep` the one that this server
@@ -124,10 +120,6 @@ function Progress({ zone, dnssec }: Props) {
   );
 }
 
-/**
- * Shows one of three things: a step for the operator (`action`), that nothing is to do, or the next
- * automatic step, which is due at `nextAt`.
- */
 function NextStep({ zone, dnssec }: Props) {
   const { action, next, nextStep, nextAt, phase } = dnssec;
   if (action !== null) {
@@ -225,7 +217,6 @@ function Keys({ zone, dnssec }: Props) {
   // `variants` counts the steered answers that are signed in advance, and `denial` is NSEC or
   // NSEC3.
   const { expiresAt, renewsAt, denial, policy, variants, notes } = dnssec;
-  // While signing is being turned off, the button turns it on again.
   const to = dnssec.phase === "unsigning" ? "on" : "off";
   const actions = (
     <>

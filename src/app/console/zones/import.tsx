@@ -39,13 +39,11 @@ export function openImportDialog(): void {
 /** The text of a zone file, with the name of the file unless it was pasted. */
 type ZoneFile = ReturnType<typeof zoneFileToRequestFields> & { readonly name?: string };
 
-/** Checks the size, and makes the dry run. */
 async function tryImport({ name = "", ...file }: ZoneFile, values: Values): Promise<Trial> {
   if (file.text.trim() === "") throw new Error("Choose a zone file, or paste its text.");
 
   const nameservers = splitWords(values["nameservers"]).map(asciiName);
   const body = { ...file, nameservers, dropSignatures: Boolean(values["dropSignatures"]) };
-  // The name of the zone; undefined if the field is empty.
   const typed = readTypedZoneName(values) || undefined;
   if (new Blob([JSON.stringify({ ...body, typed })]).size > NEW_ZONE_BODY_MAX)
     throw new Error(TOO_LARGE);
@@ -166,7 +164,6 @@ function Import({ close }: { close: () => void }) {
   );
 }
 
-/** The file chooser and the text field. `take` gets the new content. */
 function Source({ file, take }: { file: ZoneFile; take: (file: ZoneFile) => void }) {
   const { run, error } = useAction();
   const { text } = file;

@@ -24,10 +24,6 @@ export function openDeleteZoneDialog(zone: ZoneStatus): void {
   openDialog({ title, content: (close) => <Remove first={zone} close={close} /> });
 }
 
-/**
- * `first` is the zone's status from when the dialog was opened. It is used if no polled one is
- * available.
- */
 function Remove({ first, close }: { first: ZoneStatus; close: () => void }) {
   const { zone, owners, steeredCount = 0, dnssec } = useZone(first.zone).data ?? first;
   const name = bareName(zone);

@@ -37,7 +37,6 @@ export function openZoneSettingsDialog(seen: Version): void {
 function SettingsForm({ seen, close }: { seen: Version; close: () => void }) {
   const { zone, role, settings } = seen.data;
   const [theirs, setTheirs] = useState<Version | null>(null);
-  // Whether the field Primaries has an entry now. Empty and "none" both mean that it has none.
   const [hasPrimaries, setPrimaries] = useState(role === "secondary");
   const params = { zone };
   // A primary that gets primaries becomes a secondary, and its records are deleted.
@@ -111,10 +110,6 @@ function SettingField({ setting, value }: { setting: Setting; value: unknown }) 
 const scrollIntoView = (element: HTMLElement | null): void =>
   element?.scrollIntoView({ block: "center" });
 
-/**
- * Lists what the other writer has changed. If no setting differs, the change is put down to the
- * zone's attributes.
- */
 function Conflict({ seen, theirs }: { seen: ResourceDocument; theirs: ResourceDocument }) {
   const dnssec: Setting = { key: "dnssec", label: "DNSSEC", kind: "word" };
   const changes = [...SETTINGS, dnssec].flatMap((setting) => {

@@ -103,8 +103,6 @@ function parseRuleLine(line: string): unknown[] {
   const certificate = words.find((word) => word.startsWith("certificate:"))?.slice(12);
 
   const conditions = ["tls", `key:${key}`, `certificate:${certificate}`];
-  // All other words are addresses, networks or remotes. Without conditions each is a rule by
-  // itself, as a plain string.
   const places = words.filter((word) => !conditions.includes(word));
   if (key === undefined && certificate === undefined && !tls) return places;
 
@@ -143,7 +141,6 @@ export function buildSettingsChange(before: Readonly<Record<string, unknown>>, t
   return { settings, unset };
 }
 
-/** Describes an access rule for display, such as "192.0.2.0/24 with key a over TLS". */
 export function ruleText({ prefix, key, tls, certificate }: Rule): string {
   const conditions = [
     key && `with key ${key}`,
@@ -153,10 +150,6 @@ export function ruleText({ prefix, key, tls, certificate }: Rule): string {
   return [prefix ?? "any address", ...conditions].join(" ");
 }
 
-/**
- * Describes a server for display: its addresses, the id of its remote, or both, and then key and
- * TLS as in a rule.
- */
 export function serverText({
   remote,
   addresses,

@@ -22,7 +22,6 @@ import { useTransfers } from "./transfers.tsx";
 export function SettingsTab({ zone }: { zone: ZoneStatus }) {
   const resource = useDocument(apiCall("getZoneSettings", { params: { zone: zone.zone } }));
   const transfers = useTransfers(zone.zone);
-  // Only a zone that was created by API can be edited, and only with the right to manage it.
   const isEditable =
     useMay()("editZoneSettings") && zone.origin === "api" && zone.access === "manage";
   const editButton = isEditable && resource.answer && (
@@ -69,7 +68,6 @@ export function SettingsTab({ zone }: { zone: ZoneStatus }) {
   );
 }
 
-/** For a zone whose settings the API cannot change. */
 function WhereToChange({ zone: { member } }: { zone: ZoneStatus }) {
   return (
     <p>

@@ -67,7 +67,6 @@ export function SteeredTab({ zone }: { zone: ZoneStatus }) {
   const noNamesText =
     "No name of this zone is steered. A steered name is answered by a policy, which picks the endpoints for each client.";
 
-  // The ALIAS targets come first if one has a problem, and otherwise last.
   return (
     <>
       {zone.aliases?.some(hasProblem) && <Aliases aliases={zone.aliases} />}
@@ -183,8 +182,6 @@ function NameForm({ zone, row, before: seen, close }: NameFormProps) {
     const id = row?.owner ?? qualifyTypedName(zone, values["id"]!);
     const before = seen ?? (await readExistingSteering(id));
     const types = splitWords(values["types"]!.toUpperCase());
-    // The types of the edited row are taken out of the name's steering, and the typed ones are put
-    // in.
     const otherTypes = withoutTypes(before?.value ?? null, row?.types ?? []);
     const value = withSteering(otherTypes, { policy: values["policy"]!, types });
     return { kind: "names", id, before, value, replace: Boolean(values["replace"]) } as const;
@@ -225,7 +222,6 @@ const TONES: Readonly<Record<Alias["state"], Tone>> = {
 
 const hasProblem = ({ state }: Alias): boolean => state !== "ok";
 
-/** A target that a policy steers shows that policy. Any other shows its addresses. */
 function answerCell({ policy, regions }: Alias) {
   if (policy !== null) return <PolicyLink policy={policy} />;
   const distinctAddresses = [...new Set(regions.flatMap(({ addresses }) => addresses))];

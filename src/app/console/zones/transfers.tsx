@@ -49,7 +49,6 @@ export function TransfersTab({ zone }: { zone: ZoneStatus }) {
   );
 }
 
-/** What a secondary zone is doing now, by the value of `busy`. */
 const ACTIVITY_WORDS = {
   nothing: "",
   soa: "asking for the serial",
@@ -106,8 +105,6 @@ const SENT_COLUMNS: readonly Column<Sent>[] = [
 ];
 
 function Outgoing({ zone, transfers: { allowTransfer, transferSteered, sent } }: Props) {
-  // Somebody may transfer the zone. Transfers are still refused (`isBlocked`) if it has steered
-  // names that are not to be flattened.
   const isOpen = allowTransfer.length > 0;
   const isBlocked = isOpen && transferSteered === "refuse" && (zone.steeredCount ?? 0) > 0;
   const settingsLink = <a href={href(["zones", bareName(zone.zone), "settings"])}>Settings</a>;

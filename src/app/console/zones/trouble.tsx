@@ -70,7 +70,6 @@ function buildHeadline({ state, serial, source }: ZoneStatus): string {
   return `This zone is not served${source === "secondary" ? ": no transfer has succeeded" : ""}.`;
 }
 
-/** The notice for a zone whose latest version is not served, or whose transfers fail. */
 function Unserved({ zone, findings }: { zone: ZoneStatus; findings: readonly Finding[] }) {
   const { state, secondary } = zone;
   const errors = findings.filter(({ isError }) => isError);

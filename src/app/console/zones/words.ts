@@ -38,14 +38,12 @@ export function qualifyTypedName(zone: string, typed: string): string {
   const name = asciiName(typed).toLowerCase();
   if (name === "@" || name === "") return zone;
   if (name.endsWith(".")) return name;
-  // A name that ends in the zone's name is taken as complete. Any other is relative to the zone.
   return zone === "." || `.${name}.`.endsWith(`.${zone}`) ? `${name}.` : `${name}.${zone}`;
 }
 
 export const splitWords = (text = ""): string[] =>
   text.split(/[\s,]+/).filter((word) => word !== "");
 
-/** Turns a message of the server, which is a sentence fragment, into a sentence. */
 export function fragmentToSentence(text: string): string {
   // A name or a path keeps its case.
   const capitalised = /^[a-z]+(\s|$)/.test(text) ? text[0]!.toUpperCase() + text.slice(1) : text;
@@ -102,7 +100,6 @@ const PHASES: Readonly<Record<string, string>> = {
   off: "off",
 };
 
-/** The text and tone for each problem of signing. */
 const CONDITIONS: Readonly<Record<string, readonly [string, Tone]>> = {
   unsigned: ["not signed yet", "warn"],
   failing: ["signing fails", "warn"],
@@ -112,10 +109,6 @@ const CONDITIONS: Readonly<Record<string, readonly [string, Tone]>> = {
   expired: ["signatures expired", "bad"],
 };
 
-/**
- * Returns the text and colour of the DNSSEC badge. A problem (`condition`) takes precedence over
- * the phase.
- */
 export function describeSigningState(dnssec: {
   phase: string;
   condition: string;
@@ -146,7 +139,6 @@ export function parseZoneFinding(fault: string): Finding {
   return { file, line: Number(line), isError: severity === "error", text };
 }
 
-/** Formats a finding for a row of a list, with the file's name but not its folder. */
 export function briefFinding(fault: string): string {
   const { file, line, text } = parseZoneFinding(fault);
   return line === 0 ? text : `${file.split("/").at(-1)}, line ${line}: ${text}`;

@@ -40,7 +40,6 @@ export interface RaftThread {
    * commands again.
    */
   controlIsUp(): void;
-  /** Passes a report of the control thread to the cluster thread. */
   send(report: ClusterReport): void;
 }
 

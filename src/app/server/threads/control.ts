@@ -71,7 +71,6 @@ export interface ControlThread {
   close(): void;
 }
 
-/** The handlers of the main thread for reports of the control thread. */
 export interface ControlHandlers {
   /** A table is in force. Called repeatedly. */
   readonly onServing: () => void;
@@ -145,8 +144,6 @@ export function createControlThread(
     if (port === null) {
       const channel = new MessageChannel();
       port = channel.port2;
-      // `takesProber` hands the port to the failover thread, or returns false if the control thread
-      // must get it.
       if (control === null || control.worker === null) portForControl = channel.port1;
       else if (!failover.takesProber(channel.port1))
         send({ kind: "prober", port: channel.port1 }, [channel.port1]);
@@ -187,8 +184,6 @@ export function createControlThread(
         portForProber = channel.port2;
       }
 
-      // The port on which the failover thread hands its work back; undefined if that thread does
-      // not run.
       const handBack = failover.controlStarts();
       const data: ControlData = { ...baseData, ...saved, node, prober: port, handBack };
       // A root of 0 means that no table is in force yet.
@@ -229,8 +224,6 @@ export function createControlThread(
     return thread;
   };
 
-  // Runs every POLL_MS. It ends the thread if its silence, less the excused waiting, exceeds the
-  // limit. The supervisor then restarts it.
   const checkAlive = (): void => {
     // During an upgrade the thread is stopped on purpose, and sends no sign of life.
     silentMs = supervised.isHolding ? 0 : silentMs + POLL_MS;
@@ -288,10 +281,6 @@ function startProberWorker(
   });
 }
 
-/**
- * Uses the spare thread if it is alive, which gets its data by a message. Otherwise it starts a new
- * one. `givesWay` lowers its priority.
- */
 function startWorker(
   entry: URL,
   data: ControlData,
@@ -349,7 +338,6 @@ function keepLastGood(saved: SavedForNext, pieces: Packed | null): void {
   if (pieces?.length === 1) collectIfLarge(pieces[0]!.length);
 }
 
-/** Returns the API's addresses from a `ready` report, and null for any other message. */
 function readApiAddresses(message: unknown): readonly string[] | null {
   const report = message as ControlReport;
   return report.kind === "ready" ? report.api : null;

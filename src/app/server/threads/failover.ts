@@ -23,7 +23,6 @@ import type {
 const HAND_BACK_MS_MAX = 10_000;
 
 export interface FailoverThread {
-  /** Starts the thread, unless it runs already. */
   start(): void;
   /** The control thread needs it: starts it, and connects the two. */
   need(): void;

@@ -179,7 +179,6 @@ export function createReaderThreads(
   };
 }
 
-/** Gives readers their numbers, which are those of their counters. */
 function createReaderNumbers(
   memory: Memory,
   inheritance: Inheritance | null,
@@ -212,7 +211,6 @@ interface SocketRecord {
   write(sockets: readonly OpenSocket[]): void;
 }
 
-/** Keeps track of the open sockets of each thread. */
 function createSocketRegistry(onChange: () => void): Pick<
   ReaderThreads,
   "sockets" | "receiving"
@@ -319,7 +317,6 @@ function newTicketKeys(): Uint8Array {
   return new Uint8Array(randomBytes(TICKET_KEYS_SIZE));
 }
 
-/** The settings for a thread that serves no streams. */
 const NO_STREAMS: StreamSettings = {
   tls: null,
   listenTls: [],

@@ -154,10 +154,6 @@ async function startOthers(
   }
 }
 
-/**
- * Returns an answering thread that waits for its data: one that was started in advance, or a new
- * one.
- */
 export function takeSpareThread({ entries, early = null }: DaemonOptions, name: string): Worker {
   return (
     early?.spare(name) ??
@@ -169,7 +165,6 @@ function listThreadNames(kind: string, count: number): readonly string[] {
   return Array.from({ length: count }, (_, i) => `${kind}-${i}`);
 }
 
-/** Verifies the saved table, withdraws it if it is damaged, and logs the result. */
 async function verifyOrWithdraw(
   loading: Loading,
   read: TableRead,

@@ -43,7 +43,6 @@ export interface TransferThread {
    * the thread has not been needed so far.
    */
   started(): Promise<unknown>;
-  /** Starts the thread if there is none yet. */
   need(): void;
   /** Call it when the reader of that name is ready for messages. */
   readerIsUp(name: string): void;
@@ -135,7 +134,6 @@ function createWorker(entry: URL, workerData: TransferData): Worker {
   );
 }
 
-/** Cleans up the shared memory after the thread has ended. */
 function releaseMemory({ control, forwarded }: Memory, reader: number): void {
   // A dead reader must not keep old tables from being freed (publish.ts P4).
   goOffline(control, reader);
@@ -183,7 +181,6 @@ function createChannels(
       toControl = send;
       linkControl();
     },
-    /** Creates all channels, when the transfer thread has become ready. */
     connect() {
       for (const name of readers) linkReader(name);
       linkControl();

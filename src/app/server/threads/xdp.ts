@@ -28,7 +28,6 @@ import { goOffline } from "../../../serving/table/publish.ts";
 import type { NodeConfig } from "../../../state/config/node.ts";
 import type { XdpLinks } from "./xdp-links.ts";
 
-/** The prerequisites of the XDP program. */
 export interface XdpPrerequisites {
   /** The shared memories that the program can access; empty without XDP. */
   readonly seen: Partial<SharedMemory>;
@@ -38,7 +37,6 @@ export interface XdpPrerequisites {
   readonly waitForRuns: () => void;
 }
 
-/** Checks the addon and the capabilities, and creates the shared memory, if XDP is configured. */
 export function prepareXdp(
   { xdp, limits }: Pick<NodeConfig, "xdp" | "limits">,
   native: LoadedNative,
@@ -106,7 +104,6 @@ export function createXdpThread(
   sendStatus: (status: XdpStatus) => void,
 ): XdpThread {
   const isPossible = xdp.interfaces.length > 0 && refusal === null;
-  // Inherited links that this server cannot use are closed.
   links.keepOnly(links.list().filter(({ mode }) => isPossible && mode === xdp.mode));
 
   let addresses: readonly BoundAddress[] = [];

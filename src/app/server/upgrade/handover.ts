@@ -38,7 +38,6 @@ export type Counts = Readonly<Record<string, Readonly<Record<string, number>>>>;
 
 export interface Offer {
   readonly kind: "offer";
-  /** Id of this upgrade. */
   readonly id: string;
   readonly version: string;
   readonly stateFolder: string;

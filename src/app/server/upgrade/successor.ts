@@ -31,7 +31,6 @@ export function renumberDescriptors({ sockets, links }: Descriptors): Descriptor
 }
 
 export interface Successor {
-  /** The socket to the new program. */
   readonly link: Link<ToSuccessor, ToPredecessor>;
   /**
    * Waits for the new program's next message of that kind. Rejects if it gives up, ends or takes
@@ -52,7 +51,6 @@ export interface Successor {
  */
 const ORPHAN = '"$0" "$@" &';
 
-/** Starts the requested program, and passes it these descriptors. */
 export function startSuccessor(
   configFile: string,
   { program, node, waitMs }: UpgradeRequest,

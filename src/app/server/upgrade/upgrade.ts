@@ -63,7 +63,6 @@ const END_MS_MAX = 10_000;
 const FIRST_PROCESS =
   "this server is process 1 of a container, which would end with it; replace the container";
 
-/** The threads and resources of the running server that an upgrade works with. */
 export interface ServerResources {
   readonly supervised: SupervisedThreads;
   readonly control: ControlThread;
@@ -76,10 +75,8 @@ export interface ServerResources {
   /** Keeps systemd's descriptor store in step with the sockets and links of this server. */
   readonly storeDescriptors: () => void;
   readonly memory: Memory;
-  /** The lock of the state folder. */
   readonly claim: StateFolderLock;
   readonly cookieSecret: Uint8Array;
-  /** Addresses of the API. */
   readonly api: () => readonly string[];
 }
 
@@ -226,10 +223,6 @@ async function handOver(
   await receive("serving");
 }
 
-/**
- * After a failed upgrade, takes the state folder back, and restarts the threads that were ended for
- * the new program.
- */
 async function resumeAfterFailure(
   { node, log }: DaemonOptions,
   resources: ServerResources,

@@ -124,7 +124,6 @@ export function listReconfiguredZones(
       findZoneByApex(after, apex),
       next.paths.get(apex),
     ];
-    // Skip a zone that is new, belongs to the API, has no file, or is in `changed`.
     if (!old || !zone || zone.isFromApi || path === undefined || changedApexes.has(apex)) return [];
     // Only other steered names can cause a clash, or a zone that becomes `strict` (its warnings
     // then count as errors).

@@ -50,7 +50,6 @@ const MEASURE_MS = 5000;
 
 /** `role` and `effectiveRole` are explained at `readRole` and `createRoleCheck` below. */
 export interface ClusterService extends Pick<Cluster, "effectiveRole" | "role"> {
-  /** Sends a question to the cluster thread, and waits for its reply. */
   ask(question: ClusterQuestion | VaultQuestion): Promise<ClusterReply>;
   /** Sets or ends a forced state: a drain, or `force up` or `force down`. See shared-forced.ts. */
   force(request: ForcedRequest): ForcedReply | Promise<ForcedReply>;
@@ -63,9 +62,7 @@ export interface ClusterService extends Pick<Cluster, "effectiveRole" | "role"> 
   probed(outcomes: readonly Outcome[]): void;
   /** Samples the figures that the guards of a rollout compare, if that is due. */
   tick(): void;
-  /** The metrics of the cluster. */
   families(): readonly Family[];
-  /** The latest revision that this server knows of. */
   latestRevision(): number;
   /**
    * Reads one of the numbers that the cluster thread publishes in shared memory. It is 0 until that
@@ -90,7 +87,6 @@ export interface ClusterServiceOptions {
   /** The service that keeps the forced states of this server alone. */
   readonly forced: ForcedService;
   readonly now: () => number;
-  /** Sends a report to the cluster thread. */
   readonly post: (message: ClusterReport) => void;
   /** Called with the revision that a share of the clients must get, and with null when its rollout ends. */
   readonly onStaged: (staged: StagedRevision | null) => void;
@@ -205,7 +201,6 @@ function readRole(cluster: NodeConfig["cluster"], shared: SharedArrayBuffer | nu
   return figure("actsForAll") ? "leader" : "member";
 }
 
-/** Samples the figures that the guards of a rollout compare, and sends them to the cluster thread. */
 function createStageMeter(options: ClusterServiceOptions) {
   const { loop, now, post } = options;
   const meter = createRolloutMeter(loop.core);
@@ -256,7 +251,6 @@ function describeMove({ revision, from, to, reason }: RolloutMoved): TransitionI
   return { atMs: Date.now(), kind: "rollout", subject: `revision ${revision}`, ...change };
 }
 
-/** Adds up the counters of all threads that answer queries, and of XDP. */
 function countAnswers({ readers, xdpReader, loop }: ClusterServiceOptions): AnswerTotals {
   const { shared } = loop.publisher.memory;
   const readerNumbers = readers.map(({ reader }) => reader);
@@ -271,7 +265,6 @@ function countAnswers({ readers, xdpReader, loop }: ClusterServiceOptions): Answ
   return { answers: sum(ANSWER_COUNTERS), servfail: sum([COUNTER_SERVFAIL]) };
 }
 
-/** The counters of answers to ordinary queries, one for each RCODE. */
 const ANSWER_COUNTERS = [
   COUNTER_NOERROR,
   COUNTER_FORMERR,

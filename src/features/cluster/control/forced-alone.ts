@@ -75,7 +75,6 @@ function endAlone(
   return trouble === "" ? plan.reply() : markAsLocal(context, plan.reply(), trouble);
 }
 
-/** Whether the command ends states, instead of setting them. */
 export const isEnd = ({ action }: ForcedRequest): boolean =>
   action === "undrain" || action === "auto";
 
@@ -93,7 +92,6 @@ function markAsLocal({ name }: Context, reply: ForcedReply, why: string): Forced
   return withScope(reply, false, [`this applies to ${name} alone, because ${why}`]);
 }
 
-/** Adds to a reply whether the command applies to all servers, and further warnings. */
 export function withScope(
   reply: ForcedReply,
   shared: boolean,

@@ -52,7 +52,6 @@ export async function orderForAll(context: Context, request: ForcedRequest): Pro
     // Ending a state does not end the local states that other servers have for its subject.
     const leftoverWarnings = isEnd(request) ? describeRemainingStates(others, subjects) : [];
 
-    // There is no common state to end, so the command concerns local states only.
     if (isEnd(request) && !common.states().some((entry) => isAboutSubjects(entry, subjects))) {
       const reply = forced.order(request);
       // With leftovers, the reply says that the command did not apply to all servers (`false`).
@@ -69,7 +68,6 @@ export async function orderForAll(context: Context, request: ForcedRequest): Pro
       if (changeReply.kind !== "answer") return orderAlone(context, request, changeReply.detail);
 
       const outcome = changeReply.value as ClusterAnswers["forced"];
-      // Another command has changed the list since `list.index`: start again.
       if (outcome.kind === "conflict") continue;
 
       // The command also replaces this server's local states for its subjects.
@@ -170,7 +168,6 @@ function expandLocalState({ subject, state }: LocalForced): States {
   return [{ scope, id, state, source: "verb", author: "", reason: "", since: null, until: null }];
 }
 
-/** Warns of the local states that remain on other servers when common states end. */
 function describeRemainingStates(others: Others, subjects: Subjects): readonly string[] {
   return others.flatMap(({ name, states }) => {
     const remaining = states.filter(

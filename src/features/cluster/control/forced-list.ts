@@ -19,7 +19,6 @@ export interface SharedForcedOptions {
   readonly forced: Omit<ForcedService, "tick">;
   /** Null without a cluster. */
   readonly ask: Ask | null;
-  /** The name of this server. */
   readonly name: string;
   /** The servers that this one follows. Empty if it is a member of the cluster itself. */
   readonly follows?: readonly string[];

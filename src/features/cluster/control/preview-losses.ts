@@ -92,7 +92,6 @@ function findLostRows(
   changed: readonly ChangedZone[],
   after: DesiredState | null,
 ): string[] {
-  // A path of null means that the zone has no file in the next revision.
   const losesRows = ({ apex, path }: ChangedZone): boolean => {
     if (path !== null) return false;
     if (after && findZoneByApex(after, apex)?.isFromApi) return false;

@@ -39,7 +39,6 @@ export function compareStates(
   next: NextConfig | null,
   mergedSteering: States | undefined,
 ) {
-  // The zones whose file changes.
   const changed = listChangedZones(host, changes, next);
   // `stored.state`, also called `withApi`, is the new configuration with the zones that the API has
   // added or deleted.
@@ -53,7 +52,6 @@ export function compareStates(
   const before = host.loop.core.desired;
   const after = stored ? addApiZones(host, stored, mergedSteering?.[1]) : before;
   const zoneDifferences = diffZones(before, after);
-  // The targets of ALIAS records that may disappear with the revision.
   const lostAliases = findLostAliasTargets(before, zoneDifferences, () =>
     host.services.aliasTargets().keys(),
   );

@@ -47,7 +47,6 @@ import type { Comparison, Previewer, States, WithApi } from "./preview-states.ts
 
 type ZoneFilesJob = Omit<RevisionZonesJob, "stateFolder" | "served" | "bounds">;
 
-/** Lists what the thread must read and check for the review of the zone files. */
 export function buildZoneFilesJob(
   host: Host,
   changes: TreeChanges,

@@ -76,7 +76,6 @@ export async function previewRevisionChanges(
     return { kind: "unreachable", detail: "this server has no cluster", hasNoCluster: true };
 
   try {
-    // Read the latest changes of the store first.
     host.store.poll();
     return { kind: "answer", value: await reviewRevision(host, changes, stagedRevision) };
   } catch (error) {
@@ -91,7 +90,6 @@ export async function previewRevisionChanges(
   }
 }
 
-/** Like `previewRevisionChanges`, for a revision that is given as a complete list of files. */
 export function previewFiles(host: Previewer, files: Tree): Promise<ClusterReply> {
   return previewRevisionChanges(host, diffTrees(readLoadedTree(host.stateFolder), files));
 }
@@ -129,7 +127,6 @@ async function reviewRevision(
   const comparison = compareStates(host, changes, loaded.state, next, serviceReview?.steering);
   const { stored, steering } = comparison;
 
-  // Read the zone files that change.
   const zones = await reviewZoneFiles(host, buildZoneFilesJob(host, changes, comparison));
   if (zones.missing.length > 0) return { ...NO_FINDINGS, missing: zones.missing };
 
@@ -137,9 +134,7 @@ async function reviewRevision(
   // `next`, `stored` and `steering` are all null if the configuration was not read.
   const { preview: compose } = host.composer;
   const composed: States | null = steering && [compose(steering[0]), compose(steering[1])];
-  // Zones whose secondaries would keep old steered records.
   const staleSecondaries = composed ? findStaleSecondaries(host, composed, zones.edited) : [];
-  // The findings about zones that are removed or get other settings.
   const zoneSettingsReview = next && (await reviewZoneList(host, next, stored!, steering![1]));
   const zoneHarms = [
     ...zones.rejected,
@@ -157,14 +152,10 @@ async function reviewRevision(
     typesAfter,
     zones,
   );
-  // The edits of zone files that will not be served, because the API has taken their zone.
   const ignored = isRollback ? null : findIgnoredZones(host, loaded.state, comparison);
-  // `unusable` has the errors for which this server would refuse the revision or a part of it, such
-  // as a missing secret.
   const { unusable = [], warnings: lackingFiles = [] } = next
     ? reviewServerFiles(host, next, nextFiles)
     : {};
-  // The warnings about ALIAS records that lose their target.
   const aliasWarnings = reviewLostAliasTargets(host, comparison, zones, typesAfter);
   const harms = [
     ...zoneHarms,
@@ -196,10 +187,6 @@ async function reviewRevision(
   return buildPreviewDocument({ overridden, broken, warnings, losses, unusable }, zones);
 }
 
-/**
- * Finds the edits that will not be served, because the API has deleted their zone or created it
- * again.
- */
 function findIgnoredZones(host: Host, present: DesiredState, { changed, next, after }: Comparison) {
   const files: States = [present, next?.state ?? present];
   const isInStore = (apex: string): boolean => host.storedZones.rowOf(apex) !== undefined;

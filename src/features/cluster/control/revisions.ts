@@ -51,7 +51,6 @@ export interface Revisions {
   settled(): number;
   /** Warns if the cluster has a later revision, which this server has not loaded in time. */
   warnings(): readonly string[];
-  /** Reports what has changed. */
   tick(): void;
 }
 
@@ -59,7 +58,6 @@ export interface RevisionsParts {
   readonly configuration: { readonly state: ConfigurationState };
   readonly loop: Pick<Loop, "core" | "publisher" | "last" | "serving" | "signing" | "received">;
   readonly cluster: Pick<ClusterService, "clockOffsetMs" | "latestRevision">;
-  /** Warns of certificates that expire soon. */
   readonly certificates: Pick<CertificateWatch, "warnings">;
   readonly strategies: Pick<Strategies, "versions">;
   /**
@@ -84,7 +82,6 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
 
   /** The revision that the cluster has sent last; 0 before the first. */
   let wantedRevision = 0;
-  // The last revision that this server has finished, with errors or without.
   let settledRevision = 0;
   let runningLoads = 0;
   /** The inputs of the last complete check. While they stay the same, the reports do too. */
@@ -204,18 +201,15 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
 
 type ServiceFacts = ReturnType<typeof collectServiceFacts>;
 
-/** Reads what the reports need from other services, once for each check. */
 function collectServiceFacts(parts: RevisionsParts) {
   const { loop, signedZones } = parts;
   return {
-    /** The warnings of certificates that expire soon. */
     expiring: parts.certificates.warnings(),
     /** How far the clock of the cluster is ahead of this server's. */
     offsetMs: parts.cluster.clockOffsetMs(),
     /** The versions of the operator's strategies in use. */
     strategies: parts.strategies.versions(),
     storeVersion: parts.storeVersion(),
-    /** The fields that other services add to the report. */
     otherParts: parts.reportPart?.(),
     /** False only while a server without keys lacks the signed zones of its revision. */
     hasSignedZones: signedZones?.isCurrent() ?? true,
@@ -296,7 +290,6 @@ function createSignalsDigester({ configuration: { state }, loop }: RevisionsPart
   };
 }
 
-/** Lists the drains and other forced states that apply to this server only. */
 function reportLocalForced({ forced }: CoreView): Pick<ServerReport, "localForced"> {
   const localForced = listLocalForced(forced);
   return localForced.length === 0 ? {} : { localForced };
@@ -362,7 +355,6 @@ function findMachineFaults(state: ConfigurationState, wanted: number): readonly 
   return isWantedLoaded ? [...state.faults, ...ownFaults] : ownFaults;
 }
 
-/** Returns a test for faults in the secret files that the shared configuration names. */
 function matchSharedCredentials({ loaded }: ConfigurationState): (fault: Fault) => boolean {
   const files = new Set(listSharedCredentialFiles(loaded.state));
   return ({ place }) => files.has(place.file);
@@ -376,10 +368,6 @@ function listErrors(faults: readonly Fault[]): readonly string[] {
   return [...first, `and ${errors.length - first.length} more errors`];
 }
 
-/**
- * Posts a report only if it differs from the last of its kind. After `forget`, the next one is
- * posted in any case.
- */
 function skipRepeatedReports(post: (message: ClusterReport) => void) {
   const lastByKind = new Map<ClusterReport["kind"], ClusterReport>();
   const postIfNew = (message: ClusterReport): void => {

@@ -105,7 +105,6 @@ export function createRolloutMeter(core: Measured): RolloutMeter {
       if (stagedRevision === null) return;
 
       const uses = getTargetUses();
-      // Begin a new slice if the last one is over, and drop those that have left the window.
       if (slices.length === 0 || slices.at(-1)!.at + SLICE_MS <= now) {
         const kept = slices.filter(({ at }) => at + WINDOW_MS > now);
         slices = [...kept, { at: now, staged: newTally(), others: newTally() }];
@@ -133,7 +132,6 @@ export function createRolloutMeter(core: Measured): RolloutMeter {
       }
       stagedRevision = revision;
 
-      // Keep one sample for each slice of the window.
       if (samples.length === 0 || samples.at(-1)!.at + SLICE_MS <= now) {
         samples = [...samples.filter(({ at }) => at + WINDOW_MS > now), sample];
       }
@@ -144,10 +142,6 @@ export function createRolloutMeter(core: Measured): RolloutMeter {
   };
 }
 
-/**
- * Returns a getter for the uses of all probe targets, by key. They are computed again when the
- * targets change.
- */
 function cacheTargetUses(core: Measured) {
   let lastTargets: SteeringCore["targets"] | null = null;
   let uses: ReadonlyMap<string, TargetUse> = new Map();
@@ -168,9 +162,7 @@ function listTargetUses({ desired, targets, endpoints }: Measured): ReadonlyMap<
     const { v4, v6, whole } = targets.endpoints.get(id) ?? NOT_PROBED;
     for (const key of [...(v4 ?? []), ...(v6 ?? []), ...whole]) {
       const use = uses.get(key) ?? { isNew: true, pops: new Set() };
-      // A target is new only if all endpoints that use it are new.
       use.isNew &&= isNewPool(pool);
-      // `plainId` removes the mark that the ids of a staged revision have.
       use.pops.add(plainId(pop.id));
       uses.set(key, use);
     }
@@ -264,7 +256,6 @@ function summarizeAnswers(
   };
 }
 
-/** Answers and SERVFAILs between the first sample and the last. */
 function countAnswersBetween(
   samples: readonly Sample[],
 ): readonly [answers: number, servfail: number] {

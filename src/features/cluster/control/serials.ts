@@ -73,7 +73,6 @@ export async function keepSerials(host: Host, proposal: RevisionProposed): Promi
   host.post({ kind: "revision-prepared", id: proposal.id, refusal });
 }
 
-/** Gives up silently after `SERVED_MS_MAX`. */
 async function waitWhile(mustWait: () => boolean): Promise<void> {
   const until = performance.now() + SERVED_MS_MAX;
   while (mustWait() && performance.now() < until) await pause(POLL_MS);

@@ -74,8 +74,6 @@ export function createServedDigester(core: CoreView, image: () => TableImage): S
 
   return ({ zones }, strategies) => {
     const { index, steering: tableSteering } = image();
-    // Drop the cache if a zone became or ceased to be a secondary, or if the ids of the policies
-    // changed.
     if (
       hasSecondaryRoleChanged(lastDesired, core.desired) ||
       policyIds !== tableSteering?.policyIds
@@ -89,7 +87,6 @@ export function createServedDigester(core: CoreView, image: () => TableImage): S
       shards = shards.map((cached) => cached && { ...cached, of: null });
     }
 
-    // Digest the shards that have changed, and combine all by XOR.
     const until = performance.now() + SLICE_MS;
     let recordsDigest = 0n;
     for (const [i, shard] of index.entries()) {
@@ -100,7 +97,6 @@ export function createServedDigester(core: CoreView, image: () => TableImage): S
       recordsDigest ^= shards[i]!.all;
     }
 
-    // The configuration whose steering is served now.
     const { desired } = servingConfiguration(core);
     if (steering.of !== desired) steering = { of: desired, digest: digestSteering(desired) };
     return {
@@ -239,7 +235,6 @@ function digestLatencies(latencies: MapRecord["latencies"]): string {
   return listDigests.get(latencies)!;
 }
 
-/** Only the forced states that apply to the whole cluster (`shared`) count. */
 function digestDrains({ forced }: CoreView): string {
   const shared = forced.filter((entry) => entry.shared === true);
   return digestWithoutPaths(shared.map((entry) => `${subjectText(entry)} ${entry.state}`).sort());

@@ -35,7 +35,6 @@ import { type Context, createCommonList, type SharedForcedOptions } from "./forc
 export interface SharedForcedService {
   /** Carries out a command, or its dry run. That is what "to order" means here. */
   order(request: ForcedRequest): ForcedReply | Promise<ForcedReply>;
-  /** Applies the list that the cluster has agreed on. */
   agreed(list: AgreedForced): void;
   /** Sets how far the clock of the cluster is ahead of this server's. */
   setClock(offsetMs: number): void;
@@ -45,7 +44,6 @@ export interface SharedForcedService {
 export function createSharedForced(options: SharedForcedOptions): SharedForcedService {
   const { forced, ask, follows = [] } = options;
   const common = createCommonList(options);
-  // Runs the commands of this server one at a time.
   const inTurn = createTurns();
 
   const orderShared = async (context: Context, request: ForcedRequest): Promise<ForcedReply> => {

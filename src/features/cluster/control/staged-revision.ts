@@ -53,9 +53,7 @@ interface StagedRevisionOptions {
    * failed.
    */
   readonly serving: Pick<ServingView, "ofSteering">;
-  /** Applies the configuration once more. */
   readonly apply: () => void;
-  /** Sends the outcome of an order to the cluster thread. */
   readonly report: (loaded: StageLoaded) => void;
   /** Adds the endpoints that come from discovery. */
   readonly expand?: (state: DesiredState) => DesiredState;
@@ -67,13 +65,11 @@ type StageLoaded = Omit<Extract<ClusterReport, { readonly kind: "stage-loaded" }
 
 /** A wait without a time limit, which does not keep the process alive. */
 const UNLIMITED = { ms: Number.POSITIVE_INFINITY, ref: false };
-/** The report for the end of a rollout. */
 const NOTHING_STAGED = { revision: 0, share: 0, inForce: true, reasons: [], policies: [] };
 
 /** The interval between checks for lost addresses. Milliseconds. */
 const LOSSES_MS = 5000;
 
-/** An order of the cluster, and the configuration that was loaded for it. */
 interface Current {
   readonly order: StagedRevision;
   readonly staged: Staged;
@@ -143,7 +139,6 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
       // The hook is called with null too, so that it learns of the end of a rollout.
       const staged = options.withOverrides?.(current?.staged ?? null) ?? current?.staged;
       if (current === null || staged === undefined) return from;
-      // Reuse the last result unless one of its three inputs has changed.
       if (
         lastExtended?.from !== from ||
         lastExtended.by !== current ||
@@ -202,13 +197,11 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
   };
 }
 
-/** Lists the errors that keep the staged revision out of the table. */
 function listRefusals({ refusal, maps }: CoreView): readonly string[] {
   const mapFaults = [...maps].flatMap(([id, { faults }]) => (isStagedId(id) ? faults : []));
   return errorsOf([...refusal, ...mapFaults]).map(faultLine);
 }
 
-/** Loads the configuration of the staged revision. Returns its faults if it has errors. */
 function loadStagedRevision(
   { configFile }: StagedRevisionOptions,
   order: StagedRevision,

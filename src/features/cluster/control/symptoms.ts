@@ -28,7 +28,6 @@ const [WAIT_MS, SILENT_MS] = [1000, 5000];
 /** How long an automatic withdrawal of a revision stays in the list. */
 const WITHDRAWAL_SHOWN_MS = 3_600_000;
 
-/** The symptom of a cluster thread that does not reply. */
 const SILENT = symptomsFromWarnings("no-leader", ["the cluster thread does not answer"]);
 
 /**
@@ -158,7 +157,6 @@ export function* findFleetSymptoms(
   )) {
     const lostAtMs = Date.parse(since ?? "");
     const sinceMs = lostAtMs > ownFindings.startedAtMs + FIRST_CONTACT_MS ? lostAtMs : undefined;
-    // The server's own reasons explain most. Without any, the address is named, if it is known.
     const details =
       reasons.length > 0 || address === "" ? reasons : [`no connection to ${address}`];
     yield { kind: "server-unreachable", subject, details, sinceMs };
@@ -188,7 +186,6 @@ export function* findFleetSymptoms(
     yield* findServerSymptoms(server, cluster, ownFindings, othersRefuse);
 }
 
-/** The words for the parts in which the digests of a server may differ from those of the others. */
 const PARTS = {
   zones: "zone data",
   steering: "pools, endpoints, policies or strategies",

@@ -72,7 +72,6 @@ function collectKeysFromFile({ keys, problems }: Found, apex: string, file: stri
   }
 }
 
-/** Reads the first `size` bytes of a file. Throws if it cannot. */
 export function readFileHead(file: string, size: number): Buffer {
   const descriptor = openRegular(file);
   try {

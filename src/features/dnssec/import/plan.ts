@@ -57,7 +57,6 @@ export interface Destination {
   readonly zone: Zone | undefined;
   /** The serial of the unsigned zone, if that is served. */
   readonly servedSerial: number | null;
-  /** Asks the servers of the parent zone for the DS. */
   readonly parents: Pick<Parents, "ask">;
   /** UNIX time in seconds. */
   readonly now: number;
@@ -93,7 +92,6 @@ export async function planImport(
   if (serialOffset === null)
     return "the serial of the unsigned zone is needed: use --source-serial";
 
-  // Compare the keys with the DS records at the parent.
   const policy = typeof zone?.dnssec === "object" ? zone.dnssec : DEFAULT_SIGNING;
   const answers = await destination.parents.ask(apex, policy);
   const dnskeySigners = served.keys.filter(({ signsKeys }) => signsKeys).map(({ key }) => key);
@@ -159,7 +157,6 @@ function parseImportRequest({ records, privateKeys }: ImportRequest, apex: Uint8
     for (const pair of matching) pairs.set(pair.key.id, pair);
   }
 
-  // `whyIncomplete` gives "" if every key that signs has its private key.
   return whyIncomplete(served, [...pairs.values()]) || { served, pairs: [...pairs.values()] };
 }
 

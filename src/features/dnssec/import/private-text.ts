@@ -48,7 +48,6 @@ export function parsePrivateKeys(text: string): (PrivateKey | string)[] {
   const parts = text.replaceAll(/\\[nr]|\r/g, "\n").split(BEGINNING);
   return parts.flatMap((part) => {
     if (/^Private-key-format:/i.test(part)) return [parseBindKey(part)];
-    // Text before the first key is ignored.
     return part.search(BEGINNING) === 0 ? [parsePemKey(part)] : [];
   });
 }

@@ -63,7 +63,6 @@ export async function runImport(call: Call<Options>): Promise<Outcome> {
     return withConfig(call, undefined, async (config) => {
       const { importOffline } = await import("./offline.ts");
       const result = await importOffline(config, apex, request, dryRun);
-      // A result without `zone` is an error.
       if (!("zone" in result)) return refuse(call, { ...result, ...fail(result.error) });
       printDocument(call, result, print);
       return exitCodes.GOOD;
@@ -128,10 +127,8 @@ async function buildImportRequest(
   const served = analyzeServedKeys(apex, records);
   if (typeof served === "string") return `${from}: ${served}`;
 
-  // `pairs` has the DNSKEY records that a private key belongs to.
   const candidates = keys.map((key) => ({ ...key, pairs: matchPrivateKey(served, key.pkcs8) }));
   const published = candidates.filter(({ pairs }) => pairs.length > 0);
-  // "" if these keys are enough to sign the zone.
   const reason = whyIncomplete(
     served,
     published.flatMap(({ pairs }) => pairs),
@@ -175,7 +172,6 @@ function formatImportResult(document: ImportDocument, { dryRun, offline }: Optio
     return `key ${tag}: ${role.toUpperCase()}, algorithm ${algorithm}, signs ${jobs || "nothing"}${hasDs ? ", has a DS" : ""}`;
   });
 
-  // `serial` is null while the serial of the unsigned zone is unknown.
   const newSerial =
     serial ?? `the serial of the unsigned zone, plus an offset above ${formerSerial}`;
   const outcome = offline ? "are imported, and are used when the server starts" : "are imported";

@@ -56,7 +56,6 @@ export function createAsker(now: () => number): Asker {
       if (askedAt < (silentUntil.get(serverId) ?? 0)) return NO_ANSWER;
 
       const result = await query();
-      // A failure counts as a timeout if it took nearly the whole wait.
       const hasTimedOut = typeof result === "string" && now() - askedAt > 0.9 * WAIT_MS;
       // A timeout marks the server as silent only if it has answered no other query meanwhile.
       if (!hasTimedOut) answeredAt.set(serverId, now());
@@ -64,7 +63,6 @@ export function createAsker(now: () => number): Asker {
         silentUntil.set(serverId, now() + SILENT_MS);
       return hasTimedOut ? NO_ANSWER : result;
     } finally {
-      // Hand the slot to the next waiting query, or free it.
       const [next] = waiting;
       if (next === undefined) freeSlots += 1;
       else if (waiting.delete(next)) next();
@@ -82,7 +80,6 @@ export function createAsker(now: () => number): Asker {
   };
 }
 
-/** Queries by UDP, and again by TCP if the answer is truncated. */
 async function queryRRset(address: ServerAddress, name: Uint8Array, type: number) {
   const id = randomInt(0x1_0000);
   const query = composeQuery({ name, type, id, edns: {} });

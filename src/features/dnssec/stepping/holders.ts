@@ -129,7 +129,6 @@ async function listSecondariesBehind(tools: Tools, apex: string, state: KeyState
     .sort();
 }
 
-/** Lists the other providers whose DNSKEY set lacks a key of ours, or that cannot be asked. */
 async function listProvidersBehind(tools: Tools, apex: string, state: KeyState): Promise<Holders> {
   const ours = listKeysForProviders(state);
   const answers =

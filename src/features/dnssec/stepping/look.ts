@@ -106,7 +106,6 @@ export async function advanceKeyState(tools: Tools, apex: string): Promise<numbe
   if (next === null) return NEVER;
   if (!isKeyState(next)) {
     setObstacle(tools, apex, next);
-    // `dnssec` is an object if the zone has a signing policy.
     const secs = typeof zone.dnssec === "object" ? zone.dnssec.parentCheckSecs : NEVER;
     // A foreign DS, one that matches no key of the zone, is checked at the usual interval. A
     // failure on this machine may be repaired sooner.
@@ -134,7 +133,6 @@ export async function advanceKeyState(tools: Tools, apex: string): Promise<numbe
   });
   if (!isDone) return 1;
   if (askedAt !== undefined) tools.askedAt.set(apex, askedAt);
-  // Spare keys are those that were made for an attempt, and that no row names.
   if (next.step !== state?.step) retireSpareKeys(tools, apex, next);
 
   return 1;
@@ -146,10 +144,6 @@ export async function advanceKeyState(tools: Tools, apex: string): Promise<numbe
 const createDiskFullFault = ({ shared: { host } }: Tools, apex: string): Fault =>
   createUnsavedKeyError(apex, join(host.stateFolder, STORE_FILE), { code: "ENOSPC" }).fault;
 
-/**
- * Sets or clears the obstacle of a zone without a key state, and notifies the listeners of a
- * change.
- */
 function setObstacle({ shared }: Tools, apex: string, obstacle: Fault | null): void {
   if (shared.obstacles.get(apex)?.detail === obstacle?.detail) return;
   if (obstacle === null) shared.obstacles.delete(apex);
@@ -209,7 +203,6 @@ async function computeNextState(
   // in vain (spare keys) are no longer needed.
   if (stored.keys.some(({ side }) => side === "new")) retireSpareKeys(tools, apex, stored);
 
-  // `facts` describes the signed version that this server serves; null without one.
   const facts = host.loop.signing.factsOf(apex);
   // This server serves a later step than the store has, so the store is from a backup. Raise the
   // step, or all servers would seem to serve it already.
@@ -235,7 +228,6 @@ async function computeNextState(
   let state = recordZoneTtl(applyDnssecSetting(stored, dnssec, getMoment()), largestTtl);
   if (state.step !== stored.step) return state;
 
-  // Observe the servers and the parent, and end the phase if its wait is over.
   if (awaitsServers(state, facts?.largestTtl ?? NEVER))
     state = await observeServers(tools, apex, state);
 
@@ -247,7 +239,6 @@ async function computeNextState(
   isParentSeen &&= tools.askedAt.get(apex)! >= (computePhaseEnd(state) ?? NEVER);
   state = advanceKeyPhase(state, getMoment(), isParentSeen);
 
-  // Begin a scheduled rollover, if one is due.
   const planned = planNextRollover(state);
   if (state.step !== stored.step) return state;
   if (planned === null || planned.at > getMoment().now) return withObstacle(state, { keys: "" });
@@ -270,13 +261,11 @@ async function observeServers(tools: Tools, apex: string, state: KeyState): Prom
   }
 
   const facts = host.loop.signing.factsOf(apex);
-  // `texts` has one line for each holder.
   const { texts, providerTtl } = await findHolders(tools, apex, state);
   const now = clock.nowSecs();
   if (texts.length === 0 && facts !== null)
     return recordServedByAll(state, facts.largestTtl, now, providerTtl);
 
-  // Holders are reported only in a phase of a rollover, and only when it has lasted a while.
   const isShown = findPhaseRow(state) !== null && now - state.since >= QUIET_SECS;
   return isShown ? withObstacle(state, { servers: texts }) : state;
 }
@@ -292,7 +281,6 @@ async function observeParent(
   const { now } = getZoneMoment(tools, apex);
   const answers = await tools.parents.ask(apex, before.policy);
   tools.askedAt.set(apex, now);
-  // Which keys have a DS at the parent. `isComplete`: all its servers have answered.
   const view = matchDsToKeys(answers, apex, before.keys);
   const state = withParent(before, view, getZoneMoment(tools, apex).now);
 

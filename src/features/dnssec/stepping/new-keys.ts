@@ -58,7 +58,6 @@ const SERVERS_MAX = 3;
 /** After a key could not be saved, other signers are preferred for this long. Milliseconds. */
 const UNABLE_MS = 300_000;
 
-/** A `Moment` is the zone and the time, which the pure functions on key states need. */
 export const getZoneMoment = ({ shared }: Tools, apex: string): Moment => ({
   apex,
   now: shared.clock.nowSecs(),
@@ -77,7 +76,6 @@ export async function findForeignDsFault(
   if (describeForeignDs(answers, apex, keys) === "") return null;
 
   const providers = [...(await tools.parents.askProviders(apex, policy)).values()];
-  // A string is the reason why that provider's keys are not known.
   const providerKeys = providers.flatMap((provider) =>
     typeof provider === "string" ? [] : provider.keys,
   );
@@ -109,7 +107,6 @@ export async function describeUnusableDs(
   return (await findForeignDsFault(tools, apex, { policy: state.policy, keys }, answers))?.detail;
 }
 
-/** Saves and shares the keys. Returns the fault if that fails, or else null. */
 export async function saveNewKeys(tools: Tools, apex: string, pairs: readonly KeyPair[]) {
   try {
     await tools.shared.keyring.add(apex, pairs);
@@ -211,7 +208,6 @@ export async function recoverKeyState(
   if (keys.length === 0 && copy === null) return null;
 
   const savedState = copy && decodeKeyState(apex, copy);
-  // The saved copy is unreadable: return its fault, with advice.
   if (savedState !== null && !isKeyState(savedState)) {
     return {
       ...savedState,
@@ -257,7 +253,6 @@ export async function createFirstKeys(
       `${apex} is signed, but its keys and their state are gone. Restore them from a backup, or have the DS removed and run \`azimuth dnssec confirm no-ds ${apex}\``,
     );
   }
-  // With `awaitsImport` the operator is going to import keys, so none are made.
   if (policy.awaitsImport && !isDsGone) return createNotImportedFault(apex);
   // A follower may still serve zones that were signed with keys which this cluster lacks. Those
   // must not be replaced either (N2).

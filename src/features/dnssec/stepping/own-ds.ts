@@ -68,7 +68,6 @@ export async function maintainOwnDs(
   base: Base,
 ): Promise<number> {
   const { host, zoneOf } = tools.shared;
-  // Null unless the parent is a zone of this server.
   const parent = tools.parents.ownOf(apex, state.policy);
   // A zone with other providers needs their DS records too, so it is left to the operator.
   if (parent === null || state.policy.providers.length > 0) return NEVER;
@@ -78,7 +77,6 @@ export async function maintainOwnDs(
   const owner = nameFromText(apex)!;
   // `secondaries.rrset` reads a zone as this server itself serves it.
   const present = tools.secondaries.rrset(parent, owner, Type.DS);
-  // Null: the parent is not served yet.
   if (present === null) return isRemoved ? PARENT_WAIT_SECS : NEVER;
 
   const ds = { owner, type: Type.DS, ttl: present.ttlSecs, rdatas: present.rdatas };
@@ -184,7 +182,6 @@ function planUpdate(
   };
 }
 
-/** Whether a DS matches a key that signs the DNSKEY set. */
 function hasDsOfSigningKey({ owner, rdatas }: RRset, { keys }: KeyState): boolean {
   return keys.some((key) => key.signsKeys && rdatas.some((ds) => isDsOf(ds, owner, key)));
 }
@@ -196,7 +193,6 @@ function isOfRemovedKey(ds: Uint8Array, { keys, removed }: KeyState): boolean {
   return removed.some(hasTag) && !keys.some(hasTag);
 }
 
-/** Whether the zone is served with signatures, and signing has no fault. */
 function isSigned({ shared }: Tools, apex: string): boolean {
   const { factsOf, faultOf } = shared.host.loop.signing;
   return Boolean(factsOf(apex)?.windows.length) && faultOf(apex) === null;

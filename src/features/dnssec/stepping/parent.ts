@@ -47,7 +47,6 @@ export interface ProviderKeys {
   readonly ttlSecs: number;
 }
 
-/** Access to the zones of this server, which may be parents. */
 export interface OwnZones {
   has(apex: string): boolean;
   /** The RRset of a name in one of them; null while the zone is not served. */
@@ -57,7 +56,6 @@ export interface OwnZones {
 }
 
 export function createParents(asker: Asker, servers: ParentServers, ownZones: OwnZones): Parents {
-  // Tries the addresses of a server until one answers. A string is the reason for a failure.
   const askServer = async ({ name, addresses }: NamedServer, apex: Uint8Array) => {
     let found: Found | string = "it has no address";
     for (const address of addresses) {
@@ -79,8 +77,6 @@ export function createParents(asker: Asker, servers: ParentServers, ownZones: Ow
       const localParent = findOwnParent(apex, policy);
       if (localParent !== null) return readLocalDs(ownZones, localParent, name);
 
-      // The servers to ask: those of the policy, or else the parent's name servers. A string is the
-      // reason why these are unknown.
       const configured = policy.parents.map((text) => ({
         name: text,
         addresses: [parseAddress(text)],
@@ -97,7 +93,6 @@ export function createParents(asker: Asker, servers: ParentServers, ownZones: Ow
       const ask = async (text: string): Promise<[string, ProviderKeys | string]> => {
         const found = await asker.rrset(parseAddress(text), nameFromText(apex)!, Type.DNSKEY);
         if (typeof found === "string") return [text, found];
-        // Skip a record that is too short to have a key.
         const dnskeys = found.rdatas.filter(({ length }) => length > DNSKEY_HEAD_SIZE);
         return [
           text,

@@ -71,7 +71,6 @@ export async function changeKeyState(tools: Tools, apex: string, change: Change)
     if (!isKeyState(next)) return refused(next.detail);
 
     if (await submitKeyWrites(host, base, [keyRowWrite(apex, next)])) {
-      // Drop the keys that were made for earlier attempts.
       retireSpareKeys(tools, apex, next);
       return DONE;
     }
@@ -82,7 +81,6 @@ export async function changeKeyState(tools: Tools, apex: string, change: Change)
 export function createRollChange(tools: Tools, apex: string, kind: Rollover): Change {
   return async (state) => {
     if (state === null || tools.shared.zoneOf(apex) === undefined) return describeNoKeys(apex);
-    // The refusal is "" if the rollover may begin.
     return findRolloverRefusal(state, kind) || beginRollover(tools, apex, state, kind);
   };
 }
@@ -100,7 +98,6 @@ export function createAbortChange(tools: Tools, apex: string): Change {
     if (typeof next === "string") return next;
 
     const stillSignsKeys = (id: string) => next.keys.some((key) => key.id === id && key.signsKeys);
-    // Refuse if the parent has the DS of a new key that would no longer sign the DNSKEY records.
     const keyWithDs = state.keys.find(
       ({ id, side }) => side === "new" && view.atAny.includes(id) && !stillSignsKeys(id),
     );
@@ -185,9 +182,7 @@ export function createAdoptChange(
       return `${apex} has keys already, and its parent may have a DS for them`;
     }
 
-    // A dry run returns the present state, which changes nothing.
     if (isDryRun) return findImportRefusal(apex, next, pairs) || state;
-    // A text if the import is refused, a fault if the keys cannot be saved, and otherwise null.
     const refusal = findImportRefusal(apex, next, pairs) || (await saveNewKeys(tools, apex, pairs));
     if (refusal !== null) return refusal;
     if (state === null) return raiseAboveServed(tools, apex, next);
@@ -204,7 +199,6 @@ function findImportRefusal(apex: string, state: KeyState, pairs: readonly KeyPai
   // The state must survive being stored and read again.
   const written = new TextEncoder().encode(JSON.stringify(state));
   if (!isKeyState(decodeKeyState(apex, written))) return "the state of the keys is incomplete";
-  // Find a key that must sign, but has no private part in `pairs`.
   const id = signingKeyIds(state).find((signingId) =>
     pairs.every(({ key }) => key.id !== signingId),
   );

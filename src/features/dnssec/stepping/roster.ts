@@ -97,7 +97,6 @@ export function planRosterWrites(
     if (entry?.isSecondary) return [];
     // A member has a row only while it is dismissed, so its return deletes the row.
     if (members.has(name)) return present.has(name) && entry ? createRosterWrite(name, null) : [];
-    // A present follower gets a row that says so, unless it has one.
     if (present.has(name))
       return entry && absentSince === null ? [] : createRosterWrite(name, PRESENT);
     // An absent follower gets the time at which it was first missed, and later loses its row.

@@ -49,7 +49,6 @@ export interface Runner {
   run(): void;
   /** The rows of absent servers may have changed. */
   onRoster(): void;
-  /** The operator's requests. They are explained in requests.ts. */
   roll(apex: string, kind: Rollover): Promise<Outcome>;
   abort(apex: string): Promise<Outcome>;
   forget(apex: string, isForced: boolean): Promise<Outcome>;
@@ -83,9 +82,7 @@ interface RunnerState {
   readonly tools: Tools;
   /** By apex: a promise that resolves when the zone's last queued work has ended. */
   readonly running: Map<string, Promise<unknown>>;
-  /** This signer is the one that makes the steps. */
   isStepper: boolean;
-  /** The roster must be read from the store again. */
   isRosterDue: boolean;
   /** When the cluster was last asked for its servers (the "fleet"), by `host.now`. */
   fleetAt: number;
@@ -142,7 +139,6 @@ function findHindrance({ host, keyring, clock, book, isClosed }: Shared): string
     return "this server has no keys: send the request to a server that signs";
   if (!clock.isTrusted()) return "the clock of this server has jumped, so key rollovers are paused";
   if (host.joining.isHolding()) return "this server is joining its cluster";
-  // The key states or the store may be unreadable.
   return book.trouble()?.detail ?? host.store.trouble();
 }
 
@@ -152,7 +148,6 @@ async function runIfAble(shared: Shared, work: () => Promise<Outcome>): Promise<
   return work().catch((error) => ({ kind: "unavailable", reason: reasonOf(error) }));
 }
 
-/** Runs `work` after the zone's earlier work has ended. */
 function queueForZone<T>(runner: RunnerState, apex: string, work: () => Promise<T>): Promise<T> {
   const result = (runner.running.get(apex) ?? Promise.resolve()).then(work);
   // Forget the zone unless more work was queued behind this one. A free place may let another check
@@ -166,10 +161,6 @@ function queueForZone<T>(runner: RunnerState, apex: string, work: () => Promise<
   return result;
 }
 
-/**
- * Starts a batch in the next turn of the event loop, if a zone is due, or the servers or the roster
- * must be read again.
- */
 function scheduleChecks(runner: RunnerState): void {
   const { shared } = runner.tools;
   const isFleetDue =
@@ -194,7 +185,6 @@ function logFailure(runner: RunnerState, error: unknown): void {
   runner.trouble = reason;
 }
 
-/** Starts a batch of checks, and returns their number. */
 async function startChecks(runner: RunnerState): Promise<number> {
   const { shared } = runner.tools;
   const wasRefreshed = await refreshClusterView(runner);
@@ -262,7 +252,6 @@ async function refreshClusterView(runner: RunnerState): Promise<boolean> {
   if (fleet === undefined) return true;
   tools.fleet = fleet;
 
-  // `fleet` is null without a cluster.
   runner.isStepper = tools.fleet === null || chooseStepper(tools.fleet) === tools.fleet.name;
   if (tools.fleet === null || !runner.isStepper) return true;
 

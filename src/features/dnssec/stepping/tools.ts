@@ -24,7 +24,6 @@ export interface Awaited {
 
 /** The remembered values only save work. Another signer can continue without them. */
 export interface Tools {
-  /** The state that is shared with the stepper. */
   readonly shared: Shared;
   readonly parents: Parents;
   readonly secondaries: Secondaries;

@@ -53,13 +53,11 @@ export function evaluateChange(
   const steering = request.steered === undefined ? oldSteering : createSteering(request.steered);
   const view = withoutSteeredRows(stored, oldSteering, steering);
 
-  // May this zone, and these names, be changed at all?
   const denial = request.guard?.(view) ?? whyReadOnly(context, request);
   if (denial !== null) return refuseChange(Rcode.REFUSED, denial);
   const steeredRefusal = checkSteeredNames(request, oldSteering, steering);
   if (steeredRefusal !== null) return steeredRefusal;
 
-  // Do the conditions of the request hold?
   const serial = stored.serial();
   if (dependsOnSerial(request)) stored.readSerial();
   const conflict = checkConditions(view, serial, request);
@@ -68,7 +66,6 @@ export function evaluateChange(
   const invalid = checkSets(view, sets, request);
   if (invalid !== null) return invalid;
 
-  // Compute the difference by the rules of an UPDATE.
   const records = [...toUpdateSection(view, sets), ...request.records];
   const { prerequisites, isStrict, mayDeleteDs } = request;
   const { rcode, diff } = evaluateUpdate(view, prerequisites, records, isStrict, mayDeleteDs);
@@ -109,7 +106,6 @@ function reviewAndApply(
 ): Applied {
   const { stored, diff } = pending;
 
-  // Does the change take answers away from clients?
   const { harms, ...effects } = request.author ? reviewHarms(context, pending) : NO_HARMS;
   // `repointed` lists names whose CNAME or ALIAS chain changes. Only the control thread can judge
   // them. So the change is refused at first, and that thread repeats it with `allowsRepointed` if
@@ -145,10 +141,6 @@ function reviewAndApply(
   return { ...success, serial: soaSerial(soa.rdatas[0]!), isChange: !request.dryRun };
 }
 
-/**
- * Whether the result depends on the zone's present serial: the request expects a serial, asks for a
- * higher one, or contains a SOA.
- */
 function dependsOnSerial({
   serial,
   serialAbove,
@@ -182,8 +174,6 @@ function withRequiredSoa(
   const soa = sets.find(isSoa) ?? present;
   const others = sets.filter((set) => set !== soa);
 
-  // The new serial must be above `floor`: the zone's serial, or `serialAbove` if the zone is not
-  // past that yet.
   const isTooLow = serialAbove !== undefined && !serialNewer(serial, serialAbove);
   const floor = isTooLow ? serialAbove : serial;
   if (serialNewer(soaSerial(soa.rdatas[0]!), floor)) return sets;

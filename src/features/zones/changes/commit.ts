@@ -53,7 +53,6 @@ interface WaitingRequest {
   readonly resolve: (applied: Applied) => void;
 }
 
-/** Work that must run while no change of the zone is being stored; see `Commits.alone`. */
 type Job = () => Promise<void>;
 
 type Queue = (WaitingRequest | Job)[];
@@ -68,7 +67,6 @@ interface StoredBatch {
   readonly made: StoredChange | null;
 }
 
-/** The most requests in one transaction. */
 const REQUESTS_MAX = 256;
 /** The most RRsets and records in one transaction, unless a single request has more. */
 const RECORDS_MAX = 2000;
@@ -89,7 +87,6 @@ const NO_CHANGE: ChangeRequest = {
   pin: true,
 };
 
-/** Creates the queues, one for each zone, through which all changes of records pass. */
 export function createCommits(context: TransferContext): Commits {
   /** By apex. A zone has a queue only while `drain` works on it. */
   const queues = new Map<string, Queue>();
@@ -138,8 +135,6 @@ function commitWithinBudget(apex: string, request: ChangeRequest, commit: () => 
     ...sets,
     ...records.map((record) => ({ ...record, rdatas: [record.rdata] })),
   ]);
-  // `order.need` is the estimated memory of the change, which `withWork` requests before it calls
-  // `commit`.
   const order = orderChange(apex, estimateChange(volume));
 
   const addsRecords = sets.some(({ rdatas }) => rdatas.length > 0) || records.some(isAddition);
@@ -155,10 +150,6 @@ function commitWithinBudget(apex: string, request: ChangeRequest, commit: () => 
 
 const isAddition = (record: ResourceRecord): boolean => record.class === Class.IN;
 
-/**
- * Takes the requests for one transaction from the front of the queue. It stops before a `Job`,
- * which is a function, and at the limits of a transaction.
- */
 function takeBatch(queue: Queue): WaitingRequest[] {
   const batch: WaitingRequest[] = [];
   let recordCount = 0;
@@ -184,7 +175,6 @@ async function commitBatch(
   const requests = batch.map(({ request }) => request);
   const { results, made } = await storeOrRefuse(context, apex, requests);
 
-  // All requests of the batch share one wait.
   let served: Promise<readonly Unserved[]> | undefined;
   for (const [i, { request, resolve }] of batch.entries()) {
     const result = results[i]!;
@@ -200,7 +190,6 @@ async function commitBatch(
   }
 }
 
-/** Counts and logs a stored change, and sends the control thread the effects that it has to review. */
 function reportChange(
   context: TransferContext,
   apex: string,
@@ -277,8 +266,6 @@ async function storeWithRetries(
   let isConfirmed = false;
 
   for (let tries = 0; ; tries += 1) {
-    // The basis says which file and which version of the store the served zone was made from. A
-    // string is the reason why it is unknown.
     const basis = (await context.basisOf(apex)) ?? "the control thread was restarted: try again";
     const zone = context.zoneOf(apex);
     if (typeof basis === "string") throw new Error(basis);
@@ -355,7 +342,6 @@ function finishBatch(
   return { results: results.map(withSerial), made };
 }
 
-/** Waits until the change is served, and returns the servers that do not serve it. */
 async function awaitServed(
   { storeLog, log }: TransferContext,
   zone: string,
@@ -366,7 +352,6 @@ async function awaitServed(
     .catch((error) => [{ name: "the other servers", reason: reasonOf(error), isAbsent: false }]);
 
   for (const { name: server, reason, isAbsent } of unserved) {
-    // `isAbsent` marks a server that cannot be reached, which is no error.
     if (!isAbsent) log.error({ zone, server, reason }, "an accepted update is not in service yet");
   }
   return unserved;

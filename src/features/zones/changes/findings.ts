@@ -30,10 +30,6 @@ import type { UpdateView } from "../../../serving/transfer/update.ts";
 
 const WARNINGS_MAX = 20;
 
-/**
- * Shortens a list of warnings to the number that one reply shows, and counts the rest in a last
- * line.
- */
 export function limitWarnings(warnings: readonly string[]): readonly string[] {
   const more = warnings.length - WARNINGS_MAX;
   return more > 0 ? [...warnings.slice(0, WARNINGS_MAX), `and ${more} more`] : warnings;
@@ -86,7 +82,6 @@ export function listNewCheckWarnings(
 const isAboutIgnoredRRset = ({ key, place }: Fault): boolean =>
   place.line === IGNORED_LINE && !NOT_OF_RRSET.has(key);
 
-/** Gives the records of one RRset the line `IGNORED_LINE`. */
 function markRecords(zone: ZoneValue, { owner, type }: Pick<RRset, "owner" | "type">): void {
   const name = lowerName(owner);
   for (let record = 0; record < zone.recordCount; record += 1) {
@@ -95,7 +90,6 @@ function markRecords(zone: ZoneValue, { owner, type }: Pick<RRset, "owner" | "ty
   }
 }
 
-/** Lists the owner names that the check needs in order to judge the changed names. */
 function listExcerptOwners(view: UpdateView, changed: readonly Uint8Array[]): Uint8Array[] {
   const owners = new Map<string, Uint8Array>();
   const addWithAncestors = (owner: Uint8Array): void => {
@@ -107,7 +101,6 @@ function listExcerptOwners(view: UpdateView, changed: readonly Uint8Array[]): Ui
 
   for (const owner of changed) addWithAncestors(lowerName(owner));
 
-  // `TARGET_AT` has the types whose data names a target that the check looks up, such as MX.
   const setsWithTargets = [...owners.values()].flatMap((owner) =>
     view.types(owner).flatMap((type) => (TARGET_AT.has(type) ? view.rrset(owner, type)! : [])),
   );

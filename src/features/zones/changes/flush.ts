@@ -58,7 +58,6 @@ export async function flushZone(
 
       context.count(COUNTER_UPDATE_FLUSHED);
       context.log.info({ zone: apex, serial: head.serial }, "updates written to the file");
-      // The rebase deletes the rows that the file now contains.
       await settle();
       return null;
     });
@@ -68,10 +67,6 @@ export async function flushZone(
   }
 }
 
-/**
- * Whether the file already contains every change and the current serial, so that there is nothing
- * to write.
- */
 function isInFile({ store }: TransferContext, apex: string, { file, serial }: ZoneHead): boolean {
   // The zone has no rows in the store, so it has no changes.
   if (file === null) return true;
@@ -91,7 +86,6 @@ async function awaitServedHead(
   settle: () => Promise<unknown>,
 ): Promise<ZoneHead | string> {
   const scope = zoneScope(apex);
-  // The basis says which file and which rows the served zone was made from.
   const initialBasis = await basisOf(apex);
   if (typeof initialBasis === "string") return initialBasis;
   if (initialBasis?.rebase !== undefined) await settle();
@@ -150,7 +144,6 @@ async function rewriteZoneFile(
     writer.commit();
     return true;
   } finally {
-    // Removes the temporary file, unless it was committed.
     writer.discard();
   }
 }

@@ -20,7 +20,6 @@ import { findSteeredRows, listOwnersBelow } from "../../../steering/resource/ste
 import type { Rights, SteeredNames } from "../../../steering/resource/types.ts";
 import type { StoredZone } from "./stored-zone.ts";
 
-/** What the evaluation needs beside the records of the zone. */
 export interface ChangeContext {
   readonly zone: WantedZone;
   /** The records have the signatures of another signer. */
@@ -60,13 +59,11 @@ export interface PendingChange {
   readonly diff: ZoneDiff;
 }
 
-/** The zone before or after a change. */
 export interface ZoneVersion {
   readonly view: UpdateView;
   readonly steering: Steering;
 }
 
-/** The steered names of a zone, and the types that their policies answer. */
 export interface Steering extends Pick<SteeredTypes, "typesOf"> {
   readonly names: SteeredNames;
 }

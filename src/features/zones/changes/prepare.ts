@@ -90,7 +90,6 @@ export function prepareTransaction(
   }
 }
 
-/** A zone, the sources that it is served from, and the root of the table that has it. */
 interface Snapshot {
   readonly zone: WantedZone;
   readonly basis: ZoneBasis;
@@ -119,7 +118,6 @@ function prepareFromSnapshot(
   if (basis.version > head.version) throw new TableBehind();
   if (basis.version > 0 && basis.resets !== resets) throw new TableBehind();
 
-  // After an edit of the zone file, the rebase comes before any change (P3).
   if (basis.rebase !== undefined) {
     if (basis.version !== head.version) throw new TableBehind();
 
@@ -129,7 +127,6 @@ function prepareFromSnapshot(
     return { kind: "rebase", transaction: { ...conditions, ...prepareRebase(scope, basis) } };
   }
 
-  // `stored` collects the accepted changes, so that each one sees those before it (P1).
   const { stored, changeContext } = openForChanges(context, snapshot, head);
   const oldSerial = stored.serial();
   const results = requests.map((request) => {
@@ -156,7 +153,6 @@ function prepareFromSnapshot(
   return { kind: "changes", results, transaction, head };
 }
 
-/** Opens the zone in the table. Throws `TableBehind` if it is missing, or made from another file. */
 function openForChanges(
   { store, memory: { table }, log }: TransferContext,
   { zone, basis, root }: Snapshot,
@@ -179,7 +175,6 @@ function openForChanges(
   return { stored, changeContext };
 }
 
-/** Joins the rows of the zone with those that the accepted requests bring along, and the history. */
 function joinRows(
   { store, storeLog }: TransferContext,
   stored: StoredZone,
@@ -247,7 +242,6 @@ function raiseSerial(
  */
 function isOutdated(store: StoreReader, also: Transaction, revision: number | undefined): boolean {
   const { base, reads, writes } = also;
-  // It was prepared under another revision of the configuration.
   if (revision !== undefined && (also.revision ?? revision) !== revision) return true;
 
   const { version } = store.head();
@@ -301,7 +295,6 @@ function prepareRebase(scope: string, basis: ZoneBasis): Omit<Transaction, "base
     dropped === "all"
       ? [{ kind: "clear", scope, prefix: RRSET_KEYS }]
       : dropped.map((key) => ({ kind: "put", scope, key, value: null }));
-  // The notes of a rollout and the claim are no longer needed.
   const cleanup = [STAGED_KEYS, CLAIM_KEY].map(
     (prefix): Write => ({ kind: "clear", scope, prefix }),
   );

@@ -15,7 +15,6 @@ import { baseOf } from "../../../state/store/zone-rows.ts";
 import type { ChangeContext, Steering } from "./pending-change.ts";
 import { type Applied, aboutSet, type ChangeRequest, refuseChange, refuseSet } from "./request.ts";
 
-/** Refuses a request that expects another serial, or another version of an RRset. */
 export function checkConditions(
   view: UpdateView,
   serial: number,
@@ -39,7 +38,6 @@ export function checkConditions(
   return { ...refuseChange(Rcode.NXRRSET, reason, "conflict"), about: aboutSet(changed, "ifTag") };
 }
 
-/** Refuses an RRset that is given twice, or that exists although the request may only create sets. */
 export function checkSets(
   view: UpdateView,
   sets: readonly RRset[],
@@ -55,7 +53,6 @@ export function checkSets(
     : null;
 }
 
-/** Returns why the records of this zone cannot be changed, or null if they can. */
 export function whyReadOnly(
   { isSigned, zone }: ChangeContext,
   { sets, records, pin }: ChangeRequest,
@@ -72,7 +69,6 @@ export function whyReadOnly(
   return null;
 }
 
-/** Refuses to add or remove records of a name and type that a policy answers. */
 export function checkSteeredNames(
   { sets, records }: ChangeRequest,
   before: Steering,
@@ -157,8 +153,6 @@ export function checkZoneCuts(
     const isAddress = type === Type.A || type === Type.AAAA;
     const isDelegation = type === Type.NS || type === Type.DS;
 
-    // Walk from the owner up to the name just below the apex. Each of these names may be a zone
-    // cut. `isZone` is true for a child zone that this server also serves.
     for (let cut = owner; cut.length > after.apex.length; cut = parentName(cut)!) {
       // NS and DS records belong to the parent side of their own cut.
       if (cut === owner && isDelegation) continue;

@@ -34,7 +34,6 @@ export const refuseChange = (
   outcome: ChangeResult["outcome"] = "refused",
 ): Applied => ({ rcode, outcome, serial: 0, reason, isChange: false });
 
-/** The part of a request that a refusal is about: a field and, if known, the RRset. */
 type About = NonNullable<ChangeResult["about"]>;
 type SetKey = NonNullable<About["set"]>;
 
@@ -46,7 +45,6 @@ export function refuseSet(set: SetKey, field: About["field"], reason: string): A
   return { ...refuseChange(Rcode.REFUSED, reason), about: aboutSet(set, field) };
 }
 
-/** Turns an RCODE of `evaluateUpdate` into a refusal that names the wrong field. */
 export function explainRcode(rcode: number, records: readonly ResourceRecord[]): Applied {
   const refusal = refuseChange(rcode, RCODE_REASONS[rcode] ?? rcodeText(rcode));
   const ofForbiddenType = records.find(
@@ -57,7 +55,6 @@ export function explainRcode(rcode: number, records: readonly ResourceRecord[]):
   return { ...refusal, about: { field: rcode === Rcode.FORMERR ? "data" : "name" } };
 }
 
-/** The RCODEs of `evaluateUpdate` in words, for clients of the API. */
 const RCODE_REASONS: Readonly<Record<number, string>> = {
   [Rcode.NOTZONE]: "a name is not in the zone",
   [Rcode.FORMERR]: "the data of a record is not valid for its type",

@@ -105,7 +105,6 @@ export function listNewFindings(
   if (onlyReplacesValues(withoutSerial(diff))) return [];
 
   const steeredAt = (owners: readonly Uint8Array[]) => listSteeredNear(after, owners);
-  // `hidden` already warns that its RRset is not served.
   const ignored = hidden?.about?.set;
   return listNewCheckWarnings(
     [before.view, after.view],

@@ -71,9 +71,7 @@ export interface StoredZoneInput {
   /** The zone in the table. `aliases` has one entry for each ALIAS target and address type. */
   readonly header: ZoneHeader & { readonly aliases?: readonly string[] | undefined };
   readonly store: StoreReader;
-  /** The part of the store that has the rows of this zone. */
   readonly scope: string;
-  /** The serial of the zone and the file that its rows belong to, as the store has them. */
   readonly head: ZoneHead;
   /**
    * The table has this version of the zone, or a later one. `staged` is the digest of a new zone
@@ -82,7 +80,6 @@ export interface StoredZoneInput {
   readonly basis: Pick<ZoneBasis, "version" | "staged">;
 }
 
-/** The RRsets of one name, by type. */
 interface OwnerState {
   readonly name: Uint8Array;
   /** The RRsets in the table and the store, before the pending changes. */
@@ -94,7 +91,6 @@ interface OwnerState {
    * file that the row replaces.
    */
   readonly bases: ReadonlyMap<number, string>;
-  /** The types that the pending changes add, replace or remove. */
   readonly changed: Set<number>;
   /** Types that were looked up; Type.ANY if all were. */
   readonly read: Set<number>;
@@ -105,7 +101,6 @@ export function openStoredZone(input: StoredZoneInput): StoredZone {
   const { apex } = header;
   // The names that were looked up so far, by the key prefix of their rows.
   const owners = new Map<string, OwnerState>();
-  // Returns the state of a name, and records that `type` was read.
   const lookUpOwner = (name: Uint8Array, type: number): OwnerState => {
     const prefix = ownerKeys(name);
     const owner = owners.get(prefix) ?? readOwner(input, name, prefix);
@@ -172,7 +167,6 @@ export function openStoredZone(input: StoredZoneInput): StoredZone {
   };
 }
 
-/** Reads the RRsets of one name from the table, and lays the rows of the store over them. */
 function readOwner(input: StoredZoneInput, name: Uint8Array, prefix: string): OwnerState {
   const { table, header, store, scope, head, basis } = input;
   const stored = new Map(wholeNode(table, header, name)?.rrsets);

@@ -56,7 +56,6 @@ export function createUpdateGuard(context: TransferContext, asked: Asked, apex: 
   };
 }
 
-/** Sends an UPDATE to the audit log. `denial` is null if the change was made. */
 export function auditUpdate(
   context: TransferContext,
   asked: Asked,
@@ -75,7 +74,6 @@ export function auditUpdate(
   context.report({ kind: "update-audited", apex, ...sender, follower, denial, rrsets });
 }
 
-/** Returns why the key may not make these changes in the current zone, or null if it may. */
 export function whyDenied(
   key: { readonly id: string; readonly rights: Rights },
   zone: string,

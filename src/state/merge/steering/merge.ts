@@ -124,7 +124,6 @@ export function mergeSteering(
     for (const rowKey of toHold) held.set(rowKey, copies.get(rowKey));
     if (toHold.length > 0) continue;
 
-    // No copy helps, so suspend the rows that cause the errors.
     for (const [rowKey, reason] of blamed)
       suspended.set(rowKey, { row: rows.get(rowKey)!, reason });
     rows = rows.with(blamed.keys().map((rowKey) => [rowKey, undefined]));

@@ -47,7 +47,6 @@ import {
 export interface Rebased extends MergedValue {
   /** The value that the API had set. */
   readonly wanted: unknown;
-  /** The changes that are to be remembered. */
   readonly taken: readonly TakenChange[];
 }
 
@@ -226,7 +225,6 @@ function markUndone(seen: readonly TakenChange[], fileValue: unknown): readonly 
   return isUndone ? seen.map((change) => ({ ...change, isUndone })) : seen;
 }
 
-/** Squashes the oldest changes until at most TAKEN_MAX are left. */
 function squashToLimit(taken: readonly TakenChange[]): readonly TakenChange[] {
   if (taken.length <= TAKEN_MAX) return taken;
   return squashToLimit([{ ...taken[0]!, ...squashChanges(taken.slice(0, 2)) }, ...taken.slice(2)]);

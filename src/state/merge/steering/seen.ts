@@ -11,7 +11,6 @@ import { addCrossing, isRolledBack, predatesUptake } from "../uptake.ts";
 const isSeenByNumber = (change: TakenChange, { exportNumber = 0 }: DesiredState): boolean =>
   !change.isOpen && change.exportNumber <= exportNumber;
 
-/** Whether the author of these files has seen a change. */
 export const isSeenIn = (change: TakenChange, files: DesiredState): boolean =>
   isSeenByNumber(change, files) && !isRolledPast(change, files);
 

@@ -119,7 +119,6 @@ export function settleRow(context: RowContext, row: Override): Outcome {
     return buildOutcome(context, row, rebaseAfterRollout(files, key, { ...row, base }, staged));
   }
 
-  // The files have changed the resource, or have seen other changes than the files before them.
   return buildOutcome(context, row, mergeWithFiles(context, row, base));
 }
 
@@ -222,7 +221,6 @@ function staysDeleted({ files, key, rows }: RowContext, row: Override): boolean 
   );
 }
 
-/** Lists the values before and after each remembered change. */
 const listVersions = (row: Override | undefined): unknown[] =>
   (row?.taken ?? []).flatMap(({ base, value }) => [parseBase(base), value]);
 

@@ -106,7 +106,6 @@ export function settleOverrides(
   };
 }
 
-/** The inputs of `settleOverrides`, and the outcomes of the rows so far. */
 interface Settling {
   readonly files: View;
   readonly revision: number | undefined;

@@ -60,7 +60,6 @@ export function splitChanges(files: View, key: ResourceKey, row: LiveRow): Split
   const remembered = listRemembered(files, key, row);
   const seen = remembered.filter((taken) => isSeenIn(taken, files.state));
   const rememberedUnseen = remembered.filter((taken) => !seen.includes(taken));
-  // The row's own change, which no export has, is added to the unseen ones as the open change.
   const unseen = appendOpenChange(rememberedUnseen, findOwnChange(key, row), exportNumber);
   const isForward = seen.some(({ isAhead }) => isAhead);
   const isBack = rememberedUnseen.some(({ isAhead }) => !isAhead);

@@ -61,7 +61,6 @@ export function mergeValues(base: unknown, winner: unknown, other: unknown): Mer
 export const toRowValue = (key: ResourceKey, value: unknown): unknown =>
   key.kind === "pools" ? omitPoolEndpoints(value) : value;
 
-/** The value in the files, in the form of a row. */
 export function rowValueIn(files: View, key: ResourceKey): unknown {
   return toRowValue(key, findValueInView(files, key));
 }

@@ -112,7 +112,6 @@ function readMetrics(
   };
 
   const loadSum = sumMetric(load);
-  // The timestamp that the page gives for the series, if any.
   const claimedAtMs = loadSum?.claimedAtMs ?? null;
   return {
     load: loadSum?.value ?? null,

@@ -142,7 +142,6 @@ function buildMap(
   };
 }
 
-/** Writes the policy and its pools, and returns them by id. */
 function writeRows(id: string, mapId: string, match: Map<string, readonly Tier[]>, ttl: number) {
   const written = { pools: new Map<string, Row>(), policies: new Map<string, Row>() };
   // Each row gets the id that it asks for, even if another row has the same content (R1).

@@ -117,10 +117,8 @@ function decodePayload(encoded: string): Payload {
   throw new Invalid(`${["dynamic", ...path].join(".")}: ${message}`);
 }
 
-/** Lists a pool and its fallbacks, in order. */
 function listFallbackChain({ pools }: Payload, first: string): readonly string[] {
   const chain = new Set<string>();
-  // The chain ends at a pool without a fallback, or at one that it already has.
   for (let name: string | null = first; name !== null && !chain.has(name); ) {
     if (!Object.hasOwn(pools, name)) throw new Invalid(`there is no pool ${name}`);
     chain.add(name);
@@ -178,7 +176,6 @@ function checkOrder(rules: Payload["rules"]): void {
   let hasSeenRuleWithoutSubnets = false;
   for (const [index, { geos, subnets }] of rules.entries()) {
     const rule = `rule ${index + 1}`;
-    // A rule is without geos and subnets exactly if it is the last one.
     if ((geos.length + subnets.length === 0) !== (index === rules.length - 1)) {
       throw new Invalid(`${rule}: the last rule, and no other, must be without geos and subnets`);
     }

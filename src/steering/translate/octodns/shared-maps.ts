@@ -70,7 +70,6 @@ interface SharedMap {
   readonly isPrivate: boolean;
   /** By name. */
   readonly networks: Map<string, Network>;
-  /** Ids of the policies that use the map. */
   readonly policies: Set<string>;
 }
 
@@ -97,7 +96,6 @@ export class SharedMaps {
   readonly #policies: Map<string, Row>;
   /** The shared maps that were read or created so far, by id. */
   readonly #shared = new Map<string, SharedMap>();
-  /** Ids of the shared maps that were changed. */
   readonly #touched = new Set<string>();
   /** Maps without subnets, by id. Equal ones just share an id. */
   readonly #mapsWithoutSubnets = new Map<string, Row>();
@@ -113,7 +111,6 @@ export class SharedMaps {
     return new SharedMaps(byId(maps), byId(policies));
   }
 
-  /** Removes the policy with this id, and its rows from its shared map. */
   remove(id: string): void {
     const mapId = this.#policies.get(id)?.["map"];
     const map = typeof mapId === "string" ? this.#loadMap(mapId) : undefined;
@@ -257,7 +254,6 @@ function estimateRegions(prefix: Prefix): number {
   return Math.min(PLACES_MAX, 2 ** Math.max(0, doublings));
 }
 
-/** The narrowest of `candidates` that covers the prefix. */
 function findEnclosing<T extends { readonly prefix: Prefix }>(
   candidates: Iterable<T>,
   prefix: Prefix,
