@@ -152,8 +152,7 @@ async function others(page: Page, cdn: Cdn): Promise<void> {
   cdn.site.replace("example.net.zone", zoneText(8, ...lines));
   const reloaded = await cdn.api("/api/v1/reload", "POST");
   assert.equal(reloaded.status, 200, reloaded.text);
-  // As earlier versions shared a question.
-  await page.goto(`${cdn.url}/?name=split.example.net&client=${clientIn("JP")}`);
+  await page.goto(`${cdn.url}/#/steering/explain?name=split.example.net&client=${clientIn("JP")}`);
   await sees(
     page.getByRole("table", { name: "Branches" }),
     /(?=.*split\/backup\D+10 %)(?=.*split\/video\D+90 %)/s,

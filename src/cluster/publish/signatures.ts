@@ -23,8 +23,7 @@ import type { OfferPage } from "../signed/messages.ts";
 
 /**
  * The prefix of the signed octets, by purpose. Nothing else that this key signs begins like this.
- * Separate prefixes stop a relay from passing off a page or an offer as a message, which earlier
- * versions would take for a revision.
+ * Separate prefixes stop a relay from passing off a page or an offer as a revision.
  */
 const CONTEXTS = {
   message: "azimuth publishes\0",

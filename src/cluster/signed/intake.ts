@@ -23,7 +23,6 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { sameValue } from "../../base/common/same-value.ts";
 import type { Supplier } from "../../reconciler/jobs/received-zones.ts";
-import { PIECES_FORMAT } from "../../serving/table/zone-pieces.ts";
 import { createFetches } from "./fetches.ts";
 import { refuseSteering, settleAwaited } from "./intake-awaited.ts";
 import { type Goal, type IntakeOptions, type IntakeState, reaches, TIMES } from "./intake-state.ts";
@@ -156,7 +155,6 @@ async function readOffers(state: IntakeState): Promise<void> {
 }
 
 function checkPage(page: OfferPage, after: Cursor): OfferPage {
-  if (page.format > PIECES_FORMAT) throw new Error("they have a later format: upgrade this server");
   if (!sameValue(page.after, after))
     throw new Error("the other server sent a different list of signed zones than was requested");
   return page;

@@ -72,8 +72,6 @@ export type OwnQuestion = ZonesQuestion | { readonly kind: "turn" };
 
 /** The zones that have changed after a cursor; all zones if the cursor is from another run. */
 export interface OfferPage {
-  /** The sender's `PIECES_FORMAT`. */
-  readonly format: number;
   /** The cursor of the request, so that a relay cannot pass one page off as another. */
   readonly after: Cursor;
   /** The cursor for the next request. */

@@ -12,7 +12,7 @@ import type { ZoneRecord } from "../../reconciler/core/state.ts";
 import type { Loop } from "../../reconciler/jobs/loop.ts";
 import { createSignedTable } from "../../reconciler/jobs/table-zones.ts";
 import { DIGEST_SIZE } from "../../serving/table/digest.ts";
-import { outlineSignedZone, PIECES_FORMAT, pieceKey } from "../../serving/table/zone-pieces.ts";
+import { outlineSignedZone, pieceKey } from "../../serving/table/zone-pieces.ts";
 import { apexOfScope } from "../../state/store/zone-rows.ts";
 import { paceWork } from "../publish/paced.ts";
 import { PIECE_SIZE } from "../raft/install.ts";
@@ -225,7 +225,7 @@ function buildPage(state: OffersState, after: Cursor): OfferPage {
   const next = { life: state.life, sequence: isLast ? state.sequence : offers.at(-1)!.sequence };
   const { revision, trouble } = state.readStatus();
   const settled = isLast ? state.last.settled : null;
-  return { format: PIECES_FORMAT, after, next, offers, revision, trouble, settled };
+  return { after, next, offers, revision, trouble, settled };
 }
 
 function buildOffer(state: OffersState, apex: string, sequence: number): Offer {

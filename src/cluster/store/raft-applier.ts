@@ -9,8 +9,7 @@
  *
  * Invariants
  *   A1  A shared file has exactly the entries up to the position. If the log no longer has the next
- *       entry, because an earlier version has compacted it or a snapshot has replaced it, the file
- *       stops being shared.
+ *       entry, as after a snapshot has replaced it, the file stops being shared.
  *   A2  The log is compacted only up to the position that the file has on disk, as the mark
  *       (mark.ts) records it.
  */

@@ -15,12 +15,6 @@ import { viewsOf } from "./reader.ts";
 import { decodeFacts, encodeFacts } from "./signed-facts.ts";
 import { segmentRefs, sourceOf, type ZoneHeader } from "./table-image.ts";
 
-/**
- * The format of pieces. A change of their octets is a change of the cluster's protocol
- * (docs/internals/decisions/0034-zones-without-keys.md).
- */
-export const PIECES_FORMAT = 1;
-
 /** The fields of a header that are the same on every server. */
 type HeaderFields = Omit<ZoneHeader, "tally" | "shardRefs" | "denialRefs" | "policies" | "signing">;
 

@@ -48,7 +48,7 @@ const serverReport = deferLooseObject(() => ({
     .array(z.looseObject({ zone: text, serial: count }))
     .optional()
     .describe(
-      "For a follower: serials from before its upgrade that the cluster has not passed yet.",
+      "For a follower: serials of its former store that the cluster has not passed yet.",
     ),
   signing: z
     .enum(["signer", "receiver"])

@@ -50,7 +50,7 @@ export interface ServerReport {
   readonly warnings: readonly string[];
   /** Forced states that apply to this server alone; absent if there are none. */
   readonly localForced?: readonly LocalForced[] | undefined;
-  /** For a follower: serials from before its upgrade that the cluster has not passed yet. */
+  /** For a follower: serials of its former store that the cluster has not passed yet. */
   readonly serials?: readonly ZoneSerial[] | undefined;
   /** Whether it has the keys of signed zones. */
   readonly signing?: "signer" | "receiver" | undefined;

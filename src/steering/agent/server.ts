@@ -128,8 +128,8 @@ export async function openAgentServer(
     renew() {
       const next = readCertificateStamp(options);
       if (next === stamp) return;
-      stamp = next;
       (server as TlsServer).setSecureContext(readTlsOptions(options));
+      stamp = next;
     },
     close: () =>
       new Promise((resolve) => {

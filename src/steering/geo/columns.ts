@@ -24,7 +24,9 @@ export function splitListColumns(line: string): readonly string[] {
   // division of them.
   const collapsed = line
     .replace(/\s{2,}/g, (run) => (run.includes("\t") ? "\t" : " "))
-    .slice(0, LINE_SIZE_MAX);
+    .slice(0, LINE_SIZE_MAX)
+    // A tab between the commas of a line is part of a field.
+    .replace(/^[^,;\t]*,[^#]*,/, (fields) => fields.replaceAll("\t", " "));
   const pattern = COMMAS_ARE_TEXT.test(collapsed) ? FIELD_WITH_COMMAS : FIELD;
   for (const [, quoted, plain = "", separator] of collapsed.matchAll(pattern)) {
     fields.push((quoted ?? plain).trim());

@@ -193,14 +193,11 @@ test("a piece that a relay has changed is not served, and neither is a zone of o
 test("without a signer a new zone fails and is never served unsigned, until it comes", async (t) => {
   const loops = createLoops(t);
   const signer = loops.signer(signOrder(KEY));
-  const later = async (question: ZonesQuestion) => {
-    return { ...((await signer.answer(question)) as OfferPage), format: 2 };
-  };
-  const edge = loops.receiver(later);
+  const edge = loops.receiver(() => Promise.reject(new Error("no signer is connected")));
   await Promise.all([signer.configure(), edge.configure()]);
   await loops.until(() => edge.record().held, 1000);
   assert.equal(edge.record().faults[0]!.key, "DNSSEC_NOT_RECEIVED");
-  assert.match(edge.record().faults[0]!.detail, /later format: upgrade this server/);
+  assert.match(edge.record().faults[0]!.detail, /no signer is connected/);
   assert.equal(edge.header()!.negativeSoa.length, 0);
   assert.match(`${edge.loop.received.obstacleOf(APEX, true)}`, /signed zones are not received/);
   assert.match(edge.intake!.warning(), /not received: .* \(not served: example\.org\.\)$/);

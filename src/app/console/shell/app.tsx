@@ -23,15 +23,6 @@ import { type ViewRow, views } from "./views.tsx";
 
 const CALLER_CALL = apiCall("getCaller");
 
-// Redirects links of the older form `/?name=…` to the tab Explain.
-if (new URLSearchParams(location.search).has("name")) {
-  history.replaceState(
-    null,
-    "",
-    location.pathname + href(["steering", "explain"]) + location.search,
-  );
-}
-
 export function App() {
   const caller = useDocument(CALLER_CALL);
 

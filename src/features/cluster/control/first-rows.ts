@@ -12,10 +12,7 @@ import type { ClusterService } from "./cluster.ts";
  * Milliseconds.
  */
 const FIGURES_MS = 5000;
-/**
- * How long to retry the confirmation. A leader whose release has no store never confirms.
- * Milliseconds.
- */
+/** After this time, a confirmation that fails no longer makes the server wait. */
 const CONFIRM_MS = 30_000;
 
 type Parts = Pick<Host, "now"> & {

@@ -23,16 +23,14 @@ import {
   joinPieces,
   listLackingPieces,
   outlineSignedZone,
-  PIECES_FORMAT,
   pieceKey,
 } from "../../../../src/serving/table/zone-pieces.ts";
 import { zoneNode } from "../../../../src/serving/table/zone-records.ts";
 import { createFolder, desiredState } from "../../../support/control.ts";
 import { builtMap, digest, name } from "../../../support/table/tables.ts";
 
-/** A zone with NSEC3 and a steered name, as the first version with signing has sent it. Never write it anew. */
+/** A zone with NSEC3 and a steered name, as it travels. Other octets need a new number of the protocol. */
 const {
-  format,
   outline,
   pieces: list,
 } = JSON.parse(readFileSync(new URL("zone-pieces.json", import.meta.url), "utf8"), (_, value) =>
@@ -72,7 +70,6 @@ test("the pieces of another version are served, and this version would send the 
   assert.equal(readVariants(block).signaturesOf([Uint8Array.of(192, 0, 2, 1)])!.length, 1);
   assert.equal(listLackingPieces(outline, header).size, 0);
 
-  assert.equal(format, PIECES_FORMAT);
   assert.deepEqual(outlineSignedZone(header, ["web"]), outline);
   const nodes = [...readShard(views, header.shardRefs[0]!, header.apex).values()];
   assert.deepEqual(writeShard({ apex: header.apex, policies: ["web"], digest }, nodes), {

@@ -106,5 +106,6 @@ test("with a CA only its clients are served, and a renewed certificate is used",
   assert.equal((await ask(client!, trusted, "new.test")).figures?.load, 0.5);
   write("edge.test.pem", "none");
   assert.throws(() => door.renew());
+  assert.throws(() => door.renew(), "it is still unusable");
   assert.equal((await ask(client!, trusted, "new.test")).figures?.load, 0.5);
 });

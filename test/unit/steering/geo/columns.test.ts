@@ -19,3 +19,9 @@ test("a city keeps its comma, however the columns are separated", () => {
     assert.deepEqual(places, [["US", "DC", "Washington, D.C."]], line);
   }
 });
+
+test("a tab in a field does not shift the columns of a line with commas", () => {
+  assert.deepEqual(readGeofeed("192.0.2.0/24,CH\tmore,CH-ZH,Bern,").rows, []);
+  const [{ place }] = readGeofeed("192.0.2.0/24,US,US-CA,San\tJose,").rows;
+  assert.equal(place.city, "San Jose");
+});
