@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { makeBackup } from "../../../../src/features/recovery/backup.ts";
 import { restoreBackup } from "../../../../src/features/recovery/restore.ts";
-import { migrateRestored } from "../../../../src/migrations/migrate.ts";
 import { formatBackupReport, formatRestoreReport } from "../../../../src/features/recovery/text.ts";
+import { migrateRestored } from "../../../../src/migrations/migrate.ts";
 import { createFolder } from "../../../support/control.ts";
 import { createSite } from "../../../support/daemon.ts";
 
@@ -58,7 +58,13 @@ clusters: [{ name: a, cluster: { server: "https://kube.invalid", certificate-aut
   const restore = async (isForced: boolean) => {
     const flags = { overwrites: isForced, writesOutside: isForced, isDryRun: false };
     const config = join(fresh, "azimuth.yaml");
-    const report = await restoreBackup(made.file, { config, servers: [], step: 0, migrate: migrateRestored, ...flags });
+    const report = await restoreBackup(made.file, {
+      config,
+      servers: [],
+      step: 0,
+      migrate: migrateRestored,
+      ...flags,
+    });
     assert.ok(!("error" in report), JSON.stringify(report));
     return report;
   };

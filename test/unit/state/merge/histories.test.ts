@@ -5,7 +5,7 @@
  * has three digests for each seed: of what was served, of what was reported, and of the stored rows.
  *
  * SEEDS=7,12 prints these histories with their rows. Run that before and after a change, and compare.
- * REWRITE=1 writes the digests anew. Only that of the reports may change, and only to correct one.
+ * REWRITE=1 writes the digests anew. Those of what was served and reported may change only as a correction.
  */
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";

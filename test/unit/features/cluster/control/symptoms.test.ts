@@ -36,7 +36,12 @@ test("troubles of other servers are listed, and this server's own are not repeat
       { name: "e3", follows: "ns1", revision: 2, seenAt: "2026-01-01T00:00:00Z" },
     ],
   };
-  const own = { startedAtMs: 0, clockOffsetMs: 0, warnings: () => ["own", "common"], hasRefusal: () => true };
+  const own = {
+    startedAtMs: 0,
+    clockOffsetMs: 0,
+    warnings: () => ["own", "common"],
+    hasRefusal: () => true,
+  };
   assert.deepEqual(
     Array.from(
       findFleetSymptoms(cluster, { ...own, clockOffsetMs: 9000 }),
