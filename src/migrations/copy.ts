@@ -10,6 +10,8 @@ import {
   utimesSync,
 } from "node:fs";
 import { join } from "node:path";
+import { reasonOf } from "../base/common/reason.ts";
+import { isKept, isReplaced } from "../features/recovery/state-files.ts";
 
 /** Files of the running server, other copies, and what is large but of no use after a return. */
 const LEFT_OUT =
@@ -22,14 +24,17 @@ export function copyFolder(folder: string, target: string): void {
   mkdirSync(target, { recursive: true, mode: 0o700 });
   for (const [name, stats] of walk(folder)) {
     if (stats.isDirectory()) mkdirSync(join(target, name), { mode: stats.mode | 0o700 });
-    else unlessUnreadable(() => copyFile(join(folder, name), join(target, name)));
+    else unlessForeign(name, () => copyFile(join(folder, name), join(target, name), stats));
   }
 }
 
 /** The copy keeps the time of the file, so that any later write changes its stamp. */
-export function copyFile(file: string, target: string): void {
+export function copyFile(
+  file: string,
+  target: string,
+  { atimeMs, mtimeMs } = statSync(file),
+): void {
   copyFileSync(file, target, constants.COPYFILE_FICLONE);
-  const { atimeMs, mtimeMs } = statSync(file);
   utimesSync(target, atimeMs / 1000, mtimeMs / 1000);
 }
 
@@ -44,22 +49,24 @@ export function stampOf(stats: Stats | undefined): string {
 
 /** Yields files and folders, each folder before its content. Sockets are left out. */
 function* walk(root: string, below = ""): Generator<readonly [string, Stats]> {
-  for (const entry of unlessUnreadable(() => readdirSync(join(root, below))) ?? []) {
+  for (const entry of unlessForeign(below, () => readdirSync(join(root, below))) ?? []) {
     if (below === "" && LEFT_OUT.test(entry)) continue;
 
     const name = join(below, entry);
-    const stats = unlessUnreadable(() => statSync(join(root, name)));
+    const stats = unlessForeign(name, () => statSync(join(root, name), { throwIfNoEntry: false }));
     if (stats?.isFile() || stats?.isDirectory()) yield [name, stats];
     if (stats?.isDirectory()) yield* walk(root, name);
   }
 }
 
-/** What the server cannot read, such as `lost+found`, must not prevent its start. */
-function unlessUnreadable<T>(read: () => T): T | null {
+/** What is not the server's, such as `lost+found`, must not prevent its start if it cannot be read. */
+function unlessForeign<T>(name: string, read: () => T): T | null {
   try {
     return read();
   } catch (error) {
-    if (["EACCES", "ENOENT", "ELOOP"].includes((error as NodeJS.ErrnoException).code!)) return null;
-    throw error;
+    const [top = ""] = name.split("/");
+    const isUnreadable = ["EACCES", "ELOOP"].includes((error as NodeJS.ErrnoException).code!);
+    if (isUnreadable && top !== "" && !isReplaced(top) && !isKept(top)) return null;
+    throw new Error(`${name || "."}: ${reasonOf(error)}`, { cause: error });
   }
 }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The steps for small files of JSON. */
+/** The steps for small files. */
 import { existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { LATENCIES_FILE_NAME } from "../features/latency/file.ts";
+import { RESTORED_NAME, RESTORED_TEXT } from "../reconciler/reload/first-start.ts";
 import { SAVED_ZONES_FOLDER } from "../state/config/load-sections.ts";
 import type { Step } from "./step.ts";
 
@@ -33,6 +34,16 @@ export const secondaryTimers: Step = {
         latest ? { ...latest, size, modifiedMs, base: { serial, size: baseSize } } : null,
       );
     }
+  },
+};
+
+/** An empty one makes a start migrate the folder (src/state/files/format.ts). */
+export const restoredMark: Step = {
+  from: 6,
+  name: "the mark of a restore",
+  run({ folder }) {
+    const file = join(folder, RESTORED_NAME);
+    if (existsSync(file) && readFileSync(file).length === 0) writeFileSync(file, RESTORED_TEXT);
   },
 };
 

@@ -13,12 +13,21 @@
  * folder, so a draft may be outdated. For the same reason an upgrade finishes only when this
  * program answers.
  */
-import { closeSync, existsSync, fsyncSync, openSync, renameSync, rmSync, statSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { reasonOf } from "../base/common/reason.ts";
 import { makeFolder } from "../base/system/folder.ts";
 import { FORMAT_FILE, readFormat, STATE_FORMAT, writeFormat } from "../state/files/format.ts";
-import { syncFolder } from "../state/files/write-file.ts";
+import { syncFolder, writePieces } from "../state/files/write-file.ts";
 import { checkpointStore, listReplacedStores, STORE_FILE } from "../state/store/database.ts";
 import { copyFile, copyFolder, readStamps, stampOf } from "./copy.ts";
 import type { Draft } from "./step.ts";
@@ -44,16 +53,22 @@ export async function migrate(server: Server): Promise<Migration> {
   const work = join(stateFolder, "migration");
   const backup = join(stateFolder, `before-upgrade-${new Date().toISOString().replace(/\W/g, "")}`);
 
+  let hasSwitched = false;
   try {
     rmSync(work, { recursive: true, force: true });
     const changes = await convertCopy({ ...server, folder: join(work, "draft") });
     writeFormat(work);
     backUp(stateFolder, work, changes, backup);
-    switchFiles(stateFolder, work, changes);
+    for (const name of changes.written) {
+      switchFile(join(work, "new", name), join(stateFolder, name));
+      hasSwitched = true;
+    }
+    syncParents(stateFolder, changes.written);
     return { backup, finish: prepareFinish(stateFolder, work, changes) };
   } catch (error) {
-    // A part of a copy would keep the disk full.
-    rmSync(work, { recursive: true, force: true });
+    // Copies would fill the disk, since a supervisor repeats the start.
+    for (const copy of hasSwitched ? [work] : [work, backup])
+      rmSync(copy, { recursive: true, force: true });
     throw new Error(
       `${stateFolder} cannot be migrated to format ${STATE_FORMAT}, and nothing is lost: ${reasonOf(error)}`,
       { cause: error },
@@ -92,8 +107,6 @@ async function convertCopy(draft: Draft): Promise<Changes> {
     (name) => after.get(name) !== before.get(name) && !name.endsWith(".db-wal"),
   );
   for (const name of written) {
-    if (!before.has(name) && existsSync(join(stateFolder, name)))
-      throw new Error(`${name} cannot be read`);
     if (hasWriteAheadLog(stateFolder, name) || hasWriteAheadLog(folder, name))
       throw new Error(`${name} is in use, or its disk is full`);
   }
@@ -137,15 +150,19 @@ function backUp(stateFolder: string, work: string, changes: Changes, backup: str
   syncFolder(stateFolder);
 }
 
-function switchFiles(stateFolder: string, work: string, { written }: Changes): void {
-  for (const name of written) {
-    const file = join(stateFolder, name);
-    // The previous server may still have the old store open, and must not share these two.
-    if (name.endsWith(".db"))
-      for (const ending of ["-wal", "-shm"]) rmSync(file + ending, { force: true });
-    renameSync(join(work, "new", name), file);
+function switchFile(converted: string, file: string): void {
+  // The previous server may still have the old store open, and must not share these two.
+  if (file.endsWith(".db"))
+    for (const ending of ["-wal", "-shm"]) rmSync(file + ending, { force: true });
+
+  try {
+    renameSync(converted, file);
+  } catch (error) {
+    // Its folder may be a link to another disk.
+    if ((error as NodeJS.ErrnoException).code !== "EXDEV")
+      throw new Error(`${file}: ${reasonOf(error)}`);
+    writePieces(file, [readFileSync(converted)]);
   }
-  syncParents(stateFolder, written);
 }
 
 function prepareFinish(stateFolder: string, work: string, { removed }: Changes): () => void {

@@ -4,7 +4,7 @@
 import { auditIds } from "./audit-ids.ts";
 import { unknownDs } from "./ds-origin.ts";
 import { journalsStep } from "./journals/import.ts";
-import { latencies, secondaryTimers } from "./json-files.ts";
+import { latencies, restoredMark, secondaryTimers } from "./json-files.ts";
 import { raftLog } from "./raft-log.ts";
 import { savedValues } from "./saved-values.ts";
 import type { Step } from "./step.ts";
@@ -17,6 +17,7 @@ export const STEPS: readonly Step[] = [
   journalsStep,
   latencies,
   secondaryTimers,
+  restoredMark,
   auditIds,
   storeRows,
   raftLog,

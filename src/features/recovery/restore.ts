@@ -11,7 +11,7 @@
  */
 
 import { hash } from "node:crypto";
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import type { Fault } from "../../base/common/faults.ts";
 import { listText } from "../../base/common/list-text.ts";
@@ -21,7 +21,7 @@ import { defaultCountryFile } from "../../base/system/default-country.ts";
 import { readRegular } from "../../base/system/file.ts";
 import { makeFolder } from "../../base/system/folder.ts";
 import { showRevision } from "../../cluster/saved-revisions.ts";
-import { RESTORED_NAME } from "../../reconciler/reload/first-start.ts";
+import { RESTORED_NAME, RESTORED_TEXT } from "../../reconciler/reload/first-start.ts";
 import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";
 import type { Actions, Refusal } from "../../runtime/terminal/actions.ts";
 import { claimFolder, findServerPid } from "../../runtime/threads/claim.ts";
@@ -300,7 +300,8 @@ async function writeRestoredFiles(
     try {
       // The mark tells the next start that the state comes from a backup.
       const mark = join(stateFolder, RESTORED_NAME);
-      if (!existsSync(mark)) writeFileSync(mark, "", { flag: "wx" });
+      rmSync(mark, { force: true });
+      writeFileSync(mark, RESTORED_TEXT, { flag: "wx" });
       // Writes the files of the cluster's revision in force, if there is one, so that the
       // configuration can be loaded.
       await showRevision(stateFolder);

@@ -6,6 +6,7 @@
  * a while, and the server that answers at the end, old or new, reports the result.
  */
 
+import { dirname } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { apiCall } from "../../base/common/api.ts";
 import { must } from "../../runtime/terminal/checks.ts";
@@ -15,8 +16,11 @@ import { printRefusal, request, type ServerContext } from "../../runtime/termina
 import { printable } from "../../runtime/terminal/table.ts";
 import { exitCodes, ofServer } from "../../runtime/terminal/verb-rows.ts";
 import { UPGRADE_WAIT_SECS, type UpgradeStatus } from "../../state/documents/documents.ts";
+import { explainOtherFormat } from "../../state/files/format.ts";
 
 const POLL_MS = 100;
+/** A migration copies the state folder, which may have the files of 100,000 zones. */
+const MIGRATION_SECS = 600;
 /**
  * Extra time for the old server, which saves its table, on top of the wait for the new one.
  * Milliseconds.
@@ -36,7 +40,7 @@ const verbs: readonly Verb[] = [
           (text) => /^[1-9]\d{0,3}$/.test(text) && Number(text) <= 3600,
           "It must be 1 to 3600.",
         ),
-        doc: "How long to wait for the new program to become ready.",
+        doc: "How long to wait for the new program to become ready; at least ten minutes if it migrates the state folder.",
         default: String(UPGRADE_WAIT_SECS),
       },
       ...ofServer,
@@ -53,8 +57,10 @@ const verbs: readonly Verb[] = [
 
 export const commands: Commands = { heading: "Run", verbs };
 
-async function runUpgrade(context: ServerContext, waitSecs: number): Promise<number> {
-  const { actions, remote = null, terminal } = context;
+async function runUpgrade(context: ServerContext, readySecs: number): Promise<number> {
+  const { actions, remote = null, socketPath, terminal } = context;
+  const isMigrated = remote === null && explainOtherFormat(dirname(socketPath)) !== "";
+  const waitSecs = Math.max(readySecs, isMigrated ? MIGRATION_SECS : 0);
   // A server on another machine starts the program that is installed there.
   const { script, node } = actions.program;
   const query = { waitSecs, ...(remote === null && { program: script, node }) };

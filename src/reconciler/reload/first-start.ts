@@ -10,10 +10,11 @@ import { SAVED_TABLE_NAME } from "../../runtime/dataplane/saved/saved-name.ts";
 import { LAST_GOOD_NAME } from "./last-good.ts";
 
 /**
- * An empty file that a restore leaves in the state folder, since a backup has neither a saved table
+ * A file that a restore leaves in the state folder, since a backup has neither a saved table
  * nor a last good configuration.
  */
 export const RESTORED_NAME = "restored";
+export const RESTORED_TEXT = "This state comes from a backup.\n";
 
 export function isFirstStart(stateFolder: string): boolean {
   const traces = [SAVED_TABLE_NAME, LAST_GOOD_NAME, RESTORED_NAME];

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The one number that says in which format a state folder is. src/migrations raises it. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
 import { readFileStart } from "../../base/system/file.ts";
@@ -19,9 +19,6 @@ const TRACES = [
   "restored",
 ];
 
-/** The first octet of the last good configuration in formats 2 to 6. */
-const NOT_TEXT = 0xff;
-
 /**
  * A used folder without a number may have files of any earlier format, so it counts as the first.
  * Throws if this program cannot open the folder.
@@ -39,9 +36,16 @@ export function readFormat(folder: string, subject = folder): number {
       `${subject} has format ${text}, and this version of Azimuth reads formats up to ${STATE_FORMAT}: use a later version, or a backup from before the upgrade`,
     );
   }
-  // A release without numbers ignores the file, if an operator returns to it on this folder.
-  const isRewritten = readFileStart(join(folder, "configuration.last"), 1)[0] === NOT_TEXT;
-  return isRewritten ? 1 : Number(text);
+  return isUsedByEarlierRelease(folder) ? 1 : Number(text);
+}
+
+/**
+ * Releases without a number ignore its file, so an operator can return to one on this folder. Its
+ * server writes a last good configuration that is no text, and its restore leaves an empty mark.
+ */
+function isUsedByEarlierRelease(folder: string): boolean {
+  const isText = readFileStart(join(folder, "configuration.last"), 1)[0] !== 0xff;
+  return !isText || statSync(join(folder, "restored"), { throwIfNoEntry: false })?.size === 0;
 }
 
 export function needsMigration(folder: string): boolean {

@@ -47,9 +47,7 @@ const serverReport = deferLooseObject(() => ({
   serials: z
     .array(z.looseObject({ zone: text, serial: count }))
     .optional()
-    .describe(
-      "For a follower: serials of its former store that the cluster has not passed yet.",
-    ),
+    .describe("For a follower: serials of its former store that the cluster has not passed yet."),
   signing: z
     .enum(["signer", "receiver"])
     .optional()

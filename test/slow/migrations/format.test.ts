@@ -46,11 +46,14 @@ test("only a state folder of the present format is used as it is", async (t) => 
     assert.equal(listCopies().length, 1);
   });
 
-  await t.test("a folder is migrated again if an earlier release has run on it", async () => {
-    site.write("state/configuration.last", serialize({}));
-    await startAndStop();
-    await startAndStop();
-    assert.equal(listCopies().length, 2);
+  await t.test("a folder is migrated again after an earlier release has used it", async () => {
+    const traces = { "configuration.last": serialize({}), restored: "" };
+    for (const [i, [name, content]] of Object.entries(traces).entries()) {
+      site.write(`state/${name}`, content);
+      await startAndStop();
+      await startAndStop();
+      assert.equal(listCopies().length, 2 + i, name);
+    }
   });
 
   await t.test("a backup has the number", async () => {

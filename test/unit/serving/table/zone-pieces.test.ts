@@ -30,13 +30,12 @@ import { createFolder, desiredState } from "../../../support/control.ts";
 import { builtMap, digest, name } from "../../../support/table/tables.ts";
 
 /** A zone with NSEC3 and a steered name, as it travels. Other octets need a new number of the protocol. */
-const {
-  outline,
-  pieces: list,
-} = JSON.parse(readFileSync(new URL("zone-pieces.json", import.meta.url), "utf8"), (_, value) =>
-  /^base64:/.test(typeof value === "string" ? value : "")
-    ? new Uint8Array(Buffer.from(value.slice(7), "base64"))
-    : value,
+const { outline, pieces: list } = JSON.parse(
+  readFileSync(new URL("zone-pieces.json", import.meta.url), "utf8"),
+  (_, value) =>
+    /^base64:/.test(typeof value === "string" ? value : "")
+      ? new Uint8Array(Buffer.from(value.slice(7), "base64"))
+      : value,
 );
 const pieces = new Map<string, Uint8Array>(
   list.map((one: Uint8Array) => [pieceKey(one, SEGMENT_DIGEST), one]),
