@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The one number that says in which format a state folder is. src/migrations raises it. */
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
 import { readFileStart } from "../../base/system/file.ts";
@@ -25,8 +25,7 @@ const TRACES = [
  */
 export function readFormat(folder: string, subject = folder): number {
   const file = join(folder, FORMAT_FILE);
-  if (!existsSync(file))
-    return TRACES.some((name) => existsSync(join(folder, name))) ? 1 : STATE_FORMAT;
+  if (!existsSync(file)) return isUsed(folder) ? 1 : STATE_FORMAT;
 
   const text = readFileSync(file, "latin1").trim();
   if (!/^[1-9]\d*$/.test(text))
@@ -37,6 +36,14 @@ export function readFormat(folder: string, subject = folder): number {
     );
   }
   return isUsedByEarlierRelease(folder) ? 1 : Number(text);
+}
+
+function isUsed(folder: string): boolean {
+  if (!TRACES.some((name) => existsSync(join(folder, name)))) return false;
+  // A table alone comes from `azimuth compile`, and may lie on a disk that cannot be written.
+  return !readdirSync(folder).every((name) =>
+    /^(table\.azimuth|azimuth\.(pid|log)|lost\+found)$/.test(name),
+  );
 }
 
 /**

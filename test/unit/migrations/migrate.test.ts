@@ -11,7 +11,7 @@ const OLD_TIMERS = JSON.stringify({ serial: 1, baseSize: 10, size: 20, latest: {
 
 function createOldFolder(t) {
   const { folder, write } = createFolder(t);
-  write("table.azimuth", "");
+  write("configuration.last", "");
   const run = async () =>
     (await migrate({ configFile: "", stateFolder: folder, warn() {} })).finish();
   return { folder, run };
