@@ -6,51 +6,56 @@ import { openConsole, sees, skipBrowser } from "../support/browser.ts";
 import { makeSubscriber } from "../support/cluster/follow.ts";
 import { createRecordCluster } from "../support/cluster/record-cluster.ts";
 import { until } from "../support/daemon.ts";
+import { longTest } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
 
-test("a follower's console is read-only, and a change reports a dead server", {
-  skip: skipBrowser,
-}, async (t) => {
-  const ports = { one: await freePort(), edge: await freePort() };
-  const names = ["one", "two", "three"];
-  const api = (name: string) => (name in ports ? `127.0.0.1:${ports[name]}` : "off");
-  const world = await createRecordCluster(t, { names, api }, ["edge"]);
-  const { cluster, site, addressAt } = world;
-  makeSubscriber(cluster, "edge", { follow: ["one", "two"] });
-  for (const name of [...names, "edge"]) cluster.start(name);
-  await cluster.until("one", ({ trouble }) => !trouble);
-  await world.apply("one", 1, "app A 192.0.2.1");
-  await world.serve(["edge"], { app: "192.0.2.1" });
-  const page = await openConsole(site, `http://${api("edge")}/#/zones/example.org`);
-  const button = (name: string) => page.getByRole("button", { name, exact: true });
-  await sees(
-    page.getByRole("region", { name: "Records" }),
-    /only follows the cluster.*192\.0\.2\.1/s,
-  );
-  assert.equal(await button("Edit app A").count(), 0);
-  await page.goto(`http://${api("one")}/#/zones/example.org`);
-  await button("Edit app A").click();
-  await page.getByLabel("IPv4 address").fill("192.0.2.2");
-  assert.equal((await world.put("two", "app", "192.0.2.3")).status, 200);
-  await button("Save").click();
-  await sees(page.getByRole("dialog"), /Theirs.*192\.0\.2\.3/s);
+longTest(
+  "a follower's console is read-only, and a change reports a dead server",
+  {
+    skip: skipBrowser,
+  },
+  async (t) => {
+    const ports = { one: await freePort(), edge: await freePort() };
+    const names = ["one", "two", "three"];
+    const api = (name: string) => (name in ports ? `127.0.0.1:${ports[name]}` : "off");
+    const world = await createRecordCluster(t, { names, api }, ["edge"]);
+    const { cluster, site, addressAt } = world;
+    makeSubscriber(cluster, "edge", { follow: ["one", "two"] });
+    for (const name of [...names, "edge"]) cluster.start(name);
+    await cluster.until("one", ({ trouble }) => !trouble);
+    await world.apply("one", 1, "app A 192.0.2.1");
+    await world.serve(["edge"], { app: "192.0.2.1" });
+    const page = await openConsole(site, `http://${api("edge")}/#/zones/example.org`);
+    const button = (name: string) => page.getByRole("button", { name, exact: true });
+    await sees(
+      page.getByRole("region", { name: "Records" }),
+      /only follows the cluster.*192\.0\.2\.1/s,
+    );
+    assert.equal(await button("Edit app A").count(), 0);
+    await page.goto(`http://${api("one")}/#/zones/example.org`);
+    await button("Edit app A").click();
+    await page.getByLabel("IPv4 address").fill("192.0.2.2");
+    assert.equal((await world.put("two", "app", "192.0.2.3")).status, 200);
+    await button("Save").click();
+    await sees(page.getByRole("dialog"), /Theirs.*192\.0\.2\.3/s);
 
-  await cluster.end("three");
-  await cluster.until("one", ({ leader }) => ["one", "two"].includes(leader));
-  await button("Overwrite theirs").click();
-  const messages = page.getByRole("log", { name: "Messages" });
-  await sees(
-    messages,
-    /Changed app\.example\.org A\. three is unreachable; it gets the change when it returns\./,
-  );
-  assert.deepEqual(
-    [await addressAt("one", "app"), await addressAt("edge", "app")],
-    ["192.0.2.2", "192.0.2.2"],
-  );
-  await button("Undo").click();
-  await sees(messages, /Undone: .* three is unreachable; it gets the change when it returns\./);
-  assert.equal(await addressAt("two", "app"), "192.0.2.3");
-});
+    await cluster.end("three");
+    await cluster.until("one", ({ leader }) => ["one", "two"].includes(leader));
+    await button("Overwrite theirs").click();
+    const messages = page.getByRole("log", { name: "Messages" });
+    await sees(
+      messages,
+      /Changed app\.example\.org A\. three is unreachable; it gets the change when it returns\./,
+    );
+    assert.deepEqual(
+      [await addressAt("one", "app"), await addressAt("edge", "app")],
+      ["192.0.2.2", "192.0.2.2"],
+    );
+    await button("Undo").click();
+    await sees(messages, /Undone: .* three is unreachable; it gets the change when it returns\./);
+    assert.equal(await addressAt("two", "app"), "192.0.2.3");
+  },
+);
 
 test("a change that one server cannot serve is reported and can be undone", {
   skip: skipBrowser,

@@ -7,8 +7,9 @@ import { testPlans } from "../drill/test-plans.ts";
 import { isLong } from "../support/long.ts";
 
 const files = globSync(join(import.meta.dirname, "../drill/cases/*.json")).sort();
-/** They take minutes, and the tests in test/slow/cluster cover their features. */
-const LONG = /a-revoked-token|joins-and-renewal|what-was-learned|one-version-of-a-database/;
+/** They take long, and other slow tests cover their features. */
+const LONG =
+  /a-revoked-token|joins-and-renewal|what-was-learned|one-version-of-a-database|share-rows|kept-sockets|private-zone|keep-their-priority/;
 const cases = files
   .filter((file) => isLong || !LONG.test(file))
   .map((file) => {

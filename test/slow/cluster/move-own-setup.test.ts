@@ -12,6 +12,7 @@ import { skipEtcd, startEtcd } from "../../support/cluster/etcd.ts";
 import { createNewcomer, type Newcomer } from "../../support/cluster/newcomers.ts";
 import { httpRequest, until, untilPasses } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 
 const NEW_HOST = "127.0.0.64";
 
@@ -75,20 +76,24 @@ test("a voter with the operator's certificates moves", { skip: skipTls }, async 
   assert.ok((await askFleet(two)).members[0].address.startsWith(`${NEW_HOST}:`));
 });
 
-test("a server with etcd reports a port in use, and moves", {
-  skip: skipTls || skipEtcd,
-}, async (t) => {
-  const [one, edge] = await createServers(t, "ns1", "edge");
-  const { url } = await startEtcd(t);
-  const other = createServer()
-    .listen(Number(one.address.split(":")[1]), "127.0.0.1")
-    .unref();
-  start(one, { etcd: { endpoints: [url] }, listen: one.address });
-  await untilPasses("the port is a trouble", async () => {
-    const { body } = await httpRequest("http://localhost/api/v1/troubles", "GET", socketOf(one));
-    assert.match(JSON.stringify(body), /cluster-port/);
-  });
-  other.close();
+longTest(
+  "a server with etcd reports a port in use, and moves",
+  {
+    skip: skipTls || skipEtcd,
+  },
+  async (t) => {
+    const [one, edge] = await createServers(t, "ns1", "edge");
+    const { url } = await startEtcd(t);
+    const other = createServer()
+      .listen(Number(one.address.split(":")[1]), "127.0.0.1")
+      .unref();
+    start(one, { etcd: { endpoints: [url] }, listen: one.address });
+    await untilPasses("the port is a trouble", async () => {
+      const { body } = await httpRequest("http://localhost/api/v1/troubles", "GET", socketOf(one));
+      assert.match(JSON.stringify(body), /cluster-port/);
+    });
+    other.close();
 
-  await moveWithFollower(one, edge);
-});
+    await moveWithFollower(one, edge);
+  },
+);

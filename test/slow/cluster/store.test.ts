@@ -12,6 +12,7 @@ import { useClusterStore } from "../../support/cluster/store.ts";
 import { changeFiles, createCluster, isWhole } from "../../support/cluster.ts";
 import { createSite, httpRequest, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 import { earlierProgram, lacksCommit, RELEASES } from "../../support/packages/earlier-version.ts";
 
 const NAMES = ["ns1", "ns2", "ns3"];
@@ -68,20 +69,24 @@ async function prepare(t: TestContext) {
   };
 }
 
-test("a cluster of 0.3.0 keeps its writes in an upgrade", {
-  skip: lacksCommit(RELEASES["0.3.0"]),
-}, async (t) => {
-  const { site, cluster, written, allServe } = await prepare(t);
-  site.atEnd(cluster.endAll);
-  const released = earlierProgram(RELEASES["0.3.0"]);
-  for (const name of NAMES) cluster.start(name, released);
-  await changeFiles(cluster, (await cluster.until("ns1", isWhole)).leader, 0, filesOf(1));
-  for (const name of NAMES) await written(name);
-  await Promise.all(NAMES.map((name) => cluster.end(name, "SIGTERM")));
-  for (const name of NAMES) cluster.start(name);
-  for (const name of NAMES) await written(name);
-  await allServe();
-});
+longTest(
+  "a cluster of 0.3.0 keeps its writes in an upgrade",
+  {
+    skip: lacksCommit(RELEASES["0.3.0"]),
+  },
+  async (t) => {
+    const { site, cluster, written, allServe } = await prepare(t);
+    site.atEnd(cluster.endAll);
+    const released = earlierProgram(RELEASES["0.3.0"]);
+    for (const name of NAMES) cluster.start(name, released);
+    await changeFiles(cluster, (await cluster.until("ns1", isWhole)).leader, 0, filesOf(1));
+    for (const name of NAMES) await written(name);
+    await Promise.all(NAMES.map((name) => cluster.end(name, "SIGTERM")));
+    for (const name of NAMES) cluster.start(name);
+    for (const name of NAMES) await written(name);
+    await allServe();
+  },
+);
 
 test("a server with a full disk refuses changes, is reported, and catches up", async (t) => {
   const { site, cluster, stateOf, write, written, allServe } = await prepare(t);

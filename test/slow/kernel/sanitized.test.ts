@@ -59,7 +59,8 @@ for (const [story, file, ...options] of [
   ["the opener of the addon", "test/long/native-image.test.ts", ...OPENER_TESTS],
   ["ECDSA", "test/unit/runtime/keys/ecdsa.test.ts"],
   ["ICMP sockets", "test/slow/steering/probes-icmp.test.ts"],
-  ["the pump for streams", "test/slow/kernel/streams.test.ts"],
+  // CI has `stream_test` below, and the fuzzer of streams.
+  ...(isLong ? [["the pump for streams", "test/slow/kernel/streams.test.ts"] as const] : []),
 ] as const) {
   test(`${story} passes under the sanitizers`, { skip }, () => {
     const run = runSanitized(...options, join(ROOT, file));

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { until } from "../../support/daemon.ts";
 import { requesterOf } from "../../support/limited.ts";
-import { isLong, rounds } from "../../support/long.ts";
+import { isLong, longTest, rounds } from "../../support/long.ts";
 import { lacksCgroups } from "../../support/memory/cgroup.ts";
 import {
   generateTexts,
@@ -73,23 +73,27 @@ test(
     }),
 );
 
-test("the server survives inputs of random sizes, one by one and then all at once", {
-  skip,
-}, async (t) => {
-  for (let round = 0; round < rounds(1, 3); round += 1) {
-    await withServer(t, async (server) => {
-      const alone = Object.entries(isLong ? { ...WAYS, ...WAYS_OF_STEERING } : WAYS_OF_STEERING);
-      for (const way of alone) await send(t, server, way, drawShare());
-      for (const way of Object.entries(WAYS_OF_STEERING))
-        assert.ok(await send(t, server, way, SHARE_MIN), `${way[0]} was refused`);
+longTest(
+  "the server survives inputs of random sizes, one by one and then all at once",
+  {
+    skip,
+  },
+  async (t) => {
+    for (let round = 0; round < rounds(1, 3); round += 1) {
+      await withServer(t, async (server) => {
+        const alone = Object.entries(isLong ? { ...WAYS, ...WAYS_OF_STEERING } : WAYS_OF_STEERING);
+        for (const way of alone) await send(t, server, way, drawShare());
+        for (const way of Object.entries(WAYS_OF_STEERING))
+          assert.ok(await send(t, server, way, SHARE_MIN), `${way[0]} was refused`);
 
-      const taken = await Promise.all(
-        Object.entries(WAYS).map((way) => send(t, server, way, drawShare())),
-      );
-      assert.ok(taken.includes(true), "no input was taken");
-    });
-  }
-});
+        const taken = await Promise.all(
+          Object.entries(WAYS).map((way) => send(t, server, way, drawShare())),
+        );
+        assert.ok(taken.includes(true), "no input was taken");
+      });
+    }
+  },
+);
 
 test("four new zones that do not fit together wait for each other", { skip }, (t) =>
   withServer(t, async (server) => {

@@ -149,7 +149,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await step([rollback(1), rollback(2)]);
   });
 
-  test("changes between an export and its edit survive rolling back and forward", async (t) => {
+  longTest("changes between an export and its edit survive rolling back and forward", async (t) => {
     const { run, step, site, editZone, editConfig } = await createWorld(t, { isAlone: !isLong });
     await run(set("ttl", 10), set("both", 10), set("old", 10), ...addSteered("img", 20));
     await run("export twin", `endpoint add web/c pop=ams v4=${ip(5)}`, "export out");
@@ -168,7 +168,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     assert.match(await run("endpoint show web/c"), /weight\W+3/);
   });
 
-  test("changes during the rollout of an edited export win", async (t) => {
+  longTest("changes during the rollout of an edited export win", async (t) => {
     const { run, step, editZone, editConfig } = await createWorld(t, { isAlone: !isLong });
     await run(set("kept", 10), set("gone", 10), `endpoint set web/a v4=${ip(3)}`, "export out");
     editZone("out/zone", { kept: 0, gone: 12, old: 0 });
@@ -188,7 +188,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await step([...addSteered("img", 21), apply("again")], { img: "21" });
   });
 
-  test("an export that is larger than any change is rolled back", async (t) => {
+  longTest("an export that is larger than any change is rolled back", async (t) => {
     const { run, step, cluster, editConfig } = await createWorld(t, { isAlone: !isLong });
     const shop = "shop.example.org";
     await run(addZone("shop"), set("a", 30, shop), set("small", 10));

@@ -11,6 +11,7 @@ import { createCluster, isWhole } from "../../support/cluster.ts";
 import { createSite, startTestDaemon, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
 import { requesterOf, tokensOf } from "../../support/limited.ts";
+import { longTest } from "../../support/long.ts";
 import { dynamicContent, poolOf, replace } from "../../support/migration/powerdns-client.ts";
 import { runVerb } from "../../support/verbs.ts";
 
@@ -137,7 +138,7 @@ test("the review of edited files lists exactly the address families that are los
   });
 });
 
-test("the review of a revision lists exactly the address families that are lost", async (t) => {
+longTest("the review of a revision lists exactly the address families that are lost", async (t) => {
   const site = createSite(t, {});
   const cluster = await createCluster({ folder: site.path("servers"), names: ["ns1"] });
   site.atEnd(cluster.endAll);

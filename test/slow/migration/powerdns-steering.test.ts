@@ -181,7 +181,12 @@ test("PowerDNS and its import are equivalent, whatever fails", { skip }, async (
       /zone geo\.test: it is not copied: the API of PowerDNS returns none of its records/,
     );
   });
-  for (const stopped of [[EU, US], ...(isLong ? [[EU2, SPARE]] : [])]) {
+  for (const stopped of isLong
+    ? [
+        [EU, US],
+        [EU2, SPARE],
+      ]
+    : []) {
     for (const address of stopped) backends.get(address)!.close().closeAllConnections();
     await t.test(`they stay equivalent with ${stopped.join(" and ")} stopped too`, compare);
   }

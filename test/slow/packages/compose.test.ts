@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
 import { until, untilPasses } from "../../support/daemon.ts";
+import { longTest } from "../../support/long.ts";
 import { netnsReason } from "../../support/netns.ts";
 import { type Container, createContainers, IMAGE } from "../../support/packages/containers.ts";
 
@@ -98,7 +99,7 @@ test("Docker Compose accepts the file", (t) => {
   assert.match(String(stdout), /192\.0\.2\.53/);
 });
 
-test("three voters and their followers sign alike", { skip: netnsReason() }, async (t) => {
+longTest("three voters and their followers sign alike", { skip: netnsReason() }, async (t) => {
   const { containers, container, up, stop, azimuth } = openProject(t);
   const all = Object.keys(services);
   const servers = all.filter((name) => !name.startsWith("invite"));
