@@ -36,7 +36,9 @@ async function startRelease(t: TestContext) {
   site.write("one.zone", zoneText(1, "a A 192.0.2.10"));
   const address = await startEarlier(earlierProgram(LAST_COMMIT), site);
   const owner = () => Number.parseInt(readFileSync(site.path("state/azimuth.pid"), "utf8"), 10);
-  site.atEnd(async () => void process.kill(owner(), "SIGKILL"));
+  site.atEnd(async () => {
+    if (existsSync(`/proc/${owner()}`)) process.kill(owner(), "SIGKILL");
+  });
 
   const zone = dynamicZone(address, "one");
   await zone.serves("a", ["192.0.2.10"]);
