@@ -9,7 +9,7 @@ import { isLong } from "../support/long.ts";
 const files = globSync(join(import.meta.dirname, "../drill/cases/*.json")).sort();
 /** They take long, and other slow tests cover their features. */
 const LONG =
-  /a-revoked-token|joins-and-renewal|what-was-learned|one-version-of-a-database|share-rows|kept-sockets|private-zone|keep-their-priority/;
+  /a-revoked-token|joins-and-renewal|what-was-learned|one-version-of-a-database|share-rows|kept-sockets|private-zone|keep-their-priority|reports-agree|without-its-anycast/;
 const cases = files
   .filter((file) => isLong || !LONG.test(file))
   .map((file) => {

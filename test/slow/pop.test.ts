@@ -19,6 +19,7 @@ import {
 } from "../machine/pop.ts";
 import { buildRoot } from "../machine/root.ts";
 import { createFolder } from "../support/control.ts";
+import { skipUnlessLong } from "../support/long.ts";
 import {
   earlierProgram,
   LAST_COMMIT,
@@ -261,7 +262,7 @@ type Step = (guest: Guest, chosen: Package) => Promise<void>;
 
 for (const [name, prepare] of Object.entries({ Debian: prepareDebian, npm: prepareNpm })) {
   test(`a POP runs under systemd with the ${name} package and the commands of the manual`, {
-    skip,
+    skip: skip || (name === "npm" && skipUnlessLong),
   }, async (t) => {
     const [root, chosen] = await Promise.all([buildRoot(), prepare(t)]);
     const mounts = [...chosen.mounts, `--bind=${createFolder(t).folder}:/var/backups`];

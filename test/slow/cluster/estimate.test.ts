@@ -6,7 +6,7 @@ import { hash } from "node:crypto";
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
+import { type TestContext } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { stringify } from "yaml";
 import type { Status } from "../../../src/state/documents/documents.ts";
@@ -140,49 +140,52 @@ function openWorld(t: TestContext, cluster: Cluster, pushTo: readonly string[]) 
 
 const newFolder = (): string => mkdtempSync(join(tmpdir(), "azimuth-estimate-"));
 
-test("over Raft with a relay, servers share one estimate, also when its server fails and returns", async (t) => {
-  const names = ["ns1", "ns2", "ns3"];
-  const cluster = await createCluster({ folder: newFolder(), names, profile: "wan" }, [
-    "relay",
-    "edge",
-  ]);
-  makeSubscriber(cluster, "relay", { follow: names, isRelay: true });
-  makeSubscriber(cluster, "edge", { follow: names, relays: ["relay"] });
-  const all = [...names, "relay", "edge"];
-  const { world, estimator, alike, settled } = openWorld(t, cluster, ["edge"]);
-  for (const name of all) cluster.start(name);
-  await cluster.until("ns1", ({ trouble }) => trouble === "");
-  await configure(cluster);
-  const first = await estimator(all);
-  // No `alike` yet: its queries double those of a step, and would be taken for a crowd during the takeover.
-  await settled();
+longTest(
+  "over Raft with a relay, servers share one estimate, also when its server fails and returns",
+  async (t) => {
+    const names = ["ns1", "ns2", "ns3"];
+    const cluster = await createCluster({ folder: newFolder(), names, profile: "wan" }, [
+      "relay",
+      "edge",
+    ]);
+    makeSubscriber(cluster, "relay", { follow: names, isRelay: true });
+    makeSubscriber(cluster, "edge", { follow: names, relays: ["relay"] });
+    const all = [...names, "relay", "edge"];
+    const { world, estimator, alike, settled } = openWorld(t, cluster, ["edge"]);
+    for (const name of all) cluster.start(name);
+    await cluster.until("ns1", ({ trouble }) => trouble === "");
+    await configure(cluster);
+    const first = await estimator(all);
+    // No `alike` yet: its queries double those of a step, and would be taken for a crowd during the takeover.
+    await settled();
 
-  const rest = all.filter((name) => name !== first);
-  world.germany = rest[0]!;
-  await pause(1500);
-  const from = world.seen.length;
-  await cluster.end(first);
-  const next = await estimator(rest);
-  cluster.start(first);
-  assert.equal(await estimator(all), next);
-  await alike(all);
-  const seen = world.seen.slice(from);
-  assert.ok(
-    seen.every((lhr) => lhr > 20 && lhr < 40),
-    `load of lhr: ${seen}`,
-  );
+    const rest = all.filter((name) => name !== first);
+    world.germany = rest[0]!;
+    await pause(1500);
+    const from = world.seen.length;
+    await cluster.end(first);
+    const next = await estimator(rest);
+    cluster.start(first);
+    assert.equal(await estimator(all), next);
+    await alike(all);
+    const seen = world.seen.slice(from);
+    assert.ok(
+      seen.every((lhr) => lhr > 20 && lhr < 40),
+      `load of lhr: ${seen}`,
+    );
 
-  // Without the cluster, a follower goes on by itself from there.
-  await Promise.all(
-    rest
-      .concat(first)
-      .filter((name) => name !== "edge")
-      .map((name) => cluster.end(name)),
-  );
-  world.germany = "edge";
-  assert.equal(await estimator(["edge"]), "edge");
-  assert.ok(world.moved.BE > 0.3, JSON.stringify(world.moved));
-});
+    // Without the cluster, a follower goes on by itself from there.
+    await Promise.all(
+      rest
+        .concat(first)
+        .filter((name) => name !== "edge")
+        .map((name) => cluster.end(name)),
+    );
+    world.germany = "edge";
+    assert.equal(await estimator(["edge"]), "edge");
+    assert.ok(world.moved.BE > 0.3, JSON.stringify(world.moved));
+  },
+);
 
 longTest("servers share one estimate over etcd", { skip: skipEtcd }, async (t) => {
   const etcd = await startEtcd(t);

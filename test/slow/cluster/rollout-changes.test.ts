@@ -17,7 +17,7 @@ import {
 import { stateFolder } from "../../support/cluster/follow.ts";
 import { createSite, httpRequest, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { requesterOf, tokensOf } from "../../support/limited.ts";
-import { isLong } from "../../support/long.ts";
+import { isLong, longTest } from "../../support/long.ts";
 import { freePort } from "../../support/ports.ts";
 import { runVerbAt } from "../../support/verbs.ts";
 
@@ -118,62 +118,68 @@ test("the reply names what the staged zones will not serve, and nothing else", a
   );
 });
 
-test("an API zone that the files also add survives their rollback, but not its removal", async (t) => {
-  const { run, step, site, editConfig } = await createWorld(t, { isAlone: !isLong });
-  for (const [label, folder] of [
-    ["plain", "."],
-    ["numbered", "out"],
-  ]) {
-    const apex = `${label}.example.org`;
-    const answers = (ours, theirs, steered) => {
-      return { [`ours.${label}`]: ours, [`theirs.${label}`]: theirs, [`cdn.${label}`]: steered };
-    };
-    if (folder === "out") await run("export out", apply("out"));
-    else await run("endpoint remove web/a");
-    const before = Number(await run("revision"));
-    site.write(`${folder}/${label}`, `${zoneText(1)}theirs 60 A ${ip(8)}\n`);
-    editConfig(folder, { [`zones ${apex}`]: { file: label } });
-    await run(stage(folder), `${addZone(label)} --allow-transfer ${ip(7)}`, set("ours", 5, apex));
-    await step([steer(`cdn.${label}`), PROMOTE], answers("5", "8", "2"));
-    assert.doesNotMatch(await run(rollback(before)), /no longer served/);
-    await step([set("ours", 6, apex)], answers("6", "", "2"));
-    assert.match(await run(`zone settings ${apex}`), /192\.0\.2\.7/);
-    assert.match(
-      await run(`steer remove cdn.${apex}`, rollback(before + 1)),
-      /allowTransfer of the zone .* is replaced/,
+longTest(
+  "an API zone that the files also add survives their rollback, but not its removal",
+  async (t) => {
+    const { run, step, site, editConfig } = await createWorld(t, { isAlone: !isLong });
+    for (const [label, folder] of [
+      ["plain", "."],
+      ["numbered", "out"],
+    ]) {
+      const apex = `${label}.example.org`;
+      const answers = (ours, theirs, steered) => {
+        return { [`ours.${label}`]: ours, [`theirs.${label}`]: theirs, [`cdn.${label}`]: steered };
+      };
+      if (folder === "out") await run("export out", apply("out"));
+      else await run("endpoint remove web/a");
+      const before = Number(await run("revision"));
+      site.write(`${folder}/${label}`, `${zoneText(1)}theirs 60 A ${ip(8)}\n`);
+      editConfig(folder, { [`zones ${apex}`]: { file: label } });
+      await run(stage(folder), `${addZone(label)} --allow-transfer ${ip(7)}`, set("ours", 5, apex));
+      await step([steer(`cdn.${label}`), PROMOTE], answers("5", "8", "2"));
+      assert.doesNotMatch(await run(rollback(before)), /no longer served/);
+      await step([set("ours", 6, apex)], answers("6", "", "2"));
+      assert.match(await run(`zone settings ${apex}`), /192\.0\.2\.7/);
+      assert.match(
+        await run(`steer remove cdn.${apex}`, rollback(before + 1)),
+        /allowTransfer of the zone .* is replaced/,
+      );
+      editConfig(folder, { [`zones ${apex}`]: null, "policies all ttlSecs": 40 + before });
+      await step([apply(folder), rollback(before + 1), rollback(before + 4)], answers("", "", ""));
+      await step([rollback(before)], answers("6", "", ""));
+    }
+  },
+);
+
+longTest(
+  "a promotion shows the changes since the review, and adds no zone that servers reject",
+  async (t) => {
+    const { run, step, verb, editZone, editConfig } = await createWorld(t, { isAlone: !isLong });
+    const delegate = "record set example.org deep NS ns.invalid.";
+    editConfig(".", { "zones example.org steer a.deep": "all", "pools web endpoints a": null });
+    await run(stage("."), delegate);
+    const { code, err } = await verb("one", ...PROMOTE.split(" "));
+    assert.match(`${code} ${err}`, /^1 .*stays at 50 %.*will reject example\.org.*a\.deep/);
+    await step([set("still", 5), "rollout abort"], { still: "5" });
+
+    await verb("one", ...`${stage(".")},100 --stage-time 1s`.split(" "));
+    await until("the servers withdraw it", async () =>
+      /3 was withdrawn.*will reject example\.org/.test((await verb("one", "rollout")).out),
     );
-    editConfig(folder, { [`zones ${apex}`]: null, "policies all ttlSecs": 40 + before });
-    await step([apply(folder), rollback(before + 1), rollback(before + 4)], answers("", "", ""));
-    await step([rollback(before)], answers("6", "", ""));
-  }
-});
 
-test("a promotion shows the changes since the review, and adds no zone that servers reject", async (t) => {
-  const { run, step, verb, editZone, editConfig } = await createWorld(t, { isAlone: !isLong });
-  const delegate = "record set example.org deep NS ns.invalid.";
-  editConfig(".", { "zones example.org steer a.deep": "all", "pools web endpoints a": null });
-  await run(stage("."), delegate);
-  const { code, err } = await verb("one", ...PROMOTE.split(" "));
-  assert.match(`${code} ${err}`, /^1 .*stays at 50 %.*will reject example\.org.*a\.deep/);
-  await step([set("still", 5), "rollout abort"], { still: "5" });
-
-  await verb("one", ...`${stage(".")},100 --stage-time 1s`.split(" "));
-  await until("the servers withdraw it", async () =>
-    /3 was withdrawn.*will reject example\.org/.test((await verb("one", "rollout")).out),
-  );
-
-  editZone("zone", { "a.shop": 8 });
-  editConfig(".", { "zones example.org steer a.mall": "all" });
-  assert.doesNotMatch(await run("record remove example.org deep NS", stage(".")), /warning/);
-  for (const label of ["shop", "mall", "other"])
-    assert.equal(
-      /rolled out adds a\.\S+ hidden/.test(await run(addZone(label))),
-      label !== "other",
-      label,
-    );
-  assert.match(await run(PROMOTE), /a\.mall\S+ hidden .*\n.*a\.shop\S+ hidden /);
-  await step([], { "a.deep": "2" });
-});
+    editZone("zone", { "a.shop": 8 });
+    editConfig(".", { "zones example.org steer a.mall": "all" });
+    assert.doesNotMatch(await run("record remove example.org deep NS", stage(".")), /warning/);
+    for (const label of ["shop", "mall", "other"])
+      assert.equal(
+        /rolled out adds a\.\S+ hidden/.test(await run(addZone(label))),
+        label !== "other",
+        label,
+      );
+    assert.match(await run(PROMOTE), /a\.mall\S+ hidden .*\n.*a\.shop\S+ hidden /);
+    await step([], { "a.deep": "2" });
+  },
+);
 
 test("with requireForce a harmful promotion needs force, unless its revision had it", async (t) => {
   const tokens = tokensOf({ shop: [{ zones: ["shop.example.org"], manage: true }] });

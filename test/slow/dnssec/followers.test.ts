@@ -333,7 +333,7 @@ longTest(
   },
 );
 
-test("a revision over the budget is not made, and a refused one can be replaced", async (t) => {
+longTest("a revision over the budget is not made, and a refused one can be replaced", async (t) => {
   const world = await createWorld(t, ["signer"], []);
   const { cluster, site, verb } = world;
   const limit = async (variantsMax: number): Promise<void> => {

@@ -8,7 +8,6 @@ import { spawn } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { availableParallelism, getPriority } from "node:os";
 import { join } from "node:path";
-import { test } from "node:test";
 import { buildLoad, LOAD_PROGRAM, loadArguments } from "../../../bench/load/load.ts";
 import { writeQuestions } from "../../../bench/load/questions.ts";
 import { hasCommand } from "../../../bench/support/kit.ts";
@@ -17,6 +16,7 @@ import { loadNative } from "../../../src/runtime/dataplane/native.ts";
 import { changeFiles, createCluster, isWhole } from "../../support/cluster.ts";
 import { createSite, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 import { startWeb } from "../../support/steering/daemon-web.ts";
 
 const NAME = "www.example.org.";
@@ -70,7 +70,7 @@ async function checkPriorities(pid: number): Promise<void> {
   assert.equal(niceness.get("V8Worker") ?? niceness.get("node-V8Worker"), lowered(NICE_COMPILE));
 }
 
-test("failover, Raft and an upgrade work on a saturated processor", { skip }, async (t) => {
+longTest("failover, Raft and an upgrade work on a saturated processor", { skip }, async (t) => {
   const site = createSite(t, {});
   const web = await startWeb(t);
   const names = ["ns1", "ns2"];

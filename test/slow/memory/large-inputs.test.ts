@@ -95,7 +95,7 @@ longTest(
   },
 );
 
-test("four new zones that do not fit together wait for each other", { skip }, (t) =>
+longTest("four new zones that do not fit together wait for each other", { skip }, (t) =>
   withServer(t, async (server) => {
     const way: [string, Way] = ["a new zone", WAYS["a new zone"]!];
     const taken = await Promise.all([1, 2, 3, 4].map(() => send(t, server, way, 1)));

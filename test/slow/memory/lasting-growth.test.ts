@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
 import { createSite, runAzimuth, startProcess, until, zoneText } from "../../support/daemon.ts";
+import { longTest } from "../../support/long.ts";
 import { createCgroup, lacksCgroups } from "../../support/memory/cgroup.ts";
 import { addressLines } from "../../support/memory/large-inputs.ts";
 import {
@@ -87,44 +88,48 @@ test("a server with 384 MiB limits inputs that would keep using memory", { skip 
   assertUnharmed(server.process.stderr(), server.cgroup);
 });
 
-test("a cluster refuses a revision whose files do not fit, also with --force", {
-  skip,
-}, async (t) => {
-  const site = createSite(t, {});
-  const run = async (...args: string[]) => {
-    const command = runAzimuth(site, [...args, "-c", site.configFile]);
-    return { code: await command.ended, text: command.stdout() + command.stderr() };
-  };
-  const cgroup = createCgroup(384);
-  site.atEnd(() => until("the cgroup is empty", () => cgroup.remove() === undefined));
+longTest(
+  "a cluster refuses a revision whose files do not fit, also with --force",
+  {
+    skip,
+  },
+  async (t) => {
+    const site = createSite(t, {});
+    const run = async (...args: string[]) => {
+      const command = runAzimuth(site, [...args, "-c", site.configFile]);
+      return { code: await command.ended, text: command.stdout() + command.stderr() };
+    };
+    const cgroup = createCgroup(384);
+    site.atEnd(() => until("the cgroup is empty", () => cgroup.remove() === undefined));
 
-  rmSync(site.configFile);
-  const addresses = [];
-  for (const flag of ["--listen", "--api", "--address"])
-    addresses.push(flag, `127.0.0.1:${await freePort()}`);
-  const made = await run("init", "--cluster", "--start", "no", ...addresses);
-  assert.equal(made.code, 0, made.text);
-  const server = await startProcess(site, 1, cgroup.under);
+    rmSync(site.configFile);
+    const addresses = [];
+    for (const flag of ["--listen", "--api", "--address"])
+      addresses.push(flag, `127.0.0.1:${await freePort()}`);
+    const made = await run("init", "--cluster", "--start", "no", ...addresses);
+    assert.equal(made.code, 0, made.text);
+    const server = await startProcess(site, 1, cgroup.under);
 
-  const apply = (serial: number, lines: string) => {
-    site.write("next/azimuth.yaml", "zones:\n  large.example: { file: large.zone }\n");
-    site.write("next/large.zone", zoneText(serial, lines));
-    return run("apply", site.path("next/azimuth.yaml"), "--yes", "--force");
-  };
-  await until(
-    "the first revision is made",
-    async () => (await apply(1, "www A 192.0.2.1")).code === 0,
-  );
+    const apply = (serial: number, lines: string) => {
+      site.write("next/azimuth.yaml", "zones:\n  large.example: { file: large.zone }\n");
+      site.write("next/large.zone", zoneText(serial, lines));
+      return run("apply", site.path("next/azimuth.yaml"), "--yes", "--force");
+    };
+    await until(
+      "the first revision is made",
+      async () => (await apply(1, "www A 192.0.2.1")).code === 0,
+    );
 
-  const texts = Array.from(
-    { length: 20_000 },
-    (_, i) => `t${i} TXT ${`"${"x".repeat(250)}" `.repeat(8)}`,
-  );
-  const refused = await apply(2, texts.join("\n"));
-  assert.equal(refused.code, 1, refused.text + server.stderr().slice(-1500));
-  assert.match(refused.text, /the revision was not made, because it needs \d+ MiB of memory/);
+    const texts = Array.from(
+      { length: 20_000 },
+      (_, i) => `t${i} TXT ${`"${"x".repeat(250)}" `.repeat(8)}`,
+    );
+    const refused = await apply(2, texts.join("\n"));
+    assert.equal(refused.code, 1, refused.text + server.stderr().slice(-1500));
+    assert.match(refused.text, /the revision was not made, because it needs \d+ MiB of memory/);
 
-  const next = await apply(3, "www A 192.0.2.2");
-  assert.equal(next.code, 0, next.text);
-  assertUnharmed(server.stderr(), cgroup);
-});
+    const next = await apply(3, "www A 192.0.2.2");
+    assert.equal(next.code, 0, next.text);
+    assertUnharmed(server.stderr(), cgroup);
+  },
+);

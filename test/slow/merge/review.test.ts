@@ -17,7 +17,7 @@ import {
   zoneText,
 } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
-import { isLong } from "../../support/long.ts";
+import { longTest } from "../../support/long.ts";
 import { freePort } from "../../support/ports.ts";
 import { runVerb } from "../../support/verbs.ts";
 import { startAliasResolver } from "../../support/zones/alias-resolver.ts";
@@ -296,96 +296,99 @@ test("on one server, commands, UPDATE, the PowerDNS API, file edits and restore 
   ]);
 });
 
-test("in a cluster, apply, rollout, REST, rollback and joining get equal findings", async (t) => {
-  const { site, write, run } = open(t);
-  const folder = site.path("servers");
-  const { address } = await startAliasResolver(t, {});
-  const more = (name: string) => [`resolvers: ["${address}"]`, `requireForce: ${name === "ns2"}`];
-  const cluster = await createCluster({ folder, names: ["ns1"], profile: "wan", more }, ["ns2"]);
-  site.atEnd(cluster.endAll);
-  for (const name of ["ns1", "ns2"]) {
-    for (const [file, text] of Object.entries(filesOf({})))
-      writeFileSync(join(cluster.folder(name), file), text, { flag: "a" });
-  }
-  const on = (words: string, code = 0, name = "ns1") =>
-    run(`${words} -c ${cluster.config(name)}`, code);
-  const api = (method: string, path: string, body?: object) =>
-    httpRequest(
-      `http://localhost/api/v1/${path}`,
-      method,
-      join(stateFolder(cluster, "ns1"), "control.sock"),
-      body,
+longTest(
+  "in a cluster, apply, rollout, REST, rollback and joining get equal findings",
+  async (t) => {
+    const { site, write, run } = open(t);
+    const folder = site.path("servers");
+    const { address } = await startAliasResolver(t, {});
+    const more = (name: string) => [`resolvers: ["${address}"]`, `requireForce: ${name === "ns2"}`];
+    const cluster = await createCluster({ folder, names: ["ns1"], profile: "wan", more }, ["ns2"]);
+    site.atEnd(cluster.endAll);
+    for (const name of ["ns1", "ns2"]) {
+      for (const [file, text] of Object.entries(filesOf({})))
+        writeFileSync(join(cluster.folder(name), file), text, { flag: "a" });
+    }
+    const on = (words: string, code = 0, name = "ns1") =>
+      run(`${words} -c ${cluster.config(name)}`, code);
+    const api = (method: string, path: string, body?: object) =>
+      httpRequest(
+        `http://localhost/api/v1/${path}`,
+        method,
+        join(stateFolder(cluster, "ns1"), "control.sock"),
+        body,
+      );
+    const www = () => ask({ host: "127.0.0.1", port: cluster.port("ns1") }, "www.a.example.");
+    cluster.start("ns1");
+    await cluster.until("ns1", isWhole);
+    await until(
+      "it serves its own files",
+      async () => (await api("GET", "zones/a.example")).body.state === "loaded",
     );
-  const www = () => ask({ host: "127.0.0.1", port: cluster.port("ns1") }, "www.a.example.");
-  cluster.start("ns1");
-  await cluster.until("ns1", isWhole);
-  await until(
-    "it serves its own files",
-    async () => (await api("GET", "zones/a.example")).body.state === "loaded",
-  );
 
-  site.replace("azimuth.yaml", "zones: {}\n");
-  names(
-    await on("apply azimuth.yaml --yes"),
-    "a.example., b.example., c.example., kid.a.example., own.a.example.: these zones are no longer served",
-    "apply",
-  );
-  assert.deepEqual(await www(), []);
-  await untilPasses("its files are kept", () => on("rollback 0 --yes"));
-  assert.deepEqual(await www(), ["192.0.2.1"]);
-
-  write(filesOf({}));
-  await on("apply azimuth.yaml --yes");
-  write(moved());
-  names(await on("apply azimuth.yaml --dry-run"), STALE, "apply");
-  write({ ...filesOf({}), ...moved() });
-  assert.ok(!(await on("apply azimuth.yaml --dry-run")).includes(STALE));
-
-  // The test of one server has them all.
-  for (const harm of HARMS.filter((_, i) => isLong || i % 3 === 0)) {
-    const files = filesOf(harm);
-    write(files);
-    const isLoss = /^(cdn|img)\./.test(harm.finding) && !harm.more;
-    names(await on("apply azimuth.yaml --dry-run"), harm.finding, "apply");
-    names(await on("apply azimuth.yaml --dry-run --staged", +isLoss), harm.finding, "rollout");
-    await on("apply azimuth.yaml --dry-run --keep-addresses", +isLoss);
-    const rows = Object.entries(files).map(([path, text]) => ({
-      path,
-      text,
-      digest: hash("sha256", text),
-    }));
-    for (const { digest, text } of rows)
-      await api("PUT", `revisions/files/${digest}`, {
-        size: text.length,
-        offset: 0,
-        data: btoa(text),
-      });
-    const made = await api("POST", "revisions", {
-      files: rows.map(({ path, digest }) => ({ path, digest })),
-    });
-    names(`${made.body.warnings}`, harm.finding, "REST");
-    await on("rollback 2 --yes");
-    names(await on(`rollback ${made.body.number} --dry-run`), harm.finding, "rollback");
+    site.replace("azimuth.yaml", "zones: {}\n");
     names(
-      (await api("GET", `revisions/${made.body.number}/rollback`)).text,
-      harm.finding,
-      "console",
+      await on("apply azimuth.yaml --yes"),
+      "a.example., b.example., c.example., kid.a.example., own.a.example.: these zones are no longer served",
+      "apply",
     );
-    names(await on("audit --json"), harm.finding, "audit");
-  }
+    assert.deepEqual(await www(), []);
+    await untilPasses("its files are kept", () => on("rollback 0 --yes"));
+    assert.deepEqual(await www(), ["192.0.2.1"]);
 
-  const [records, ...others] = [HARMS[0], HARMS[7], HARMS[9]];
-  write(filesOf({ line: records.line, edit: (all) => others.map(({ edit }) => edit(all)) }));
-  await on("apply azimuth.yaml --yes");
-  cluster.start("ns2");
-  await untilPasses("ns2 serves its own files", () => on("record get a.example www A", 0, "ns2"));
-  const joined = await on(`fleet add ns2 ${cluster.address("ns2")}`);
-  for (const { finding } of [records, ...others]) names(joined, finding, "joining");
+    write(filesOf({}));
+    await on("apply azimuth.yaml --yes");
+    write(moved());
+    names(await on("apply azimuth.yaml --dry-run"), STALE, "apply");
+    write({ ...filesOf({}), ...moved() });
+    assert.ok(!(await on("apply azimuth.yaml --dry-run")).includes(STALE));
 
-  site.replace("a.zone", readFileSync(site.path("a.zone"), "utf8").replace("old TXT x", ""));
-  names(await on("apply azimuth.yaml --yes", 1, "ns2"), HARMS[1].finding, "requireForce");
-  await on("apply azimuth.yaml --yes --force", 0, "ns2");
-});
+    // The test of one server has them all.
+    for (const harm of HARMS) {
+      const files = filesOf(harm);
+      write(files);
+      const isLoss = /^(cdn|img)\./.test(harm.finding) && !harm.more;
+      names(await on("apply azimuth.yaml --dry-run"), harm.finding, "apply");
+      names(await on("apply azimuth.yaml --dry-run --staged", +isLoss), harm.finding, "rollout");
+      await on("apply azimuth.yaml --dry-run --keep-addresses", +isLoss);
+      const rows = Object.entries(files).map(([path, text]) => ({
+        path,
+        text,
+        digest: hash("sha256", text),
+      }));
+      for (const { digest, text } of rows)
+        await api("PUT", `revisions/files/${digest}`, {
+          size: text.length,
+          offset: 0,
+          data: btoa(text),
+        });
+      const made = await api("POST", "revisions", {
+        files: rows.map(({ path, digest }) => ({ path, digest })),
+      });
+      names(`${made.body.warnings}`, harm.finding, "REST");
+      await on("rollback 2 --yes");
+      names(await on(`rollback ${made.body.number} --dry-run`), harm.finding, "rollback");
+      names(
+        (await api("GET", `revisions/${made.body.number}/rollback`)).text,
+        harm.finding,
+        "console",
+      );
+      names(await on("audit --json"), harm.finding, "audit");
+    }
+
+    const [records, ...others] = [HARMS[0], HARMS[7], HARMS[9]];
+    write(filesOf({ line: records.line, edit: (all) => others.map(({ edit }) => edit(all)) }));
+    await on("apply azimuth.yaml --yes");
+    cluster.start("ns2");
+    await untilPasses("ns2 serves its own files", () => on("record get a.example www A", 0, "ns2"));
+    const joined = await on(`fleet add ns2 ${cluster.address("ns2")}`);
+    for (const { finding } of [records, ...others]) names(joined, finding, "joining");
+
+    site.replace("a.zone", readFileSync(site.path("a.zone"), "utf8").replace("old TXT x", ""));
+    names(await on("apply azimuth.yaml --yes", 1, "ns2"), HARMS[1].finding, "requireForce");
+    await on("apply azimuth.yaml --yes --force", 0, "ns2");
+  },
+);
 
 test("the review reports a rollback that ends signing, and new zones that validators would reject", async (t) => {
   const { site, run } = open(t);

@@ -13,7 +13,7 @@ import { readFolded } from "../../../src/reconciler/compile/folded-file.ts";
 import { printPrefix, truncateToPrefix, v4Octets } from "../../../src/steering/geo/prefix.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
-import { rounds, skipUnlessLong } from "../../support/long.ts";
+import { longTest, rounds, skipUnlessLong } from "../../support/long.ts";
 import {
   DATABASE,
   OLD_SERVERS,
@@ -156,45 +156,49 @@ async function runCompare(port: number, { site, v4 }: Azimuth, ...more: string[]
 }
 
 for (const server of OLD_SERVERS) {
-  test(`compare finds changes to the steering of ${server.name}`, {
-    skip: server.skip,
-  }, async (t) => {
-    const changes = CHANGES.filter((change) => change.server === server);
-    const names = [...UNCHANGED, ...changes];
-    const [oldSite, port] = [createSite(t, {}), await freePort()];
-    oldSite.write(DATABASE, database);
-    server.start(
-      oldSite,
-      port,
-      names.map(({ label, steering }) => [label, steering]),
-    );
-    const azimuth = await startAzimuth(t, names);
+  longTest(
+    `compare finds changes to the steering of ${server.name}`,
+    {
+      skip: server.skip,
+    },
+    async (t) => {
+      const changes = CHANGES.filter((change) => change.server === server);
+      const names = [...UNCHANGED, ...changes];
+      const [oldSite, port] = [createSite(t, {}), await freePort()];
+      oldSite.write(DATABASE, database);
+      server.start(
+        oldSite,
+        port,
+        names.map(({ label, steering }) => [label, steering]),
+      );
+      const azimuth = await startAzimuth(t, names);
 
-    const { code, out, err } = await runCompare(port, azimuth, "--json");
-    assert.equal(code, 1, out + err);
-    const report: CompareReport = JSON.parse(out);
-    assert.equal(report.parts["not compared"], 0, out);
-    const failed = report.findings.filter(({ verdict }) => /moved|different/.test(verdict));
-    const found = new Set(
-      failed.flatMap(({ examples }) => examples.map(({ name }) => name.split(".")[0]!)),
-    );
+      const { code, out, err } = await runCompare(port, azimuth, "--json");
+      assert.equal(code, 1, out + err);
+      const report: CompareReport = JSON.parse(out);
+      assert.equal(report.parts["not compared"], 0, out);
+      const failed = report.findings.filter(({ verdict }) => /moved|different/.test(verdict));
+      const found = new Set(
+        failed.flatMap(({ examples }) => examples.map(({ name }) => name.split(".")[0]!)),
+      );
 
-    const missed = changes.filter(({ label }) => !found.delete(label));
-    t.diagnostic(`seed ${SEED}: ${changes.length - missed.length} of ${changes.length} caught`);
-    t.diagnostic(`${report.queries} queries; not seen: ${missed.map(({ kind }) => kind)}`);
-    assert.deepEqual([...found], [], "unchanged names have no findings");
-    assert.deepEqual(
-      missed.filter(({ kind }) => kind !== SMALL_NETWORK),
-      [],
-    );
-    assert.match(report.limits.join("\n"), /a single network .* can be missed/);
+      const missed = changes.filter(({ label }) => !found.delete(label));
+      t.diagnostic(`seed ${SEED}: ${changes.length - missed.length} of ${changes.length} caught`);
+      t.diagnostic(`${report.queries} queries; not seen: ${missed.map(({ kind }) => kind)}`);
+      assert.deepEqual([...found], [], "unchanged names have no findings");
+      assert.deepEqual(
+        missed.filter(({ kind }) => kind !== SMALL_NETWORK),
+        [],
+      );
+      assert.match(report.limits.join("\n"), /a single network .* can be missed/);
 
-    const equal = UNCHANGED.filter(({ label }) => label.endsWith("-0"));
-    azimuth.site.write("equal", equal.map(({ label }) => `${label}.example.org A\n`).join(""));
-    const passed = await runCompare(port, azimuth, "--queries", "equal");
-    assert.equal(passed.code, 0, passed.out + passed.err);
-    assert.match(passed.out, /^equal +66.7 %\nequivalent +33.3 %$/m);
-  });
+      const equal = UNCHANGED.filter(({ label }) => label.endsWith("-0"));
+      azimuth.site.write("equal", equal.map(({ label }) => `${label}.example.org A\n`).join(""));
+      const passed = await runCompare(port, azimuth, "--queries", "equal");
+      assert.equal(passed.code, 0, passed.out + passed.err);
+      assert.match(passed.out, /^equal +66.7 %\nequivalent +33.3 %$/m);
+    },
+  );
 }
 
 /** The inner view has another address, which no client subnet shows. */

@@ -9,6 +9,7 @@ import { stateFolder } from "../../support/cluster/follow.ts";
 import { openUpdateCluster, SERVERS } from "../../support/cluster/update-cluster.ts";
 import { isWhole } from "../../support/cluster.ts";
 import { startTestDaemon, until, zoneText } from "../../support/daemon.ts";
+import { longTest } from "../../support/long.ts";
 import { dynamicSite, dynamicZone } from "../../support/zones/dynamic-zone.ts";
 import { journalOf } from "../../support/zones/journals.ts";
 
@@ -108,7 +109,7 @@ test("a single server takes its journals into the store", async (t) => {
   });
 });
 
-test("a cluster gets the journals of all its voters", { skip: skipTls }, async (t) => {
+longTest("a cluster gets the journals of all its voters", { skip: skipTls }, async (t) => {
   const { cluster, site, zone, verb } = await openUpdateCluster(t, ["a"]);
   for (const name of SERVERS) cluster.start(name);
   await cluster.until("ns1", (fleet) => isWhole(fleet) && fleet.subscribers?.length === 1);

@@ -6,7 +6,7 @@
 
 import assert from "node:assert/strict";
 import { randomBytes, X509Certificate } from "node:crypto";
-import { type TestContext, test } from "node:test";
+import { type TestContext } from "node:test";
 import { isCertificateFor } from "../../../src/runtime/net/tls-files.ts";
 import { newAuthority } from "../../support/authority.ts";
 import { skipEtcd, startEtcd } from "../../support/cluster/etcd.ts";
@@ -71,7 +71,7 @@ async function open(t: TestContext) {
   };
 }
 
-test("the chart makes a cluster, and keeps it over upgrades", { skip }, async (t) => {
+longTest("the chart makes a cluster, and keeps it over upgrades", { skip }, async (t) => {
   const { api, node, helm, upgrade, azimuth, keysOf, validate } = await open(t);
   const cluster = { enabled: true, followers: 1 };
   const all = [...VOTERS, "azimuth-follower-0"];
