@@ -17,6 +17,7 @@ const cluster = planOf({ kind: "raft", log: "file", hasStrategies: true, ttl: 60
     "primary is behind",
     "put a record by API",
   ],
+  ["migration", "put a record by API"],
 ]);
 
 testPlans([

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Troubles that end, stop or replace a process, and what may happen to its state meanwhile. */
-import { cpSync, existsSync, readdirSync, rmSync } from "node:fs";
+import { cpSync, existsSync, globSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { keepsDecisions } from "../decisions.ts";
 import type { Dice } from "../dice.ts";
@@ -108,6 +108,25 @@ export const processTroubles: readonly Row[] = [
         await stop(server, "SIGTERM");
         await start(world, server);
       });
+      return true;
+    }),
+  },
+  {
+    // All steps run on present data, as they do when an interrupted migration is repeated.
+    name: "migration",
+    run: aimed(async (world, server) => {
+      // It needs a disk with room.
+      if (world.broken.size > 0) return false;
+      world.broken.add(`${server.name} process`);
+      await keepsDecisions(world, server, async () => {
+        await stop(server, "SIGTERM");
+        rmSync(join(server.state, "format"));
+        await start(world, server);
+      });
+      const [copy] = globSync(join(server.state, "before-upgrade-*"));
+      if (copy === undefined)
+        throw new Broken("D2", "a migration keeps the old state", server.name);
+      rmSync(copy, { recursive: true });
       return true;
     }),
   },
