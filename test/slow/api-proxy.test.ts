@@ -47,8 +47,7 @@ test("behind a proxy a user drains a POP, and sees the drain given as the reason
   await sees(dialog.getByRole("table", { name: "Moves" }), /Germany[^\n]*\siad/);
   await dialog.getByRole("button", { name: "Drain POP fra" }).click();
   await sees(page.getByRole("log"), /POP fra is drained/);
-  // The address of a question as earlier versions shared it.
-  await page.goto(`${publicUrl}?name=www.example.org&client=85.214.0.1`);
+  await page.goto(`${publicUrl}#/steering/explain?name=www.example.org&client=85.214.0.1`);
   await sees(page.locator(".view"), /goes to iad[^\n]*fra is drain/);
   await page.getByRole("link", { name: "API", exact: true }).click();
   await sees(page, /GET\s+\/api\/v1\/status/);

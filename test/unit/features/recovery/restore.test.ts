@@ -10,8 +10,8 @@ import { readKey, retireKey, writeKey } from "../../../../src/runtime/keys/key-f
 import { generateKey } from "../../../../src/runtime/keys/key-pair.ts";
 import { claimFolder } from "../../../../src/runtime/threads/claim.ts";
 import { createFirstKeyState } from "../../../../src/serving/sign/key-state.ts";
-import { keyRowWrite } from "../../../../src/state/store/key-rows.ts";
 import { writeFormat } from "../../../../src/state/files/format.ts";
+import { keyRowWrite } from "../../../../src/state/store/key-rows.ts";
 import { openStoreReader } from "../../../../src/state/store/reader.ts";
 import { openStoreWriter } from "../../../../src/state/store/writer.ts";
 import { DEFAULT_SIGNING } from "../../../../src/steering/resource/signing.ts";
