@@ -119,6 +119,7 @@ export async function assertSigning(
   await servers[0]!.untilChanged("record set signed.example new A 192.0.2.1");
   for (const server of servers) {
     await untilAnswers(server, "new.signed.example A = NOERROR * A 192.0.2.1");
-    await assertSigned(server, ["new A", ...questions]);
+    // The signatures of a sample are old, and the change may come before their renewal.
+    await untilPasses("all is signed", () => assertSigned(server, ["new A", ...questions]));
   }
 }
