@@ -116,10 +116,11 @@ export async function assertSigning(
   servers: readonly Server[],
   ...questions: readonly string[]
 ): Promise<void> {
+  // A new record gets the period of its neighbours' signatures, which in a sample may have ended.
+  await untilPasses("the signatures are renewed", () => assertSigned(servers[0]!, []));
   await servers[0]!.untilChanged("record set signed.example new A 192.0.2.1");
   for (const server of servers) {
     await untilAnswers(server, "new.signed.example A = NOERROR * A 192.0.2.1");
-    // The signatures of a sample are old, and the change may come before their renewal.
-    await untilPasses("all is signed", () => assertSigned(server, ["new A", ...questions]));
+    await assertSigned(server, ["new A", ...questions]);
   }
 }
