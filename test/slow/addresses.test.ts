@@ -14,6 +14,7 @@ import {
   zoneText,
 } from "../support/daemon.ts";
 import { askUdp, collect, frame, openStream, rdataOf } from "../support/daemon-client.ts";
+import { isLong } from "../support/long.ts";
 import { isAlone, netnsReason, runAlone } from "../support/netns.ts";
 
 const QUERY = { name: "a.example.org", type: "A" };
@@ -92,7 +93,7 @@ if (!isAlone) {
     assert.equal(code, 0, text);
   });
 } else {
-  for (const pump of ["auto", "dgram"]) {
+  for (const pump of isLong ? ["auto", "dgram"] : ["auto"]) {
     test(`a wildcard listener follows the machine's addresses, with pump ${pump}`, (t) =>
       followsWildcard(t, pump));
   }

@@ -8,6 +8,7 @@ import { type ChildProcess, execFileSync, spawnSync } from "node:child_process";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { createSite, httpRequest, type Site, until, zoneText } from "../support/daemon.ts";
+import { longTest } from "../support/long.ts";
 import { createNet, type Net } from "../support/netns.ts";
 import {
   ANYCAST,
@@ -150,7 +151,7 @@ test("ExaBGP announces each family in a session of its own", WITH_EXABGP, async 
 
 for (const hasNextHop of [true, false]) {
   const name = hasNextHop ? "announces both with nextHopV6" : "reports the missing next hop";
-  test(`ExaBGP with both families in one session ${name}`, WITH_EXABGP, async (t) => {
+  longTest(`ExaBGP with both families in one session ${name}`, WITH_EXABGP, async (t) => {
     const net = createNet(t);
     const nextHopV6 = hasNextHop ? net.server.v6 : undefined;
     const site = createAnycastSite(t, net, { through: "exabgp", nextHopV6, ...BOTH });
@@ -164,7 +165,7 @@ for (const hasNextHop of [true, false]) {
   });
 }
 
-test("BIRD keeps no route to an address that is gone", { skip: bgpReason() }, async (t) => {
+longTest("BIRD keeps no route to an address that is gone", { skip: bgpReason() }, async (t) => {
   const net = createNet(t);
   const protocols = ["anycast4", "anycast6"];
   const anycast = { through: "bird", protocols, socket: "./bird.ctl", ...BOTH };

@@ -11,6 +11,7 @@ import {
   until,
   zoneText,
 } from "../support/daemon.ts";
+import { longTest } from "../support/long.ts";
 import { blockOf } from "../support/page.ts";
 import { skipWithout, startNginx } from "../support/steering/load-sources.ts";
 
@@ -28,30 +29,34 @@ const world = {
   zones: { "example.org": { file: "org", steer: { www: "nearest" } } },
 };
 
-test("behind a proxy a user drains a POP, and sees the drain given as the reason", {
-  skip,
-}, async (t) => {
-  const site = createSite(t, world);
-  site.write("org", zoneText(1));
-  site.write("country.mmdb", countryMmdb({ "85.0.0.0/8": "DE" }));
-  const { api, daemon } = await startTestDaemon(site);
-  const own = daemon.api.find((one) => one.startsWith("http://"))!;
-  const location = blockOf("docs/api.md", "nginx").replace("http://127.0.0.1:8443", own);
-  const publicUrl = `http://127.0.0.1:${(await startNginx(t, location)).port}/dns/`;
-  site.configure({ ...world, node: { apiAccess: { publicUrl } } });
-  assert.equal((await api("/api/v1/reload", "POST")).status, 200);
+longTest(
+  "behind a proxy a user drains a POP, and sees the drain given as the reason",
+  {
+    skip,
+  },
+  async (t) => {
+    const site = createSite(t, world);
+    site.write("org", zoneText(1));
+    site.write("country.mmdb", countryMmdb({ "85.0.0.0/8": "DE" }));
+    const { api, daemon } = await startTestDaemon(site);
+    const own = daemon.api.find((one) => one.startsWith("http://"))!;
+    const location = blockOf("docs/api.md", "nginx").replace("http://127.0.0.1:8443", own);
+    const publicUrl = `http://127.0.0.1:${(await startNginx(t, location)).port}/dns/`;
+    site.configure({ ...world, node: { apiAccess: { publicUrl } } });
+    assert.equal((await api("/api/v1/reload", "POST")).status, 200);
 
-  const page = await openConsole(site, publicUrl);
-  await page.getByRole("button", { name: "Drain POP fra" }).click();
-  const dialog = page.getByRole("dialog");
-  await sees(dialog.getByRole("table", { name: "Moves" }), /Germany[^\n]*\siad/);
-  await dialog.getByRole("button", { name: "Drain POP fra" }).click();
-  await sees(page.getByRole("log"), /POP fra is drained/);
-  await page.goto(`${publicUrl}#/steering/explain?name=www.example.org&client=85.214.0.1`);
-  await sees(page.locator(".view"), /goes to iad[^\n]*fra is drain/);
-  await page.getByRole("link", { name: "API", exact: true }).click();
-  await sees(page, /GET\s+\/api\/v1\/status/);
-});
+    const page = await openConsole(site, publicUrl);
+    await page.getByRole("button", { name: "Drain POP fra" }).click();
+    const dialog = page.getByRole("dialog");
+    await sees(dialog.getByRole("table", { name: "Moves" }), /Germany[^\n]*\siad/);
+    await dialog.getByRole("button", { name: "Drain POP fra" }).click();
+    await sees(page.getByRole("log"), /POP fra is drained/);
+    await page.goto(`${publicUrl}#/steering/explain?name=www.example.org&client=85.214.0.1`);
+    await sees(page.locator(".view"), /goes to iad[^\n]*fra is drain/);
+    await page.getByRole("link", { name: "API", exact: true }).click();
+    await sees(page, /GET\s+\/api\/v1\/status/);
+  },
+);
 
 test("tokens, commands and the API of PowerDNS work below the path of a proxy", {
   skip: skipWithout("nginx"),

@@ -19,7 +19,7 @@ import {
 } from "../machine/pop.ts";
 import { buildRoot } from "../machine/root.ts";
 import { createFolder } from "../support/control.ts";
-import { skipUnlessLong } from "../support/long.ts";
+import { isLong, skipUnlessLong } from "../support/long.ts";
 import {
   earlierProgram,
   LAST_COMMIT,
@@ -281,7 +281,7 @@ for (const [name, prepare] of Object.entries({ Debian: prepareDebian, npm: prepa
     const life = [setUp, checkProbes, checkReload];
     const end = chosen.isDebian ? [checkStop, checkDpkg] : [checkRemedies, checkStop];
     await onNewMachine("it is set up, probes, reloads, and stays stopped", [...life, ...end]);
-    await onNewMachine("its backup rebuilds it on an empty machine", [restore]);
+    if (isLong) await onNewMachine("its backup rebuilds it on an empty machine", [restore]);
     await onNewMachine(`it takes over from ${LAST_RELEASE} without a lost query`, [upgrade]);
   });
 }

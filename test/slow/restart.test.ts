@@ -36,7 +36,7 @@ import {
   zoneText,
 } from "../support/daemon.ts";
 import { ask, askUdp, frame, openStream } from "../support/daemon-client.ts";
-import { rounds } from "../support/long.ts";
+import { longTest, rounds } from "../support/long.ts";
 import { receiveNotices, skipSystemd } from "../support/packages/systemd.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb } from "../support/verbs.ts";
@@ -120,31 +120,34 @@ test("answers come from the saved table before any zone is scanned, or if it is 
   });
 });
 
-test("an endpoint that recovered while the server was stopped gets its clients gradually", async (t) => {
-  const machine = createServer((socket) => socket.on("error", () => {}));
-  t.after(() => machine.close());
-  const port = await freePort();
-  const site = createSite(t, {
-    pops: { fra: { latitude: 50, longitude: 8 } },
-    probes: { web: { kind: "tcp", port, intervalMs: 1000, timeoutMs: 500 } },
-    pools: { web: { probes: ["web"], endpoints: { one: { pop: "fra", v4: "127.0.0.1" } } } },
-    maps: { world: { granularity: "continent", default: "EU" } },
-    policies: { www: { map: "world", pool: "web" } },
-    zones: { "example.org": { file: "example.org.zone", steer: { www: "www" } } },
-  });
-  site.write("example.org.zone", zoneText(1));
-  const remembers = (down: boolean): Promise<EarlierTarget> =>
-    until(`it is remembered as ${down ? "down" : "returning"}`, () => {
-      const { targets } = JSON.parse(readFileSync(site.path("state/health.json"), "utf8"));
-      return targets[0].down === down ? targets[0] : null;
+longTest(
+  "an endpoint that recovered while the server was stopped gets its clients gradually",
+  async (t) => {
+    const machine = createServer((socket) => socket.on("error", () => {}));
+    t.after(() => machine.close());
+    const port = await freePort();
+    const site = createSite(t, {
+      pops: { fra: { latitude: 50, longitude: 8 } },
+      probes: { web: { kind: "tcp", port, intervalMs: 1000, timeoutMs: 500 } },
+      pools: { web: { probes: ["web"], endpoints: { one: { pop: "fra", v4: "127.0.0.1" } } } },
+      maps: { world: { granularity: "continent", default: "EU" } },
+      policies: { www: { map: "world", pool: "web" } },
+      zones: { "example.org": { file: "example.org.zone", steer: { www: "www" } } },
     });
-  const first = await startTestDaemon(site);
-  await remembers(true);
-  await first.stop();
-  await new Promise<void>((resolve) => machine.listen(port, "127.0.0.1", resolve));
-  await startTestDaemon(site);
-  assert.ok((await remembers(false)).recoveredAt !== null);
-});
+    site.write("example.org.zone", zoneText(1));
+    const remembers = (down: boolean): Promise<EarlierTarget> =>
+      until(`it is remembered as ${down ? "down" : "returning"}`, () => {
+        const { targets } = JSON.parse(readFileSync(site.path("state/health.json"), "utf8"));
+        return targets[0].down === down ? targets[0] : null;
+      });
+    const first = await startTestDaemon(site);
+    await remembers(true);
+    await first.stop();
+    await new Promise<void>((resolve) => machine.listen(port, "127.0.0.1", resolve));
+    await startTestDaemon(site);
+    assert.ok((await remembers(false)).recoveredAt !== null);
+  },
+);
 
 test("an incomplete saved table is refused, and the zones are served", async (t) => {
   const site = await savedSite(t, { log: { level: "info" } });
@@ -308,32 +311,35 @@ test("SIGTERM: the last answers are given, the table is saved, the exit code is 
   });
 });
 
-test("a saved table with a zone without data is served, and that zone does not count as loaded", async (t) => {
-  const zones = {
-    "example.org": { file: "example.org.zone" },
-    "sub.example.org": { file: "sub.zone" },
-  };
-  const site = createSite(t, { node: { watch: false }, zones });
-  site.write("example.org.zone", zoneText(1, "a A 192.0.2.10"));
-  site.write("sub.zone", "broken\n");
-  const first = await startTestDaemon(site);
-  await until("it serves", async () => (await ask(first.v4, "a.example.org.")).length === 1);
-  await first.stop();
+longTest(
+  "a saved table with a zone without data is served, and that zone does not count as loaded",
+  async (t) => {
+    const zones = {
+      "example.org": { file: "example.org.zone" },
+      "sub.example.org": { file: "sub.zone" },
+    };
+    const site = createSite(t, { node: { watch: false }, zones });
+    site.write("example.org.zone", zoneText(1, "a A 192.0.2.10"));
+    site.write("sub.zone", "broken\n");
+    const first = await startTestDaemon(site);
+    await until("it serves", async () => (await ask(first.v4, "a.example.org.")).length === 1);
+    await first.stop();
 
-  const second = await startTestDaemon(site);
-  const rcode = async (name: string): Promise<number> =>
-    (await askUdp(second.v4, { name, type: "A" })).message.rcode;
-  assert.deepEqual(await ask(second.v4, "a.example.org."), ["192.0.2.10"]);
-  assert.equal(await rcode("www.sub.example.org."), 2);
-  const zone = async () => (await second.api("/api/v1/zones/sub.example.org")).body;
-  await until("the fault is found", async () => (await zone()).state === "failed");
-  assert.equal(await rcode("www.sub.example.org."), 2);
-  site.write("sub.zone", zoneText(4, "www A 192.0.2.40"));
-  assert.equal((await second.api("/api/v1/reload", "POST")).status, 200);
-  assert.deepEqual(await ask(second.v4, "www.sub.example.org."), ["192.0.2.40"]);
-});
+    const second = await startTestDaemon(site);
+    const rcode = async (name: string): Promise<number> =>
+      (await askUdp(second.v4, { name, type: "A" })).message.rcode;
+    assert.deepEqual(await ask(second.v4, "a.example.org."), ["192.0.2.10"]);
+    assert.equal(await rcode("www.sub.example.org."), 2);
+    const zone = async () => (await second.api("/api/v1/zones/sub.example.org")).body;
+    await until("the fault is found", async () => (await zone()).state === "failed");
+    assert.equal(await rcode("www.sub.example.org."), 2);
+    site.write("sub.zone", zoneText(4, "www A 192.0.2.40"));
+    assert.equal((await second.api("/api/v1/reload", "POST")).status, 200);
+    assert.deepEqual(await ask(second.v4, "www.sub.example.org."), ["192.0.2.40"]);
+  },
+);
 
-test("SIGTERM during compilation is not reported as a fault of the zones", async (t) => {
+longTest("SIGTERM during compilation is not reported as a fault of the zones", async (t) => {
   const site = createSite(t, {
     node: { log: { level: "info" } },
     zones: { "example.org": { file: "a.zone" }, "example.net": { file: "b.zone" } },
@@ -350,41 +356,44 @@ test("SIGTERM during compilation is not reported as a fault of the zones", async
   assert.doesNotMatch(server.stderr(), /COMPILER_FAILED|"to":"(?:failed|stale)|"level":"error"/);
 });
 
-test("after a restart a zone edit is served at once, while steering waits for the probes", async (t) => {
-  const silent = createServer((socket) => socket.on("error", () => {}));
-  t.after(() => silent.close());
-  await new Promise<void>((resolve) => silent.listen(0, "127.0.0.1", resolve));
-  const { port } = silent.address() as AddressInfo;
-  const sections = {
-    pops: { fra: { latitude: 50, longitude: 8 } },
-    // It never says a word, and it takes long until that is known.
-    probes: { web: { kind: "http", port, intervalMs: 60_000, timeoutMs: 20_000, retries: 2 } },
-    pools: { web: { probes: ["web"], endpoints: { fra1: { pop: "fra", v4: "127.0.0.1" } } } },
-    maps: { world: { granularity: "continent", default: "EU" } },
-    policies: { nearest: { map: "world", pool: "web", order: "nearest" } },
-    zones: { "example.org": { file: "example.org.zone", steer: { www: "nearest" } } },
-  };
-  // Other tests would keep lowered threads from compiling until the wait for probes is over.
-  const site = await savedSite(t, { log: { level: "info" }, keepPriorities: true }, sections);
-  site.write("example.org.zone", zoneText(2, "a A 192.0.2.11"));
-  const second = await startProcess(site);
-  await until(
-    "it serves",
-    async () => (await ask(second.v4, "a.example.org."))[0] === "192.0.2.11",
-  );
-  const published = () =>
-    second
-      .stderr()
-      .split("\n")
-      .filter((line) => line.includes('"table published"'))
-      .map((line) => JSON.parse(line).changed);
-  // The steering comes in a publication of its own. That is after the zone, unless the machine is so
-  // slow that the wait for probes ends before the compilation.
-  await until("its steering is in force", () => published().length === 2);
-  assert.deepEqual(published().toSorted(), [0, 1]);
-});
+longTest(
+  "after a restart a zone edit is served at once, while steering waits for the probes",
+  async (t) => {
+    const silent = createServer((socket) => socket.on("error", () => {}));
+    t.after(() => silent.close());
+    await new Promise<void>((resolve) => silent.listen(0, "127.0.0.1", resolve));
+    const { port } = silent.address() as AddressInfo;
+    const sections = {
+      pops: { fra: { latitude: 50, longitude: 8 } },
+      // It never says a word, and it takes long until that is known.
+      probes: { web: { kind: "http", port, intervalMs: 60_000, timeoutMs: 20_000, retries: 2 } },
+      pools: { web: { probes: ["web"], endpoints: { fra1: { pop: "fra", v4: "127.0.0.1" } } } },
+      maps: { world: { granularity: "continent", default: "EU" } },
+      policies: { nearest: { map: "world", pool: "web", order: "nearest" } },
+      zones: { "example.org": { file: "example.org.zone", steer: { www: "nearest" } } },
+    };
+    // Other tests would keep lowered threads from compiling until the wait for probes is over.
+    const site = await savedSite(t, { log: { level: "info" }, keepPriorities: true }, sections);
+    site.write("example.org.zone", zoneText(2, "a A 192.0.2.11"));
+    const second = await startProcess(site);
+    await until(
+      "it serves",
+      async () => (await ask(second.v4, "a.example.org."))[0] === "192.0.2.11",
+    );
+    const published = () =>
+      second
+        .stderr()
+        .split("\n")
+        .filter((line) => line.includes('"table published"'))
+        .map((line) => JSON.parse(line).changed);
+    // The steering comes in a publication of its own. That is after the zone, unless the machine is so
+    // slow that the wait for probes ends before the compilation.
+    await until("its steering is in force", () => published().length === 2);
+    assert.deepEqual(published().toSorted(), [0, 1]);
+  },
+);
 
-test("TCP is accepted as soon as UDP answers, with a saved table and without", async (t) => {
+longTest("TCP is accepted as soon as UDP answers, with a saved table and without", async (t) => {
   const address = { host: "127.0.0.1", port: await freePort() };
   const site = createSite(t, {
     node: { listen: [`${address.host}:${address.port}`] },

@@ -11,6 +11,7 @@ import {
   zoneText,
 } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
+import { longTest } from "../support/long.ts";
 import { clientOf, dynamicContent, poolOf, replace } from "../support/migration/powerdns-client.ts";
 import { runVerb } from "../support/verbs.ts";
 
@@ -131,38 +132,41 @@ test("a steered zone that does not fit the table does not block other steering",
   assert.deepEqual(await ask(server.v4, "blog.customer.test."), ["198.51.100.1"]);
 });
 
-test("a map that does not fit the table does not block other steering, also after a restart", async (t) => {
-  const { site, server, run, assertSteeringChanges } = await start(t, 60);
-  const more = {
-    maps: { all: { database: "builtin" } },
-    policies: { geo: { map: "all", match: { EU: "web", default: "shop" } } },
-    steer: { geo: "geo" },
-  };
-  const askFromEurope = (at = server) => ask(at.v4, "geo.customer.test.", "A", "85.214.0.0/24");
-  site.configure(sections(more));
-  assert.match(await run("reload", 1), /TABLE_FULL.*map all/);
-  assert.deepEqual(await askFromEurope(), []);
+longTest(
+  "a map that does not fit the table does not block other steering, also after a restart",
+  async (t) => {
+    const { site, server, run, assertSteeringChanges } = await start(t, 60);
+    const more = {
+      maps: { all: { database: "builtin" } },
+      policies: { geo: { map: "all", match: { EU: "web", default: "shop" } } },
+      steer: { geo: "geo" },
+    };
+    const askFromEurope = (at = server) => ask(at.v4, "geo.customer.test.", "A", "85.214.0.0/24");
+    site.configure(sections(more));
+    assert.match(await run("reload", 1), /TABLE_FULL.*map all/);
+    assert.deepEqual(await askFromEurope(), []);
 
-  await assertSteeringChanges();
-  await until("its names are served", async () => `${await askFromEurope()}` === "198.51.100.1");
-  assert.match((await runVerb(site, "troubles")).out, /map all: .*needs about/);
-  await assertSteeringChanges();
+    await assertSteeringChanges();
+    await until("its names are served", async () => `${await askFromEurope()}` === "198.51.100.1");
+    assert.match((await runVerb(site, "troubles")).out, /map all: .*needs about/);
+    await assertSteeringChanges();
 
-  await server.stop();
-  const again = await startTestDaemon(site);
-  await until(
-    "it takes changes",
-    async () => (await runVerb(site, "endpoint", "set", "web/f1", "v4=192.0.2.50")).code === 0,
-  );
-  assert.deepEqual(await ask(again.v4, "www.own.test."), ["192.0.2.50"]);
+    await server.stop();
+    const again = await startTestDaemon(site);
+    await until(
+      "it takes changes",
+      async () => (await runVerb(site, "endpoint", "set", "web/f1", "v4=192.0.2.50")).code === 0,
+    );
+    assert.deepEqual(await ask(again.v4, "www.own.test."), ["192.0.2.50"]);
 
-  await again.stop();
-  site.configure({ ...sections(more), node: { watch: false } });
-  const larger = await startTestDaemon(site);
-  await until("the map is used", async () => `${await askFromEurope(larger)}` === "192.0.2.50");
-});
+    await again.stop();
+    site.configure({ ...sections(more), node: { watch: false } });
+    const larger = await startTestDaemon(site);
+    await until("the map is used", async () => `${await askFromEurope(larger)}` === "192.0.2.50");
+  },
+);
 
-test("a map that has outgrown the table keeps its served version", async (t) => {
+longTest("a map that has outgrown the table keeps its served version", async (t) => {
   const { site, server, run, assertSteeringChanges } = await start(t, 60);
   const policies = { geo: { map: "all", match: { EU: "web", default: "shop" } } };
   const configure = (all: object) =>

@@ -22,6 +22,7 @@ import {
   zoneText,
 } from "../support/daemon.ts";
 import { requesterOf, tokensOf } from "../support/limited.ts";
+import { longTest } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb } from "../support/verbs.ts";
 
@@ -185,7 +186,7 @@ test("a dead POP of a weighted policy lists the affected regions, even without t
   assert.ok(regions[0].pops.length === 3 && !regions[0].pops.includes("gru"));
 });
 
-test("a full POP and a policy without healthy endpoints each raise a trouble", async (t) => {
+longTest("a full POP and a policy without healthy endpoints each raise a trouble", async (t) => {
   const tokens = tokensOf({ org: [{ zones: ["example.org"] }], net: [{ zones: ["example.net"] }] });
   const cdn = await startCdn(t, (given) => ({
     ...given,
@@ -209,56 +210,61 @@ test("a full POP and a policy without healthy endpoints each raise a trouble", a
   assert.deepEqual([await idsOf("org"), await idsOf("net")], [["policy-down:video"], []]);
 });
 
-test("a cluster reports a rollout, a diverging server and lost servers as troubles", async (t) => {
-  const names = ["ns1", "ns2", "ns3"];
-  const port = await freePort();
-  const cluster = await createCluster({
-    folder: mkdtempSync(join(tmpdir(), "azimuth-troubles-")),
-    names,
-    profile: "wan",
-    api: (name) => (name === "ns1" ? `127.0.0.1:${port}` : "off"),
-    more: () => ['resolvers: ["127.0.0.1:9"]'],
-  });
-  t.after(() => cluster.endAll());
-  const writeDatabase = (name: string, country: string): void => {
-    const database = countryMmdb(
-      { "44.0.0.0/8": country, "2a00::/16": "DE" },
-      Math.floor(Date.now() / 1000),
-    );
-    writeFileSync(join(cluster.folder(name), "country.mmdb"), database);
-  };
-  for (const name of names) {
-    writeDatabase(name, name === "ns3" ? "FR" : "DE");
-    cluster.start(name);
-  }
-  await cluster.until("ns1", isWhole);
-  const apply = async (base: number, staged?: object): Promise<void> => {
-    const config = {
-      pops: { fra: { latitude: 50, longitude: 8 } },
-      maps: { world: { country: "country.mmdb", default: "EU" } },
-      pools: { web: { endpoints: { one: { pop: "fra", v4: `192.0.2.${base + 1}` } } } },
-      policies: { www: { pools: ["web"] } },
-      zones: { "example.org": { file: "zone", steer: { www: "www" } } },
+longTest(
+  "a cluster reports a rollout, a diverging server and lost servers as troubles",
+  async (t) => {
+    const names = ["ns1", "ns2", "ns3"];
+    const port = await freePort();
+    const cluster = await createCluster({
+      folder: mkdtempSync(join(tmpdir(), "azimuth-troubles-")),
+      names,
+      profile: "wan",
+      api: (name) => (name === "ns1" ? `127.0.0.1:${port}` : "off"),
+      more: () => ['resolvers: ["127.0.0.1:9"]'],
+    });
+    t.after(() => cluster.endAll());
+    const writeDatabase = (name: string, country: string): void => {
+      const database = countryMmdb(
+        { "44.0.0.0/8": country, "2a00::/16": "DE" },
+        Math.floor(Date.now() / 1000),
+      );
+      writeFileSync(join(cluster.folder(name), "country.mmdb"), database);
     };
-    const yaml = Object.entries(config).map(([key, value]) => `${key}: ${JSON.stringify(value)}\n`);
-    const contents = [yaml.join(""), zoneText(1)].map((text) => Buffer.from(text));
-    const files = ["azimuth.yaml", "zone"].map(
-      (path, i) => [path, hash("sha256", contents[i])] as const,
-    );
-    const change = { base, author: "bob", reason: "new address", files, contents, staged };
-    assert.equal((await cluster.ask("ns1", { kind: "change", ...change })).kind, "accepted");
-  };
-  const ask: Asker = async () =>
-    (await httpRequest(`http://127.0.0.1:${port}${PATH}`)).body.troubles;
-  await apply(0);
-  assert.match((await found(ask, "server-differs:ns3")).details[0], /maps/);
-  writeDatabase("ns3", "DE");
-  await untilCalm(ask);
-  await apply(1, { stages: [20, 100], stageSecs: 3600 });
-  const rollout = await found(ask, "rollout:2", ({ title }) => /20 %/.test(title));
-  assert.deepEqual([rollout.severity, rollout.details[0]], ["notice", "new address"]);
-  await cluster.end("ns3");
-  await found(ask, "server-unreachable:ns3");
-  await cluster.end("ns2");
-  assert.match((await found(ask, "no-leader")).details[0], /revision 1 stays/);
-});
+    for (const name of names) {
+      writeDatabase(name, name === "ns3" ? "FR" : "DE");
+      cluster.start(name);
+    }
+    await cluster.until("ns1", isWhole);
+    const apply = async (base: number, staged?: object): Promise<void> => {
+      const config = {
+        pops: { fra: { latitude: 50, longitude: 8 } },
+        maps: { world: { country: "country.mmdb", default: "EU" } },
+        pools: { web: { endpoints: { one: { pop: "fra", v4: `192.0.2.${base + 1}` } } } },
+        policies: { www: { pools: ["web"] } },
+        zones: { "example.org": { file: "zone", steer: { www: "www" } } },
+      };
+      const yaml = Object.entries(config).map(
+        ([key, value]) => `${key}: ${JSON.stringify(value)}\n`,
+      );
+      const contents = [yaml.join(""), zoneText(1)].map((text) => Buffer.from(text));
+      const files = ["azimuth.yaml", "zone"].map(
+        (path, i) => [path, hash("sha256", contents[i])] as const,
+      );
+      const change = { base, author: "bob", reason: "new address", files, contents, staged };
+      assert.equal((await cluster.ask("ns1", { kind: "change", ...change })).kind, "accepted");
+    };
+    const ask: Asker = async () =>
+      (await httpRequest(`http://127.0.0.1:${port}${PATH}`)).body.troubles;
+    await apply(0);
+    assert.match((await found(ask, "server-differs:ns3")).details[0], /maps/);
+    writeDatabase("ns3", "DE");
+    await untilCalm(ask);
+    await apply(1, { stages: [20, 100], stageSecs: 3600 });
+    const rollout = await found(ask, "rollout:2", ({ title }) => /20 %/.test(title));
+    assert.deepEqual([rollout.severity, rollout.details[0]], ["notice", "new address"]);
+    await cluster.end("ns3");
+    await found(ask, "server-unreachable:ns3");
+    await cluster.end("ns2");
+    assert.match((await found(ask, "no-leader")).details[0], /revision 1 stays/);
+  },
+);

@@ -8,6 +8,7 @@ import { stateFolder } from "../support/cluster/follow.ts";
 import { createRecordCluster } from "../support/cluster/record-cluster.ts";
 import { createSite, httpRequest, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
+import { longTest } from "../support/long.ts";
 import { runVerb } from "../support/verbs.ts";
 
 const endpoint = (pop: string, last: number) => ({ pop, v4: `192.0.2.${last}` });
@@ -65,7 +66,7 @@ test("the server keeps its last state, continues steering, reports the fault, an
   assert.equal(await answer("api.example"), "192.0.2.2,192.0.2.3");
 });
 
-test("a member is not ready while a zone waits for its lost store", async (t) => {
+longTest("a member is not ready while a zone waits for its lost store", async (t) => {
   const names = ["ns1", "ns2"];
   const world = await createRecordCluster(t, { names }, []);
   const { cluster, site } = world;

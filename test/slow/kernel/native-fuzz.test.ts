@@ -12,20 +12,20 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { buildTargets, missingTool, ROOT } from "../../../scripts/native/cmake.ts";
-import { longTest } from "../../support/long.ts";
+import { longTest, rounds } from "../../support/long.ts";
 
 const SECONDS = process.env["AZIMUTH_FUZZ_SECONDS"] ?? "3";
 const skip = missingTool() ?? false;
 const corpus = (target: string): string => join(ROOT, "test/fuzz/corpus", `native-${target}`);
 const targets = {
-  parse: 50_000,
-  lookup: 50_000,
-  respond: 30_000,
-  cached: 30_000,
+  parse: rounds(10_000, 50_000),
+  lookup: rounds(10_000, 50_000),
+  respond: rounds(6000, 30_000),
+  cached: rounds(6000, 30_000),
   image: 1500,
-  stream: 5000,
-  zone: 10_000,
-  run: 30_000,
+  stream: rounds(1000, 5000),
+  zone: rounds(2000, 10_000),
+  run: rounds(6000, 30_000),
 };
 
 /** Runs a fuzzer without libFuzzer: the corpus, then `runs` spoiled inputs. */

@@ -16,12 +16,13 @@ import { loadNative } from "../../../src/runtime/dataplane/native.ts";
 import { changeFiles, createCluster, isWhole } from "../../support/cluster.ts";
 import { createSite, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
-import { longTest } from "../../support/long.ts";
+import { longTest, skipUnlessLong } from "../../support/long.ts";
 import { startWeb } from "../../support/steering/daemon-web.ts";
 
 const NAME = "www.example.org.";
 const { addon } = loadNative();
 const skip =
+  skipUnlessLong ||
   (addon === null && "needs the addon") ||
   (availableParallelism() < 2 && "needs two processors") ||
   (!(hasCommand("taskset") && hasCommand("setpriv")) && "needs taskset and setpriv") ||

@@ -51,16 +51,20 @@ test("the parity tests pass under the sanitizers", { skip }, () => {
 /** Its other tests change images at random, as the fuzzer of images does. */
 const OPENER_TESTS = isLong ? [] : ["--test-skip-pattern=agree on mutat"];
 
-for (const [story, file, ...options] of [
-  ["the vectors", "test/parity/vectors.test.ts"],
+/** CI has a fuzzer for each of these, which runs under the sanitizers too. */
+const ALSO_FUZZED = [
   ["the cache of forwarded zones", "test/parity/forwarded.test.ts"],
   ["the compiler of small zones", "test/parity/small-zones.test.ts"],
   ["the records of transfers", "test/parity/record-runs.test.ts"],
+  ["the pump for streams", "test/slow/kernel/streams.test.ts"],
+] as const;
+
+for (const [story, file, ...options] of [
+  ["the vectors", "test/parity/vectors.test.ts"],
   ["the opener of the addon", "test/long/native-image.test.ts", ...OPENER_TESTS],
   ["ECDSA", "test/unit/runtime/keys/ecdsa.test.ts"],
   ["ICMP sockets", "test/slow/steering/probes-icmp.test.ts"],
-  // CI has `stream_test` below, and the fuzzer of streams.
-  ...(isLong ? [["the pump for streams", "test/slow/kernel/streams.test.ts"] as const] : []),
+  ...(isLong ? ALSO_FUZZED : []),
 ] as const) {
   test(`${story} passes under the sanitizers`, { skip }, () => {
     const run = runSanitized(...options, join(ROOT, file));

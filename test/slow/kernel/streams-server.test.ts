@@ -21,7 +21,7 @@ import {
   openClient,
   timesIn,
 } from "../../support/kernel/stream-clients.ts";
-import { isLong } from "../../support/long.ts";
+import { isLong, skipUnlessLong } from "../../support/long.ts";
 import { nativeForTests } from "../../support/native.ts";
 import { findDaemon, stopDaemon } from "../../support/peers/peers.ts";
 import { startUpstream } from "../../support/peers/upstreams.ts";
@@ -242,7 +242,7 @@ for (const native of isLong ? ["", "off"] : [""]) {
           assert.match(stdout, /Queries completed: +500 /);
         }
       },
-      missing("dnsperf"),
+      skipUnlessLong || missing("dnsperf"),
     );
 
     it("a PROXY header names the client, before TLS or inside it", async (t) => {
@@ -304,7 +304,7 @@ for (const native of isLong ? ["", "off"] : [""]) {
           /proxy_total.*malformed.* [1-9]/,
         );
       },
-      missing("dnsdist"),
+      skipUnlessLong || missing("dnsdist"),
     );
     await Promise.all(tests);
   });

@@ -10,6 +10,7 @@ import { parse } from "yaml";
 import { findServerPid, untilReleased } from "../../../src/runtime/threads/claim.ts";
 import { createSite, PATIENCE_MS, runAzimuth, zoneText } from "../../support/daemon.ts";
 import { xdpReason } from "../../support/kernel/xdp.ts";
+import { longTest } from "../../support/long.ts";
 import { nativeForTests } from "../../support/native.ts";
 import {
   addClientAsNeighbour,
@@ -154,7 +155,7 @@ test("xdp on reports each obstacle, and works after each remedy", { skip }, asyn
   assert.match(await run("xdp on"), /XDP is attached .* in native mode/);
 });
 
-test("join --xdp gives a follower XDP on its own card", { skip }, async (t) => {
+longTest("join --xdp gives a follower XDP on its own card", { skip }, async (t) => {
   const net = createNet(t);
   const [voter, follower] = [createMachine(t, net, net.client), createMachine(t, net)];
   await voter.run(`init --cluster --name ns1 --address ${net.client.v4}`);

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { until } from "../../support/daemon.ts";
 import { requesterOf } from "../../support/limited.ts";
-import { isLong, longTest, rounds } from "../../support/long.ts";
+import { isLong, longTest, rounds, skipUnlessLong } from "../../support/long.ts";
 import { lacksCgroups } from "../../support/memory/cgroup.ts";
 import {
   generateTexts,
@@ -63,13 +63,25 @@ async function withServer(t: TestContext, work: (server: LimitedServer) => Promi
   assert.equal(changed.status, 200, changed.text);
 }
 
+/** CI has zone files and new zones in the test with 256 MiB, and policies in lasting-growth.test.ts. */
+const MAIN_WAYS = [
+  "a secondary zone",
+  "a dry run by a token for ACME",
+  "a compressed database",
+  "a latency file",
+];
+
 test(
   "the largest input of each kind is served, or refused with the memory that it needs",
   { skip },
   (t) =>
     withServer(t, async (server) => {
-      for (const way of Object.entries({ ...WAYS, ...WAYS_OF_STEERING }))
-        await send(t, server, way, 1);
+      for (const way of Object.entries({ ...WAYS, ...WAYS_OF_STEERING })) {
+        const skip = !MAIN_WAYS.includes(way[0]) && skipUnlessLong;
+        await t.test(way[0], { skip }, async (t) => {
+          await send(t, server, way, 1);
+        });
+      }
     }),
 );
 

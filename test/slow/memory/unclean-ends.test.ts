@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { until, zoneText } from "../../support/daemon.ts";
+import { skipUnlessLong } from "../../support/long.ts";
 import { lacksCgroups } from "../../support/memory/cgroup.ts";
 import { type LimitedServer, startLimitedServer } from "../../support/memory/limited-server.ts";
 import { startSimplePrimary } from "../../support/zones/simple-primary.ts";
@@ -83,31 +84,39 @@ test("a server detects an unclean shutdown, and sets aside the work that caused 
     await until("the trouble ends", async () => (await server.findTrouble("set-aside")) === null);
   });
 
-  await t.test("a changed file is tried again without a reload", async () => {
-    await setBuildAside("other.example.");
-    await awaitTrouble(server, "set-aside");
+  await t.test(
+    "a changed file is tried again without a reload",
+    { skip: skipUnlessLong },
+    async () => {
+      await setBuildAside("other.example.");
+      await awaitTrouble(server, "set-aside");
 
-    site.write("other.example.zone", zoneText(2, "new A 192.0.2.9"));
-    await server.restart("SIGTERM");
-    await until("the new file is served", () => server.isServed("new.other.example."));
-    await until("the trouble ends", async () => (await server.findTrouble("set-aside")) === null);
-  });
+      site.write("other.example.zone", zoneText(2, "new A 192.0.2.9"));
+      await server.restart("SIGTERM");
+      await until("the new file is served", () => server.isServed("new.other.example."));
+      await until("the trouble ends", async () => (await server.findTrouble("set-aside")) === null);
+    },
+  );
 
-  await t.test("a transfer is set aside until the operator asks for it", async () => {
-    const lines = Array.from({ length: 20_000 }, (_, i) => `h${i}.@ 60 A 192.0.2.1`);
-    const primary = await startSimplePrimary(t, { lines: () => lines, manner: () => "stalls" });
-    const settings = { primaries: [`127.0.0.1:${primary.port}`] };
-    const created = await server.api("POST", "/zones", { zone: "secondary.example", settings });
-    assert.equal(created.status, 201, created.text);
-    for (const _ of ["first", "second"])
-      await killDuring(server, "the transfer of", "secondary.example.");
+  await t.test(
+    "a transfer is set aside until the operator asks for it",
+    { skip: skipUnlessLong },
+    async () => {
+      const lines = Array.from({ length: 20_000 }, (_, i) => `h${i}.@ 60 A 192.0.2.1`);
+      const primary = await startSimplePrimary(t, { lines: () => lines, manner: () => "stalls" });
+      const settings = { primaries: [`127.0.0.1:${primary.port}`] };
+      const created = await server.api("POST", "/zones", { zone: "secondary.example", settings });
+      assert.equal(created.status, 201, created.text);
+      for (const _ of ["first", "second"])
+        await killDuring(server, "the transfer of", "secondary.example.");
 
-    primary.manner = () => "answers";
-    await until("the transfer is refused", async () =>
-      (await server.api("GET", "/zones/secondary.example")).text.includes("it is set aside"),
-    );
-    const asked = await server.api("POST", "/zones/secondary.example/retransfer");
-    assert.equal(asked.status, 200, asked.text);
-    await until("the zone is served", () => server.isServed("h1.secondary.example."));
-  });
+      primary.manner = () => "answers";
+      await until("the transfer is refused", async () =>
+        (await server.api("GET", "/zones/secondary.example")).text.includes("it is set aside"),
+      );
+      const asked = await server.api("POST", "/zones/secondary.example/retransfer");
+      assert.equal(asked.status, 200, asked.text);
+      await until("the zone is served", () => server.isServed("h1.secondary.example."));
+    },
+  );
 });

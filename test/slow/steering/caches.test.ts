@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What clients get through resolvers that send client subnets and cache by scope. */
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { addressText } from "../../../src/base/common/address.ts";
 import { createUserLocator } from "../../../src/features/latency/users.ts";
 import { compileAll } from "../../../src/reconciler/offline/compiled.ts";
@@ -9,6 +8,7 @@ import { createSite, startTestDaemon, until, zoneText } from "../../support/daem
 import { ask } from "../../support/daemon-client.ts";
 import { dsOf, keysOf } from "../../support/dnssec/validate.ts";
 import { noValidators, startValidator } from "../../support/dnssec/validators.ts";
+import { longTest } from "../../support/long.ts";
 import { createPrng, nextRandom } from "../../support/prng.ts";
 import { runVerb } from "../../support/verbs.ts";
 
@@ -56,7 +56,7 @@ function drawGermanNetworks(site, count) {
   return [...networks];
 }
 
-test("steering works behind caching resolvers", { skip: noValidators }, async (t) => {
+longTest("steering works behind caching resolvers", { skip: noValidators }, async (t) => {
   const site = createSite(t, SECTIONS);
   site.write("zone", zoneText(1));
   const germans = drawGermanNetworks(site, 2000);

@@ -15,6 +15,7 @@ import {
   zoneText,
 } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 import { startWeb, type WebEndpoint } from "../../support/steering/daemon-web.ts";
 import { runVerb as azimuth } from "../../support/verbs.ts";
 
@@ -245,7 +246,7 @@ test("with manualResume a failed POP stays out until it is resumed, also after a
   );
 });
 
-test("a forced state that expires while the server is stopped is removed", async (t) => {
+longTest("a forced state that expires while the server is stopped is removed", async (t) => {
   const { site } = await createPlace(t);
   let server = await startTestDaemon(site);
   await allUp(server);

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Cdn, cdnSections, startCdn } from "../../console/cdn.ts";
 import { until } from "../../support/daemon.ts";
+import { skipUnlessLong } from "../../support/long.ts";
 import { runVerb } from "../../support/verbs.ts";
 
 const PATIENCE_MS = 180_000;
@@ -78,6 +79,7 @@ test("a dry run predicts the traffic and the load that POPs get", async (t) => {
 
   await t.test(
     "the prediction holds for a resource change while the load reports still lag",
+    { skip: skipUnlessLong },
     async () => {
       const change = ["/api/v1/resources/pops/nrt", "PATCH", { set: { drain: true } }] as const;
       const { impact } = (await cdn.api(`${change[0]}?dryRun=true`, change[1], change[2])).body;

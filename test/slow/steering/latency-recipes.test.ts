@@ -11,6 +11,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { parse } from "yaml";
 import { openBrowser, skipBrowser } from "../../support/browser.ts";
 import { runAzimuth, until, untilPasses } from "../../support/daemon.ts";
+import { longTest } from "../../support/long.ts";
 import { isAlone, netnsReason, runAlone } from "../../support/netns.ts";
 import { readPage } from "../../support/page.ts";
 import { skipWithout } from "../../support/steering/load-sources.ts";
@@ -349,7 +350,7 @@ if (isAlone) {
   });
 } else {
   const skip = netnsReason() || skipBrowser || skipWithout("nginx", "ss", "nsenter", "setpriv");
-  test("the recipes of the page on latency work as they are written", { skip }, async (t) => {
+  longTest("the recipes of the page on latency work as they are written", { skip }, async (t) => {
     const addresses = [NS1, FRANKFURT, CDN, ...Object.values(CLIENTS)];
     const { code, text } = await runAlone(t, import.meta.filename, addresses);
     assert.equal(code, 0, text);

@@ -16,6 +16,7 @@ import {
   zoneText,
 } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 import { runVerb } from "../../support/verbs.ts";
 
 const [FRA, LHR] = ["192.0.2.1", "192.0.2.2"];
@@ -107,36 +108,39 @@ test("what-if and test show the most utilised resource of the POPs that take ove
   assert.match(await misspelt.verb("check"), /no entry in loads defines the resource bandwith/);
 });
 
-test("an agent pushes both resources; a report of 0 is doubted until it is plausible again", async (t) => {
-  const { site, verb } = siteWith(t, { format: "push" }, [{}, {}]);
-  const daemon = await startTestDaemon(site);
-  const port = await listen(t, async (request, response) => {
-    const body = JSON.parse(String(Buffer.concat(await request.toArray())));
-    const reply = await httpRequest(`http://azimuth${request.url}`, "POST", site.socket, body);
-    response.writeHead(reply.status).end();
-  });
-  const second = async (lhr: number): Promise<void> => {
-    for (const [pop, requests] of Object.entries({ fra: 60, lhr })) {
-      const options = {
-        urls: [`http://127.0.0.1:${port}`],
-        endpoint: `web/${pop}1`,
-        tokenFile: "",
-      };
-      const report = { at: 0, draining: false, load: { requests, bandwidth: 7 }, capacity: {} };
-      await pushReport({ ...options, load: "requests", resources: ["bandwidth"] }, report);
-    }
-    for (let i = 0; i < 40; i += 1)
-      await ask(daemon.v4, "www.example.org", "A", `${20 + (i % 2)}.0.${i}.0/24`);
-    await pause(1000);
-  };
-  const isDoubted = async () =>
-    (await daemon.metrics()).has('azimuth_load_doubted{pool="web",pop="lhr",cause="low"}');
-  await until("it is doubted", () => second(0).then(isDoubted), 120_000);
-  assert.match(
-    await verb("endpoints --all"),
-    /doubted: lhr reports almost no load.*\n +bandwidth +7 /,
-  );
-  assert.match(await verb("status"), /pool web: lhr reports almost no load/);
-  await until("it is believed", async () => !(await second(55).then(isDoubted)), 120_000);
-  assert.match(await verb("transitions"), /web at lhr.*doubted[\s\S]*web at lhr.*believed/);
-});
+longTest(
+  "an agent pushes both resources; a report of 0 is doubted until it is plausible again",
+  async (t) => {
+    const { site, verb } = siteWith(t, { format: "push" }, [{}, {}]);
+    const daemon = await startTestDaemon(site);
+    const port = await listen(t, async (request, response) => {
+      const body = JSON.parse(String(Buffer.concat(await request.toArray())));
+      const reply = await httpRequest(`http://azimuth${request.url}`, "POST", site.socket, body);
+      response.writeHead(reply.status).end();
+    });
+    const second = async (lhr: number): Promise<void> => {
+      for (const [pop, requests] of Object.entries({ fra: 60, lhr })) {
+        const options = {
+          urls: [`http://127.0.0.1:${port}`],
+          endpoint: `web/${pop}1`,
+          tokenFile: "",
+        };
+        const report = { at: 0, draining: false, load: { requests, bandwidth: 7 }, capacity: {} };
+        await pushReport({ ...options, load: "requests", resources: ["bandwidth"] }, report);
+      }
+      for (let i = 0; i < 40; i += 1)
+        await ask(daemon.v4, "www.example.org", "A", `${20 + (i % 2)}.0.${i}.0/24`);
+      await pause(1000);
+    };
+    const isDoubted = async () =>
+      (await daemon.metrics()).has('azimuth_load_doubted{pool="web",pop="lhr",cause="low"}');
+    await until("it is doubted", () => second(0).then(isDoubted), 120_000);
+    assert.match(
+      await verb("endpoints --all"),
+      /doubted: lhr reports almost no load.*\n +bandwidth +7 /,
+    );
+    assert.match(await verb("status"), /pool web: lhr reports almost no load/);
+    await until("it is believed", async () => !(await second(55).then(isDoubted)), 120_000);
+    assert.match(await verb("transitions"), /web at lhr.*doubted[\s\S]*web at lhr.*believed/);
+  },
+);

@@ -14,6 +14,7 @@ import {
   zoneText,
 } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 import {
   earlierProgram,
   LAST_COMMIT,
@@ -102,40 +103,46 @@ test("many policies answer as in the last release, and are counted and explained
   assert.doesNotMatch(restarted.stderr(), /TABLE_/);
 });
 
-test("a server that runs out of spare rows allocates more, and keeps them across a restart", async (t) => {
-  const sections = createSections(270, 250);
-  for (const policy of Object.values(sections.policies)) policy.ttlSecs = 4321;
-  Object.assign(sections.pools.pool1.endpoints.e9, { probes: ["web"], probeAddress: "127.0.0.1" });
-  const site = createSite(t, {
-    ...sections,
-    probes: { web: { kind: "tcp", port: await freePort() } },
-  });
-  site.write("a.zone", zoneText(1));
-
-  // The last policy is written last.
-  const path = "/api/v1/explain?name=n99.a.test&client=10.7.0.1";
-  const untilTtl = (ttlSecs: number) =>
-    untilPasses(`the TTL is ${ttlSecs}`, async () => {
-      const { body } = await httpRequest(`http://localhost${path}`, "GET", site.socket);
-      assert.equal(body.steering.ttlSecs, ttlSecs);
+longTest(
+  "a server that runs out of spare rows allocates more, and keeps them across a restart",
+  async (t) => {
+    const sections = createSections(270, 250);
+    for (const policy of Object.values(sections.policies)) policy.ttlSecs = 4321;
+    Object.assign(sections.pools.pool1.endpoints.e9, {
+      probes: ["web"],
+      probeAddress: "127.0.0.1",
     });
-  runAzimuth(site, ["serve", site.configFile]);
-  await untilTtl(4321);
+    const site = createSite(t, {
+      ...sections,
+      probes: { web: { kind: "tcp", port: await freePort() } },
+    });
+    site.write("a.zone", zoneText(1));
 
-  // Other TTLs need no publication, and each one takes about a hundred rows.
-  const text = readFileSync(site.configFile, "utf8");
-  for (const first of [1000, 2000]) {
-    let next = first;
-    writeFileSync(
-      site.configFile,
-      text.replace(/(?<=ttlSecs"?: ?)4321/g, () => String(next++)),
-    );
-    assert.equal((await runVerb(site, "reload")).code, 0);
-    await untilTtl(first + 99);
-  }
+    // The last policy is written last.
+    const path = "/api/v1/explain?name=n99.a.test&client=10.7.0.1";
+    const untilTtl = (ttlSecs: number) =>
+      untilPasses(`the TTL is ${ttlSecs}`, async () => {
+        const { body } = await httpRequest(`http://localhost${path}`, "GET", site.socket);
+        assert.equal(body.steering.ttlSecs, ttlSecs);
+      });
+    runAzimuth(site, ["serve", site.configFile]);
+    await untilTtl(4321);
 
-  await runVerb(site, "stop");
-  const restarted = runAzimuth(site, ["serve", site.configFile]);
-  await untilTtl(2099);
-  assert.doesNotMatch(restarted.stderr(), /TABLE_/);
-});
+    // Other TTLs need no publication, and each one takes about a hundred rows.
+    const text = readFileSync(site.configFile, "utf8");
+    for (const first of [1000, 2000]) {
+      let next = first;
+      writeFileSync(
+        site.configFile,
+        text.replace(/(?<=ttlSecs"?: ?)4321/g, () => String(next++)),
+      );
+      assert.equal((await runVerb(site, "reload")).code, 0);
+      await untilTtl(first + 99);
+    }
+
+    await runVerb(site, "stop");
+    const restarted = runAzimuth(site, ["serve", site.configFile]);
+    await untilTtl(2099);
+    assert.doesNotMatch(restarted.stderr(), /TABLE_/);
+  },
+);

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
+import { isLong, skipUnlessLong } from "../../support/long.ts";
 import { writeMmdb } from "../../support/steering/mmdb-writer.ts";
 import { runVerb } from "../../support/verbs.ts";
 
@@ -155,6 +156,7 @@ test("the built-in map locates clients, and can be overridden and updated", asyn
 
   await t.test(
     "a geofeed is downloaded, unless it is invalid or moves too many clients",
+    { skip: skipUnlessLong },
     async (t) => {
       let text = `${MIT},US,US-CA`;
       const vendor = createServer((_, response) => response.end(text));
@@ -210,8 +212,12 @@ test("the built-in map locates clients, and can be overridden and updated", asyn
 
 for (const [watch, staysInFiles] of [
   [true, true],
-  [false, true],
-  [true, false],
+  ...(isLong
+    ? [
+        [false, true],
+        [true, false],
+      ]
+    : []),
 ]) {
   test(`a map made by API gets a restored database (watch ${watch}, in the files ${staysInFiles})`, async (t) => {
     const database = named([[STANFORD, "California", "-121"]]);

@@ -12,6 +12,7 @@ import { currentRoot } from "../../../src/serving/table/publish.ts";
 import { loadConfigText } from "../../../src/state/config/load.ts";
 import { scoreKey } from "../../../src/steering/planning/balance.ts";
 import { policyFields } from "../../../src/steering/resource/schema/schema.ts";
+import { isLong } from "../../support/long.ts";
 
 const POPS = ["a", "b", "c", "d", "e"];
 const START_MS = Date.parse("2030-01-01T00:00:00Z");
@@ -154,15 +155,16 @@ const CASES: Record<keyof typeof policyFields.shape, Case | string> = {
   negativeTtlSecs: { value: 1, beside: { pool: "other" } },
 };
 
+const presets = isLong ? policyFields.shape.preset.unwrap().options : ["nearest", "top3-rotate"];
 const usualReplies = new Map<string, string>();
 
 for (const key of policyFields.keyof().options) {
   const row = CASES[key];
   if (typeof row === "string") continue;
 
-  test(`${key} has an effect or a warning with each preset`, () => {
+  test(`${key} has an effect or a warning with ${presets.length} presets`, () => {
     assert.ok(row !== undefined, `add ${key} to CASES`);
-    const wrong = policyFields.shape.preset.unwrap().options.flatMap((preset) => {
+    const wrong = presets.flatMap((preset) => {
       const without = { preset, ...row.beside };
       const value = typeof row.value === "function" ? row.value(preset) : row.value;
       const options = { ...without, [key]: value, ...(row.replacesPool && { pool: undefined }) };

@@ -8,6 +8,7 @@ import { test } from "node:test";
 import { findIcmpObstacle } from "../../../src/runtime/dataplane/icmp.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 import { runVerb } from "../../support/verbs.ts";
 import { deadPort, serveHttp, serveStream, serveUdp } from "../../unit/steering/plugins/servers.ts";
 
@@ -119,37 +120,41 @@ test("probes of several kinds steer together, and an observing probe does not st
 
 const skip = findIcmpObstacle() ?? false;
 
-test("the round trip of a ping counts as latency, unless the probe only observes", {
-  skip,
-}, async (t) => {
-  const site = createSite(t, {
-    node: { location: "EU/DE", resolvers: [`127.0.0.1:${await deadPort()}`] },
-    pops: { fra: { latitude: 50, longitude: 8 }, iad: { latitude: 39, longitude: -77 } },
-    probes: { ping: { kind: "icmp", ...PACE }, watch: { kind: "icmp", observe: true, ...PACE } },
-    pools: {
-      own: {
-        endpoints: {
-          fra1: { pop: "fra", v4: "127.0.0.2", v6: "::1", probes: ["ping"] },
-          iad1: { pop: "iad", v4: "127.0.0.3", probes: ["watch"] },
+longTest(
+  "the round trip of a ping counts as latency, unless the probe only observes",
+  {
+    skip,
+  },
+  async (t) => {
+    const site = createSite(t, {
+      node: { location: "EU/DE", resolvers: [`127.0.0.1:${await deadPort()}`] },
+      pops: { fra: { latitude: 50, longitude: 8 }, iad: { latitude: 39, longitude: -77 } },
+      probes: { ping: { kind: "icmp", ...PACE }, watch: { kind: "icmp", observe: true, ...PACE } },
+      pools: {
+        own: {
+          endpoints: {
+            fra1: { pop: "fra", v4: "127.0.0.2", v6: "::1", probes: ["ping"] },
+            iad1: { pop: "iad", v4: "127.0.0.3", probes: ["watch"] },
+          },
         },
       },
-    },
-    maps: { world: { default: "EU" } },
-    policies: { www: { pool: "own", preset: "fastest" } },
-    zones: { "example.org": { file: "example.org.zone", steer: { www: "www" } } },
-  });
-  site.write("example.org.zone", zoneText(1));
-  const server = await startTestDaemon(site);
-  await until("all pings are answered", async () => {
-    return (await server.api("/api/v1/endpoints")).text.match(/echo reply/g)?.length === 3;
-  });
-  // The server takes the times of its probes once a minute.
-  const rows = await until("a latency is known", async () => {
-    const all: { pop: string; source: string }[] = (await server.api("/api/v1/latencies")).body;
-    return all.length > 0 && all;
-  });
-  assert.deepEqual(
-    rows.map(({ pop, source }) => `${pop} ${source}`),
-    ["fra probes"],
-  );
-});
+      maps: { world: { default: "EU" } },
+      policies: { www: { pool: "own", preset: "fastest" } },
+      zones: { "example.org": { file: "example.org.zone", steer: { www: "www" } } },
+    });
+    site.write("example.org.zone", zoneText(1));
+    const server = await startTestDaemon(site);
+    await until("all pings are answered", async () => {
+      return (await server.api("/api/v1/endpoints")).text.match(/echo reply/g)?.length === 3;
+    });
+    // The server takes the times of its probes once a minute.
+    const rows = await until("a latency is known", async () => {
+      const all: { pop: string; source: string }[] = (await server.api("/api/v1/latencies")).body;
+      return all.length > 0 && all;
+    });
+    assert.deepEqual(
+      rows.map(({ pop, source }) => `${pop} ${source}`),
+      ["fra probes"],
+    );
+  },
+);

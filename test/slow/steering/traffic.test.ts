@@ -6,9 +6,10 @@ import { setTimeout as pause } from "node:timers/promises";
 import { loadNative } from "../../../src/runtime/dataplane/native.ts";
 import { countryMmdb, createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { askUdp, frame, openStream } from "../../support/daemon-client.ts";
+import { skipUnlessLong } from "../../support/long.ts";
 
 const PLANES = [
-  { plane: { kernel: "ts", pump: "dgram" }, skip: false },
+  { plane: { kernel: "ts", pump: "dgram" }, skip: skipUnlessLong },
   { plane: { kernel: "native", pump: "native" }, skip: loadNative().reason ?? false },
 ];
 

@@ -117,7 +117,7 @@ test("verdicts by API respect k of n, observers and roles, are audited, and surv
   await untilAnswer(next.v4.port, FRA);
 });
 
-test("5,000 verdicts by gRPC take one transaction, and renewing them takes none", async (t) => {
+longTest("5,000 verdicts by gRPC take one transaction, and renewing them takes none", async (t) => {
   const site = siteWith(t, { a: { kind: "push" } });
   const server = await startTestDaemon(site);
   const proto = join(import.meta.dirname, "../../../docs/reference/gen/azimuth.proto");
@@ -280,16 +280,19 @@ longTest(
 
 const GDNSD = findDaemon("gdnsd");
 
-test("extfile and extmon, imported, give the answers of gdnsd", {
-  skip: GDNSD === null && "no gdnsd here",
-}, async (t) => {
-  const site = createSite(t, { zones: {} });
-  const port = await freePort();
-  const pace = "interval => 2, timeout => 1, up_thresh => 2, down_thresh => 2";
-  const pair = `primary => ${FRA}, secondary => ${IAD}`;
-  site.write(
-    "gdnsd/config",
-    `options => { listen => 127.0.0.1:${port}, run_dir => ${site.path("run")}, state_dir => ${site.path("var")} }
+longTest(
+  "extfile and extmon, imported, give the answers of gdnsd",
+  {
+    skip: GDNSD === null && "no gdnsd here",
+  },
+  async (t) => {
+    const site = createSite(t, { zones: {} });
+    const port = await freePort();
+    const pace = "interval => 2, timeout => 1, up_thresh => 2, down_thresh => 2";
+    const pair = `primary => ${FRA}, secondary => ${IAD}`;
+    site.write(
+      "gdnsd/config",
+      `options => { listen => 127.0.0.1:${port}, run_dir => ${site.path("run")}, state_dir => ${site.path("var")} }
 service_types => {
   monitor => { plugin => extfile, file => states, ${pace} }
   direct => { plugin => extfile, file => ${site.path("var/extfile/states")}, direct => true, def_down => true }
@@ -303,46 +306,47 @@ plugins => {
   }
   weighted => { names => { service_types => monitor, a => [ a.example.net., 1 ], b => [ b.example.net., 1 ] } }
 }`,
-  );
-  const names = ["monitor", "direct", "cmd"];
-  const records = names.map((name) => `${name} 60 DYNA simplefo!${name}`);
-  site.write("gdnsd/zones/example.org", zoneText(1, ...records, "names 60 DYNC weighted!names"));
-  const states = (text: string) => site.replace("var/extfile/states", `${IAD} => UP\n${text}`);
-  states(`${FRA} => UP/30\na.example.net. => DOWN`);
-  mkdirSync(site.path("commands"));
-  symlinkSync("/usr/bin/test", site.path("commands/test"));
-  const child = spawn(GDNSD!, ["-c", site.path("gdnsd"), "start"], { stdio: "ignore" });
-  site.atEnd(() => stopDaemon(child));
-  const node = { resolvers: [NO_RESOLVER], commands: "commands" };
-  const { v4, notes, url, made } = await startImported(
-    site,
-    "gdnsd",
-    site.path("gdnsd/config"),
-    node,
-  );
-  assert.equal(made.node.commands, node.commands);
-  assert.match(notes, /link \/usr\/bin\/test as commands\/test/);
-  const both = async (...wanted: readonly string[]): Promise<void> => {
-    for (const one of [port, v4.port]) {
-      for (const [i, name] of names.entries()) await untilAnswer(one, wanted[i]!, name);
-    }
-  };
-  await both(FRA, FRA, FRA);
-  for (const one of [port, v4.port]) {
-    await until("only the name that is up is given", async () => {
-      const seen = new Set<string>();
-      for (let i = 0; i < 20; i += 1) {
-        const server = { host: "127.0.0.1", port: one };
-        seen.add((await ask(server, "names.example.org.", "CNAME", `11.0.${i}.0/24`)).join());
+    );
+    const names = ["monitor", "direct", "cmd"];
+    const records = names.map((name) => `${name} 60 DYNA simplefo!${name}`);
+    site.write("gdnsd/zones/example.org", zoneText(1, ...records, "names 60 DYNC weighted!names"));
+    const states = (text: string) => site.replace("var/extfile/states", `${IAD} => UP\n${text}`);
+    states(`${FRA} => UP/30\na.example.net. => DOWN`);
+    mkdirSync(site.path("commands"));
+    symlinkSync("/usr/bin/test", site.path("commands/test"));
+    const child = spawn(GDNSD!, ["-c", site.path("gdnsd"), "start"], { stdio: "ignore" });
+    site.atEnd(() => stopDaemon(child));
+    const node = { resolvers: [NO_RESOLVER], commands: "commands" };
+    const { v4, notes, url, made } = await startImported(
+      site,
+      "gdnsd",
+      site.path("gdnsd/config"),
+      node,
+    );
+    assert.equal(made.node.commands, node.commands);
+    assert.match(notes, /link \/usr\/bin\/test as commands\/test/);
+    const both = async (...wanted: readonly string[]): Promise<void> => {
+      for (const one of [port, v4.port]) {
+        for (const [i, name] of names.entries()) await untilAnswer(one, wanted[i]!, name);
       }
-      return [...seen].join() === "b.example.net.";
-    });
-  }
-  assert.doesNotMatch((await httpRequest(`${url}/readyz`)).text, /example\.net/);
-  states(`${FRA} => DOWN/10`);
-  site.write(`down-${FRA}`, "");
-  await both(IAD, IAD, IAD);
-  states("");
-  rmSync(site.path(`down-${FRA}`));
-  await both(FRA, IAD, FRA);
-});
+    };
+    await both(FRA, FRA, FRA);
+    for (const one of [port, v4.port]) {
+      await until("only the name that is up is given", async () => {
+        const seen = new Set<string>();
+        for (let i = 0; i < 20; i += 1) {
+          const server = { host: "127.0.0.1", port: one };
+          seen.add((await ask(server, "names.example.org.", "CNAME", `11.0.${i}.0/24`)).join());
+        }
+        return [...seen].join() === "b.example.net.";
+      });
+    }
+    assert.doesNotMatch((await httpRequest(`${url}/readyz`)).text, /example\.net/);
+    states(`${FRA} => DOWN/10`);
+    site.write(`down-${FRA}`, "");
+    await both(IAD, IAD, IAD);
+    states("");
+    rmSync(site.path(`down-${FRA}`));
+    await both(FRA, IAD, FRA);
+  },
+);
