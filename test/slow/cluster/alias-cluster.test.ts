@@ -3,17 +3,17 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
-import { test } from "node:test";
 import { makeSubscriber, stateFolder } from "../../support/cluster/follow.ts";
 import { createRecordCluster } from "../../support/cluster/record-cluster.ts";
 import { httpRequest, until } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
 import { askSigned, keysOf, validate } from "../../support/dnssec/validate.ts";
+import { longTest } from "../../support/long.ts";
 import { startAliasResolver } from "../../support/zones/alias-resolver.ts";
 
 const SERVERS = ["one", "two", "edge"];
 
-test("members and a follower serve the same addresses, signatures and serial", async (t) => {
+longTest("members and a follower serve the same addresses, signatures and serial", async (t) => {
   const resolver = await startAliasResolver(t, { "cdn.example.": ["198.51.100.1"] });
   const unused = await startAliasResolver(t, {});
   const more = (name: string) =>

@@ -134,47 +134,51 @@ function mountReason(): string | false {
   return done.status === 0 ? false : `no file system can be mounted: ${done.stderr}`;
 }
 
-test("a server with a full disk answers, and rejoins when space is free", {
-  skip: skipTls || mountReason(),
-}, async (t) => {
-  const disk = mkdtempSync(join(tmpdir(), "azimuth-full-"));
-  execFileSync("mount", ["-t", "tmpfs", "-o", "size=48m", "tmpfs", disk]);
-  // First of all, and also while it is in use: else nothing could be removed.
-  t.after(() => spawnSync("umount", ["--lazy", disk]));
-  const state = (name: string) => (name === "ns3" ? join(disk, "state") : undefined);
-  const sections = { pops: { fra: { latitude: 50, longitude: 8 } } };
-  const { cluster, apply, serves, verb } = await start(t, { state }, [], sections);
-  const statusOf = async (name: string) =>
-    JSON.parse((await verb(name, "status", "--json")).out) as Status;
-  t.after(() => rmSync(disk, { recursive: true }));
-  const fill = join(disk, "filling");
-  spawnSync("dd", ["if=/dev/zero", `of=${fill}`, "bs=4k"]);
-  assert.equal(statfsSync(disk).bavail, 0);
-  const applied = await apply("ns1", 2);
-  assert.equal(applied.code, 1);
-  assert.match(applied.err, /ns3: its state folder cannot be written/);
-  for (const name of ["ns1", "ns2"]) await serves(name, 2);
-  await serves("ns3", 1);
-  const { revision } = await cluster.until("ns3", ({ trouble }) =>
-    /cannot be written/.test(trouble),
-  );
-  assert.equal(revision, 2);
-  assert.match((await verb("ns3", "export", "stale")).out, /may lack the latest .*be written/);
-  assert.doesNotMatch((await verb("ns2", "export", "fresh")).out, /Warning/);
-  assert.equal((await verb("ns1", "drain", "fra")).code, 0);
-  await until("it has the drain", async () => (await statusOf("ns3")).forced.length === 1);
-  assert.equal((await statusOf("ns3")).threads.find(({ name }) => name === "raft")?.restarts, 0);
+longTest(
+  "a server with a full disk answers, and rejoins when space is free",
+  {
+    skip: skipTls || mountReason(),
+  },
+  async (t) => {
+    const disk = mkdtempSync(join(tmpdir(), "azimuth-full-"));
+    execFileSync("mount", ["-t", "tmpfs", "-o", "size=48m", "tmpfs", disk]);
+    // First of all, and also while it is in use: else nothing could be removed.
+    t.after(() => spawnSync("umount", ["--lazy", disk]));
+    const state = (name: string) => (name === "ns3" ? join(disk, "state") : undefined);
+    const sections = { pops: { fra: { latitude: 50, longitude: 8 } } };
+    const { cluster, apply, serves, verb } = await start(t, { state }, [], sections);
+    const statusOf = async (name: string) =>
+      JSON.parse((await verb(name, "status", "--json")).out) as Status;
+    t.after(() => rmSync(disk, { recursive: true }));
+    const fill = join(disk, "filling");
+    spawnSync("dd", ["if=/dev/zero", `of=${fill}`, "bs=4k"]);
+    assert.equal(statfsSync(disk).bavail, 0);
+    const applied = await apply("ns1", 2);
+    assert.equal(applied.code, 1);
+    assert.match(applied.err, /ns3: its state folder cannot be written/);
+    for (const name of ["ns1", "ns2"]) await serves(name, 2);
+    await serves("ns3", 1);
+    const { revision } = await cluster.until("ns3", ({ trouble }) =>
+      /cannot be written/.test(trouble),
+    );
+    assert.equal(revision, 2);
+    assert.match((await verb("ns3", "export", "stale")).out, /may lack the latest .*be written/);
+    assert.doesNotMatch((await verb("ns2", "export", "fresh")).out, /Warning/);
+    assert.equal((await verb("ns1", "drain", "fra")).code, 0);
+    await until("it has the drain", async () => (await statusOf("ns3")).forced.length === 1);
+    assert.equal((await statusOf("ns3")).threads.find(({ name }) => name === "raft")?.restarts, 0);
 
-  // It also starts on the full disk.
-  await cluster.end("ns3");
-  spawnSync("dd", ["if=/dev/zero", `of=${fill}`, "bs=4k", "oflag=append", "conv=notrunc"]);
-  cluster.start("ns3");
-  await cluster.until("ns3", ({ trouble }) => /cannot be written/.test(trouble));
-  await serves("ns3", 1);
-  rmSync(fill);
-  await serves("ns3", 2);
-  await cluster.until("ns3", isWhole);
-});
+    // It also starts on the full disk.
+    await cluster.end("ns3");
+    spawnSync("dd", ["if=/dev/zero", `of=${fill}`, "bs=4k", "oflag=append", "conv=notrunc"]);
+    cluster.start("ns3");
+    await cluster.until("ns3", ({ trouble }) => /cannot be written/.test(trouble));
+    await serves("ns3", 1);
+    rmSync(fill);
+    await serves("ns3", 2);
+    await cluster.until("ns3", isWhole);
+  },
+);
 
 longTest(
   "with etcd, a full disk is also reported to the others, and the server catches up",

@@ -11,6 +11,7 @@ import { makeSubscriber, stateFolder } from "../../support/cluster/follow.ts";
 import { type Cluster, createCluster, isWhole } from "../../support/cluster.ts";
 import { createSite, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
+import { longTest, skipUnlessLong } from "../../support/long.ts";
 import { freePort } from "../../support/ports.ts";
 import { runVerb } from "../../support/verbs.ts";
 
@@ -112,18 +113,22 @@ test("drains work in a cluster with its own log", async (t) => {
   );
   await t.test("wrong clocks end no drain", () => drainBySlowClock(world, "ns3", all));
 
-  await t.test("a drain survives when the cluster is set up anew", async () => {
-    for (const name of names) await cluster.end(name);
-    for (const name of ["ns1", "ns3"]) rmSync(stateFolder(cluster, name), { recursive: true });
-    for (const file of ["log", "revisions"]) {
-      rmSync(join(stateFolder(cluster, "ns2"), "cluster", file), { recursive: true });
-    }
-    for (const name of names) cluster.start(name);
-    await cluster.until("ns1", isWhole);
-    await world.apply();
-    rmSync(join(stateFolder(cluster, "edge1"), "cluster/generation"));
-    await untilAnswers(cluster, all, IAD);
-  });
+  await t.test(
+    "a drain survives when the cluster is set up anew",
+    { skip: skipUnlessLong },
+    async () => {
+      for (const name of names) await cluster.end(name);
+      for (const name of ["ns1", "ns3"]) rmSync(stateFolder(cluster, name), { recursive: true });
+      for (const file of ["log", "revisions"]) {
+        rmSync(join(stateFolder(cluster, "ns2"), "cluster", file), { recursive: true });
+      }
+      for (const name of names) cluster.start(name);
+      await cluster.until("ns1", isWhole);
+      await world.apply();
+      rmSync(join(stateFolder(cluster, "edge1"), "cluster/generation"));
+      await untilAnswers(cluster, all, IAD);
+    },
+  );
 
   await t.test(
     "a single server that has lost its log does not restore an ended drain",
@@ -156,7 +161,7 @@ test("drains work in a cluster with its own log", async (t) => {
   });
 });
 
-test("drains work in a cluster with etcd", { skip: skipEtcd }, async (t) => {
+longTest("drains work in a cluster with etcd", { skip: skipEtcd }, async (t) => {
   const names = ["ns1", "ns2"];
   const { url } = await startEtcd(t);
   const world = await openWorld(t, names, { ns2: -12 * MINUTE_MS });

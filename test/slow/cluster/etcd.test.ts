@@ -11,6 +11,7 @@ import { skipTls } from "../../support/certificates.ts";
 import { type Etcd, skipEtcd, startEtcd } from "../../support/cluster/etcd.ts";
 import { createRaftThreads, type RaftThreads } from "../../support/cluster/raft-threads.ts";
 import { until } from "../../support/daemon.ts";
+import { longTest } from "../../support/long.ts";
 
 const skip = skipTls || skipEtcd;
 const ROOT = "--user=root:pw";
@@ -162,7 +163,7 @@ test("refusals of etcd are reported, and lose no file", { skip }, async (t) => {
   }
 });
 
-test("a JWT is renewed after a change of users", { skip }, async (t) => {
+longTest("a JWT is renewed after a change of users", { skip }, async (t) => {
   const etcd = await startEtcd(t);
   const config = requireUser(etcd);
   const pair = generateKeyPairSync("rsa", { modulusLength: 2048 });
@@ -177,17 +178,21 @@ test("a JWT is renewed after a change of users", { skip }, async (t) => {
   assert.equal(await client.change({ puts: [{ key: "/a", value: Uint8Array.of(1) }] }), true);
 });
 
-test("errors name a common name in the certificate, and a missing gateway", { skip }, async (t) => {
-  const secure = await startEtcd(t, true);
-  const { ca, certificate, key } = secure.config;
-  const config = requireUser(secure, [`--cacert=${ca}`, `--cert=${certificate}`, `--key=${key}`]);
-  await assert.rejects(
-    openClient(t, config).get("/a"),
-    /rejects a `certificate` with a common name/,
-  );
+longTest(
+  "errors name a common name in the certificate, and a missing gateway",
+  { skip },
+  async (t) => {
+    const secure = await startEtcd(t, true);
+    const { ca, certificate, key } = secure.config;
+    const config = requireUser(secure, [`--cacert=${ca}`, `--cert=${certificate}`, `--key=${key}`]);
+    await assert.rejects(
+      openClient(t, config).get("/a"),
+      /rejects a `certificate` with a common name/,
+    );
 
-  const plain = await startEtcd(t);
-  await plain.kill();
-  await plain.start({ "enable-grpc-gateway": "false" });
-  await assert.rejects(openClient(t, plain.config).get("/a"), /404.*`enable-grpc-gateway: true`/);
-});
+    const plain = await startEtcd(t);
+    await plain.kill();
+    await plain.start({ "enable-grpc-gateway": "false" });
+    await assert.rejects(openClient(t, plain.config).get("/a"), /404.*`enable-grpc-gateway: true`/);
+  },
+);

@@ -10,6 +10,7 @@ import { makeSubscriber, stateFolder, untilFollowing } from "../../support/clust
 import { createRecordCluster } from "../../support/cluster/record-cluster.ts";
 import { httpRequest, until } from "../../support/daemon.ts";
 import { freeze } from "../../support/freeze.ts";
+import { isLong, skipUnlessLong } from "../../support/long.ts";
 
 type World = Awaited<ReturnType<typeof createRecordCluster>>;
 
@@ -101,7 +102,7 @@ async function withBadDisks(
     cluster.until("ns1", ({ subscribers = [] }) =>
       subscribers.some((one) => one.name === name && reason.test(one.reasons.join())),
     );
-  for (const name of ["far", "relay"]) {
+  for (const name of isLong ? ["far", "relay"] : ["far"]) {
     await t.test(
       `a full disk on ${name} is reported, and it catches up afterwards`,
       { skip },
@@ -121,7 +122,7 @@ async function withBadDisks(
 
   await t.test(
     "a follower with a read-only folder is reported, and catches up afterwards",
-    { skip },
+    { skip: skip || skipUnlessLong },
     async () => {
       await cluster.end("far", "SIGTERM");
       execFileSync("mount", ["-o", "remount,ro", disk]);

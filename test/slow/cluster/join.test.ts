@@ -19,6 +19,7 @@ import { encodeFrame, receiveFrames } from "../../../src/runtime/net/frames.ts";
 import { createNewcomer, type Newcomer } from "../../support/cluster/newcomers.ts";
 import { httpRequest, until, untilPasses, zoneText } from "../../support/daemon.ts";
 import { rdataOf, startLoad } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 
 const DAY_MS = 86_400_000;
 const joinLine = (at: Newcomer, token: string, one: Newcomer) =>
@@ -29,7 +30,7 @@ const authorityOf = (one: Newcomer) => ({
   caKey: identity(one, "ca.key"),
 });
 const setRecord = (on: Newcomer, last: number) =>
-  on.run(`record set example.org a A 192.0.2.${last}`);
+  on.runHere(`record set example.org a A 192.0.2.${last}`);
 const serves = (one: Newcomer, last: number) =>
   until(
     `${one.name} serves ${last}`,
@@ -44,12 +45,12 @@ async function createCluster(t: TestContext, ...names: string[]): Promise<Newcom
   const all = await Promise.all(names.map((name) => createNewcomer(t, name)));
   const [first, ...others] = all;
   const printed = await first.run(`init --cluster ${first.options}`);
-  await first.run("zone add example.org --nameservers ns.invalid --dnssec on");
+  await first.runHere("zone add example.org --nameservers ns.invalid --dnssec on");
   await setRecord(first, 1);
   for (const one of others) {
     const isEdge = one.name.startsWith("edge");
     const token = isEdge
-      ? await first.run("invite follower -q")
+      ? await first.runHere("invite follower -q")
       : /azimuth join \S+ (\S+)/.exec(printed)![1];
     await one.run(joinLine(first, token, one));
     used.set(one, token);
@@ -115,8 +116,8 @@ suite("setting up", { concurrency: 3 }, () => {
     assert.equal(one.read("azimuth.yaml"), written);
     assert.match(await one.run("check"), /No findings/);
 
-    await one.run("zone add example.net --nameservers ns.invalid");
-    assert.match(await one.run("zone dump example.net"), /SOA.* 14400 3600 604800 300/);
+    await one.runHere("zone add example.net --nameservers ns.invalid");
+    assert.match(await one.runHere("zone dump example.net"), /SOA.* 14400 3600 604800 300/);
   });
 
   test("a running server becomes the first voter without a gap, and keeps its keys", async (t) => {
@@ -155,21 +156,21 @@ suite("setting up", { concurrency: 3 }, () => {
     ]);
     const two = await createNewcomer(t, "ns2");
     const [expired, revoked] = [
-      await one.run("invite -q --expires 1s"),
-      await one.run("invite -q"),
+      await one.runHere("invite -q --expires 1s"),
+      await one.runHere("invite -q"),
     ];
     const refuses = (token: string, reason: RegExp, more = "") =>
       two.refuses(joinLine(one, token, two) + more, reason);
     await pause(1000);
     await refuses(expired, /expired: run `azimuth invite`/);
-    await one.run("invite --revoke");
+    await one.runHere("invite --revoke");
     await refuses(revoked, /revoked: run `azimuth invite`/);
-    const token = await one.run("invite -q");
+    const token = await one.runHere("invite -q");
     await refuses(token.slice(0, -3), /join token is incomplete or mistyped/);
     await refuses(`${token.slice(0, -32)}${"0".repeat(32)}`, /token is wrong/);
-    await refuses(await stranger.run("invite -q"), /not for the cluster at/);
+    await refuses(await stranger.runHere("invite -q"), /not for the cluster at/);
     await refuses(
-      (await one.run("invite follower -q")).replace("follower", "voter"),
+      (await one.runHere("invite follower -q")).replace("follower", "voter"),
       /is for a follower/,
     );
     await refuses(token, /already has a server named ns1: use --name/, " --name ns1");
@@ -190,7 +191,7 @@ suite("setting up", { concurrency: 3 }, () => {
 
     await two.run(`${joinLine(one, token, two)} --start no`);
     assert.doesNotMatch(
-      await one.run("fleet"),
+      await one.runHere("fleet"),
       /ns2/,
       "one that never starts is no part of the majority",
     );
@@ -210,7 +211,7 @@ suite("setting up", { concurrency: 3 }, () => {
     assert.deepEqual(files, ["ca.pem", "members.json", "server.key", "server.pem"]);
     assert.equal(statSync(join(two.state, "identity/signing.secret")).mode & 0o777, 0o600);
     await edge.refuses("invite", /run this command on a voter/);
-    await one.run("zone add late.example --nameservers ns.invalid");
+    await one.runHere("zone add late.example --nameservers ns.invalid");
     const url = "http://localhost/api/v1/zones/late.example/settings";
     const signed = { settings: { dnssec: "on" } };
     const { status, body } = await httpRequest(
@@ -226,7 +227,7 @@ suite("setting up", { concurrency: 3 }, () => {
         1,
         `${each.name} has signed it`,
       );
-    await two.run("fleet remove ns1");
+    await two.runHere("fleet remove ns1");
     await one.kill();
     await untilPasses("changes are accepted", () => setRecord(three, 2));
     await serves(edge, 2);
@@ -240,16 +241,16 @@ suite("setting up", { concurrency: 3 }, () => {
     );
   });
 
-  test("after a restart a change names the follower that has not returned", async (t) => {
+  longTest("after a restart a change names the follower that has not returned", async (t) => {
     const [one, edge] = await createCluster(t, "ns1", "edge");
     await Promise.all([one.kill(), edge.kill()]);
     one.serve();
     const { out, err } = await until("changes are accepted", async () => {
-      const done = await one.call("record set example.org a A 192.0.2.2");
+      const done = await one.callHere("record set example.org a A 192.0.2.2");
       return done.code === 0 && done;
     });
     assert.match(out + err, /\bedge\b/);
-    assert.match((await one.call("fleet")).out, /\bedge\b/);
+    assert.match((await one.callHere("fleet")).out, /\bedge\b/);
   });
 
   test("a removed server is shut out, even with the key of the authority, until it joins again", async (t) => {
@@ -263,7 +264,7 @@ suite("setting up", { concurrency: 3 }, () => {
     const follow = (each: Newcomer) =>
       greet(one, own(each), { kind: "follow", name: each.name, index: 0 });
     assert.notEqual(await follow(three), null);
-    for (const name of ["ns3", "edge"]) await one.run(`fleet remove ${name}`);
+    for (const name of ["ns3", "edge"]) await one.runHere(`fleet remove ${name}`);
     for (const each of [three, edge])
       await until(`${each.name} is refused`, async () => (await follow(each)) === null);
     const key = makeKey();
@@ -276,12 +277,12 @@ suite("setting up", { concurrency: 3 }, () => {
     const impostor = await passOn(t, one, { ca, cert, key });
     const fresh = await createNewcomer(t, "fresh");
     await fresh.refuses(
-      `join ${impostor.address} ${await one.run("invite follower -q")} ${fresh.options}`,
+      `join ${impostor.address} ${await one.runHere("invite follower -q")} ${fresh.options}`,
       /not a voter of the cluster/,
     );
     assert.deepEqual(impostor.heard, ["authority", "proof"], "it did not get the secret");
     await until("the follower is cut off", async () =>
-      /removed/.test((await edge.call("fleet")).out),
+      /removed/.test((await edge.callHere("fleet")).out),
     );
     for (const voter of [one, two])
       await until(
@@ -298,8 +299,8 @@ suite("setting up", { concurrency: 3 }, () => {
     await one.refuses("fleet add ns3", /azimuth join/);
     await three.kill();
     rmSync(three.state, { recursive: true });
-    await three.run(`join ${two.address} ${await one.run("invite -q")}`);
-    await edge.run(`join ${three.address} ${await one.run("invite follower -q")}`);
+    await three.run(`join ${two.address} ${await one.runHere("invite -q")}`);
+    await edge.run(`join ${three.address} ${await one.runHere("invite follower -q")}`);
     for (const each of [three, edge])
       assert.deepEqual(
         await each.ask("a.example.org"),
@@ -334,11 +335,11 @@ suite("setting up", { concurrency: 3 }, () => {
     await one.run("restore saved.tar --force");
     one.serve();
     await untilPasses("it is recovered", () => one.run("fleet recover --yes"));
-    const fresh = await untilPasses("it invites", () => one.run("invite -q"));
+    const fresh = await untilPasses("it invites", () => one.runHere("invite -q"));
     await two.refuses(`join ${one.address} ${fresh}`, /recovered without ns2: stop it, move/);
     rmSync(join(two.state, "cluster"), { recursive: true });
     await untilPasses("another joins", async () =>
-      two.run(`join ${one.address} ${await one.run("invite -q")}`),
+      two.run(`join ${one.address} ${await one.runHere("invite -q")}`),
     );
     await setRecord(two, 3);
     await serves(edge, 3);

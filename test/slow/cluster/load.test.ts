@@ -9,10 +9,10 @@ import { spawn, spawnSync } from "node:child_process";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { type TestContext, test } from "node:test";
+import type { TestContext } from "node:test";
 import { changeFiles, createCluster, isWhole } from "../../support/cluster.ts";
 import { createSite, until, zoneText } from "../../support/daemon.ts";
-import { isLong, longTest } from "../../support/long.ts";
+import { longTest } from "../../support/long.ts";
 import { netnsReason } from "../../support/netns.ts";
 import { createStar } from "../../support/netns-star.ts";
 import { earlierProgram, lacksCommit } from "../../support/packages/earlier-version.ts";
@@ -70,46 +70,50 @@ async function prepare(t: TestContext, count: number) {
   return { names, site, star, cluster, serve, change, whileAsked };
 }
 
-for (const count of isLong ? [3, 5] : [3]) {
-  test(`${count} servers survive when a minority with the leader is killed, frozen or cut off`, {
-    skip,
-  }, async (t) => {
-    const { names, star, cluster, serve, change, whileAsked } = await prepare(t, count);
-    for (const name of names) cluster.start(name);
-    await change(names);
-    await serve(names);
-    const route = (how: "block" | "unblock") => (name: string, others: readonly string[]) => {
-      for (const other of others) {
-        star[how](name, star.host(other));
-        star[how](other, star.host(name));
+for (const count of [3, 5]) {
+  longTest(
+    `${count} servers survive when a minority with the leader is killed, frozen or cut off`,
+    {
+      skip,
+    },
+    async (t) => {
+      const { names, star, cluster, serve, change, whileAsked } = await prepare(t, count);
+      for (const name of names) cluster.start(name);
+      await change(names);
+      await serve(names);
+      const route = (how: "block" | "unblock") => (name: string, others: readonly string[]) => {
+        for (const other of others) {
+          star[how](name, star.host(other));
+          star[how](other, star.host(name));
+        }
+      };
+      const signal = (which: NodeJS.Signals) => (name: string) => cluster.signal(name, which);
+      const faults = [
+        { begin: (name: string) => cluster.end(name), end: (name: string) => cluster.start(name) },
+        { begin: signal("SIGSTOP"), end: signal("SIGCONT") },
+        { begin: route("block"), end: route("unblock"), allAnswer: true },
+      ];
+      for (const { begin, end, allAnswer } of faults) {
+        const { leader } = await cluster.until("ns1", isWhole);
+        const majority = names.filter((name) => name !== leader).slice(0, (count + 1) / 2);
+        const minority = names.filter((name) => !majority.includes(name));
+        await whileAsked(allAnswer ? names : majority, async () => {
+          await change([leader]);
+          for (const name of minority) await begin(name, majority);
+          await serve(majority);
+          await change(majority);
+          await serve(majority);
+          for (const name of minority) end(name, majority);
+          await serve(names);
+        });
       }
-    };
-    const signal = (which: NodeJS.Signals) => (name: string) => cluster.signal(name, which);
-    const faults = [
-      { begin: (name: string) => cluster.end(name), end: (name: string) => cluster.start(name) },
-      { begin: signal("SIGSTOP"), end: signal("SIGCONT") },
-      { begin: route("block"), end: route("unblock"), allAnswer: true },
-    ];
-    for (const { begin, end, allAnswer } of faults) {
-      const { leader } = await cluster.until("ns1", isWhole);
-      const majority = names.filter((name) => name !== leader).slice(0, (count + 1) / 2);
-      const minority = names.filter((name) => !majority.includes(name));
-      await whileAsked(allAnswer ? names : majority, async () => {
-        await change([leader]);
-        for (const name of minority) await begin(name, majority);
-        await serve(majority);
-        await change(majority);
-        await serve(majority);
-        for (const name of minority) end(name, majority);
-        await serve(names);
-      });
-    }
 
-    await change(names);
-    await Promise.all(names.map((name) => cluster.end(name)));
-    for (const name of names) cluster.start(name);
-    await serve(names);
-  });
+      await change(names);
+      await Promise.all(names.map((name) => cluster.end(name)));
+      for (const name of names) cluster.start(name);
+      await serve(names);
+    },
+  );
 }
 
 longTest(

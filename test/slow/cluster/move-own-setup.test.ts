@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
+import type { TestContext } from "node:test";
 import { stringify } from "yaml";
 import { askCluster } from "../../../src/cluster/client.ts";
 import { newAuthority, skipTls } from "../../support/certificates.ts";
@@ -67,7 +67,7 @@ async function moveWithFollower(one: Newcomer, edge: Newcomer): Promise<void> {
   }
 }
 
-test("a voter with the operator's certificates moves", { skip: skipTls }, async (t) => {
+longTest("a voter with the operator's certificates moves", { skip: skipTls }, async (t) => {
   const [one, two, edge] = await createServers(t, "ns1", "ns2", "edge");
   for (const voter of [one, two])
     start(voter, { servers: { ns1: one.address, ns2: two.address }, profile: "wan" });

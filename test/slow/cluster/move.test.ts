@@ -10,7 +10,7 @@ import { askCluster } from "../../../src/cluster/client.ts";
 import { findServerPid } from "../../../src/runtime/threads/claim.ts";
 import { createNewcomer, type Newcomer } from "../../support/cluster/newcomers.ts";
 import { httpRequest, until, untilPasses } from "../../support/daemon.ts";
-import { longTest } from "../../support/long.ts";
+import { isLong, longTest, skipUnlessLong } from "../../support/long.ts";
 import { netnsReason } from "../../support/netns.ts";
 import { createStar } from "../../support/netns-star.ts";
 
@@ -74,7 +74,7 @@ async function createWorld(t: TestContext) {
       changes += 1;
       const address = `198.51.100.${changes}`;
       const printed = await untilPasses("it takes changes", () =>
-        voter.run(`record set example.org a A ${address}`),
+        voter.runHere(`record set example.org a A ${address}`),
       );
       for (const host of hosts) {
         await untilPasses(`${host} serves ${address}`, async () =>
@@ -98,7 +98,7 @@ test("servers change their addresses", { skip: netnsReason(), timeout: 900_000 }
       "init --cluster --name ns1 --api *:8443 --host-names ns1.example.org",
     );
     assert.match(printed, /Console +https:..ns1\.example\.org:8443.*write ns1\.example\.org:5301/s);
-    await one.run("zone add example.org --nameservers ns.invalid");
+    await one.runHere("zone add example.org --nameservers ns.invalid");
     const line = (await makeJoinLine(one, "follower", edge)).replace(
       star.host("ns1"),
       "192.0.2.61",
@@ -130,19 +130,24 @@ test("servers change their addresses", { skip: netnsReason(), timeout: 900_000 }
     await change(one, edgeHost);
   });
 
-  await t.test("join waits for a server that stalls at its start", async () => {
-    const joined = two.call(await makeJoinLine(one, "voter", two));
-    const pid = await until("it starts", () => findServerPid(two.state));
-    process.kill(pid, "SIGSTOP");
-    await pause(STALL_MS);
-    process.kill(pid, "SIGCONT");
+  await t.test(
+    "join waits for a server that stalls at its start",
+    { skip: skipUnlessLong },
+    async () => {
+      const joined = two.call(await makeJoinLine(one, "voter", two));
+      const pid = await until("it starts", () => findServerPid(two.state));
+      process.kill(pid, "SIGSTOP");
+      await pause(STALL_MS);
+      process.kill(pid, "SIGCONT");
 
-    const { code, err } = await joined;
-    assert.equal(code, 0, err);
-    assert.equal(findServerPid(two.state), pid);
-  });
+      const { code, err } = await joined;
+      assert.equal(code, 0, err);
+      assert.equal(findServerPid(two.state), pid);
+    },
+  );
 
   await t.test("one of two voters moves, although there is no majority without it", async () => {
+    if (!isLong) await two.run(await makeJoinLine(one, "voter", two));
     await two.refuses("move 192.0.2.62", /has the address/);
     const host = renumber("ns2");
     await two.run(`move ${host}`);
@@ -152,6 +157,7 @@ test("servers change their addresses", { skip: netnsReason(), timeout: 900_000 }
 
   await t.test(
     "a voter that has lost its address reports the remedy, and follows fleet add",
+    { skip: skipUnlessLong },
     async () => {
       await three.run(await makeJoinLine(one, "voter", three));
       await three.kill();
@@ -168,9 +174,9 @@ test("servers change their addresses", { skip: netnsReason(), timeout: 900_000 }
   );
 
   await t.test("a backup is recovered elsewhere, and lists its followers and tokens", async () => {
-    await one.run("token add former --role admin");
+    await one.runHere("token add former --role admin");
     await one.run(`backup ${backup}`);
-    await one.run("token revoke former");
+    await one.runHere("token revoke former");
     await late.run(await makeJoinLine(one, "follower", late));
     await Promise.all([one, two, three].map((voter) => voter.kill()));
 
@@ -193,7 +199,7 @@ test("servers change their addresses", { skip: netnsReason(), timeout: 900_000 }
       await untilPasses("it is a trouble", async () =>
         assert.match(await readTroubles(spare), /late is shut out/),
       );
-      const { code, out } = await spare.call("fleet");
+      const { code, out } = await spare.callHere("fleet");
       assert.deepEqual([code, /late: is shut out/.test(out)], [1, true], out);
       assert.match(await change(spare, edgeHost), /\blate\b/);
 
@@ -216,7 +222,7 @@ longTest(
       await one.run(`move ${star.host("ns1")}`);
     };
     await one.run("init --cluster --name ns1");
-    await one.run("zone add example.org --nameservers ns.invalid");
+    await one.runHere("zone add example.org --nameservers ns.invalid");
 
     await edge.run(await makeJoinLine(one, "follower", edge));
     await moveAndReturn(/have not reconnected: edge\. Open TCP 192\.0\.2\.99:5301/);
@@ -232,7 +238,7 @@ longTest("all voters move at once", { skip: netnsReason() }, async (t) => {
   const { servers, renumber, change } = await createWorld(t);
   const [one, two] = servers;
   await one.run("init --cluster --name ns1");
-  await one.run("zone add example.org --nameservers ns.invalid");
+  await one.runHere("zone add example.org --nameservers ns.invalid");
   await two.run(await makeJoinLine(one, "voter", two));
   await Promise.all([one.kill(), two.kill()]);
 
@@ -244,28 +250,31 @@ longTest("all voters move at once", { skip: netnsReason() }, async (t) => {
   await change(one, ...hosts);
 });
 
-test("a founder that is restored before its first revision can raise its serials", async (t) => {
-  const one = await createNewcomer(t, "ns1");
-  const start = async (): Promise<void> => {
-    one.serve();
-    await until("it takes changes", async () => (await askFleet(one))?.trouble === "");
-  };
-  await one.run(`init --cluster ${one.options} --start no`);
-  await start();
-  await one.run("zone add example.org --nameservers ns.invalid");
-  await one.run("backup saved.tar");
-  await one.kill();
+longTest(
+  "a founder that is restored before its first revision can raise its serials",
+  async (t) => {
+    const one = await createNewcomer(t, "ns1");
+    const start = async (): Promise<void> => {
+      one.serve();
+      await until("it takes changes", async () => (await askFleet(one))?.trouble === "");
+    };
+    await one.run(`init --cluster ${one.options} --start no`);
+    await start();
+    await one.runHere("zone add example.org --nameservers ns.invalid");
+    await one.run("backup saved.tar");
+    await one.kill();
 
-  await one.run("restore saved.tar --force");
-  await start();
-  await one.run("fleet recover --yes");
-  await untilPasses("the serial is raised", async () =>
-    assert.match(String(await one.ask("example.org", "SOA")), / 1001 /),
-  );
+    await one.run("restore saved.tar --force");
+    await start();
+    await one.run("fleet recover --yes");
+    await untilPasses("the serial is raised", async () =>
+      assert.match(String(await one.ask("example.org", "SOA")), / 1001 /),
+    );
 
-  await one.run("invite");
-  await one.refuses("fleet recover --yes", /has a majority/);
-});
+    await one.run("invite");
+    await one.refuses("fleet recover --yes", /has a majority/);
+  },
+);
 
 test("init prints the public address, in brackets for IPv6", async (t) => {
   const one = await createNewcomer(t, "ns1");

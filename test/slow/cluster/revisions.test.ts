@@ -14,6 +14,7 @@ import {
 } from "../../support/cluster/update-cluster.ts";
 import { isWhole } from "../../support/cluster.ts";
 import { until, untilPasses, zoneText } from "../../support/daemon.ts";
+import { isLong } from "../../support/long.ts";
 
 const [A, B] = ["a", "b"].map((letter) => letter.repeat(43)) as [string, string];
 
@@ -70,9 +71,10 @@ test("revisions work together with changes made at run time", { skip: skipTls },
   await step("a server that catches up serves only serials that the others had", () =>
     catchesUp(world),
   );
-  await step("a cluster that counts its revisions anew takes a changed file", () =>
-    countsAnew(world),
-  );
+  if (isLong)
+    await step("a cluster that counts its revisions anew takes a changed file", () =>
+      countsAnew(world),
+    );
   await step("a challenge expires once, also without the server that took it", async () => {
     const body = { fqdn: "_acme-challenge.www.a.example", value: A, for: "3s" };
     const before = await serialOf(world);

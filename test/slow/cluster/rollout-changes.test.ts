@@ -47,7 +47,7 @@ test("an API change that the staged files also make survives their rollback", as
   assert.match(await run("zone settings shop.example.org"), /192\.0\.2\.7/);
 });
 
-test("the reply names what the staged zones will not serve, and nothing else", async (t) => {
+longTest("the reply names what the staged zones will not serve, and nothing else", async (t) => {
   const { run, serve, site, editZone, editConfig } = await createWorld(t, { isAlone: !isLong });
   await run(
     addZone("gone"),
@@ -237,7 +237,7 @@ for (const requireForce of [false, true]) {
   });
 }
 
-test("a revision that removes a catalog lists its members", async (t) => {
+longTest("a revision that removes a catalog lists its members", async (t) => {
   const zoneDefaults = { allowTransfer: ["127.0.0.0/8"] };
   const primary = await startTestDaemon(
     createSite(t, { zoneDefaults, catalogs: { "list.test": {} }, zones: {} }),

@@ -12,6 +12,7 @@ import { makeSubscriber, stateFolder } from "../../support/cluster/follow.ts";
 import { createCluster, isWhole } from "../../support/cluster.ts";
 import { createSite, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
+import { longTest, skipUnlessLong } from "../../support/long.ts";
 import { runVerb } from "../../support/verbs.ts";
 
 const NAMES = ["ns1", "ns2", "ns3"];
@@ -145,6 +146,7 @@ test("steering can be changed by API in a cluster", async (t) => {
 
   await t.test(
     "a resource deleted by API does not return after rolling back and forward",
+    { skip: skipUnlessLong },
     async () => {
       const revision = async () => Number.parseInt(await succeed("ns1", "revision"), 10);
       const served = async () => String(await Promise.all(["www.shop", "app", "img"].map(answers)));
@@ -165,69 +167,76 @@ test("steering can be changed by API in a cluster", async (t) => {
     },
   );
 
-  await t.test("a zone deleted after a rollback does not return with its export", async () => {
-    const before = Number.parseInt(await succeed("ns1", "revision"), 10);
-    await succeed("ns1", "zone add late.example.org --file new.zone --nameservers ns.invalid");
-    await succeed("ns2", "export fourth");
-    await succeed("ns2", "apply fourth/azimuth.yaml --yes");
-    await succeed("ns1", "record set late.example.org www A 192.0.2.83");
-    await succeed("ns3", `rollback ${before} --yes`);
-    await succeed("ns1", "zone remove late.example.org");
-    await succeed("ns2", "apply fourth/azimuth.yaml --yes");
-    assert.equal(await answers("www.late"), "");
-  });
-});
-
-test("a rollback past an export is previewed, reaches a follower, and can go to revision 0", async (t) => {
-  const site = createSite(t, files("192.0.2.1"));
-  site.write("zone", zoneText(1));
-  const cluster = await createCluster({ folder: site.path("servers"), names: ["ns1"] }, ["f1"]);
-  site.atEnd(cluster.endAll);
-  makeSubscriber(cluster, "f1", { follow: ["ns1"] });
-  const run = async (words: string): Promise<string> => {
-    const ended = await runVerb(site, ...words.split(" "), "-c", cluster.config("ns1"));
-    assert.equal(ended.code, 0, `${words}: ${ended.out}${ended.err}`);
-    return ended.err;
-  };
-  const shop = (name: string) =>
-    ask({ host: "127.0.0.1", port: cluster.port(name) }, "www.shop.example.");
-  const isStamped = (name: string): boolean =>
-    "restores" in
-    parseStampNumbers(readFileSync(join(stateFolder(cluster, name), SHARED_LOADED), "utf8"));
-  /** The files then have another endpoint for IPv6, and lack the zone. */
-  const exportAndEdit = async (folder: string): Promise<void> => {
-    await run(`export ${folder}`);
-    await run(`apply ${folder}/azimuth.yaml --yes`);
-    const text = readFileSync(site.path(`${folder}/azimuth.yaml`), "utf8");
-    const config = parseDocument(text);
-    config.deleteIn(["zones", "shop.example"]);
-    config.deleteIn(["pools", "edge", "endpoints", "six"]);
-    config.setIn(["pools", "edge", "endpoints", "other"], { pop: "fra", v6: "2001:db8::7" });
-    site.write(`${folder}/azimuth.yaml`, `${text.split("\n")[0]}\n${config}`);
-    await run(`apply ${folder}/azimuth.yaml --yes`);
-    // A change by API is made after the rows have followed the files.
-    await run("endpoint set edge/fra1 weight=5");
-  };
-  appendFileSync(cluster.config("ns1"), stringify(files("192.0.2.9")));
-  writeFileSync(join(cluster.folder("ns1"), "zone"), zoneText(1));
-  for (const name of ["ns1", "f1"]) cluster.start(name);
-  await cluster.until("ns1", isWhole);
-  await run("apply azimuth.yaml --yes");
-  await until(
-    "the follower serves",
-    async () => (await cluster.ask("ns1", { kind: "fleet" })).subscribers?.length,
+  await t.test(
+    "a zone deleted after a rollback does not return with its export",
+    { skip: skipUnlessLong },
+    async () => {
+      const before = Number.parseInt(await succeed("ns1", "revision"), 10);
+      await succeed("ns1", "zone add late.example.org --file new.zone --nameservers ns.invalid");
+      await succeed("ns2", "export fourth");
+      await succeed("ns2", "apply fourth/azimuth.yaml --yes");
+      await succeed("ns1", "record set late.example.org www A 192.0.2.83");
+      await succeed("ns3", `rollback ${before} --yes`);
+      await succeed("ns1", "zone remove late.example.org");
+      await succeed("ns2", "apply fourth/azimuth.yaml --yes");
+      assert.equal(await answers("www.late"), "");
+    },
   );
-  site.write("new.zone", "$TTL 60\nwww A 192.0.2.80\n");
-  await until("it takes changes", () => run("pool reset edge").then(() => true));
-  await run("zone add shop.example --file new.zone --nameservers ns.invalid");
-  await run("endpoint add edge/six pop=fra v6=2001:db8::6");
-
-  for (const revision of [1, 0]) {
-    await exportAndEdit(`export${revision}`);
-    const warnings = await run(`rollback ${revision} --yes --reason oops`);
-    if (revision > 0) assert.doesNotMatch(warnings, /IPv6/);
-    assert.deepEqual([await shop("ns1"), await shop("f1")], [["192.0.2.80"], ["192.0.2.80"]]);
-    // Otherwise the follower waits for the leader's rows, which it may or may not have by now.
-    assert.ok(isStamped("f1"));
-  }
 });
+
+longTest(
+  "a rollback past an export is previewed, reaches a follower, and can go to revision 0",
+  async (t) => {
+    const site = createSite(t, files("192.0.2.1"));
+    site.write("zone", zoneText(1));
+    const cluster = await createCluster({ folder: site.path("servers"), names: ["ns1"] }, ["f1"]);
+    site.atEnd(cluster.endAll);
+    makeSubscriber(cluster, "f1", { follow: ["ns1"] });
+    const run = async (words: string): Promise<string> => {
+      const ended = await runVerb(site, ...words.split(" "), "-c", cluster.config("ns1"));
+      assert.equal(ended.code, 0, `${words}: ${ended.out}${ended.err}`);
+      return ended.err;
+    };
+    const shop = (name: string) =>
+      ask({ host: "127.0.0.1", port: cluster.port(name) }, "www.shop.example.");
+    const isStamped = (name: string): boolean =>
+      "restores" in
+      parseStampNumbers(readFileSync(join(stateFolder(cluster, name), SHARED_LOADED), "utf8"));
+    /** The files then have another endpoint for IPv6, and lack the zone. */
+    const exportAndEdit = async (folder: string): Promise<void> => {
+      await run(`export ${folder}`);
+      await run(`apply ${folder}/azimuth.yaml --yes`);
+      const text = readFileSync(site.path(`${folder}/azimuth.yaml`), "utf8");
+      const config = parseDocument(text);
+      config.deleteIn(["zones", "shop.example"]);
+      config.deleteIn(["pools", "edge", "endpoints", "six"]);
+      config.setIn(["pools", "edge", "endpoints", "other"], { pop: "fra", v6: "2001:db8::7" });
+      site.write(`${folder}/azimuth.yaml`, `${text.split("\n")[0]}\n${config}`);
+      await run(`apply ${folder}/azimuth.yaml --yes`);
+      // A change by API is made after the rows have followed the files.
+      await run("endpoint set edge/fra1 weight=5");
+    };
+    appendFileSync(cluster.config("ns1"), stringify(files("192.0.2.9")));
+    writeFileSync(join(cluster.folder("ns1"), "zone"), zoneText(1));
+    for (const name of ["ns1", "f1"]) cluster.start(name);
+    await cluster.until("ns1", isWhole);
+    await run("apply azimuth.yaml --yes");
+    await until(
+      "the follower serves",
+      async () => (await cluster.ask("ns1", { kind: "fleet" })).subscribers?.length,
+    );
+    site.write("new.zone", "$TTL 60\nwww A 192.0.2.80\n");
+    await until("it takes changes", () => run("pool reset edge").then(() => true));
+    await run("zone add shop.example --file new.zone --nameservers ns.invalid");
+    await run("endpoint add edge/six pop=fra v6=2001:db8::6");
+
+    for (const revision of [1, 0]) {
+      await exportAndEdit(`export${revision}`);
+      const warnings = await run(`rollback ${revision} --yes --reason oops`);
+      if (revision > 0) assert.doesNotMatch(warnings, /IPv6/);
+      assert.deepEqual([await shop("ns1"), await shop("f1")], [["192.0.2.80"], ["192.0.2.80"]]);
+      // Otherwise the follower waits for the leader's rows, which it may or may not have by now.
+      assert.ok(isStamped("f1"));
+    }
+  },
+);

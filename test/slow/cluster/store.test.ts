@@ -118,18 +118,21 @@ test("a server with a full disk refuses changes, is reported, and catches up", a
   await allServe();
 });
 
-test("a store that is slow to write holds up neither the other servers nor a revision", async (t) => {
-  const { site, cluster, stateOf } = await prepare(t);
-  site.atEnd(cluster.endAll);
-  for (const name of NAMES) cluster.start(name);
-  const { leader } = await cluster.until("ns1", isWhole);
-  const store = useClusterStore(t, stateOf);
-  await store.put(leader, "first");
-  const lock = new DatabaseSync(join(stateOf(leader), "store.db"));
-  lock.exec("BEGIN IMMEDIATE");
-  await store.put(NAMES.find((name) => name !== leader)!, "second");
-  await changeFiles(cluster, leader, 0, filesOf(1));
-  assert.deepEqual(store.keys(leader), ["first"]);
-  lock.close();
-  await store.allHave(NAMES, ["first", "second"]);
-});
+longTest(
+  "a store that is slow to write holds up neither the other servers nor a revision",
+  async (t) => {
+    const { site, cluster, stateOf } = await prepare(t);
+    site.atEnd(cluster.endAll);
+    for (const name of NAMES) cluster.start(name);
+    const { leader } = await cluster.until("ns1", isWhole);
+    const store = useClusterStore(t, stateOf);
+    await store.put(leader, "first");
+    const lock = new DatabaseSync(join(stateOf(leader), "store.db"));
+    lock.exec("BEGIN IMMEDIATE");
+    await store.put(NAMES.find((name) => name !== leader)!, "second");
+    await changeFiles(cluster, leader, 0, filesOf(1));
+    assert.deepEqual(store.keys(leader), ["first"]);
+    lock.close();
+    await store.allHave(NAMES, ["first", "second"]);
+  },
+);

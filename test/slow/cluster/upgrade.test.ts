@@ -13,6 +13,7 @@ import { makeSubscriber, stateFolder } from "../../support/cluster/follow.ts";
 import { createRecordCluster } from "../../support/cluster/record-cluster.ts";
 import { httpRequest, runAzimuth, until, untilPasses, zoneText } from "../../support/daemon.ts";
 import { ask, startLoad } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 import { earlierProgram, lacksCommit, RELEASES } from "../../support/packages/earlier-version.ts";
 
 const PREVIOUS = RELEASES["0.6.0"];
@@ -187,61 +188,69 @@ test("voters and a follower are upgraded without a lost query or change", { skip
   await endQueries();
 });
 
-test("as in Kubernetes, a voter is ready alone, and an empty follower waits", {
-  skip,
-}, async (t) => {
-  const world = await startPrevious(t, ["ns1", "ns2"], ["edge", "far"]);
-  const { cluster } = world;
-  const readiness = async (name: string) => (await world.http(name, "GET", "/readyz")).status;
-  const replace = async (name: string) => {
-    await cluster.end(name, "SIGTERM");
-    cluster.start(name);
-    await until(`${name} is ready`, async () => (await readiness(name)) === 200);
-  };
-  await world.changeAll("ns2");
-  await world.untilServesAll("ns1");
+longTest(
+  "as in Kubernetes, a voter is ready alone, and an empty follower waits",
+  {
+    skip,
+  },
+  async (t) => {
+    const world = await startPrevious(t, ["ns1", "ns2"], ["edge", "far"]);
+    const { cluster } = world;
+    const readiness = async (name: string) => (await world.http(name, "GET", "/readyz")).status;
+    const replace = async (name: string) => {
+      await cluster.end(name, "SIGTERM");
+      cluster.start(name);
+      await until(`${name} is ready`, async () => (await readiness(name)) === 200);
+    };
+    await world.changeAll("ns2");
+    await world.untilServesAll("ns1");
 
-  cluster.start("edge");
-  await world.untilFleet("edge", ({ trouble }) => assert.match(trouble, /ns2: .* older version/));
-  await replace("ns1");
-  await world.untilServesAll("ns1");
-  await world.untilNamed("ns1", ["ns2"]);
-  assert.deepEqual([await readiness("ns2"), await readiness("edge")], [200, 503]);
+    cluster.start("edge");
+    await world.untilFleet("edge", ({ trouble }) => assert.match(trouble, /ns2: .* older version/));
+    await replace("ns1");
+    await world.untilServesAll("ns1");
+    await world.untilNamed("ns1", ["ns2"]);
+    assert.deepEqual([await readiness("ns2"), await readiness("edge")], [200, 503]);
 
-  await replace("ns2");
-  await until("the follower is ready", async () => (await readiness("edge")) === 200);
-  await world.untilServesAll("edge");
-  await world.untilSound(3);
+    await replace("ns2");
+    await until("the follower is ready", async () => (await readiness("edge")) === 200);
+    await world.untilServesAll("edge");
+    await world.untilSound(3);
 
-  cluster.start("far", world.program);
-  await world.untilNamed("edge", ["far"]);
-});
+    cluster.start("far", world.program);
+    await world.untilNamed("edge", ["far"]);
+  },
+);
 
-test("with etcd, the data moves when most servers are upgraded", {
-  skip: skip || skipEtcd,
-}, async (t) => {
-  const etcd = await startEtcd(t);
-  const world = await startPrevious(t, VOTERS, [], etcd.url);
-  const listKeys = (prefix: string) =>
-    etcd.ctl("get", "--prefix", "--keys-only", prefix).replaceAll(prefix, "");
-  const endQueries = world.startQueries(["ns1", "ns3"]);
+longTest(
+  "with etcd, the data moves when most servers are upgraded",
+  {
+    skip: skip || skipEtcd,
+  },
+  async (t) => {
+    const etcd = await startEtcd(t);
+    const world = await startPrevious(t, VOTERS, [], etcd.url);
+    const listKeys = (prefix: string) =>
+      etcd.ctl("get", "--prefix", "--keys-only", prefix).replaceAll(prefix, "");
+    const endQueries = world.startQueries(["ns1", "ns3"]);
 
-  await world.upgrade("ns1");
-  // So only etcd and the last old server have the changes when the data moves.
-  await world.cluster.end("ns2", "SIGTERM");
-  await Promise.all([world.changeAll("ns3"), world.assertRefuses("ns1")]);
-  await world.untilNamed("ns1", ["ns2", "ns3"]);
+    await world.upgrade("ns1");
+    // So only etcd and the last old server have the changes when the data moves.
+    await world.cluster.end("ns2", "SIGTERM");
+    await Promise.all([world.changeAll("ns3"), world.assertRefuses("ns1")]);
+    await world.untilNamed("ns1", ["ns2", "ns3"]);
 
-  world.cluster.start("ns2");
-  for (const name of ["ns1", "ns2"]) await world.untilServesAll(name);
-  await world.write("ns1", "after");
-  await Promise.all([world.untilNamed("ns1", ["ns3"]), world.assertRefuses("ns3")]);
-  assert.match(listKeys("/azimuth/keys/"), /\w/);
-  assert.equal(listKeys("/azimuth/protocol-2/keys/"), listKeys("/azimuth/keys/"));
+    world.cluster.start("ns2");
+    for (const name of ["ns1", "ns2"]) await world.untilServesAll(name);
+    await world.write("ns1", "after");
+    await Promise.all([world.untilNamed("ns1", ["ns3"]), world.assertRefuses("ns3")]);
+    assert.match(listKeys("/azimuth/keys/"), /\w/);
+    assert.equal(listKeys("/azimuth/protocol-2/keys/"), listKeys("/azimuth/keys/"));
 
-  await world.upgrade("ns3");
-  await world.serve(VOTERS, { after: "192.0.2.7", refused: "" });
-  await world.untilServesAll("ns3");
-  await world.untilSound(3);
-  await endQueries();
-});
+    await world.upgrade("ns3");
+    await world.serve(VOTERS, { after: "192.0.2.7", refused: "" });
+    await world.untilServesAll("ns3");
+    await world.untilSound(3);
+    await endQueries();
+  },
+);

@@ -14,6 +14,7 @@ import {
   zoneText,
 } from "../../support/daemon.ts";
 import { frame, openStream, rdataOf } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 import { skipWithout, startConsul, startKubernetes } from "../../support/peers/orchestrators.ts";
 import { freePort } from "../../support/ports.ts";
 import { kubeconfigText, slice } from "../../support/steering/sources.ts";
@@ -244,43 +245,47 @@ test("no client leaves its POP in deployments of Kubernetes", {
   await deployAll(t, (service) => ({ kubernetes: { ...scope, service } }), files, publish);
 });
 
-test("no client leaves its POP in deployments of Consul", {
-  skip: skipWithout("consul"),
-}, async (t) => {
-  const { url, api } = await startConsul(t);
-  const Rules = 'node_prefix "" { policy = "read" } service_prefix "" { policy = "read" }';
-  await api("PUT", "acl/policy", { Name: "dns", Rules });
-  const token = (await api("PUT", "acl/token", { Policies: [{ Name: "dns" }] })) as {
-    SecretID: string;
-  };
-  const registered = new Map<string, readonly Machine[]>();
-  const publish: Publish = async (Service, all) => {
-    const machines = all.filter(({ phase }) => phase !== "leaving");
-    for (const { name: ID, address: Address, phase } of machines) {
-      const Check = {
-        CheckID: ID,
-        Name: "up",
-        ServiceID: ID,
-        Status: phase === "ready" ? "passing" : "critical",
-      };
-      await api("PUT", "catalog/register", {
-        Node: nodeOf(Address),
-        Address,
-        Service: { ID, Service },
-        Check,
-      });
-    }
-    for (const { name, address } of registered.get(Service) ?? []) {
-      if (machines.some((one) => one.name === name)) continue;
-      await api("PUT", "catalog/deregister", { Node: nodeOf(address), ServiceID: name });
-    }
-    registered.set(Service, machines);
-  };
-  const common = { address: url, tokenFile: "token", timeoutSecs: 300 };
-  await deployAll(
-    t,
-    (service) => ({ consul: { ...common, service } }),
-    { token: token.SecretID },
-    publish,
-  );
-});
+longTest(
+  "no client leaves its POP in deployments of Consul",
+  {
+    skip: skipWithout("consul"),
+  },
+  async (t) => {
+    const { url, api } = await startConsul(t);
+    const Rules = 'node_prefix "" { policy = "read" } service_prefix "" { policy = "read" }';
+    await api("PUT", "acl/policy", { Name: "dns", Rules });
+    const token = (await api("PUT", "acl/token", { Policies: [{ Name: "dns" }] })) as {
+      SecretID: string;
+    };
+    const registered = new Map<string, readonly Machine[]>();
+    const publish: Publish = async (Service, all) => {
+      const machines = all.filter(({ phase }) => phase !== "leaving");
+      for (const { name: ID, address: Address, phase } of machines) {
+        const Check = {
+          CheckID: ID,
+          Name: "up",
+          ServiceID: ID,
+          Status: phase === "ready" ? "passing" : "critical",
+        };
+        await api("PUT", "catalog/register", {
+          Node: nodeOf(Address),
+          Address,
+          Service: { ID, Service },
+          Check,
+        });
+      }
+      for (const { name, address } of registered.get(Service) ?? []) {
+        if (machines.some((one) => one.name === name)) continue;
+        await api("PUT", "catalog/deregister", { Node: nodeOf(address), ServiceID: name });
+      }
+      registered.set(Service, machines);
+    };
+    const common = { address: url, tokenFile: "token", timeoutSecs: 300 };
+    await deployAll(
+      t,
+      (service) => ({ consul: { ...common, service } }),
+      { token: token.SecretID },
+      publish,
+    );
+  },
+);

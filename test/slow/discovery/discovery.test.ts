@@ -156,19 +156,22 @@ test("a pool keeps its endpoints until its new source has answered", async (t) =
   await serves(server.v4, addresses(2));
 });
 
-test("a source that is changed back does not hold targets that it has lost meanwhile", async (t) => {
-  const site = createSite(t, { node, ...SECTIONS });
-  site.write("example.org.zone", zoneText(1));
-  site.write("eu.json", targetsText(addresses(8)));
-  site.write("green.json", targetsText(addresses(8, 101)));
-  const server = await startTestDaemon(site);
-  await serves(server.v4, addresses(8));
-  site.configure({ node, ...SECTIONS, sources: { eu: { file: "green.json", pop: "fra" } } });
-  await serves(server.v4, addresses(8, 101));
-  site.replace("eu.json", targetsText(addresses(2)));
-  site.configure({ node, ...SECTIONS });
-  await serves(server.v4, addresses(2));
-});
+longTest(
+  "a source that is changed back does not hold targets that it has lost meanwhile",
+  async (t) => {
+    const site = createSite(t, { node, ...SECTIONS });
+    site.write("example.org.zone", zoneText(1));
+    site.write("eu.json", targetsText(addresses(8)));
+    site.write("green.json", targetsText(addresses(8, 101)));
+    const server = await startTestDaemon(site);
+    await serves(server.v4, addresses(8));
+    site.configure({ node, ...SECTIONS, sources: { eu: { file: "green.json", pop: "fra" } } });
+    await serves(server.v4, addresses(8, 101));
+    site.replace("eu.json", targetsText(addresses(2)));
+    site.configure({ node, ...SECTIONS });
+    await serves(server.v4, addresses(2));
+  },
+);
 
 test("an empty pool gives way to the next, and a new endpoint waits for its probe", async (t) => {
   const [well, silent] = [await startWeb(t), await startWeb(t)];

@@ -5,6 +5,7 @@ import { existsSync, globSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import type { Site } from "../../support/daemon.ts";
+import { skipUnlessLong } from "../../support/long.ts";
 import { install, skipInstall, WAYS } from "../../support/packages/install.ts";
 import { serveOnce, siteToServe } from "../../support/packages/installed.ts";
 
@@ -26,7 +27,8 @@ async function assertWhole(t: TestContext, site: Site, home: string): Promise<vo
 }
 
 for (const way of WAYS) {
-  test(`an install from ${way} gives a server with its addon`, { skip: skipInstall }, async (t) => {
+  const skip = skipInstall || (way === "its repository" && skipUnlessLong);
+  test(`an install from ${way} gives a server with its addon`, { skip }, async (t) => {
     const site = siteToServe(t);
     await assertWhole(t, site, await install(t, way));
   });

@@ -14,6 +14,7 @@ import { recordToText } from "../../../src/dns/protocol/text.ts";
 import { makeSelfSigned } from "../../../src/runtime/net/self-signed.ts";
 import { createSite, httpRequest, type Site, until } from "../../support/daemon.ts";
 import { ask, askUdp } from "../../support/daemon-client.ts";
+import { skipUnlessLong } from "../../support/long.ts";
 import {
   earlierProgram,
   LAST_COMMIT,
@@ -68,7 +69,7 @@ test(`this program behaves like ${LAST_RELEASE}`, { skip: lacksCommit(LAST_COMMI
   for (const title of Object.keys(CORRECTED)) assert.ok(titles.includes(title), title);
 
   for (const script of scripts) {
-    await t.test(script.name, async (t) => {
+    await t.test(script.name, { skip: script.isCluster && skipUnlessLong }, async (t) => {
       const [released, present] = await Promise.all(
         [earlierProgram(LAST_COMMIT), LAUNCHER].map((launcher) =>
           startServer(t, script, launcher, resolver.address),

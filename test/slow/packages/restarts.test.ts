@@ -24,7 +24,7 @@ import {
 import { buildRoot } from "../../machine/root.ts";
 import { untilPasses } from "../../support/daemon.ts";
 import { xdpReason } from "../../support/kernel/xdp.ts";
-import { isLong, rounds } from "../../support/long.ts";
+import { isLong, rounds, skipUnlessLong } from "../../support/long.ts";
 import { nativeForTests } from "../../support/native.ts";
 import { LAST_COMMIT, LAST_RELEASE, lacksCommit } from "../../support/packages/earlier-version.ts";
 
@@ -242,8 +242,12 @@ test("sockets and XDP outlive the server", { skip }, async (t) => {
     ["XDP keeps its link and loses no query in a restart, an upgrade and a kill", keepLink, noXdp],
     ["XDP answers without a server, but not after ten seconds", endLease, noXdp],
     ["a stop releases sockets and interface", stop, false],
-    ["after a failed upgrade, XDP and the store are back", failHandovers, noXdp],
-    ["a program without the addon takes over from one with XDP", upgradeWithoutAddon, noXdp],
+    ["after a failed upgrade, XDP and the store are back", failHandovers, noXdp || skipUnlessLong],
+    [
+      "a program without the addon takes over from one with XDP",
+      upgradeWithoutAddon,
+      noXdp || skipUnlessLong,
+    ],
   ] as const;
 
   for (const [title, step, skip] of steps) {

@@ -6,6 +6,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { createSite, type Site, startProcess, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
+import { skipUnlessLong } from "../../support/long.ts";
 import {
   earlierProgram,
   lacksCommit,
@@ -68,7 +69,7 @@ test("unreadable files are reported", async (t) => {
 
 for (const release of ["0.3.0", "0.5.0"] as const) {
   test(`a start with an error serves the configuration that ${release} has saved last`, {
-    skip: lacksCommit(RELEASES[release]),
+    skip: (release === "0.3.0" && skipUnlessLong) || lacksCommit(RELEASES[release]),
   }, async (t) => {
     const site = await prepareSite(t);
     const address = await startEarlier(earlierProgram(RELEASES[release]), site);

@@ -7,10 +7,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { findServerPid } from "../../../src/runtime/threads/claim.ts";
-import { launcherEnv, until } from "../daemon.ts";
+import { launcherEnv, type Site, until } from "../daemon.ts";
 import { ask } from "../daemon-client.ts";
 import { freePort } from "../ports.ts";
 import { LAUNCHER } from "../program.ts";
+import { runVerb } from "../verbs.ts";
 
 export type Newcomer = Awaited<ReturnType<typeof createNewcomer>>;
 
@@ -35,6 +36,8 @@ export async function createNewcomer(t: TestContext, name: string, enter: readon
         resolve({ code: Number(error?.code ?? 0), out, err }),
       );
     });
+  const callHere = (line: string) =>
+    runVerb({ folder } as Site, ...line.split(" "), "--config", "azimuth.yaml");
   const kill = async (): Promise<void> => {
     const pid = findServerPid(state);
     if (pid !== null) process.kill(pid, "SIGKILL");
@@ -54,6 +57,8 @@ export async function createNewcomer(t: TestContext, name: string, enter: readon
     /** Of `init` and `join`. */
     options: `--name ${name} --listen ${dns} --address ${address} --api ${api}`,
     call,
+    /** Like `call` in the test's own process, for commands that only talk to the running server. */
+    callHere,
     kill,
     serve(): void {
       const [program, ...words] = [...enter, process.execPath, LAUNCHER, "serve"];
@@ -61,6 +66,12 @@ export async function createNewcomer(t: TestContext, name: string, enter: readon
     },
     async run(line: string): Promise<string> {
       const { code, out, err } = await call(line);
+      assert.equal(code, 0, `${name}: ${line}: ${out}${err}`);
+      return out.trim();
+    },
+    /** Like `run`, by `callHere`. */
+    async runHere(line: string): Promise<string> {
+      const { code, out, err } = await callHere(line);
       assert.equal(code, 0, `${name}: ${line}: ${out}${err}`);
       return out.trim();
     },

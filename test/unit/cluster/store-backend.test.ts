@@ -12,6 +12,7 @@ import { type Etcd, skipEtcd, startEtcd } from "../../support/cluster/etcd.ts";
 import { createRaftThreads, type RaftThreads } from "../../support/cluster/raft-threads.ts";
 import { type ClusterStore, useClusterStore } from "../../support/cluster/store.ts";
 import { until } from "../../support/daemon.ts";
+import { longTest } from "../../support/long.ts";
 
 interface World {
   readonly threads: RaftThreads;
@@ -156,6 +157,6 @@ async function run(t: TestContext, etcd: Etcd | null): Promise<void> {
 }
 
 test("the store keeps its guarantees with Raft", { skip: skipTls }, (t) => run(t, null));
-test("the store keeps its guarantees with etcd", { skip: skipTls || skipEtcd }, async (t) =>
+longTest("the store keeps its guarantees with etcd", { skip: skipTls || skipEtcd }, async (t) =>
   run(t, await startEtcd(t)),
 );
