@@ -11,6 +11,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "../base/common/reason.ts";
+import { readFileStamp } from "../base/system/file-stamp.ts";
 import { isKept, isReplaced } from "../features/recovery/state-files.ts";
 
 /** Files of the running server, other copies, and what is large but of no use after a return. */
@@ -40,11 +41,7 @@ export function copyFile(
 
 export function readStamps(folder: string): Stamps {
   const files = walk(folder).filter(([, stats]) => stats.isFile());
-  return new Map(files.map(([name, stats]) => [name, stampOf(stats)]));
-}
-
-export function stampOf(stats: Stats | undefined): string {
-  return stats === undefined ? "" : `${stats.ino} ${stats.size} ${stats.mtimeMs}`;
+  return new Map(files.map(([name]) => [name, readFileStamp(join(folder, name))]));
 }
 
 /** Yields files and folders, each folder before its content. Sockets are left out. */

@@ -13,23 +13,15 @@
  * folder, so a draft may be outdated. For the same reason an upgrade finishes only when this
  * program answers.
  */
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-} from "node:fs";
+import { existsSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { reasonOf } from "../base/common/reason.ts";
+import { readFileStamp } from "../base/system/file-stamp.ts";
 import { makeFolder } from "../base/system/folder.ts";
 import { FORMAT_FILE, readFormat, STATE_FORMAT, writeFormat } from "../state/files/format.ts";
-import { syncFolder, writePieces } from "../state/files/write-file.ts";
+import { syncToDisk, writePieces } from "../state/files/write-file.ts";
 import { checkpointStore, listReplacedStores, STORE_FILE } from "../state/store/database.ts";
-import { copyFile, copyFolder, readStamps, stampOf } from "./copy.ts";
+import { copyFile, copyFolder, readStamps } from "./copy.ts";
 import type { Draft } from "./step.ts";
 import { STEPS } from "./steps.ts";
 
@@ -135,7 +127,7 @@ function backUp(stateFolder: string, work: string, changes: Changes, backup: str
     makeFolder(dirname(file), 0o700);
     makeFolder(dirname(join(stateFolder, name)), 0o700);
     renameSync(join(work, "draft", name), file);
-    syncFile(file);
+    syncToDisk(file);
   }
 
   for (const name of [...changes.written, ...changes.removed]) {
@@ -143,11 +135,11 @@ function backUp(stateFolder: string, work: string, changes: Changes, backup: str
     const file = join(work, "draft", name);
     makeFolder(dirname(file), 0o700);
     copyFile(join(stateFolder, name), file);
-    syncFile(file);
+    syncToDisk(file);
   }
 
   renameSync(join(work, "draft"), backup);
-  syncFolder(stateFolder);
+  syncToDisk(stateFolder);
 }
 
 function switchFile(converted: string, file: string): void {
@@ -166,8 +158,7 @@ function switchFile(converted: string, file: string): void {
 }
 
 function prepareFinish(stateFolder: string, work: string, { removed }: Changes): () => void {
-  const readStamp = (name: string): string =>
-    stampOf(statSync(join(stateFolder, name), { throwIfNoEntry: false }));
+  const readStamp = (name: string): string => readFileStamp(join(stateFolder, name));
   // The log of a store is the server's from now on, and so is any file that it writes again.
   const stamps = new Map(
     removed.filter((name) => !name.endsWith(".db-wal")).map((name) => [name, readStamp(name)]),
@@ -179,20 +170,11 @@ function prepareFinish(stateFolder: string, work: string, { removed }: Changes):
     syncParents(stateFolder, obsolete);
 
     renameSync(join(work, FORMAT_FILE), join(stateFolder, FORMAT_FILE));
-    syncFolder(stateFolder);
+    syncToDisk(stateFolder);
     rmSync(work, { recursive: true });
   };
 }
 
 function syncParents(folder: string, names: readonly string[]): void {
-  for (const parent of new Set(names.map(dirname))) syncFolder(join(folder, parent));
-}
-
-function syncFile(file: string): void {
-  const descriptor = openSync(file, "r");
-  try {
-    fsyncSync(descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
+  for (const parent of new Set(names.map(dirname))) syncToDisk(join(folder, parent));
 }

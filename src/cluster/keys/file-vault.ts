@@ -7,7 +7,7 @@ import { existsSync } from "node:fs";
 import { mkdir, readdir, readFile, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
-import { syncFolderAsync, writeSynced } from "../../state/files/write-file.ts";
+import { syncToDiskAsync, writeSynced } from "../../state/files/write-file.ts";
 import { createTurns } from "../thread/notifier.ts";
 import type { SealedKey, Vault } from "./vault.ts";
 
@@ -36,7 +36,7 @@ export function openFileVault(stateFolder: string): Vault {
           if (!existsSync(buildPath(shelf, name)))
             await writeSynced(buildPath(shelf, name), sealed);
         }
-        for (const folder of [buildPath(shelf), root, dirname(root)]) await syncFolderAsync(folder);
+        for (const folder of [buildPath(shelf), root, dirname(root)]) await syncToDiskAsync(folder);
       }),
     async get(shelf, names) {
       const copies: SealedKey[] = [];

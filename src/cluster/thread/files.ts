@@ -132,7 +132,7 @@ export async function writeDurable(path: string, octets: Uint8Array): Promise<vo
 }
 
 /** Forces a file or folder to disk, if it exists. */
-export async function syncPath(path: string): Promise<void> {
+export async function syncToDisk(path: string): Promise<void> {
   const handle = await open(path).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== "ENOENT") throw error;
   });

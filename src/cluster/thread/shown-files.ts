@@ -17,7 +17,7 @@ import { dirname, join, relative } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
 import { makeFolder } from "../../base/system/folder.ts";
 import type { StagedRevision } from "../../runtime/threads/cluster-messages.ts";
-import { syncFolder, writePieces } from "../../state/files/write-file.ts";
+import { syncToDisk, writePieces } from "../../state/files/write-file.ts";
 import {
   type ClusterState,
   currentRevision,
@@ -172,7 +172,7 @@ async function replaceAll(
     }
 
     if (marker === null) return;
-    syncFolder(dirname(marker));
+    syncToDisk(dirname(marker));
     rmSync(marker);
   } finally {
     rmSync(nextFolder, { recursive: true, force: true });

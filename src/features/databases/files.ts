@@ -30,7 +30,7 @@ import { chooseBuiltinDatabase } from "../../reconciler/compile/builtin-map.ts";
 import type { Version } from "../../runtime/net/download.ts";
 import type { DatabaseConfig } from "../../state/config/node/databases.ts";
 import type { DatabaseStatus } from "../../state/documents/databases.ts";
-import { syncFolder, writePieces } from "../../state/files/write-file.ts";
+import { syncToDisk, writePieces } from "../../state/files/write-file.ts";
 import { readDatabaseBuildTime } from "../../steering/mmdb/build-time.ts";
 
 /** The outcome of the last version that was checked. */
@@ -194,7 +194,7 @@ export function restorePrevious(file: string): boolean {
   renameSync(previousVersionPath(file), file);
   if (hasPresent) renameSync(aside, previousVersionPath(file));
 
-  syncFolder(dirname(file));
+  syncToDisk(dirname(file));
   return true;
 }
 

@@ -31,7 +31,7 @@ import { readRegular } from "../../base/system/file.ts";
 import type { Version } from "../../runtime/net/download.ts";
 import type { DatabaseConfig } from "../../state/config/node/databases.ts";
 import type { DatabaseOutcome } from "../../state/documents/databases.ts";
-import { beginFile, syncFolder } from "../../state/files/write-file.ts";
+import { beginFile, syncToDisk } from "../../state/files/write-file.ts";
 import { findStateCode } from "../../steering/geo/states.ts";
 import { walkMmdb } from "../../steering/mmdb/mmdb.ts";
 import { extractDatabase } from "./archive.ts";
@@ -183,7 +183,7 @@ export function installClusterVersion(
     if (databaseStamp(file) !== stamp) return REPLACED;
     if (keepsPrevious) keepPrevious(file);
     renameSync(fetched, file);
-    syncFolder(dirname(file));
+    syncToDisk(dirname(file));
     return { result: "updated", detail: "it is the version of the cluster", report: null };
   } catch (error) {
     return { result: "failed", detail: reasonOf(error), report: null };

@@ -22,7 +22,7 @@ import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { loadConfig } from "../../state/config/load.ts";
 import { readStateFolder } from "../../state/config/node/written.ts";
 import { explainOtherFormat } from "../../state/files/format.ts";
-import { syncFolder } from "../../state/files/write-file.ts";
+import { syncToDisk } from "../../state/files/write-file.ts";
 import { isSafeRelativePath } from "../../state/revision/revision.ts";
 import { openForReading, STORE_FILE } from "../../state/store/database.ts";
 import { KEY_SCOPES } from "../../state/store/key-rows.ts";
@@ -105,7 +105,7 @@ async function writeBackup(
 
     if (lacksKeys(stateFolder, scratch)) warnings.push(NO_KEYS);
     renameSync(archive, file);
-    syncFolder(dirname(file));
+    syncToDisk(dirname(file));
     // Records the time, so that `azimuth dnssec status` can name keys that are newer.
     markBackup(stateFolder, new Date(about.madeAt));
     return {

@@ -24,7 +24,7 @@ import { sameValue } from "../../base/common/same-value.ts";
 import { KEYS_FOLDER } from "../../base/system/credentials.ts";
 import { makeFolder } from "../../base/system/folder.ts";
 import { readFormat } from "../../state/files/format.ts";
-import { syncFolder } from "../../state/files/write-file.ts";
+import { syncToDisk } from "../../state/files/write-file.ts";
 import { openForReading } from "../../state/store/database.ts";
 import { BadArchive, type Content, type Manifest, memberName, readArchive } from "./archive.ts";
 import { isKept, isReplaced, listFolderNames, REPLACED } from "./state-files.ts";
@@ -202,7 +202,7 @@ function replaceAll(stateFolder: string, moves: readonly Move[]): string | null 
     renameSync(from, to);
   }
 
-  for (const folder of new Set(moves.map(({ to }) => dirname(to)))) syncFolder(folder);
+  for (const folder of new Set(moves.map(({ to }) => dirname(to)))) syncToDisk(folder);
   return existsSync(replaced) ? replaced : null;
 }
 

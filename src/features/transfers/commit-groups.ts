@@ -10,7 +10,7 @@
  *               configuration comes in between.
  */
 import { createFileSync } from "../../runtime/dataplane/sync-files.ts";
-import { syncFolder } from "../../state/files/write-file.ts";
+import { syncToDisk } from "../../state/files/write-file.ts";
 
 export interface Commit {
   /** The descriptor of the new file; null if the file is already synced to disk. */
@@ -71,7 +71,7 @@ async function commitWaiting(folder: string): Promise<void> {
     }
   }
   try {
-    syncFolder(folder);
+    syncToDisk(folder);
     for (const { resolve } of commits) resolve();
   } catch (error) {
     for (const { reject } of commits) reject(error);

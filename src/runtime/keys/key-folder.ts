@@ -20,7 +20,7 @@ import { reasonOf } from "../../base/common/reason.ts";
 import { textOf } from "../../base/common/text.ts";
 import { readRegular, tryReadRegular } from "../../base/system/file.ts";
 import { makeFolder } from "../../base/system/folder.ts";
-import { syncFolderAsync, writeSynced } from "../../state/files/write-file.ts";
+import { syncToDiskAsync, writeSynced } from "../../state/files/write-file.ts";
 import { keyFileText, parseKeyPairFile, parsePrivateKeyFile } from "./key-file.ts";
 import type { KeyPair } from "./key-pair.ts";
 
@@ -147,7 +147,7 @@ export async function placeKey(stateFolder: string, apex: string, pair: KeyPair)
       await writeSynced(file, keyFileText(apex, pair));
     }
     // Sync even if the file existed, because an earlier attempt may have failed at this step.
-    await syncFolderAsync(folder);
+    await syncToDiskAsync(folder);
   } catch (error) {
     throw createUnsavedKeyError(apex, file, error);
   }
@@ -155,7 +155,7 @@ export async function placeKey(stateFolder: string, apex: string, pair: KeyPair)
 
 /** Rejects with errors of the file system. */
 export async function syncKeysFolder(stateFolder: string): Promise<void> {
-  for (const folder of [join(stateFolder, KEYS_FOLDER), stateFolder]) await syncFolderAsync(folder);
+  for (const folder of [join(stateFolder, KEYS_FOLDER), stateFolder]) await syncToDiskAsync(folder);
 }
 
 export function createUnsavedKeyError(apex: string, file: string, error: unknown): KeyError {

@@ -13,7 +13,7 @@
 import { closeSync, fsyncSync, ftruncateSync, openSync, rmSync, writeSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname } from "node:path";
-import { beginFile, syncFolder } from "./write-file.ts";
+import { beginFile, syncToDisk } from "./write-file.ts";
 
 /** All methods block the thread, and throw errors of the file system. */
 export interface AppendLog {
@@ -70,7 +70,7 @@ export function createAppendLog(path: string, options: AppendLogOptions): Append
     },
     remove() {
       rmSync(path, { force: true });
-      if (isDurable) syncFolder(dirname(path));
+      if (isDurable) syncToDisk(dirname(path));
       size = 0;
     },
   };

@@ -106,7 +106,7 @@ export function beginFile(file: string, mode = 0o600, temporaryName = `${file}.n
       finish();
       renameSync(temporary, file);
       close();
-      syncFolder(dirname(file));
+      syncToDisk(dirname(file));
     },
     commitUnsynced() {
       flush();
@@ -181,8 +181,9 @@ export function writeRevocably(file: string, content: Uint8Array): void {
   }
 }
 
-export function syncFolder(folder: string): void {
-  const fd = openSync(folder, "r");
+/** Of a file or a folder. */
+export function syncToDisk(path: string): void {
+  const fd = openSync(path, "r");
   try {
     fsyncSync(fd);
   } finally {
@@ -223,7 +224,7 @@ export function writeSynced(file: string, content: string | Uint8Array): Promise
   });
 }
 
-export async function syncFolderAsync(folder: string): Promise<void> {
-  const handle = await open(folder, "r");
+export async function syncToDiskAsync(path: string): Promise<void> {
+  const handle = await open(path, "r");
   await handle.sync().finally(() => handle.close());
 }

@@ -15,7 +15,7 @@
  */
 import { createHash } from "node:crypto";
 import type { BigIntStats } from "node:fs";
-import { type FileHandle, open } from "node:fs/promises";
+import type { FileHandle } from "node:fs/promises";
 import { dirname } from "node:path";
 import { sha256 } from "../../../base/system/digest.ts";
 import { DIGEST_SIZE } from "../../../serving/table/digest.ts";
@@ -26,7 +26,7 @@ import {
   imageSize,
   outlineImage,
 } from "../../../serving/table/image.ts";
-import { replaceFile } from "../../../state/files/write-file.ts";
+import { replaceFile, syncToDiskAsync } from "../../../state/files/write-file.ts";
 import { isHeld, listRunsInUse, type Publisher, releaseHold, takeHold } from "../publisher.ts";
 import { viewImageParts } from "./saved.ts";
 
@@ -89,7 +89,7 @@ export async function saveTable(
       const stats = await handle.stat({ bigint: true });
       return { octets: imageSize(outline), outline, digest: header.slice(-DIGEST_SIZE), stats };
     });
-    await syncFolder(dirname(file));
+    await syncToDiskAsync(dirname(file));
     return saved;
   } finally {
     clearTimeout(timer);
@@ -137,14 +137,5 @@ async function writeAll(handle: FileHandle, octets: Uint8Array, position: number
   for (let offset = 0; offset < octets.length; ) {
     offset += (await handle.write(octets, offset, octets.length - offset, position + offset))
       .bytesWritten;
-  }
-}
-
-async function syncFolder(folder: string): Promise<void> {
-  const handle = await open(folder, "r");
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
   }
 }
