@@ -7,13 +7,17 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import type { Page } from "playwright-core";
 import {
+  assertSound,
   assertSoundEverywhere,
   NASTY,
   openConsole,
   sees,
   skipBrowser,
 } from "../support/browser.ts";
+import { isLong } from "../support/long.ts";
 import { type Cdn, startCdn } from "./cdn.ts";
+
+const assertView = isLong ? assertSoundEverywhere : assertSound;
 
 const view = (page: Page) => page.locator(".view");
 const row = (page: Page, text: string) =>
@@ -56,7 +60,7 @@ test("the Activity view lists events, the audit log and undoable changes", {
       polls.filter((url) => !/limit=1$|after=[1-9]/.test(url)),
       [],
     );
-    await assertSoundEverywhere(page);
+    await assertView(page);
   });
 
   await t.test("filters are kept in the URL", async () => {
@@ -119,7 +123,7 @@ async function auditLog(page: Page, cdn: Cdn): Promise<void> {
   );
   await row(page, "Drain nowhere").locator("summary").click();
   await sees(row(page, "Drain nowhere"), /subject\s+nowhere\s+not found \(404\)/);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   for (const oldest of [162, 112, 62, 12, 0]) {
     await press(page, "Show older");
     await row(page, `zone z${oldest}.example`).waitFor();
@@ -134,5 +138,5 @@ async function auditLog(page: Page, cdn: Cdn): Promise<void> {
   await sees(view(page), /^(?![\s\S]*Drain nowhere)[\s\S]*Drain lhr/);
   await row(page, "Drain lhr").locator("summary").click();
   await sees(view(page).getByRole("table"), /reason\s+<img src=x/);
-  await assertSoundEverywhere(page);
+  await assertView(page);
 }

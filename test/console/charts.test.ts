@@ -1,10 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { assertSoundEverywhere, openConsole, sees, skipBrowser } from "../support/browser.ts";
+import {
+  assertSound,
+  assertSoundEverywhere,
+  openConsole,
+  sees,
+  skipBrowser,
+} from "../support/browser.ts";
 import { until } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
+import { isLong, skipUnlessLong } from "../support/long.ts";
 import { cdnSections, startCdn } from "./cdn.ts";
+
+const assertView = isLong ? assertSoundEverywhere : assertSound;
 
 const chartOf = (page, name: string) => page.getByRole("figure", { name });
 const spoken = (chart) => chart.getByRole("slider").getAttribute("aria-valuetext");
@@ -40,7 +49,7 @@ test("the console charts a day of traffic and lists the busiest names", {
     await page.mouse.move(...(await placeIn(queries, 1 - 3.45 / 24)));
     await sees(queries, /POP gru is down/);
     await sees(pops.getByRole("button", { name: /^gru/ }), /gru\s+0\/s/);
-    await assertSoundEverywhere(page);
+    await assertView(page);
     await page.mouse.move(...(await placeIn(queries, 1 - 11.2 / 24)));
     await until("the stop is a gap", async () => /all queries –/.test(await spoken(queries)));
     await page.mouse.move(0, 0);
@@ -97,15 +106,19 @@ test("the console charts a day of traffic and lists the busiest names", {
     });
   });
 
-  await t.test("the busiest zones and names link to their views", async () => {
-    await ask(cdn.v4, "<b>&%.example.net.", "CAA");
-    await sees(page.getByRole("list", { name: "Names" }), /<b>&%\.example\.net/);
-    await sees(page.getByRole("list", { name: "Networks of resolvers" }), /127\.0\.0\.0\/24/);
-    await sees(chartOf(page, "Queries by type"), /CAA/);
-    await assertSoundEverywhere(page);
-    const link = (name: string) => page.getByRole("list", { name }).getByRole("link").first();
-    assert.equal(await link("Zones").getAttribute("href"), "#/zones/example.net.");
-    await link("Names").click();
-    assert.equal(new URL(page.url()).hash, "#/steering/explain?name=%3Cb%3E%26%25.example.net.");
-  });
+  await t.test(
+    "the busiest zones and names link to their views",
+    { skip: skipUnlessLong },
+    async () => {
+      await ask(cdn.v4, "<b>&%.example.net.", "CAA");
+      await sees(page.getByRole("list", { name: "Names" }), /<b>&%\.example\.net/);
+      await sees(page.getByRole("list", { name: "Networks of resolvers" }), /127\.0\.0\.0\/24/);
+      await sees(chartOf(page, "Queries by type"), /CAA/);
+      await assertView(page);
+      const link = (name: string) => page.getByRole("list", { name }).getByRole("link").first();
+      assert.equal(await link("Zones").getAttribute("href"), "#/zones/example.net.");
+      await link("Names").click();
+      assert.equal(new URL(page.url()).hash, "#/steering/explain?name=%3Cb%3E%26%25.example.net.");
+    },
+  );
 });

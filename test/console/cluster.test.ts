@@ -5,6 +5,7 @@ import { createServer } from "node:net";
 import { test } from "node:test";
 import type { Page } from "playwright-core";
 import {
+  assertSound,
   assertSoundEverywhere,
   NASTY,
   openConsole,
@@ -14,10 +15,12 @@ import {
 import { skipEtcd, startEtcd } from "../support/cluster/etcd.ts";
 import { createSite, httpRequest, startTestDaemon, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
-import { skipUnlessLong } from "../support/long.ts";
+import { isLong, longTest, skipUnlessLong } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb } from "../support/verbs.ts";
 import { type Cluster, filesOf, NAMES, STAGED, startCluster, TOKEN } from "./cluster.ts";
+
+const assertView = isLong ? assertSoundEverywhere : assertSound;
 
 const press = (page: Page, name: string | RegExp) => page.getByRole("button", { name }).click();
 const follow = (page: Page, name: string) =>
@@ -70,7 +73,7 @@ const STEPS = {
 async function showServers(page: Page, cluster: Cluster): Promise<void> {
   for (const name of NAMES) await sees(row(page, name), /up to date\s+\w+\s+2 /);
   await sees(page, /Possible\s+ns\d leads.*3 of 3\s+1 more may fail/s);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await page.getByLabel("Find a follower").fill("nobody");
   await sees(page, /No server matches/);
   await page.getByLabel("Find a follower").fill("EDGE");
@@ -86,7 +89,7 @@ async function signIn(page: Page, cluster: Cluster): Promise<void> {
   assert.doesNotMatch(await page.locator("main").textContent(), /192\.0\.2/);
   assert.equal(await page.getByRole("button", { name: /Abort|Promote/ }).count(), 0);
   assert.equal((await httpRequest(`${cluster.url("ns1")}/api/v1/revisions/3/diff`)).status, 403);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await page.getByRole("button", { name: "Sign in as admin" }).first().click();
   await confirm(page, "Enter the token");
   await sees(page, /token ops, role admin/);
@@ -103,7 +106,7 @@ async function meetRollout(page: Page, cluster: Cluster): Promise<void> {
   await page.getByLabel("Weight").fill("7");
   await press(page, "Preview");
   await sees(page.getByRole("dialog"), /Revision 3 is being rolled out.*to all clients at once/s);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await press(page, "Close");
   await follow(page, "Cluster");
 }
@@ -120,11 +123,11 @@ async function followRollout(page: Page, cluster: Cluster): Promise<void> {
     /8\s+-\s+fra1: \{ pop: fra, v4: 192.0.2.1 \}\s+8\s+\+\s+fra1: \{ pop: fra, v4: 192.0.2.2 \}/,
   );
   await press(page, "Promote to 60 %");
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await confirm(page, "Promote to 60 %", "looks fine");
   await sees(page, /60 % of the clients get revision 3.*by token ops: looks fine/s);
   await cluster.untilShare("192.0.2.2", 20, 45);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await press(page, "Abort");
   await confirm(page, "Abort the rollout", "slow & 100% wrong");
   await sees(
@@ -132,7 +135,7 @@ async function followRollout(page: Page, cluster: Cluster): Promise<void> {
     /Revision 3 was withdrawn.*token ops: slow & 100% wrong.*Revision 2 is in force/s,
   );
   await cluster.untilShare("192.0.2.1", 50, 50);
-  await assertSoundEverywhere(page);
+  await assertView(page);
 }
 
 async function abortLate(page: Page, cluster: Cluster): Promise<void> {
@@ -174,10 +177,10 @@ async function rollBack(page: Page, cluster: Cluster): Promise<void> {
   await follow(page, "History");
   await sees(row(page, "Revision 5"), /in force\s+third try\s+deploy/);
   await sees(row(page, "Revision 3"), /withdrawn.*slow/s);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await follow(page, "Revision 2");
   await sees(page, /-\s+mail A 192.0.2.25\s+6\s+\+\s+mail A 192.0.2.26.*<img src/s);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await page.getByLabel("Compare with").selectOption("5");
   await sees(page, /from revision 5.*-\s+fra1: \{ pop: fra, v4: 192.0.2.4/s);
   await page.goBack();
@@ -192,7 +195,7 @@ async function rollBack(page: Page, cluster: Cluster): Promise<void> {
     dialog,
     /replaces revision 6.*lose addresses\s+www.example.org.*no IPv6 address.*files differ/s,
   );
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await confirm(page, "Roll back");
   await sees(row(page, "Revision 7"), /in force\s+mail is broken\s+token ops/);
   await cluster.untilMail("192.0.2.25");
@@ -219,11 +222,11 @@ async function rollBackRollout(page: Page, cluster: Cluster): Promise<void> {
 async function showFollower(page: Page, cluster: Cluster): Promise<void> {
   await page.goto(`${cluster.url("edge1")}/#/cluster`);
   await sees(page, /is a follower.*are made on ns1 or ns2.*Follows\s+ns[12].*up to date/s);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await follow(page, "History");
   await follow(page, "Revision 9");
   await sees(page, /return to revision 2.*whole history/s);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   const shown = {
     steering: /www/,
     zones: /example\.org/,
@@ -249,7 +252,7 @@ async function loseServers(page: Page, cluster: Cluster): Promise<void> {
   const broken = { ...filesOf(1, 26), "example.org.zone": zoneText(9, "mail A 300") };
   await cluster.apply(broken, "a mistake");
   await sees(row(page, "ns2"), /refuses revision 10.*example\.org\.zone:5/s);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await sees(
     page.getByRole("region", { name: "Troubles" }),
     /^(?!.*cluster\/config).*example\.org\.zone:5/s,
@@ -259,7 +262,7 @@ async function loseServers(page: Page, cluster: Cluster): Promise<void> {
   await follow(page, "See why");
   await cluster.end("ns2");
   await sees(page, /No change is possible.*Not possible.*1 of 3\s+No majority/s);
-  await assertSoundEverywhere(page);
+  await assertView(page);
 }
 
 test("with etcd, the Cluster view handles a rollback, a failed guard and an etcd outage", {
@@ -297,41 +300,45 @@ test("with etcd, the Cluster view handles a rollback, a failed guard and an etcd
     page,
     /A guard fails.*guard success on ns.*fails\s+Passed probes|withdrawn.*guard success/s,
   );
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await etcd.kill();
   await follow(page, "Servers");
   await sees(page, /Not possible/);
-  await assertSoundEverywhere(page);
+  await assertView(page);
 });
 
-test("a single server is shown in the Cluster view and can be reloaded", {
-  skip: skipBrowser,
-}, async (t) => {
-  const site = createSite(t, { zones: { "example.org": { file: "a.zone" } } });
-  site.write("a.zone", zoneText(1));
-  const server = await startTestDaemon(site);
-  const url = server.daemon.api.find((one) => one.startsWith("http://"));
-  const page = await openConsole(site, `${url}/#/cluster/history`);
-  await sees(page, /works alone.*State\s+ready.*Table memory/s);
-  await press(page, "Reload");
-  await sees(page, /were read again/);
-  await page.getByText(/^\d+ threads$/).click();
-  await sees(row(page, "udp-0"), /running/);
-  await assertSoundEverywhere(page);
-  site.write("a.zone", zoneText(2, "www A 300"));
-  await press(page, "Reload");
-  await sees(page, /Errors of the last reload.*a\.zone:5/s);
-  await assertSoundEverywhere(page);
-  await press(page, "Sign in");
-  await sees(page.getByRole("dialog"), /azimuth token add NAME --role admin/);
-  await assertSoundEverywhere(page);
-  const { token } = JSON.parse(
-    (await runVerb(site, ..."token add me --role admin --json".split(" "))).out,
-  );
-  const signed = await openConsole(site, `${url}/`, {
-    httpCredentials: { username: "", password: token },
-  });
-  await press(signed, "Sign in");
-  await confirm(signed, "Enter the token");
-  await sees(signed, /token me, role admin/);
-});
+longTest(
+  "a single server is shown in the Cluster view and can be reloaded",
+  {
+    skip: skipBrowser,
+  },
+  async (t) => {
+    const site = createSite(t, { zones: { "example.org": { file: "a.zone" } } });
+    site.write("a.zone", zoneText(1));
+    const server = await startTestDaemon(site);
+    const url = server.daemon.api.find((one) => one.startsWith("http://"));
+    const page = await openConsole(site, `${url}/#/cluster/history`);
+    await sees(page, /works alone.*State\s+ready.*Table memory/s);
+    await press(page, "Reload");
+    await sees(page, /were read again/);
+    await page.getByText(/^\d+ threads$/).click();
+    await sees(row(page, "udp-0"), /running/);
+    await assertView(page);
+    site.write("a.zone", zoneText(2, "www A 300"));
+    await press(page, "Reload");
+    await sees(page, /Errors of the last reload.*a\.zone:5/s);
+    await assertView(page);
+    await press(page, "Sign in");
+    await sees(page.getByRole("dialog"), /azimuth token add NAME --role admin/);
+    await assertView(page);
+    const { token } = JSON.parse(
+      (await runVerb(site, ..."token add me --role admin --json".split(" "))).out,
+    );
+    const signed = await openConsole(site, `${url}/`, {
+      httpCredentials: { username: "", password: token },
+    });
+    await press(signed, "Sign in");
+    await confirm(signed, "Enter the token");
+    await sees(signed, /token me, role admin/);
+  },
+);

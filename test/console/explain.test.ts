@@ -7,6 +7,7 @@ import * as z from "zod";
 import { explainText } from "../../src/app/cli/explain-text.ts";
 import { explainShape } from "../../src/state/documents/schemas.ts";
 import {
+  assertSound,
   assertSoundEverywhere,
   NASTY,
   openConsole,
@@ -14,8 +15,11 @@ import {
   skipBrowser,
 } from "../support/browser.ts";
 import { type Sections, until, zoneText } from "../support/daemon.ts";
+import { isLong, skipUnlessLong } from "../support/long.ts";
 import { type Cdn, clientIn, startCdn } from "./cdn.ts";
 import { sample } from "./explain-sample.ts";
+
+const assertView = isLong ? assertSoundEverywhere : assertSound;
 
 const verdictOf = (page: Page) => page.locator(".explain-verdict");
 const fieldOf = (page: Page, name: string) => page.getByLabel(name, { exact: true });
@@ -62,7 +66,7 @@ test("the Explain view shows why a client gets its answer", { skip: skipBrowser 
         "#/steering/explain?region=SA%2FBR&name=www.example.org",
       );
       assert.equal(await fieldOf(page, "Client").inputValue(), "Brazil");
-      await assertSoundEverywhere(page);
+      await assertView(page);
     },
   );
   await t.test(
@@ -75,7 +79,11 @@ test("the Explain view shows why a client gets its answer", { skip: skipBrowser 
   await t.test("shares, an ALIAS, hints and unsteered names are explained", () =>
     others(page, cdn),
   );
-  await t.test("the view shows everything that the explain command prints", () => compare(page));
+  await t.test(
+    "the view shows everything that the explain command prints",
+    { skip: skipUnlessLong },
+    () => compare(page),
+  );
 });
 
 async function ask(page: Page): Promise<void> {
@@ -107,7 +115,7 @@ async function ask(page: Page): Promise<void> {
     await enter(field, text);
     await sees(wrong, error);
     assert.equal(await verdictOf(page).count(), 0);
-    if (text === NASTY) await assertSoundEverywhere(page);
+    if (text === NASTY) await assertView(page);
   }
   await fieldOf(page, "Name").fill("vid");
   await page.locator('datalist option[value="video.example.org"]').waitFor({ state: "attached" });
@@ -158,7 +166,7 @@ async function others(page: Page, cdn: Cdn): Promise<void> {
     /(?=.*split\/backup\D+10 %)(?=.*split\/video\D+90 %)/s,
   );
   await sees(verdictOf(page), /^Japan goes to .*, in the branch split\//);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   for (const [query, wanted] of [
     ["name=split.example.net&type=HTTPS&region=JP", /Japan goes to[\s\S]*POPs for ipv4hint/],
     ["name=shop.example.net&region=JP", /Japan goes to nrt[\s\S]*192\.0\.2\.7/],

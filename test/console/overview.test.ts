@@ -5,6 +5,7 @@ import { createHash } from "node:crypto";
 import { test } from "node:test";
 import type { Page } from "playwright-core";
 import {
+  assertSound,
   assertSoundEverywhere,
   DESKTOP,
   NASTY,
@@ -14,8 +15,11 @@ import {
   skipBrowser,
 } from "../support/browser.ts";
 import { type Sections, until } from "../support/daemon.ts";
+import { isLong, skipUnlessLong } from "../support/long.ts";
 import { type Cdn, startCdn } from "./cdn.ts";
 import { cityMmdb, manyPops } from "./places.ts";
+
+const assertView = isLong ? assertSoundEverywhere : assertSound;
 
 const mapOf = (page: Page) => page.getByRole("application", { name: /^Map of POPs/ });
 const markOf = (page: Page, name: RegExp) => mapOf(page).getByRole("button", { name });
@@ -83,16 +87,22 @@ test("the Overview shows the state of the CDN on a map", { skip: skipBrowser }, 
     incident(page, cdn),
   );
   await t.test("a read-only token is offered no changes", () => read(page, cdn));
-  await t.test("a POP that sheds clients is also shown as full in the Steering view", async () => {
-    clients.crowds["US"] = 3;
-    await page.goto(`${cdn.url}/#/steering/pops`);
-    await sees(tableOf(page, "POPs"), /iad\s+full/);
-    await page.goto(`${cdn.url}/#/overview`);
-    await sees(tableOf(page, "POPs"), /iad\s+full/);
-  });
+  await t.test(
+    "a POP that sheds clients is also shown as full in the Steering view",
+    { skip: skipUnlessLong },
+    async () => {
+      clients.crowds["US"] = 3;
+      await page.goto(`${cdn.url}/#/steering/pops`);
+      await sees(tableOf(page, "POPs"), /iad\s+full/);
+      await page.goto(`${cdn.url}/#/overview`);
+      await sees(tableOf(page, "POPs"), /iad\s+full/);
+    },
+  );
   clients.perSecond = 0;
-  await t.test("sixty POPs are labelled; hundreds are grouped into marks, except dead ones", () =>
-    crowd(page, cdn),
+  await t.test(
+    "sixty POPs are labelled; hundreds are grouped into marks, except dead ones",
+    { skip: skipUnlessLong },
+    () => crowd(page, cdn),
   );
   await t.test("a server without POPs has figures and traffic", async () => {
     await reconfigure(cdn, {
@@ -103,7 +113,7 @@ test("the Overview shows the state of the CDN on a map", { skip: skipBrowser }, 
     await sees(page, /This server has no POPs/);
     await sees(figuresOf(page), /^Queries per second(?![\s\S]*POPs)[\s\S]*Zones\s+1\s/);
     assert.equal(await mapOf(page).count(), 0);
-    await assertSoundEverywhere(page);
+    await assertView(page);
   });
   await t.test("a zone without data is counted, and an empty server says what to do", async () => {
     cdn.site.write("broken.zone", "no zone\n");
@@ -132,7 +142,7 @@ async function calm(page: Page): Promise<void> {
   await page.setViewportSize(PHONE);
   await namesOn(page, ({ length }) => length === 9);
   await page.setViewportSize(DESKTOP);
-  await assertSoundEverywhere(page);
+  await assertView(page);
 }
 
 async function choose(page: Page): Promise<void> {
@@ -154,7 +164,7 @@ async function choose(page: Page): Promise<void> {
     (await panel.getByRole("link", { name: "Brazil" }).getAttribute("href"))!,
     /policy=video/,
   );
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await panel.getByRole("button", { name: "Show all POPs" }).click();
   await page.getByRole("searchbox", { name: "Find a country or region" }).fill("turkiye");
   await sees(tableOf(page, "Where clients go").locator("tbody"), /^Türkiye\s+waw[^\n]*$/);
@@ -252,7 +262,7 @@ async function incident(page: Page, cdn: Cdn): Promise<void> {
     map!.y + map!.height - title!.y < DESKTOP.height - 232,
     "it fits below a banner of 200",
   );
-  await assertSoundEverywhere(page);
+  await assertView(page);
   for (const _ of [1, 2, 3]) await page.getByRole("button", { name: "Zoom in" }).click();
   await markOf(page, /^gru down [←↙]/).waitFor();
 }
@@ -279,7 +289,7 @@ async function crowd(page: Page, cdn: Cdn): Promise<void> {
   const counted = (names: string[]) =>
     names.reduce((sum, name) => sum + 1 + Number(/\+(\d+)/.exec(name)?.[1] ?? 0), 0);
   await namesOn(page, (names) => counted(names) === 300 && names.includes("ch0 down"));
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await discOf(page, /: zoom in to .*jp3/).hover();
   await sees(page.getByRole("tooltip"), /jp0, jp1, jp2, jp3, jp4/);
   await discOf(page, /: zoom in to .*jp3/).click();

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import type { Page } from "playwright-core";
 import { FORCED_FILE_NAME } from "../../src/state/files/forced-file.ts";
 import {
+  assertSound,
   assertSoundEverywhere,
   NASTY,
   openConsole,
@@ -14,7 +15,10 @@ import {
 } from "../support/browser.ts";
 import { until } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
+import { isLong, skipUnlessLong } from "../support/long.ts";
 import { type Cdn, clientIn, startCdn } from "./cdn.ts";
+
+const assertView = isLong ? assertSoundEverywhere : assertSound;
 
 const LHR = /^192\.0\.2\.2\d$/;
 
@@ -62,7 +66,7 @@ async function drainAndUndo({ page, dialog, submit, field, ...does }: Driver) {
     /lhr\s+[\d.]+\s+→\s+0\s+\d+ %\s+→\s+0 %/,
   );
   assert.equal(await dialog.getByRole("checkbox").count(), 0);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await page.keyboard.press("Escape");
   await dialog.waitFor({ state: "hidden" });
   assert.deepEqual(await does.forced(), []);
@@ -85,7 +89,7 @@ async function drainAndUndo({ page, dialog, submit, field, ...does }: Driver) {
   await does.undo();
   await sees(dialog.getByRole("table", { name: "Moves" }), /United Kingdom[^\n]*\slhr/);
   assert.equal((await does.forced()).length, 1);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await does.confirm("End drain of POP lhr");
   await sees(does.messages, /POP lhr is no longer drained\./);
   assert.deepEqual(await does.forced(), []);
@@ -104,7 +108,7 @@ async function undoExactly({ page, dialog, field, ...does }: Driver) {
   const before = await essence();
   await does.open("pops/syd", "End drain of POP syd");
   await sees(dialog, /POP syd is drained by .*<img src=x/);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await dialog.getByRole("button", { name: "Force down" }).click();
   await does.confirm("Force down POP syd");
   await sees(does.messages, /POP syd is forced down/);
@@ -140,7 +144,7 @@ async function meetConflict({ page, dialog, submit, field, ...does }: Driver) {
   );
   assert.doesNotMatch((await first.allInnerTexts())[0], /\sfra/);
   assert.equal((await does.forced()).length, 1);
-  await assertSoundEverywhere(page);
+  await assertView(page);
 
   // While the preview of another choice is missing, nothing can be confirmed.
   const held = Promise.withResolvers<void>();
@@ -162,7 +166,7 @@ async function loseLast({ page, dialog, submit, field, ...does }: Driver) {
   await (await previewed).finished();
   await sees(dialog, /Policy video: with this change, all clients get only draining endpoints/);
   assert.equal(await submit.isDisabled(), true);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await dialog.getByRole("checkbox", { name: "Do it anyway" }).check();
   await does.confirm("Drain pool video");
   await sees(does.messages, /Pool video is being drained/);
@@ -183,7 +187,7 @@ async function followOrigin({ cdn, page, dialog, ...does }: Driver) {
   await cdn.api("/api/v1/resources/pops/nrt", "PATCH", { set: { drain: true } });
   await does.open("endpoints?find=www/nrt1", "endpoint www/nrt1");
   await sees(dialog, /POP nrt is drained by the configuration\. To end that, remove drain: true/);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await dialog.getByRole("link", { name: "settings of POP nrt" }).click();
   await sees(page.locator("h1"), /nrt/);
 }
@@ -241,8 +245,9 @@ test("the console previews and applies drains and forced states", {
     "the state of a POP or of the configuration leads to its origin": followOrigin,
     "a state that is not saved is reported": failToSave,
   };
+  const rare = [undoExactly, followOrigin];
   for (const [name, part] of Object.entries(parts)) {
-    await t.test(name, () => part(driver));
+    await t.test(name, { skip: rare.includes(part) && skipUnlessLong }, () => part(driver));
     await driver.order("auto?all=true&force=true");
   }
 });

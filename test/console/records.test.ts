@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Locator, Page } from "playwright-core";
 import {
+  assertSound,
   assertSoundEverywhere,
   NASTY,
   openConsole,
@@ -21,6 +22,9 @@ import {
 } from "../support/daemon.ts";
 import { ask, askUdp } from "../support/daemon-client.ts";
 import { tokensOf } from "../support/limited.ts";
+import { isLong, skipUnlessLong } from "../support/long.ts";
+
+const assertView = isLong ? assertSoundEverywhere : assertSound;
 
 const ACME = [{ zones: ["example.org"], names: ["_acme-challenge.**"], types: ["TXT"] }];
 
@@ -122,7 +126,7 @@ async function readTable({ page, table, button, open, other }: Hands) {
   await sees(table, /198\.51\.100\.9/);
   await other("nasty", "TXT", NASTY);
   await sees(table, /<img src=x onerror/);
-  await assertSoundEverywhere(page);
+  await assertView(page);
 }
 
 async function search({ page, table, button, open }: Hands) {
@@ -176,7 +180,7 @@ async function addByKeyboard({ page, button, open, form, field, messages, dig, t
     ["192.0.2.25", "192.0.2.4"],
   ]);
   assert.equal(await ttl("mail"), 300);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await page.keyboard.press("Escape");
   await form.waitFor({ state: "detached" });
   for (const name of ["*", "a/b", "a\\.b"]) {
@@ -244,7 +248,7 @@ async function meetErrors({ page, button, open, fill, field, errorAt, dig }: Han
   }
   await button("Add").click();
   await errorAt(field("IPv4 address").nth(2), /address/);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await fill({ Name: "a.sub", Type: "TXT", Text: "a" });
   await button("Add").click();
   await errorAt(field("Name"), /is delegated/);
@@ -270,7 +274,7 @@ async function changeAndUndo({ page, button, open, send, form, messages, dig, tt
 
   await button("Delete old A").click();
   await form.getByLabel("192.0.2.1").uncheck();
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await send({}, /Deleted 1 record of old/, /^Delete 1 record$/);
   assert.deepEqual(await dig("old"), ["192.0.2.1"]);
   await settled(page);
@@ -288,7 +292,7 @@ async function changeAndUndo({ page, button, open, send, form, messages, dig, tt
   await button("Undo").click();
   await sees(messages, /Not undone: somebody else has changed old\.example\.org CNAME/);
   assert.deepEqual(await dig("old", "CNAME"), ["shop.example.org."]);
-  await assertSoundEverywhere(page);
+  await assertView(page);
 }
 
 /** Edits a record while another client changes it, and checks the ways to resolve the conflict. */
@@ -325,7 +329,7 @@ async function meetConflict({
   await sees(form.getByRole("region", { name: "Yours" }), /192\.0\.2\.3/);
   assert.equal(await field("IPv4 address").inputValue(), "192.0.2.3");
   assert.deepEqual(await dig("app"), ["192.0.2.2", "192.0.2.9"]);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await button("Combine both in the form").click();
   await send({}, /Changed app/);
   assert.deepEqual(await dig("app"), ["192.0.2.3", "192.0.2.9"]);
@@ -403,7 +407,7 @@ async function editSigned({ page, button, open, send, table, server }: Hands) {
   await page.getByLabel("DNSSEC records").check();
   await sees(table, /@\s+DNSKEY.*by signing.*new\s+RRSIG/s);
   assert.equal(await button("Edit @ DNSKEY").count(), 0);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await button("Undo").click();
   await until("it is gone", async () => (await ask(server.v4, "new.signed.test")).length === 0);
 }
@@ -462,8 +466,9 @@ test("records can be read, edited and restored in the console", {
     "a signed zone is edited like any other": editSigned,
     "only what may be changed is offered": readOnly,
   };
+  const rare = [addEachType, changeTwice, changeSerial, editSigned];
   for (const [title, step] of Object.entries(steps)) {
-    await t.test(title, (own) => {
+    await t.test(title, { skip: rare.includes(step) && skipUnlessLong }, (own) => {
       own.after(() => hands.page.keyboard.press("Escape"));
       return step(hands);
     });

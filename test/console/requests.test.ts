@@ -2,8 +2,17 @@
 /** The page to try the API, in a real browser, by what a person does with it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { assertSoundEverywhere, openConsole, sees, skipBrowser } from "../support/browser.ts";
+import {
+  assertSound,
+  assertSoundEverywhere,
+  openConsole,
+  sees,
+  skipBrowser,
+} from "../support/browser.ts";
 import { createSite, startTestDaemon, zoneText } from "../support/daemon.ts";
+import { isLong } from "../support/long.ts";
+
+const assertView = isLong ? assertSoundEverywhere : assertSound;
 
 test("a person finds a request, sends it and reads the reply", { skip: skipBrowser }, async (t) => {
   const site = createSite(t, { zones: { "example.org": { file: "org" } } });
@@ -26,5 +35,5 @@ test("a person finds a request, sends it and reads the reply", { skip: skipBrows
   await sees(page.getByRole("status"), /200 OK[\s\S]*etag: "8"/);
   const { body } = await server.api("/api/v1/zones/example.org/records?name=b.example.org");
   assert.deepEqual(body[0].data, ["192.0.2.11"]);
-  await assertSoundEverywhere(page);
+  await assertView(page);
 });

@@ -11,6 +11,7 @@ import {
   skipBrowser,
 } from "../support/browser.ts";
 import { startTestDaemon, until } from "../support/daemon.ts";
+import { longTest } from "../support/long.ts";
 import { cdnSections, startCdn } from "./cdn.ts";
 
 test("each view has its own URL, and the navigation stays visible", {
@@ -31,54 +32,62 @@ test("each view has its own URL, and the navigation stays visible", {
   await sees(page.locator("h1"), /^No such view$/);
 });
 
-test("the views are reachable by keyboard, and a hidden page sends no requests", {
-  skip: skipBrowser,
-}, async (t) => {
-  const cdn = await startCdn(t);
-  const page = await openConsole(cdn.site, cdn.url);
-  await settled(page);
-  for (let i = 0; i < 4; i += 1) await page.keyboard.press("Tab");
-  await page.keyboard.press("Enter");
-  await sees(page.locator("h1"), /^Zones$/);
-  await until("the view has the focus", () =>
-    page.evaluate('document.activeElement.matches("main")'),
-  );
-  await page.clock.install();
-  await page.reload();
-  await settled(page);
-  const hide = (isHidden: boolean) =>
-    page.evaluate(`Object.defineProperty(document, "hidden", { value: ${isHidden}, configurable: true });
+longTest(
+  "the views are reachable by keyboard, and a hidden page sends no requests",
+  {
+    skip: skipBrowser,
+  },
+  async (t) => {
+    const cdn = await startCdn(t);
+    const page = await openConsole(cdn.site, cdn.url);
+    await settled(page);
+    for (let i = 0; i < 4; i += 1) await page.keyboard.press("Tab");
+    await page.keyboard.press("Enter");
+    await sees(page.locator("h1"), /^Zones$/);
+    await until("the view has the focus", () =>
+      page.evaluate('document.activeElement.matches("main")'),
+    );
+    await page.clock.install();
+    await page.reload();
+    await settled(page);
+    const hide = (isHidden: boolean) =>
+      page.evaluate(`Object.defineProperty(document, "hidden", { value: ${isHidden}, configurable: true });
       document.dispatchEvent(new Event("visibilitychange"));
       window.asked = 0;`);
-  await page.evaluate(
-    "const real = fetch; window.fetch = (...all) => (window.asked++, real(...all)); 0",
-  );
-  await hide(true);
-  await page.clock.runFor(120_000);
-  assert.equal(await page.evaluate("asked"), 0);
-  await hide(false);
-  await until("it asks again", async () => {
-    await page.clock.runFor(10_000);
-    return (await page.evaluate("asked")) > 0;
-  });
-});
+    await page.evaluate(
+      "const real = fetch; window.fetch = (...all) => (window.asked++, real(...all)); 0",
+    );
+    await hide(true);
+    await page.clock.runFor(120_000);
+    assert.equal(await page.evaluate("asked"), 0);
+    await hide(false);
+    await until("it asks again", async () => {
+      await page.clock.runFor(10_000);
+      return (await page.evaluate("asked")) > 0;
+    });
+  },
+);
 
-test("the console reports an unreachable server, then reconnects and keeps the focus", {
-  skip: skipBrowser,
-}, async (t) => {
-  const cdn = await startCdn(t);
-  const page = await openConsole(cdn.site, `${cdn.url}/#/zones`);
-  const link = page.getByRole("link", { name: /^example\.net/ });
-  await link.focus();
-  await cdn.stop();
-  await sees(page.getByRole("alert"), /The server does not answer\. What you see is from/);
-  await assertSoundEverywhere(page);
-  cdn.site.configure({ ...cdnSections(), node: { name: "ns1", api: new URL(cdn.url).host } });
-  const { api } = await startTestDaemon(cdn.site);
-  assert.equal((await api("/api/v1/zones", "POST", NEW_ZONE)).status, 201);
-  await sees(page, /^(?![\s\S]*does not answer)[\s\S]*example\.com/);
-  assert.match(await page.evaluate("document.activeElement.textContent"), /^example\.net/);
-});
+longTest(
+  "the console reports an unreachable server, then reconnects and keeps the focus",
+  {
+    skip: skipBrowser,
+  },
+  async (t) => {
+    const cdn = await startCdn(t);
+    const page = await openConsole(cdn.site, `${cdn.url}/#/zones`);
+    const link = page.getByRole("link", { name: /^example\.net/ });
+    await link.focus();
+    await cdn.stop();
+    await sees(page.getByRole("alert"), /The server does not answer\. What you see is from/);
+    await assertSoundEverywhere(page);
+    cdn.site.configure({ ...cdnSections(), node: { name: "ns1", api: new URL(cdn.url).host } });
+    const { api } = await startTestDaemon(cdn.site);
+    assert.equal((await api("/api/v1/zones", "POST", NEW_ZONE)).status, 201);
+    await sees(page, /^(?![\s\S]*does not answer)[\s\S]*example\.com/);
+    assert.match(await page.evaluate("document.activeElement.textContent"), /^example\.net/);
+  },
+);
 
 const NEW_ZONE = {
   zone: "example.com",

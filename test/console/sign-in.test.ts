@@ -17,10 +17,13 @@ import {
 } from "../support/browser.ts";
 import { newCertificate, skipTls } from "../support/certificates.ts";
 import { createSite, httpRequest, startProcess, until, zoneText } from "../support/daemon.ts";
+import { isLong } from "../support/long.ts";
 import { CLIENT_ID, CLIENT_SECRET, createProvider, newSigningKey } from "../support/peers/oidc.ts";
 import { freePort } from "../support/ports.ts";
 import { bearer, statusAt } from "../support/tokens.ts";
 import { runVerb } from "../support/verbs.ts";
+
+const assertView = isLong ? assertSoundEverywhere : assertSound;
 
 const TOKEN = "an-admin-token-of-this-test";
 const USERS = { alice: ["staff", "dns-admins"], bob: ["shop"], carol: [NASTY], dave: undefined };
@@ -224,7 +227,7 @@ test("users sign in to the console by OpenID Connect", {
     const before = await listSessions();
     await world.signIn("carol");
     await assertRefused(world, /carol@example\.org has no role.* groups: "<img src=x/, before);
-    await assertSoundEverywhere(page);
+    await assertView(page);
     await world.signIn("dave");
     await assertRefused(world, /the provider sent no claim "groups"/, before);
     await world.signIn("");
@@ -293,7 +296,7 @@ test("users sign in to the console by OpenID Connect", {
   await t.test("an admin ends the session of another user, and signs out", async () => {
     await press(page, "Sessions");
     await sees(page.getByRole("dialog"), /bob@example\.org\s+operate \(some zones\).*Dave/s);
-    await assertSoundEverywhere(page);
+    await assertView(page);
     await press(page, "End the session of bob@example.org");
     await until("one session is left", async () => (await listSessions()).length === 1);
 

@@ -17,6 +17,7 @@ import {
 import { createSite, startTestDaemon, until } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { askSigned, keysOf, validate } from "../support/dnssec/validate.ts";
+import { longTest, skipUnlessLong } from "../support/long.ts";
 import {
   AMERICAN,
   FRANKFURT,
@@ -158,7 +159,7 @@ test("a user gets from an empty console to a steered name", { skip: skipBrowser 
     },
   );
 
-  await t.test("a rule by region has a form", async () => {
+  await t.test("a rule by region has a form", { skip: skipUnlessLong }, async () => {
     const value = { endpoints: { one: { pop: "iad", v4: "127.0.0.13" } } };
     await server.api("/api/v1/resources/pools/special", "PUT", { value });
     await page.goto(`${url}/#/steering/policies/${NAME}`);
@@ -178,7 +179,7 @@ test("a user gets from an empty console to a steered name", { skip: skipBrowser 
     assert.deepEqual(await answers(), [FRANKFURT, WASHINGTON]);
   });
 
-  await t.test("probes and maps have forms", async () => {
+  await t.test("probes and maps have forms", { skip: skipUnlessLong }, async () => {
     await washington.become("ill");
     await serves(FRANKFURT, FRANKFURT);
     await page.goto(`${url}/#/steering/pools`);
@@ -202,12 +203,16 @@ test("a user gets from an empty console to a steered name", { skip: skipBrowser 
   });
 });
 
-test("with the settings of init, the empty console offers to sign in", {
-  skip: skipBrowser,
-}, async (t) => {
-  const site = createSite(t, { node: { apiAccess: { loopbackRole: "read" } }, zones: {} });
-  const { daemon } = await startTestDaemon(site);
-  const page = await openConsole(site, daemon.api.find((one) => one.startsWith("http://"))!);
-  await page.getByRole("button", { name: "Sign in as admin" }).click();
-  await sees(page.getByRole("dialog"), /azimuth token add NAME --role admin/);
-});
+longTest(
+  "with the settings of init, the empty console offers to sign in",
+  {
+    skip: skipBrowser,
+  },
+  async (t) => {
+    const site = createSite(t, { node: { apiAccess: { loopbackRole: "read" } }, zones: {} });
+    const { daemon } = await startTestDaemon(site);
+    const page = await openConsole(site, daemon.api.find((one) => one.startsWith("http://"))!);
+    await page.getByRole("button", { name: "Sign in as admin" }).click();
+    await sees(page.getByRole("dialog"), /azimuth token add NAME --role admin/);
+  },
+);

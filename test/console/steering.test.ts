@@ -5,6 +5,7 @@ import { hash } from "node:crypto";
 import { type TestContext, test } from "node:test";
 import type { Page } from "playwright-core";
 import {
+  assertSound,
   assertSoundEverywhere,
   NASTY,
   openConsole,
@@ -13,9 +14,12 @@ import {
 } from "../support/browser.ts";
 import { until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
+import { isLong, skipUnlessLong } from "../support/long.ts";
 import { addresses, targetsText } from "../support/steering/discovery.ts";
 import { startAliasResolver } from "../support/zones/alias-resolver.ts";
 import { type Cdn, cdnSections, clientIn, startCdn } from "./cdn.ts";
+
+const assertView = isLong ? assertSoundEverywhere : assertSound;
 
 async function startWorld(t: TestContext): Promise<Cdn> {
   const resolver = await startAliasResolver(t, { "cdn.test.": ["198.51.100.1"] });
@@ -80,7 +84,7 @@ async function lists({ cdn, page, open, table, button }: Tools): Promise<void> {
   );
   await button(/^End.*www\/waw1/).waitFor();
   await sees(page, /Page 1, 61 in all/);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await button("Next").click();
   await sees(table("Endpoints"), /^(?![\s\S]*gru1)[\s\S]*www\/waw3/);
   await page.getByRole("searchbox").fill("IAD");
@@ -94,17 +98,17 @@ async function lists({ cdn, page, open, table, button }: Tools): Promise<void> {
   await open("/endpoints/www/gru1");
   await sees(table("Probes"), /monitor push\s+down.*192\.0\.2\.51\s+.*timed out/s);
   await sees(table("States"), /down[\s\S]*up/);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await open("/pops");
   await sees(table("POPs").getByRole("row").nth(1), /gru\s+all down\s+Brazil/);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await open("/pools");
   await sees(table("Pools"), /^(?![\s\S]*~alias)[\s\S]*video\s+21 of 24 up, 3 down[\s\S]*backup/);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await table("Pools").getByRole("row", { name: /^www/ }).getByRole("link").first().click();
   await sees(table("By POP").getByRole("row").nth(1), /gru\s+all down/);
   await sees(page.getByRole("region", { name: "Pool", exact: true }), /Policies\s+mixed\s+www/);
-  await assertSoundEverywhere(page);
+  await assertView(page);
 
   await open("");
   await sees(table("Policies"), /^(?![\s\S]*(~alias|mixed\/))[\s\S]*mixed/);
@@ -113,7 +117,7 @@ async function lists({ cdn, page, open, table, button }: Tools): Promise<void> {
     table("Rules by region"),
     /Germany\s+policy\s+www\s+all others\s+own\s+90 %\s+and\s+rented\s+10 %\s+then\s+backup/,
   );
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await open("/policies/www");
   await sees(table("Where clients go now").getByRole("row").nth(1), /iad.*Brazil.*gru is down/s);
   await sees(table("Steered names"), /www\.example\.org/);
@@ -135,7 +139,7 @@ async function sources({ cdn, page, open, table, button, confirm }: Tools): Prom
   cdn.site.replace("eu.json", targetsText(addresses(1, 101)));
   await button("Accept the list of eu").click();
   await sees(page.getByRole("dialog"), /no longer lists \d+ of its/);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await confirm("Remove them");
   await until(
     "one is left",
@@ -154,12 +158,12 @@ async function changeAndUndo(tools: Tools): Promise<void> {
   await field("Pools").fill("bakup");
   await button("Preview").click();
   await sees(dialog.locator(".field", { hasText: "In failover order" }), /bakup.*backup/);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await field("Pools").fill("backup");
   await button("Preview").click();
   await sees(dialog, /overrides the configuration file[\s\S]*Pools\s+www, backup\s+backup/);
   await sees(dialog.getByRole("region", { name: "What moves" }), /cloud/);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   assert.notDeepEqual(await answer("www.example.org", "DE"), ["203.0.113.250"]);
   await confirm();
   assert.deepEqual(await answer("www.example.org", "DE"), ["203.0.113.250"]);
@@ -198,7 +202,7 @@ async function conflict(tools: Tools): Promise<void> {
     /Somebody else has changed[\s\S]*Records in an answer\s+not set\s+2/,
   );
   await sees(table("Your change"), /TTL in seconds\s+90\s+120/);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   assert.equal((await written("policies/mixed")).value.ttlSecs, 90);
   await button("Back").click();
   assert.equal(await field("TTL in seconds").inputValue(), "120");
@@ -276,7 +280,7 @@ async function forceAndReset(tools: Tools): Promise<void> {
   await confirm("Delete");
   await page.getByRole("link", { name: "Differences from the files" }).click();
   await sees(page.getByRole("region", { name: "Endpoints" }), /www\/syd3\s+deleted/);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await button("Reset to the files: endpoint www/syd3").click();
   await confirm();
   assert.equal((await written("endpoints/www/syd3")).source, "file");
@@ -348,6 +352,8 @@ test("the Steering view shows and changes steering resources", { skip: skipBrows
     "a loss of addresses needs confirmation, and a reset restores the state of the files",
     () => forceAndReset(tools),
   );
-  await t.test("probes and maps are edited as text", () => probesAndMaps(tools));
+  await t.test("probes and maps are edited as text", { skip: skipUnlessLong }, () =>
+    probesAndMaps(tools),
+  );
   await t.test("a read-only user is offered no changes", () => readOnly(tools));
 });

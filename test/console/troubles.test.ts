@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import type { Page } from "playwright-core";
 import {
+  assertSound,
   assertSoundEverywhere,
   DESKTOP,
   NASTY,
@@ -15,7 +16,10 @@ import {
   skipBrowser,
 } from "../support/browser.ts";
 import { startTestDaemon, until } from "../support/daemon.ts";
+import { isLong } from "../support/long.ts";
 import { type Cdn, startCdn } from "./cdn.ts";
+
+const assertView = isLong ? assertSoundEverywhere : assertSound;
 
 const banner = (page: Page) => page.getByRole("region", { name: "Troubles" });
 const item = (page: Page, text: string) => banner(page).locator("ol > li", { hasText: text });
@@ -42,7 +46,7 @@ test("a banner above every view shows the troubles", { skip: skipBrowser }, asyn
   await t.test("without troubles the banner is a single line", async () => {
     await sees(banner(page), /^No troubles\s+ns1 is ready · version [\d.]+ · updated [^\n]+$/);
     assert.match(await icon(page), /^data:image\/svg\+xml,.*#1e8e4f/);
-    await assertSoundEverywhere(page);
+    await assertView(page);
   });
 
   await t.test("a drain is shown as a notice, not as an alert", async () => {
@@ -51,7 +55,7 @@ test("a banner above every view shows the troubles", { skip: skipBrowser }, asyn
     await banner(page).getByRole("button", { name: "Details" }).click();
     assert.ok((await item(page, "syd").textContent()).includes(NASTY));
     assert.equal(await page.locator("img").count(), 0);
-    await assertSoundEverywhere(page);
+    await assertView(page);
     await banner(page).getByRole("button", { name: "Show less" }).click();
     await cdn.api("/api/v1/forced/undrain?subject=syd", "POST");
     assert.deepEqual(await said(), []);
@@ -72,7 +76,7 @@ test("a banner above every view shows the troubles", { skip: skipBrowser }, asyn
     assert.match(await icon(page), /#cf221b/);
     await cdn.report("nrt2", "down");
     await sees(banner(page), /POP gru is down[\s\S]*POP nrt has lost 2 of 6 endpoints/);
-    await assertSoundEverywhere(page);
+    await assertView(page);
     await gru.getByRole("link", { name: "Open the POP" }).click();
     assert.equal(new URL(page.url()).hash, "#/steering/pops/gru");
     await sees(banner(page), /POP gru is down/);
@@ -94,7 +98,7 @@ test("a banner above every view shows the troubles", { skip: skipBrowser }, asyn
     await sees(banner(page), /^The list of troubles cannot be loaded\. The server does not answer/);
     assert.doesNotMatch(await banner(page).textContent(), /is ready|ns1 answers/);
     assert.match(await icon(page), /#66738a/);
-    await assertSoundEverywhere(page);
+    await assertView(page);
   });
 
   await t.test("after a restart the banner recovers, and Activity shows the restart", async () => {
@@ -128,7 +132,7 @@ async function nearlyAllDown(page: Page, cdn: Cdn): Promise<void> {
     item(page, "Zone example.net is served in an older version"),
     /example\.net\.zone:1:\d+: /,
   );
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await banner(page).getByRole("button", { name: "Show less" }).click();
   await page.setViewportSize(PHONE);
   const title = (await page.locator("h1").boundingBox())!;

@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 import type { Page } from "playwright-core";
 import {
+  assertSound,
   assertSoundEverywhere,
   NASTY,
   openConsole,
@@ -16,9 +17,12 @@ import {
 import { until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { quickZone } from "../support/dnssec/signing-server.ts";
+import { isLong, skipUnlessLong } from "../support/long.ts";
 import { EXPORTS } from "../support/migration/exports.ts";
 import { noDig } from "../support/page.ts";
 import { startZones } from "./zones-site.ts";
+
+const assertView = isLong ? assertSoundEverywhere : assertSound;
 
 /** Returns helpers that operate the Zones view and query the server. */
 function createHands(page: Page, server: Awaited<ReturnType<typeof startZones>>) {
@@ -66,7 +70,7 @@ async function list({ page, main, open, click }: Hands) {
   await sees(names, /^alias\.test\nunknown\.test\nshop\.test\n0\/25/);
   await sees(main, /shop\.test\s+stale\s+shop\.test\.zone, line 5: /);
   await sees(main, /69 zones.*unknown\.test\s+failed\s+the transfer fails: .*NOTAUTH/s);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await click("Next");
   await sees(main, /example\.net\s+served\s+Primary, from a file\s+7\s/);
   for (const [find, found] of [
@@ -96,7 +100,7 @@ async function list({ page, main, open, click }: Hands) {
 async function trouble({ page, main, server, open, click, dialog }: Hands) {
   await open("/shop.test");
   await sees(main, /Serial 5 is still served.*shop\.test\.zone, line 5: .*not an IPv4/s);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await click("Reload the file");
   await sees(dialog, /was not carried out.*zone, line 5: A: not an IPv4/s);
   await click("Close");
@@ -109,10 +113,10 @@ async function trouble({ page, main, server, open, click, dialog }: Hands) {
   await open("/alias.test");
   await main.getByRole("link", { name: "Details" }).click();
   await sees(main, /dead\.test\s+A\s+failed.*cdn\.test\s+A\s+ok\s+198\.51\.100\.1/s);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await open("/unknown.test/transfers");
   await sees(main, /not served: no transfer has succeeded.*hidden \(127.*never/s);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await open("/nothing.test");
   await sees(main, /There is no zone nothing\.test/);
 }
@@ -125,7 +129,7 @@ async function createWithRecord({ page, main, open, click, send, wrongField, dig
   await send({ Name: "Grün.test" }, "Create zone");
   await wrongField(/Name servers.*is missing/s);
   await sees(page.locator(".field:has(:focus)"), /^Name servers/);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await send({ "Name servers": "ns1.example.org, ns2.example.org" }, "Create zone");
   await sees(page.locator("h1"), /^grün\.test$/);
   await click("Add record");
@@ -164,7 +168,7 @@ async function secondary({ page, main, server, open, click, send, wrongField, di
   await dig("copy.test", "AXFR");
   await click("Send NOTIFY");
   await sees(main, /127\.0\.0\.1\s+whole zone\s+41.*hidden \(\S+\)\s+rejected: [A-Z]+\s+41/s);
-  await assertSoundEverywhere(page);
+  await assertView(page);
 }
 
 /** Imports pasted and uploaded zone files, and checks the previews, errors and answers. */
@@ -175,12 +179,12 @@ async function importFiles(hands: Hands) {
   const text = `$ORIGIN file.test.\n${zoneText(9, "www A 192.0.2.9")}`;
   await send({ "Or paste its text": `${text}bad A ${NASTY}\n` }, "Preview");
   await sees(dialog, /The zone file has errors.*Line 7: .*“bad A <img src=x/s);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await choose("a.txt", Buffer.from(`\ufeff${text.replaceAll("\n", "\r\n")}`, "utf16le"));
   await until("it is read", async () => (await field("Or paste its text").inputValue()) === text);
   await click("Preview");
   await sees(dialog, /file\.test will be served with 4 records and serial 9.*IN A 192\.0\.2\.9/s);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   assert.equal((await server.api("/api/v1/zones/file.test")).status, 404);
   await click("Import zone");
   await sees(main, /Serial 9/);
@@ -201,7 +205,7 @@ async function importFiles(hands: Hands) {
     dialog,
     /Format: Route 53 \(cli53\).*as a standby\s+fo\.a\.test\. A 192\.0\.2\.2.*IN NS n\.test/s,
   );
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await click("Close");
 
   await begin();
@@ -213,7 +217,11 @@ async function importFiles(hands: Hands) {
   await click("Import zone");
   await sees(main, /Serial 10/);
   assert.equal(await dig("+short", "www.file.test"), "192.0.2.8\n");
+}
 
+async function importRareFiles(hands: Hands) {
+  const { main, dialog, server, open, click, send, field, choose, dig } = hands;
+  const begin = () => open("").then(() => click("Import"));
   await begin();
   await choose("a.test.yaml", Buffer.from(EXPORTS.octodns.text));
   await until("it is read", async () => (await field("Or paste its text").inputValue()) !== "");
@@ -266,11 +274,11 @@ async function steered({ page, main, dialog, server, open, click, send, wrongFie
     await link("Explain www.example.org"),
     "#/steering/explain?name=www.example.org&type=A",
   );
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await click("Use a policy");
   await send({ Name: "*.cdn", Policy: "vidoe" }, "Preview");
   await wrongField(/Policy.*vidoe/s);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await send({ Policy: "video" }, "Preview");
   await click("Apply");
   const answers = (count: number) =>
@@ -294,12 +302,12 @@ async function signing({ page, main, dialog, server, open, click, send, create, 
   await open("/sign.test/dnssec");
   await sees(main, /does not sign this zone/);
   await click("Turn signing on");
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await send({ "Signing policy": "quick" }, "Turn signing on");
   await sees(main, /Next step, for you: give the DS of key \d+ to the parent/);
   const ds = (await dig("+short", "+nosplit", "sign.test", "CDS")).trim();
   await sees(main, new RegExp(`sign\\.test\\. IN DS ${ds}.*Key tag\\s+${ds.split(" ")[0]}`, "is"));
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await click("Confirm the DS");
   await send({ "TTL of the DS at the parent, in seconds": "1" }, "Confirm");
   await sees(main, /There is nothing to do/);
@@ -329,7 +337,7 @@ async function settings(hands: Hands) {
   await open("/example.org/settings");
   await sees(main, /comes from the configuration.*example\.org\.zone/s);
   assert.equal(await main.getByRole("button", { name: /Edit|Delete/ }).count(), 0);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await server.api("/api/v1/zones/example.org/records/f.example.org/TXT", "PUT", {
     data: ["flushed"],
   });
@@ -346,7 +354,7 @@ async function settings(hands: Hands) {
   await server.api(`${path}/settings`, "POST", { settings: { strict: true } });
   await send({ "May transfer": "127.0.0.1\n192.0.2.0/24 tls" }, "Save");
   await sees(dialog, /Somebody else has changed.*warnings: true \(was default\)/s);
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await click("Save my changes too");
   await sees(main, /192\.0\.2\.0\/24 over TLS/);
   const allowTransfer = ["127.0.0.1", { prefix: "192.0.2.0/24", tls: true }];
@@ -365,7 +373,7 @@ async function settings(hands: Hands) {
   assert.equal(await remove.getAttribute("aria-disabled"), "true");
   await field("Type set.test to confirm").fill("set.test");
   await until("it is tried", async () => (await remove.getAttribute("aria-disabled")) === "false");
-  await assertSoundEverywhere(page);
+  await assertView(page);
   await server.api(`${path}/records/a.set.test/A`, "PUT", { data: ["192.0.2.1"] });
   await remove.click();
   await sees(dialog, /just changed, so nothing was deleted/);
@@ -421,8 +429,13 @@ test("zones can be viewed and managed in the console", {
     "steered names are added, changed and removed": steered,
     "signing is turned on, rolled and turned off": signing,
     "settings and deletion meet another writer": settings,
-    "the root zone has a page": rootZone,
-    "a token is offered only what it may do": rights,
   };
   for (const [name, step] of Object.entries(steps)) await t.test(name, () => step(hands));
+  const longSteps = {
+    "YAML, signed and large files are imported": importRareFiles,
+    "the root zone has a page": rootZone,
+  };
+  for (const [name, step] of Object.entries(longSteps))
+    await t.test(name, { skip: skipUnlessLong }, () => step(hands));
+  await t.test("a token is offered only what it may do", () => rights(hands));
 });

@@ -5,6 +5,7 @@ import { rmSync } from "node:fs";
 import { test } from "node:test";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
+import { longTest } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb } from "../support/verbs.ts";
 
@@ -74,7 +75,7 @@ test("after a restore the server and its secondary serve the backup, with higher
   assert.equal(await serialOf("example.net"), "3");
 });
 
-test("a restored server starts although one of its addresses is unavailable", async (t) => {
+longTest("a restored server starts although one of its addresses is unavailable", async (t) => {
   const zones = { "example.org": { file: "org" } };
   const site = createSite(t, { zones });
   site.write("org", zoneText(7, "www A 192.0.2.10"));

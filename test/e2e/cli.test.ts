@@ -21,6 +21,7 @@ import {
   zoneText,
 } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
+import { longTest, skipUnlessLong } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
 import { type Ended, runVerb } from "../support/verbs.ts";
 
@@ -116,35 +117,39 @@ test("a server is queried by the command line and controlled by signals", async 
     assert.equal((await httpRequest(`${server.url}/healthz`)).status, 200);
   });
 
-  await t.test("a port in use is reported, and the exit code is 1", async () => {
-    const other = createSite(t, SECTIONS);
-    const taken = { ...SECTIONS, zones: {}, policies: {}, maps: {}, pools: {}, pops: {} };
-    const refused = async (node: object, wanted: RegExp): Promise<void> => {
-      other.configure({ ...taken, node: { ...SECTIONS.node, ...node } });
-      const done = runAzimuth(other, ["serve", other.configFile]);
-      assert.equal(await done.ended, 1, done.stderr());
-      assert.match(done.stderr(), wanted);
-    };
-    const { port } = server.v4;
-    await refused(
-      { listen: [`127.0.0.1:${port}`] },
-      new RegExp(`127\\.0\\.0\\.1:${port} \\(UDP\\)`),
-    );
-    const tcpPort = await freePort();
-    const tcp = createServer().listen(tcpPort, "127.0.0.1");
-    t.after(() => tcp.close());
-    await new Promise((resolve) => tcp.once("listening", resolve));
-    await refused(
-      { listen: [`127.0.0.1:${tcpPort}`] },
-      new RegExp(`127\\.0\\.0\\.1:${tcpPort} \\(TCP\\)`),
-    );
-    await refused({ api: `127.0.0.1:${tcpPort}` }, new RegExp(`127\\.0\\.0\\.1 port ${tcpPort}`));
-    const udp = createSocket("udp6").bind(0, "::1");
-    t.after(() => udp.close());
-    await new Promise((resolve) => udp.once("listening", resolve));
-    const udpPort = udp.address().port;
-    await refused({ listen: [`[::1]:${udpPort}`] }, new RegExp(`\\[::1\\]:${udpPort} \\(UDP\\)`));
-  });
+  await t.test(
+    "a port in use is reported, and the exit code is 1",
+    { skip: skipUnlessLong },
+    async () => {
+      const other = createSite(t, SECTIONS);
+      const taken = { ...SECTIONS, zones: {}, policies: {}, maps: {}, pools: {}, pops: {} };
+      const refused = async (node: object, wanted: RegExp): Promise<void> => {
+        other.configure({ ...taken, node: { ...SECTIONS.node, ...node } });
+        const done = runAzimuth(other, ["serve", other.configFile]);
+        assert.equal(await done.ended, 1, done.stderr());
+        assert.match(done.stderr(), wanted);
+      };
+      const { port } = server.v4;
+      await refused(
+        { listen: [`127.0.0.1:${port}`] },
+        new RegExp(`127\\.0\\.0\\.1:${port} \\(UDP\\)`),
+      );
+      const tcpPort = await freePort();
+      const tcp = createServer().listen(tcpPort, "127.0.0.1");
+      t.after(() => tcp.close());
+      await new Promise((resolve) => tcp.once("listening", resolve));
+      await refused(
+        { listen: [`127.0.0.1:${tcpPort}`] },
+        new RegExp(`127\\.0\\.0\\.1:${tcpPort} \\(TCP\\)`),
+      );
+      await refused({ api: `127.0.0.1:${tcpPort}` }, new RegExp(`127\\.0\\.0\\.1 port ${tcpPort}`));
+      const udp = createSocket("udp6").bind(0, "::1");
+      t.after(() => udp.close());
+      await new Promise((resolve) => udp.once("listening", resolve));
+      const udpPort = udp.address().port;
+      await refused({ listen: [`[::1]:${udpPort}`] }, new RegExp(`\\[::1\\]:${udpPort} \\(UDP\\)`));
+    },
+  );
 
   await t.test("stop ends the server as SIGTERM does, using only the control socket", async () => {
     const refused = await httpRequest(`${server.url}/api/v1/stop`, "POST");
@@ -162,7 +167,7 @@ test("a server is queried by the command line and controlled by signals", async 
   });
 });
 
-test("a zone is checked from standard input and from a pipe", async (t) => {
+longTest("a zone is checked from standard input and from a pipe", async (t) => {
   const site = createSite(t, {});
   site.write("hosts", "b A 192.0.2.2\n");
   const check = async (file: string, text: string) => {

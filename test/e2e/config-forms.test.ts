@@ -7,6 +7,7 @@ import { parse, stringify } from "yaml";
 import { createSite, startProcess, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { keysOf } from "../support/dnssec/validate.ts";
+import { skipUnlessLong } from "../support/long.ts";
 import { runVerb } from "../support/verbs.ts";
 
 const FORMS = {
@@ -15,7 +16,9 @@ const FORMS = {
 };
 
 for (const [form, textOf] of Object.entries(FORMS)) {
-  test(`in ${form}: keys are exported, and a start with a typo serves as before`, async (t) => {
+  test(`in ${form}: keys are exported, and a start with a typo serves as before`, {
+    skip: form !== "JSON" && skipUnlessLong,
+  }, async (t) => {
     const site = createSite(t, {
       node: { state: "elsewhere", log: { level: "info" } },
       zones: { "example.org": { file: "zone", dnssec: "on" } },

@@ -10,6 +10,7 @@ import { type TestContext, test } from "node:test";
 import { NICE_COMPILE, NICE_CONTROL, NICE_TRANSFER } from "../../src/base/system/priority.ts";
 import { createSite, startProcess, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask, frame, openStream, rdataOf, startLoad } from "../support/daemon-client.ts";
+import { longTest } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
 
 const { reason: skip } = nativeForTests();
@@ -79,28 +80,33 @@ function hasShortTurns(): boolean {
 
 for (const kernel of ["native", "ts"]) {
   for (const pump of ["native", "dgram"]) {
-    test(`the server answers with kernel ${kernel} and pump ${pump}`, { skip }, async (t) => {
-      const { server, runs } = await serve(t, { kernel, pump });
-      assert.equal(runs, `${kernel} ${pump}`);
-      for (const at of [server.v4, server.v6]) {
-        assert.deepEqual(await ask(at, "www.example.org."), ["192.0.2.80"]);
-        const stream = await openStream(at);
-        stream.socket.write(frame({ name: "www.example.org.", type: "A", id: 7 }));
-        const [reply] = await stream.got(1);
-        assert.deepEqual(rdataOf(reply!.answers), ["192.0.2.80"]);
-        stream.socket.destroy();
-      }
-      const metrics = await server.api("/metrics");
-      assert.match(metrics.text, new RegExp(`build_info{.*kernel="${kernel}",pump="${pump}"`));
-      if (process.platform === "linux") assertGivesWay(pump === "native");
-      const samples = await server.metrics();
-      assert.equal(samples.get('azimuth_queries_total{transport="udp"}'), 2);
-      assert.equal(samples.get('azimuth_queries_total{transport="tcp"}'), 2);
-    });
+    const isMixed = (kernel === "native") !== (pump === "native");
+    (isMixed ? longTest : test)(
+      `the server answers with kernel ${kernel} and pump ${pump}`,
+      { skip },
+      async (t) => {
+        const { server, runs } = await serve(t, { kernel, pump });
+        assert.equal(runs, `${kernel} ${pump}`);
+        for (const at of [server.v4, server.v6]) {
+          assert.deepEqual(await ask(at, "www.example.org."), ["192.0.2.80"]);
+          const stream = await openStream(at);
+          stream.socket.write(frame({ name: "www.example.org.", type: "A", id: 7 }));
+          const [reply] = await stream.got(1);
+          assert.deepEqual(rdataOf(reply!.answers), ["192.0.2.80"]);
+          stream.socket.destroy();
+        }
+        const metrics = await server.api("/metrics");
+        assert.match(metrics.text, new RegExp(`build_info{.*kernel="${kernel}",pump="${pump}"`));
+        if (process.platform === "linux") assertGivesWay(pump === "native");
+        const samples = await server.metrics();
+        assert.equal(samples.get('azimuth_queries_total{transport="udp"}'), 2);
+        assert.equal(samples.get('azimuth_queries_total{transport="tcp"}'), 2);
+      },
+    );
   }
 }
 
-test("the server answers and serves edits with every socket option", { skip }, async (t) => {
+longTest("the server answers and serves edits with every socket option", { skip }, async (t) => {
   const udp = { pin: true, spread: "program", spinMicros: 50, bufferKiB: 256 };
   for (const given of [udp, { ...udp, spread: "incoming-cpu", bufferKiB: 0, spinMicros: 0 }]) {
     const { site, server } = await serve(t, { udp: given, pump: "native", workers: 2 });
@@ -121,7 +127,7 @@ test("the server answers and serves edits with every socket option", { skip }, a
   }
 });
 
-test("the environment wins over the configuration", { skip }, async (t) => {
+longTest("the environment wins over the configuration", { skip }, async (t) => {
   withEnv(t, "AZIMUTH_KERNEL", "ts");
   withEnv(t, "AZIMUTH_PUMP", "dgram");
   const { runs } = await serve(t, { kernel: "native", pump: "native" });
@@ -155,11 +161,14 @@ test("an addon with another layout is refused and logged once, and the TypeScrip
   assert.equal(told?.length, 1);
 });
 
-test("with keepPriorities the control thread has the same priority as the answering threads", async (t) => {
-  await serve(t, { keepPriorities: true });
-  const threads = readThreads();
-  assert.equal(threads.get("control").nice, threads.get("udp-0").nice);
-});
+longTest(
+  "with keepPriorities the control thread has the same priority as the answering threads",
+  async (t) => {
+    await serve(t, { keepPriorities: true });
+    const threads = readThreads();
+    assert.equal(threads.get("control").nice, threads.get("udp-0").nice);
+  },
+);
 
 test("the machine's link-local addresses are served beside those of the usual pump", async (t) => {
   const hosts = Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) =>

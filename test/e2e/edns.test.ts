@@ -12,6 +12,7 @@ import type { BoundAddress } from "../../src/base/system/address.ts";
 import type { Message } from "../../src/dns/protocol/message.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { askUdp, frame, openStream } from "../support/daemon-client.ts";
+import { longTest, skipUnlessLong } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
 import { findDaemon, stopDaemon } from "../support/peers/peers.ts";
 import { missing } from "../support/peers/primaries.ts";
@@ -40,7 +41,7 @@ const cookieOf = (message: Message): Uint8Array =>
   message.edns!.options.find(({ code }) => code === 10)!.data;
 
 for (const kernel of ["ts", "native"] as const) {
-  const skip = kernel === "native" ? noNative : false;
+  const skip = kernel === "native" ? noNative : skipUnlessLong;
   test(`dig and kdig parse the EDNS replies of kernel ${kernel}`, { skip }, async (t) => {
     const options = {
       kernel,
@@ -236,7 +237,7 @@ zone "example.org" { type primary; file "${folder}/example.org.zone"; };
 });
 
 const knot = findDaemon("knotd");
-test("Knot accepts our cookies and we accept Knot's", { skip: missing("knot") }, async (t) => {
+longTest("Knot accepts our cookies and we accept Knot's", { skip: missing("knot") }, async (t) => {
   const site = siteOf(t);
   const { v4 } = await startTestDaemon(site);
   const port = await freePort();

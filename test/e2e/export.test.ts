@@ -14,6 +14,7 @@ import {
   zoneText,
 } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
+import { longTest } from "../support/long.ts";
 
 const SECTIONS = `pops:
   fra: { latitude: 50.11, longitude: 8.68 }
@@ -160,37 +161,40 @@ test("export", async (t) => {
   });
 });
 
-test("a suspended change survives an export, and is served when the files allow it again", async (t) => {
-  const endpoint = (last: number) => ({ pop: "fra", v4: `192.0.2.${last}` });
-  const sections = (policies: object) => ({
-    pops: { fra: { latitude: 50, longitude: 8 } },
-    maps: { world: { default: "EU" } },
-    pools: { edge: { endpoints: { a: endpoint(1) } }, old: { endpoints: { a: endpoint(2) } } },
-    policies: { web: { pool: "edge" }, ...policies },
-    zones: { "example.org": { file: "zone", steer: { www: "web" } } },
-  });
-  const site = createSite(t, sections({}));
-  site.write("zone", zoneText(1));
-  const { api, v4 } = await startTestDaemon(site);
-  const changes = [
-    { kind: "pools", id: "old", delete: true },
-    { kind: "endpoints", id: "edge/a", set: { v4: "192.0.2.3" } },
-  ];
-  assert.equal((await api("/api/v1/resources", "POST", { changes })).status, 200);
-  const reload = async (text: string) => {
-    site.replace("azimuth.yaml", text);
-    assert.equal((await api("/api/v1/reload", "POST")).status, 200);
-    return (await api("/readyz")).body.warnings.join("\n");
-  };
-  site.configure(sections({ other: { pool: "old" } }));
-  const suspended = /the change of pool old by API is not served/;
-  assert.match(await reload(readFileSync(site.configFile, "utf8")), suspended);
-  const report = await exportWhenMerged(site.configFile, site.path("out"), false);
-  assert.match(report.warnings.join(), suspended);
-  const exported = readFileSync(report.config, "utf8");
-  assert.match(await reload(exported), suspended);
-  assert.doesNotMatch(await reload(exported.replace("pool: old", "pool: edge")), suspended);
-  assert.equal((await api("/api/v1/resources/pools/old")).status, 404);
-  assert.equal((await api("/api/v1/resources/pools/edge")).status, 200);
-  assert.deepEqual(await ask(v4, "www.example.org"), ["192.0.2.3"]);
-});
+longTest(
+  "a suspended change survives an export, and is served when the files allow it again",
+  async (t) => {
+    const endpoint = (last: number) => ({ pop: "fra", v4: `192.0.2.${last}` });
+    const sections = (policies: object) => ({
+      pops: { fra: { latitude: 50, longitude: 8 } },
+      maps: { world: { default: "EU" } },
+      pools: { edge: { endpoints: { a: endpoint(1) } }, old: { endpoints: { a: endpoint(2) } } },
+      policies: { web: { pool: "edge" }, ...policies },
+      zones: { "example.org": { file: "zone", steer: { www: "web" } } },
+    });
+    const site = createSite(t, sections({}));
+    site.write("zone", zoneText(1));
+    const { api, v4 } = await startTestDaemon(site);
+    const changes = [
+      { kind: "pools", id: "old", delete: true },
+      { kind: "endpoints", id: "edge/a", set: { v4: "192.0.2.3" } },
+    ];
+    assert.equal((await api("/api/v1/resources", "POST", { changes })).status, 200);
+    const reload = async (text: string) => {
+      site.replace("azimuth.yaml", text);
+      assert.equal((await api("/api/v1/reload", "POST")).status, 200);
+      return (await api("/readyz")).body.warnings.join("\n");
+    };
+    site.configure(sections({ other: { pool: "old" } }));
+    const suspended = /the change of pool old by API is not served/;
+    assert.match(await reload(readFileSync(site.configFile, "utf8")), suspended);
+    const report = await exportWhenMerged(site.configFile, site.path("out"), false);
+    assert.match(report.warnings.join(), suspended);
+    const exported = readFileSync(report.config, "utf8");
+    assert.match(await reload(exported), suspended);
+    assert.doesNotMatch(await reload(exported.replace("pool: old", "pool: edge")), suspended);
+    assert.equal((await api("/api/v1/resources/pools/old")).status, 404);
+    assert.equal((await api("/api/v1/resources/pools/edge")).status, 200);
+    assert.deepEqual(await ask(v4, "www.example.org"), ["192.0.2.3"]);
+  },
+);

@@ -20,6 +20,7 @@ import { service as health } from "grpc-health-check";
 import protobuf from "protobufjs";
 import { newAuthority, skipTls } from "../support/certificates.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
+import { longTest } from "../support/long.ts";
 
 const PROTO = join(import.meta.dirname, "../../docs/reference/gen/azimuth.proto");
 const skipGrpcurl =
@@ -219,7 +220,7 @@ test("a client certificate gives its role to its own connection", { skip: skipTl
   ]);
 });
 
-test("ETag and If-Match are sent as gRPC metadata", async (t) => {
+longTest("ETag and If-Match are sent as gRPC metadata", async (t) => {
   const client = openClient(t, (await start(t)).address);
   const [head] = await once(
     client.getZone({ zone: "example.org" }, () => {}),
@@ -235,7 +236,7 @@ test("ETag and If-Match are sent as gRPC metadata", async (t) => {
   await assert.rejects(change(head.get("etag")[0]), { code: 10 });
 });
 
-test("grpcurl finds services and messages by reflection", { skip: skipGrpcurl }, async (t) => {
+longTest("grpcurl finds services and messages by reflection", { skip: skipGrpcurl }, async (t) => {
   const { address } = await start(t);
   const run = (...args: readonly string[]) =>
     new Promise<string>((resolve, reject) => {
@@ -256,7 +257,7 @@ test("grpcurl finds services and messages by reflection", { skip: skipGrpcurl },
   assert.deepEqual(JSON.parse(health), { status: "SERVING" });
 });
 
-test("zones and single records can be managed over gRPC", async (t) => {
+longTest("zones and single records can be managed over gRPC", async (t) => {
   const ask = clientOf(t, (await start(t)).address, null);
   const zone = "new.example.";
   const allowTransfer = ["127.0.0.1", { prefix: "127.0.0.0/8", tls: true }];

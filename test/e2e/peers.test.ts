@@ -19,7 +19,7 @@ import { differentialOptions } from "../support/differential/options.ts";
 import { runRaw } from "../support/differential/raw.ts";
 import { withServers } from "../support/differential/servers.ts";
 import { everyDifference, figures, tell } from "../support/differential/text.ts";
-import { isLong } from "../support/long.ts";
+import { isLong, longTest } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
 import { PEER_KINDS } from "../support/peers/peer-configs.ts";
 import { findDaemon } from "../support/peers/peers.ts";
@@ -50,18 +50,22 @@ test("where three of NSD, Knot, BIND and PowerDNS agree, Azimuth agrees", { skip
   assert.ok(result.agreed > result.asked * 0.9, `only ${result.agreed} could be compared`);
 });
 
-test("malformed packets get the RCODE on which three other servers agree", { skip }, async (t) => {
-  const { addon } = nativeForTests();
-  const result = await withServers(
-    { seed, zones: 100, addon },
-    () => undefined,
-    (servers) => runRaw(servers, { seed, packets, secondsMax }),
-  );
-  const { wrong, allowed, ...counts } = result;
-  t.diagnostic(`--seed ${seed} ${JSON.stringify({ ...counts, allowed })}`);
-  assert.deepEqual(wrong.slice(0, 3), [], `${wrong.length} of ${result.sent} packets`);
-  assert.ok(result.agreed > result.sent / 8, `only ${result.agreed} could be compared`);
-});
+longTest(
+  "malformed packets get the RCODE on which three other servers agree",
+  { skip },
+  async (t) => {
+    const { addon } = nativeForTests();
+    const result = await withServers(
+      { seed, zones: 100, addon },
+      () => undefined,
+      (servers) => runRaw(servers, { seed, packets, secondsMax }),
+    );
+    const { wrong, allowed, ...counts } = result;
+    t.diagnostic(`--seed ${seed} ${JSON.stringify({ ...counts, allowed })}`);
+    assert.deepEqual(wrong.slice(0, 3), [], `${wrong.length} of ${result.sent} packets`);
+    assert.ok(result.agreed > result.sent / 8, `only ${result.agreed} could be compared`);
+  },
+);
 
 test("every listed difference is documented with its RFC, and no other", () => {
   const page = readFileSync(

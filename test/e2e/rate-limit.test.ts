@@ -17,6 +17,7 @@ import {
   zoneText,
 } from "../support/daemon.ts";
 import { askUdp } from "../support/daemon-client.ts";
+import { skipUnlessLong } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
 
 const FLOOD = 600;
@@ -26,7 +27,7 @@ const ON = { mode: "on", answersPerSecond: 1, answersAtOnce: 20 };
 /** Both data planes by name: what `auto` comes to depends on the machine. */
 const { reason } = nativeForTests();
 const PLANES = [
-  { plane: { kernel: "ts", pump: "dgram" }, skip: false },
+  { plane: { kernel: "ts", pump: "dgram" }, skip: !reason && skipUnlessLong },
   { plane: { kernel: "native", pump: "native" }, skip: reason },
 ] as const;
 const AUTO = { kernel: "auto", pump: "auto" };

@@ -15,7 +15,7 @@ import {
   zoneText,
 } from "../support/daemon.ts";
 import { ask, askUdp, frame, openStream } from "../support/daemon-client.ts";
-import { rounds } from "../support/long.ts";
+import { longTest, rounds } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
 import { startReceiver } from "../support/receiver.ts";
 
@@ -277,7 +277,7 @@ test("edits of single rows are served and transferred, and saved for a restart",
   await until("and its names", async () => (await ask(server.v4, "a.new.example.")).length === 0);
 });
 
-test("secondary zones keep their status while other zones are added and removed", async (t) => {
+longTest("secondary zones keep their status while other zones are added and removed", async (t) => {
   const site = createSite(t, {});
   site.write("own.zone", zoneText(1));
   const remotes = { nobody: { addresses: [`127.0.0.1:${await freePort()}`] } };
@@ -295,7 +295,7 @@ test("secondary zones keep their status while other zones are added and removed"
   await have("a.example.", "c.example.");
 });
 
-test("without watching, a reload loads every changed file", async (t) => {
+longTest("without watching, a reload loads every changed file", async (t) => {
   const site = createSite(t, { ...base, zoneFolders: [], node: { watch: false } });
   site.write("example.org.zone", zoneText(1, "a A 192.0.2.10"));
   const server = await startTestDaemon(site);
@@ -331,7 +331,7 @@ test("a half-written zone file is not served, and an unchanged serial gets a war
   assert.match(body.faults[0], /warning ZONE_SERIAL/);
 });
 
-test("thousands of small zones of a folder are loaded", async (t) => {
+longTest("thousands of small zones of a folder are loaded", async (t) => {
   const site = createSite(t, { zoneFolders: [{ folder: "zones.d" }] });
   for (let i = 0; i < ZONES; i += 1) {
     site.write(`zones.d/z${i}.example.zone`, zoneText(i + 1, `www A 10.0.${i >> 8}.${i & 255}`));
@@ -351,7 +351,7 @@ test("thousands of small zones of a folder are loaded", async (t) => {
   });
 });
 
-test("a zone without data is not answered from its parent zone", async (t) => {
+longTest("a zone without data is not answered from its parent zone", async (t) => {
   const zones = {
     "example.org": { file: "example.org.zone" },
     "sub.example.org": { file: "sub.zone" },

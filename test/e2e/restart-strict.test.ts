@@ -15,6 +15,7 @@ import {
   zoneText,
 } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
+import { longTest } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
 import { LAUNCHER } from "../support/program.ts";
 import { runVerb } from "../support/verbs.ts";
@@ -63,7 +64,7 @@ const under = process.getuid?.() === 0 ? NOBODY : [];
 const [command, ...words] = [...under, process.execPath, LAUNCHER, "--version"];
 const skip = spawnSync(command!, words).status === 0 ? false : "nobody else can read this folder";
 
-test("an unwritable state folder does not prevent the start", { skip }, async (t) => {
+longTest("an unwritable state folder does not prevent the start", { skip }, async (t) => {
   const site = await savedSite(t);
   execFileSync("chmod", ["-R", "a+rX", site.folder]);
   chmodSync(site.path("state"), 0o555);
@@ -108,7 +109,7 @@ test("if no address can be read, the start fails and gives the reason", async (t
   assert.match(run.stderr(), /saved table in .* cannot be served either, because node\.listen/);
 });
 
-test("an unavailable address and a lost certificate are skipped and reported", async (t) => {
+longTest("an unavailable address and a lost certificate are skipped and reported", async (t) => {
   const site = await savedSite(t);
   const tls = { certificate: "cert.pem", key: "key.pem", listen: ["127.0.0.1:0"] };
   site.configure({ node: { listen: ["127.0.0.1:0", "192.0.2.1:5300"], tls }, zones: ZONES });

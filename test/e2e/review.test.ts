@@ -9,6 +9,7 @@ import { Rcode } from "../../src/dns/protocol/iana.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { requesterOf, tokensOf } from "../support/limited.ts";
+import { longTest } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb, runVerbAt } from "../support/verbs.ts";
 import { startAliasResolver } from "../support/zones/alias-resolver.ts";
@@ -329,7 +330,7 @@ test("the review on a single server matches its real answers", async (t) => {
   });
 });
 
-test("edits while the server was stopped are reviewed at its start", async (t) => {
+longTest("edits while the server was stopped are reviewed at its start", async (t) => {
   const site = createSite(t, sections({ www: "both" }));
   site.write("zone", zoneText(1, "old TXT x"));
   site.write("api", zoneText(1));
@@ -355,7 +356,7 @@ test("edits while the server was stopped are reviewed at its start", async (t) =
   ]);
 });
 
-test("a reload reports each finding of check about signing once", async (t) => {
+longTest("a reload reports each finding of check about signing once", async (t) => {
   const zones = (dnssec?: string) => ({
     node: { watch: false },
     signing: { own: { parents: ["127.0.0.1:9"], validityDays: 7 } },
@@ -383,18 +384,21 @@ test("a reload reports each finding of check about signing once", async (t) => {
   assert.deepEqual(await codes("reload"), ["DNSSEC_NO_DELEGATION"], "a mistake that comes back");
 });
 
-test("a harmful edit loaded by the watcher is marked as earlier once the zone is edited again", async (t) => {
-  const site = createSite(t, { ...sections(), node: { watch: true } });
-  for (const file of ["zone", "api"]) site.write(file, zoneText(1, "www A 192.0.2.1"));
-  const server = await startTestDaemon(site);
-  for (const [i, lines] of [[], ["www A 192.0.2.1"]].entries()) {
-    site.replace("zone", zoneText(2 + i, ...lines));
-    await until("it is served", async () => (await ask(server.v4, nameOf("www"))).length === i);
-  }
-  assert.match((await runVerb(site, "reload")).out, /after an earlier edit: www.example.org/);
-});
+longTest(
+  "a harmful edit loaded by the watcher is marked as earlier once the zone is edited again",
+  async (t) => {
+    const site = createSite(t, { ...sections(), node: { watch: true } });
+    for (const file of ["zone", "api"]) site.write(file, zoneText(1, "www A 192.0.2.1"));
+    const server = await startTestDaemon(site);
+    for (const [i, lines] of [[], ["www A 192.0.2.1"]].entries()) {
+      site.replace("zone", zoneText(2 + i, ...lines));
+      await until("it is served", async () => (await ask(server.v4, nameOf("www"))).length === i);
+    }
+    assert.match((await runVerb(site, "reload")).out, /after an earlier edit: www.example.org/);
+  },
+);
 
-test("the review reports ALIAS records that a change leaves without addresses", async (t) => {
+longTest("the review reports ALIAS records that a change leaves without addresses", async (t) => {
   const resolver = await startAliasResolver(t, {
     "one.cdn.": ["198.51.100.1"],
     "two.cdn.": ["198.51.100.2"],
@@ -497,7 +501,7 @@ test("the review reports ALIAS records that a change leaves without addresses", 
   });
 });
 
-test("a restore is reviewed with the included files of the backup", async (t) => {
+longTest("a restore is reviewed with the included files of the backup", async (t) => {
   const site = createSite(t, sections());
   site.write("zone", zoneText(1, `$INCLUDE ${site.path("hosts")}`));
   site.write("api", zoneText(1));
@@ -523,7 +527,7 @@ test("a restore is reviewed with the included files of the backup", async (t) =>
   assert.deepEqual(await harms(), ["new.example.org.: no records are left"]);
 });
 
-test("a reload warns once that a steered name prevents transfers", async (t) => {
+longTest("a reload warns once that a steered name prevents transfers", async (t) => {
   const zone = { file: "zone", steer: { www: "four" } };
   const site = createSite(t, { ...sections(), zones: { "example.org": zone } });
   site.write("zone", zoneText(1));
@@ -537,38 +541,41 @@ test("a reload warns once that a steered name prevents transfers", async (t) => 
   assert.doesNotMatch(await reload({ strict: true }), /secondaries are refused/);
 });
 
-test("a reload reports API changes that the files override, and a forwarded zone's lost records", async (t) => {
-  const site = createSite(t, sections());
-  for (const file of ["zone", "api"]) site.write(file, zoneText(1));
-  const server = await startTestDaemon(site);
-  const run = async (words: string): Promise<string> => {
-    const { code, out, err } = await runVerb(site, ...words.split(" "));
-    assert.equal(code, 0, out + err);
-    return out + err;
-  };
-  for (const apex of ["file.test", "away.test"])
-    await run(`zone add ${apex} --nameservers ns.invalid --allow-transfer 192.0.2.7`);
-  for (const apex of ["example.org", "away.test"]) await run(`record set ${apex} a A ${DATA.A}`);
-  const first = readFileSync(site.path("azimuth.yaml"), "utf8");
-  const config = parseDocument(first);
-  config.setIn(["zones", "example.org", "steer", "a"], "four");
-  config.setIn(["zones", "file.test"], { file: "api" });
-  config.setIn(["zones", "away.test"], { forward: [`127.0.0.1:${await freePort()}`] });
-  site.write("azimuth.yaml", String(config));
-  const review = await run("reload");
-  for (const line of [
-    /a\.example\.org\. A, set at/,
-    /allowTransfer of the zone file/,
-    /all records of the zone away/,
-  ])
-    assert.match(review, line);
-  assert.deepEqual(await ask(server.v4, "a.away.test."), []);
-  site.write("azimuth.yaml", first);
-  await run("reload");
-  assert.deepEqual(await ask(server.v4, "a.away.test."), [DATA.A]);
-});
+longTest(
+  "a reload reports API changes that the files override, and a forwarded zone's lost records",
+  async (t) => {
+    const site = createSite(t, sections());
+    for (const file of ["zone", "api"]) site.write(file, zoneText(1));
+    const server = await startTestDaemon(site);
+    const run = async (words: string): Promise<string> => {
+      const { code, out, err } = await runVerb(site, ...words.split(" "));
+      assert.equal(code, 0, out + err);
+      return out + err;
+    };
+    for (const apex of ["file.test", "away.test"])
+      await run(`zone add ${apex} --nameservers ns.invalid --allow-transfer 192.0.2.7`);
+    for (const apex of ["example.org", "away.test"]) await run(`record set ${apex} a A ${DATA.A}`);
+    const first = readFileSync(site.path("azimuth.yaml"), "utf8");
+    const config = parseDocument(first);
+    config.setIn(["zones", "example.org", "steer", "a"], "four");
+    config.setIn(["zones", "file.test"], { file: "api" });
+    config.setIn(["zones", "away.test"], { forward: [`127.0.0.1:${await freePort()}`] });
+    site.write("azimuth.yaml", String(config));
+    const review = await run("reload");
+    for (const line of [
+      /a\.example\.org\. A, set at/,
+      /allowTransfer of the zone file/,
+      /all records of the zone away/,
+    ])
+      assert.match(review, line);
+    assert.deepEqual(await ask(server.v4, "a.away.test."), []);
+    site.write("azimuth.yaml", first);
+    await run("reload");
+    assert.deepEqual(await ask(server.v4, "a.away.test."), [DATA.A]);
+  },
+);
 
-test("names that are added below a zone of the API are reported once", async (t) => {
+longTest("names that are added below a zone of the API are reported once", async (t) => {
   const site = createSite(t, sections());
   const hosts = Array.from({ length: 5000 }, (_, i) => `h${i} A 192.0.2.1`).join("\n");
   for (const file of ["zone", "api"]) site.write(file, zoneText(1));

@@ -7,6 +7,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { composeQuery } from "../../src/dns/protocol/compose.ts";
 import { createSite, httpRequest, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask, askUdp, exchange, frame, openStream, rdataOf } from "../support/daemon-client.ts";
+import { longTest } from "../support/long.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
 import { start } from "../support/program.ts";
 
@@ -172,37 +173,40 @@ test("TCP connections are bounded per client, in number and in idle time", async
   assert.equal(count("timed-out"), 5);
 });
 
-test("trickled octets do not keep a connection open; whole queries do, up to its lifetime", async (t) => {
-  const limits = { tableMiB: 64, tcpIdleSecs: 1, tcpTotalSecs: 3 };
-  const site = createSite(t, { ...SECTIONS, node: { workers: 1, limits } });
-  site.write("example.org.zone", zoneText(1, "static A 192.0.2.80"));
-  const server = await startTestDaemon(site);
-  const query = frame({ name: "static.example.org.", type: "A" });
-  const slow = await openStream(server.v4);
-  const busy = await openStream(server.v4);
-  let sent = 0;
-  let ended = "";
-  void slow.closed.then(() => {
-    ended += "slow ";
-  });
-  void busy.closed.then(() => {
-    ended += "busy ";
-  });
-  // Less than the whole within any of the waits: the frame never ends before its time is up.
-  const drip = setInterval(() => slow.socket.write(query.subarray(sent, (sent += 1))), 200);
-  const ask = setInterval(() => busy.socket.write(query), 300);
-  t.after(() => {
+longTest(
+  "trickled octets do not keep a connection open; whole queries do, up to its lifetime",
+  async (t) => {
+    const limits = { tableMiB: 64, tcpIdleSecs: 1, tcpTotalSecs: 3 };
+    const site = createSite(t, { ...SECTIONS, node: { workers: 1, limits } });
+    site.write("example.org.zone", zoneText(1, "static A 192.0.2.80"));
+    const server = await startTestDaemon(site);
+    const query = frame({ name: "static.example.org.", type: "A" });
+    const slow = await openStream(server.v4);
+    const busy = await openStream(server.v4);
+    let sent = 0;
+    let ended = "";
+    void slow.closed.then(() => {
+      ended += "slow ";
+    });
+    void busy.closed.then(() => {
+      ended += "busy ";
+    });
+    // Less than the whole within any of the waits: the frame never ends before its time is up.
+    const drip = setInterval(() => slow.socket.write(query.subarray(sent, (sent += 1))), 200);
+    const ask = setInterval(() => busy.socket.write(query), 300);
+    t.after(() => {
+      clearInterval(drip);
+      clearInterval(ask);
+    });
+    for (const { socket } of [slow, busy]) socket.on("error", () => {});
+    await slow.closed;
     clearInterval(drip);
-    clearInterval(ask);
-  });
-  for (const { socket } of [slow, busy]) socket.on("error", () => {});
-  await slow.closed;
-  clearInterval(drip);
-  assert.equal(slow.replies.length, 0);
-  await busy.closed;
-  assert.equal(ended, "slow busy ");
-  assert.ok(busy.replies.length > 3, `${busy.replies.length} answers`);
-});
+    assert.equal(slow.replies.length, 0);
+    await busy.closed;
+    assert.equal(ended, "slow busy ");
+    assert.ok(busy.replies.length > 3, `${busy.replies.length} answers`);
+  },
+);
 
 test("the server is not ready while no zone loads, and is ready once one is repaired", async (t) => {
   const site = createSite(t, SECTIONS);

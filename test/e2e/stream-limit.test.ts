@@ -14,6 +14,7 @@ import {
   zoneText,
 } from "../support/daemon.ts";
 import { collect, frame, openStream } from "../support/daemon-client.ts";
+import { isLong, longTest } from "../support/long.ts";
 
 /**
  * A client that does not stop has taken that much soon, and it is minutes until it is earned. Less may
@@ -56,7 +57,7 @@ async function metric(server: TestDaemon, name: string): Promise<number> {
   return (await server.metrics()).get(name) ?? 0;
 }
 
-for (const kernel of ["ts", "auto"]) {
+for (const kernel of isLong ? ["ts", "auto"] : ["auto"]) {
   test(`${kernel}: a flooding client is disconnected; its neighbours and others are served`, async (t) => {
     const { server } = await serve(t, ON, { kernel });
     const turn = Buffer.concat(
@@ -109,39 +110,42 @@ test("TLS handshakes count towards the time limit even without queries", { skip 
   assert.ok((await metric(server, LIMITED)) >= 1);
 });
 
-test("reloads enable the limit, switch to a dry run, change its rate and clients, and disable it", async (t) => {
-  const { site, server } = await serve(t, { streamMode: "off" });
-  const reload = (rateLimit: object): void => {
-    site.configure(sections(rateLimit));
-    server.daemon.reload();
-  };
-  for (let i = 0; i < 20; i += 1) assert.ok(await isServed(server, "127.0.0.1"));
-  assert.equal(await metric(server, WORK), 0);
+longTest(
+  "reloads enable the limit, switch to a dry run, change its rate and clients, and disable it",
+  async (t) => {
+    const { site, server } = await serve(t, { streamMode: "off" });
+    const reload = (rateLimit: object): void => {
+      site.configure(sections(rateLimit));
+      server.daemon.reload();
+    };
+    for (let i = 0; i < 20; i += 1) assert.ok(await isServed(server, "127.0.0.1"));
+    assert.equal(await metric(server, WORK), 0);
 
-  reload({ ...NEXT_TO_NOTHING, streamMode: "dry-run" });
-  await until("the dry run counts", async () => {
-    assert.ok(await isServed(server, "127.0.0.1"));
-    return (await metric(server, DRY)) > 0;
-  });
-  assert.equal(await metric(server, LIMITED), 0);
+    reload({ ...NEXT_TO_NOTHING, streamMode: "dry-run" });
+    await until("the dry run counts", async () => {
+      assert.ok(await isServed(server, "127.0.0.1"));
+      return (await metric(server, DRY)) > 0;
+    });
+    assert.equal(await metric(server, LIMITED), 0);
 
-  reload(NEXT_TO_NOTHING);
-  await until("it is limited", async () => !(await isServed(server, "127.0.0.1")));
-  assert.ok((await metric(server, LIMITED)) > 0);
+    reload(NEXT_TO_NOTHING);
+    await until("it is limited", async () => !(await isServed(server, "127.0.0.1")));
+    assert.ok((await metric(server, LIMITED)) > 0);
 
-  reload({ ...NEXT_TO_NOTHING, allow: ["127.0.0.0/24"] });
-  await until("it is allowed", () => isServed(server, "127.0.0.1"));
-  for (let i = 0; i < 20; i += 1) assert.ok(await isServed(server, "127.0.0.1"));
-  assert.equal(await isServed(server, "127.77.0.9"), false, "others are not");
+    reload({ ...NEXT_TO_NOTHING, allow: ["127.0.0.0/24"] });
+    await until("it is allowed", () => isServed(server, "127.0.0.1"));
+    for (let i = 0; i < 20; i += 1) assert.ok(await isServed(server, "127.0.0.1"));
+    assert.equal(await isServed(server, "127.77.0.9"), false, "others are not");
 
-  reload(NEXT_TO_NOTHING);
-  await until("it is limited again", async () => !(await isServed(server, "127.0.0.1")));
-  // Far more than all turns of this test take.
-  reload({ streamMode: "on", streamMicrosPerSecond: 1_000_000, streamMicrosAtOnce: 60_000_000 });
-  await until("there is time", () => isServed(server, "127.0.0.1"));
+    reload(NEXT_TO_NOTHING);
+    await until("it is limited again", async () => !(await isServed(server, "127.0.0.1")));
+    // Far more than all turns of this test take.
+    reload({ streamMode: "on", streamMicrosPerSecond: 1_000_000, streamMicrosAtOnce: 60_000_000 });
+    await until("there is time", () => isServed(server, "127.0.0.1"));
 
-  reload(NEXT_TO_NOTHING);
-  await until("there is none again", async () => !(await isServed(server, "127.0.0.1")));
-  reload({ streamMode: "off" });
-  await until("it is off", () => isServed(server, "127.0.0.1"));
-});
+    reload(NEXT_TO_NOTHING);
+    await until("there is none again", async () => !(await isServed(server, "127.0.0.1")));
+    reload({ streamMode: "off" });
+    await until("it is off", () => isServed(server, "127.0.0.1"));
+  },
+);

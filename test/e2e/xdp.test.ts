@@ -19,6 +19,7 @@ import {
 } from "../support/daemon.ts";
 import type { FloodReport } from "../support/kernel/far-end.ts";
 import { xdpReason } from "../support/kernel/xdp.ts";
+import { isLong, longTest } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
 import { addClientAsNeighbour, createNet, type Net, netnsReason } from "../support/netns.ts";
 import { LAUNCHER } from "../support/program.ts";
@@ -169,7 +170,7 @@ async function askByOtherWays(net: Net, ask: Ask): Promise<void> {
   assert.equal(answered, 0);
 }
 
-for (const mode of ["native", "generic"]) {
+for (const mode of isLong ? ["native", "generic"] : ["native"]) {
   test(`in mode ${mode} XDP gives the same answers as the sockets, and counts them once`, {
     skip,
   }, async (t) => {
@@ -334,19 +335,26 @@ test("no XDP answer is wrong while table space is reused as fast as possible", {
   }
 });
 
-test("where XDP cannot run, the sockets answer and the status gives the reason", {
-  skip,
-}, async (t) => {
-  const net = createNet(t);
-  const server = startServer(t, net, 53, { xdp: { interfaces: ["none0"] } });
-  const ask = await startClient(t, net);
-  const status = await until("it is said", async () => {
-    const { xdp, ready } = await server.status();
-    return xdp === null ? null : { xdp, ready };
-  });
-  const refusal = "there is no Ethernet interface of this name";
-  const [only] = status.xdp.interfaces;
-  assert.deepEqual([only!.name, only!.refusal, only!.answers], ["none0", refusal, 0]);
-  assert.deepEqual(status.ready.warnings, [`XDP is not used on none0: ${refusal}`]);
-  assert.match(await ask(net.server.v4, 53, { name: "www.example.org.", type: "A" }), /c0000250$/);
-});
+longTest(
+  "where XDP cannot run, the sockets answer and the status gives the reason",
+  {
+    skip,
+  },
+  async (t) => {
+    const net = createNet(t);
+    const server = startServer(t, net, 53, { xdp: { interfaces: ["none0"] } });
+    const ask = await startClient(t, net);
+    const status = await until("it is said", async () => {
+      const { xdp, ready } = await server.status();
+      return xdp === null ? null : { xdp, ready };
+    });
+    const refusal = "there is no Ethernet interface of this name";
+    const [only] = status.xdp.interfaces;
+    assert.deepEqual([only!.name, only!.refusal, only!.answers], ["none0", refusal, 0]);
+    assert.deepEqual(status.ready.warnings, [`XDP is not used on none0: ${refusal}`]);
+    assert.match(
+      await ask(net.server.v4, 53, { name: "www.example.org.", type: "A" }),
+      /c0000250$/,
+    );
+  },
+);

@@ -9,6 +9,7 @@ import { createServer, type TlsOptions } from "node:tls";
 import { newCertificate, skipTls } from "../support/certificates.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask, askUdp } from "../support/daemon-client.ts";
+import { longTest } from "../support/long.ts";
 import { missing, startPrimary } from "../support/peers/primaries.ts";
 import { startSecondary } from "../support/peers/secondaries.ts";
 import { freePort } from "../support/ports.ts";
@@ -154,50 +155,54 @@ test("zones are transferred over TLS or not at all", { skip }, async (t) => {
   });
 });
 
-test("a remote with tls gets its NOTIFY over TLS", {
-  skip,
-}, async (t) => {
-  const [listen, port, tlsPort] = [await freePort(), await freePort(), await freePort()];
-  const site = createSite(t, {});
-  const own = certificate(site, "own", "ns.example.net");
-  const remote = {
-    addresses: [`127.0.0.1:${tlsPort}`],
-    key: KEY.name,
-    tls: { hostname: "ns.example.net", ca: own.pem },
-  };
-  const zone = { file: "zone", notify: ["bind"], allowTransfer: [{ key: KEY.name }] };
-  site.configure({
-    node: { listen: [`127.0.0.1:${listen}`] },
-    keys: { [KEY.name]: { algorithm: KEY.algorithm, secret: SECRET } },
-    remotes: { bind: remote },
-    zones: { "example.org": zone },
-  });
-  site.write("zone", zoneText(1, "a A 192.0.2.1"));
-  const server = await startTestDaemon(site);
-
-  const tls = { port: tlsPort, certificate: own.pem, key: own.key };
-  const folder = site.path("bind");
-  site.atEnd(
-    startSecondary("bind", {
-      folder,
-      apex: "example.org.",
-      port,
-      primaryPort: listen,
-      key: KEY,
-      tls,
-    }),
-  );
-  const bindServes = (name: string) =>
-    until(`BIND serves ${name}`, async () => {
-      return (await ask({ host: "127.0.0.1", port }, name, "A")).length > 0;
+longTest(
+  "a remote with tls gets its NOTIFY over TLS",
+  {
+    skip,
+  },
+  async (t) => {
+    const [listen, port, tlsPort] = [await freePort(), await freePort(), await freePort()];
+    const site = createSite(t, {});
+    const own = certificate(site, "own", "ns.example.net");
+    const remote = {
+      addresses: [`127.0.0.1:${tlsPort}`],
+      key: KEY.name,
+      tls: { hostname: "ns.example.net", ca: own.pem },
+    };
+    const zone = { file: "zone", notify: ["bind"], allowTransfer: [{ key: KEY.name }] };
+    site.configure({
+      node: { listen: [`127.0.0.1:${listen}`] },
+      keys: { [KEY.name]: { algorithm: KEY.algorithm, secret: SECRET } },
+      remotes: { bind: remote },
+      zones: { "example.org": zone },
     });
-  await bindServes("a.example.org.");
+    site.write("zone", zoneText(1, "a A 192.0.2.1"));
+    const server = await startTestDaemon(site);
 
-  site.write("zone", zoneText(2, "b A 192.0.2.2"));
-  await server.api("/api/v1/reload", "POST");
-  await bindServes("b.example.org.");
+    const tls = { port: tlsPort, certificate: own.pem, key: own.key };
+    const folder = site.path("bind");
+    site.atEnd(
+      startSecondary("bind", {
+        folder,
+        apex: "example.org.",
+        port,
+        primaryPort: listen,
+        key: KEY,
+        tls,
+      }),
+    );
+    const bindServes = (name: string) =>
+      until(`BIND serves ${name}`, async () => {
+        return (await ask({ host: "127.0.0.1", port }, name, "A")).length > 0;
+      });
+    await bindServes("a.example.org.");
 
-  await until("the answer of BIND is counted", async () => {
-    return (await server.metrics()).get('azimuth_notify_out_total{event="acknowledged"}')! > 0;
-  });
-});
+    site.write("zone", zoneText(2, "b A 192.0.2.2"));
+    await server.api("/api/v1/reload", "POST");
+    await bindServes("b.example.org.");
+
+    await until("the answer of BIND is counted", async () => {
+      return (await server.metrics()).get('azimuth_notify_out_total{event="acknowledged"}')! > 0;
+    });
+  },
+);

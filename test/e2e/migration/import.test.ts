@@ -7,6 +7,7 @@ import { type TestContext, test } from "node:test";
 import { Type } from "../../../src/dns/protocol/iana.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
+import { skipUnlessLong } from "../../support/long.ts";
 import { axfr, bothServe, sameAnswers, startImported } from "../../support/migration/imported.ts";
 import { nsdServer } from "../../support/peers/peer-configs.ts";
 import { findDaemon, stopDaemon } from "../../support/peers/peers.ts";
@@ -280,7 +281,10 @@ const hosts = {
 for (const kind of PRIMARY_KINDS) {
   const host = hosts[kind];
   const lacking = ["dig", "nsupdate", host.check].find((tool) => findDaemon(tool) === null);
-  const skip = missing(kind) || (lacking !== undefined && `no ${lacking} here`);
+  const skip =
+    (kind !== "bind" && skipUnlessLong) ||
+    missing(kind) ||
+    (lacking !== undefined && `no ${lacking} here`);
   test(`an imported ${kind} configuration gives the same answers, transfers and updates`, {
     skip,
   }, async (t) => {

@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { test } from "node:test";
 import { parse } from "yaml";
 import { exportFiles } from "../../../src/features/export/export.ts";
 import { createSite, startTestDaemon, until } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 import { clientOf, KEY } from "../../support/migration/powerdns-client.ts";
 import { sendAll } from "../../support/migration/powerdns-requests.ts";
 import { UPDATE_SECRET } from "../../support/zones/dynamic-zone.ts";
@@ -16,7 +16,7 @@ const CATALOG = "/zones/list.test.";
 const SETTINGS = "/api/v1/zones/list.test/settings";
 const NAMESERVERS = ["ns.example.net."];
 
-test("a Consumer zone acts as a catalog", async (t) => {
+longTest("a Consumer zone acts as a catalog", async (t) => {
   const keys = { xfr: { secret: UPDATE_SECRET } };
   const zoneDefaults = { allowTransfer: [{ key: "xfr" }] };
   const primary = await startTestDaemon(

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { countryMmdb, createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
 import { holdThread } from "../../support/hold-thread.ts";
+import { skipUnlessLong } from "../../support/long.ts";
 import { startWeb } from "../../support/steering/daemon-web.ts";
 import { runVerb } from "../../support/verbs.ts";
 
@@ -112,6 +113,7 @@ test("failover waits for no other thread", async (t) => {
 
   await t.test(
     "after a stuck control thread dies, its successor knows what failed meanwhile",
+    { skip: skipUnlessLong },
     async () => {
       const release = await holdThread(site, "control");
       await near.become("gone");

@@ -12,6 +12,7 @@ import {
   until,
   zoneText,
 } from "../../support/daemon.ts";
+import { longTest } from "../../support/long.ts";
 import {
   skipWithout,
   startHaproxy,
@@ -69,32 +70,40 @@ test("a load is read from a JSON file on nginx until the file is stale", {
   assert.match((await server.load()).reason, /^the report is 864\d\d seconds old$/);
 });
 
-test("the sessions and the session limit of a frontend are read from HAProxy's exporter", {
-  skip: skipWithout("haproxy"),
-}, async (t) => {
-  const haproxy = await startHaproxy(t);
-  const { known } = await startWith(t, haproxy.port, {
-    format: "prometheus",
-    load: 'haproxy_frontend_current_sessions{proxy="edge"}',
-    capacity: 'haproxy_frontend_limit_sessions{proxy="edge"}',
-  });
-  const { value, capacity } = await known();
-  // The request itself is a session.
-  assert.ok(value! >= 1);
-  assert.equal(capacity, 50);
-});
+longTest(
+  "the sessions and the session limit of a frontend are read from HAProxy's exporter",
+  {
+    skip: skipWithout("haproxy"),
+  },
+  async (t) => {
+    const haproxy = await startHaproxy(t);
+    const { known } = await startWith(t, haproxy.port, {
+      format: "prometheus",
+      load: 'haproxy_frontend_current_sessions{proxy="edge"}',
+      capacity: 'haproxy_frontend_limit_sessions{proxy="edge"}',
+    });
+    const { value, capacity } = await known();
+    // The request itself is a session.
+    assert.ok(value! >= 1);
+    assert.equal(capacity, 50);
+  },
+);
 
-test("traffic is computed from the growth of a node exporter counter", {
-  skip: skipWithout("prometheus-node-exporter"),
-}, async (t) => {
-  const exporter = await startNodeExporter(t);
-  const { known } = await startWith(t, exporter.port, {
-    ...{ format: "prometheus", rate: true },
-    load: "node_network_transmit_bytes_total",
-  });
-  // The page itself does not go over these interfaces, so there may be no traffic at all.
-  assert.ok((await known()).value! >= 0);
-});
+longTest(
+  "traffic is computed from the growth of a node exporter counter",
+  {
+    skip: skipWithout("prometheus-node-exporter"),
+  },
+  async (t) => {
+    const exporter = await startNodeExporter(t);
+    const { known } = await startWith(t, exporter.port, {
+      ...{ format: "prometheus", rate: true },
+      load: "node_network_transmit_bytes_total",
+    });
+    // The page itself does not go over these interfaces, so there may be no traffic at all.
+    assert.ok((await known()).value! >= 0);
+  },
+);
 
 test("the agent reports a custom number, and its drain takes the endpoint out of service", async (t) => {
   const site = createSite(t, {});

@@ -16,6 +16,7 @@ import { tableViews } from "../../../src/serving/table/reader.ts";
 import { chooseBrowserTargets } from "../../../src/steering/planning/browser-targets.ts";
 import { createLeaseWorld } from "../../support/cluster/lease-store.ts";
 import { createFolder } from "../../support/control.ts";
+import { isLong } from "../../support/long.ts";
 import { range } from "../../support/steering/many-policies.ts";
 import { askOctets, createWorldKernel } from "../../support/world.ts";
 
@@ -177,7 +178,7 @@ async function slowDown(world, factor, { latencies = HEALTHY, hasNewClients = fa
 }
 
 for (const source of ["agents", "browsers"]) {
-  for (const percent of [3, 15, 100]) {
+  for (const percent of isLong ? [3, 15, 100] : [15]) {
     for (const when of ["at once", "after a restart", "under a new leader"]) {
       test(`by ${source}, a POP that slows down by ${percent} % a round loses its clients ${when}`, async (t) => {
         const world = start(t, { source, voters: when === "under a new leader" ? 2 : 0 });

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { countryMmdb, createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask, askUdp, rdataOf } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 import { type Mood, startWeb } from "../../support/steering/daemon-web.ts";
 
 const FRA = "192.0.2.1";
@@ -165,7 +166,7 @@ test("an endpoint that is back gets a small share of its clients first", async (
   });
 });
 
-test("a recovered endpoint gets all its clients back, and loses none meanwhile", async (t) => {
+longTest("a recovered endpoint gets all its clients back, and loses none meanwhile", async (t) => {
   const fra = await startWeb(t);
   const iad = await startWeb(t);
   const ramp = { slowStartSecs: 6, ttlHoldSecs: 1, allDown: "servfail" };

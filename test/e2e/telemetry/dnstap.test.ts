@@ -6,6 +6,7 @@ import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask, frame, openStream } from "../../support/daemon-client.ts";
+import { skipUnlessLong } from "../../support/long.ts";
 import { freePort } from "../../support/ports.ts";
 
 const missing = ["fstrm_capture", "dnstap-ldns"].filter(
@@ -36,7 +37,7 @@ function linesOf(file: string): ReadonlySet<string> {
 for (const pump of ["auto", "dgram"]) {
   for (const over of ["unix", "tcp"]) {
     test(`dnstap sends queries and answers over ${over}, with the pump ${pump}`, {
-      skip,
+      skip: skip || ((pump === "auto") !== (over === "unix") && skipUnlessLong),
     }, async (t) => {
       const site = createSite(t, { zones: {} });
       const [socket, file, port] = [site.path("tap"), site.path("got"), await freePort()];

@@ -17,6 +17,7 @@ import { statusText } from "../../../src/app/cli/status-text.ts";
 import { makeSelfSigned } from "../../../src/runtime/net/self-signed.ts";
 import { createSite, httpRequest, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 import { freePort } from "../../support/ports.ts";
 import { runVerb } from "../../support/verbs.ts";
 
@@ -282,56 +283,62 @@ test("promtool accepts the alert rules, and they fire as expected", { skip }, (t
   execFileSync("promtool", ["test", "rules", site.path("rules.test.json")], { stdio: "pipe" });
 });
 
-test("a real Prometheus scrapes the server, and raises the alert of a zone without data", {
-  skip,
-}, async (t) => {
-  const { site, server } = await startServer(t);
-  const target = new URL(server.daemon.api.find((one) => one.startsWith("http://"))!).host;
-  const port = await freePort();
-  const config = {
-    global: { scrape_interval: "500ms", scrape_timeout: "500ms", evaluation_interval: "500ms" },
-    rule_files: [rulesFile],
-    scrape_configs: [{ job_name: "azimuth", static_configs: [{ targets: [target] }] }],
-  };
-  site.write("prometheus.yaml", JSON.stringify(config));
-  const child = spawn(
-    "prometheus",
-    [
-      `--config.file=${site.path("prometheus.yaml")}`,
-      `--storage.tsdb.path=${site.path("data")}`,
-      `--web.listen-address=127.0.0.1:${port}`,
-    ],
-    { stdio: "ignore" },
-  );
-  site.atEnd(async () => {
-    const ended = new Promise((resolve) => child.once("exit", resolve));
-    if (child.exitCode === null && child.kill("SIGKILL")) await ended;
-  });
-  const query = async (text: string): Promise<readonly { readonly value: [number, string] }[]> => {
-    const url = `http://127.0.0.1:${port}/api/v1/query?query=${encodeURIComponent(text)}`;
-    const reply = await httpRequest(url).catch(() => null);
-    return reply?.body?.data?.result ?? [];
-  };
-  const isTrue = (text: string) => until(text, async () => (await query(text)).length > 0);
-  await isTrue('up{job="azimuth"} == 1');
-  await isTrue('azimuth_answer_duration_seconds_bucket{le="+Inf"}');
-  await isTrue('ALERTS{alertname="AzimuthZonesFailed", alertstate="firing"}');
+longTest(
+  "a real Prometheus scrapes the server, and raises the alert of a zone without data",
+  {
+    skip,
+  },
+  async (t) => {
+    const { site, server } = await startServer(t);
+    const target = new URL(server.daemon.api.find((one) => one.startsWith("http://"))!).host;
+    const port = await freePort();
+    const config = {
+      global: { scrape_interval: "500ms", scrape_timeout: "500ms", evaluation_interval: "500ms" },
+      rule_files: [rulesFile],
+      scrape_configs: [{ job_name: "azimuth", static_configs: [{ targets: [target] }] }],
+    };
+    site.write("prometheus.yaml", JSON.stringify(config));
+    const child = spawn(
+      "prometheus",
+      [
+        `--config.file=${site.path("prometheus.yaml")}`,
+        `--storage.tsdb.path=${site.path("data")}`,
+        `--web.listen-address=127.0.0.1:${port}`,
+      ],
+      { stdio: "ignore" },
+    );
+    site.atEnd(async () => {
+      const ended = new Promise((resolve) => child.once("exit", resolve));
+      if (child.exitCode === null && child.kill("SIGKILL")) await ended;
+    });
+    const query = async (
+      text: string,
+    ): Promise<readonly { readonly value: [number, string] }[]> => {
+      const url = `http://127.0.0.1:${port}/api/v1/query?query=${encodeURIComponent(text)}`;
+      const reply = await httpRequest(url).catch(() => null);
+      return reply?.body?.data?.result ?? [];
+    };
+    const isTrue = (text: string) => until(text, async () => (await query(text)).length > 0);
+    await isTrue('up{job="azimuth"} == 1');
+    await isTrue('azimuth_answer_duration_seconds_bucket{le="+Inf"}');
+    await isTrue('ALERTS{alertname="AzimuthZonesFailed", alertstate="firing"}');
 
-  await t.test("each panel of the dashboard has data while there is traffic", async () => {
-    const timer = setInterval(() => void ask(server.v4, "www.example.org").catch(() => {}), 50);
-    t.after(() => clearInterval(timer));
-    await server.api("/api/v1/load?endpoint=web/fra1&load=5&capacity=10", "POST");
-    // The panel of changes shows increases, so it needs a sample from before.
-    await isTrue("azimuth_endpoint_changes_total");
-    assert.equal((await runVerb(site, "force", "down", "web/fra1")).code, 0);
-    assert.equal((await runVerb(site, "force", "auto", "web/fra1")).code, 0);
-    const { panels } = JSON.parse(readFileSync(dashboardFile, "utf8")) as Dashboard;
-    for (const { expr } of panels.flatMap(({ targets }) => targets)) {
-      const plain = expr.replaceAll("$instance", ".*").replaceAll("$__rate_interval", "5s");
-      await until(`there is data for ${plain}`, async () => {
-        const found = await query(plain);
-        return found.length > 0 && found.every(({ value }) => value[1] !== "NaN");
-      });
-    }
-  });
-});
+    await t.test("each panel of the dashboard has data while there is traffic", async () => {
+      const timer = setInterval(() => void ask(server.v4, "www.example.org").catch(() => {}), 50);
+      t.after(() => clearInterval(timer));
+      await server.api("/api/v1/load?endpoint=web/fra1&load=5&capacity=10", "POST");
+      // The panel of changes shows increases, so it needs a sample from before.
+      await isTrue("azimuth_endpoint_changes_total");
+      assert.equal((await runVerb(site, "force", "down", "web/fra1")).code, 0);
+      assert.equal((await runVerb(site, "force", "auto", "web/fra1")).code, 0);
+      const { panels } = JSON.parse(readFileSync(dashboardFile, "utf8")) as Dashboard;
+      for (const { expr } of panels.flatMap(({ targets }) => targets)) {
+        const plain = expr.replaceAll("$instance", ".*").replaceAll("$__rate_interval", "5s");
+        await until(`there is data for ${plain}`, async () => {
+          const found = await query(plain);
+          return found.length > 0 && found.every(({ value }) => value[1] !== "NaN");
+        });
+      }
+    });
+  },
+);

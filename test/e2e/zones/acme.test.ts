@@ -12,6 +12,7 @@ import {
   zoneText,
 } from "../../support/daemon.ts";
 import { ask, askUdp } from "../../support/daemon-client.ts";
+import { skipUnlessLong } from "../../support/long.ts";
 import { runVerb } from "../../support/verbs.ts";
 
 const [A, B, C] = ["a", "b", "c"].map((letter) => letter.repeat(43)) as [string, string, string];
@@ -157,18 +158,22 @@ test("ACME challenges are served, also after a restart", async (t) => {
     assert.deepEqual(await txt("signed.acme.example.org"), quoted(A));
   });
 
-  await t.test("a challenge record expires, even if the server was stopped meanwhile", async () => {
-    const isGone = (at: TestDaemon, name: string) => async () =>
-      (await askUdp(at.v4, { name, type: "TXT" })).message.answers.length === 0;
-    await present(server, "_acme-challenge.soon.www.example.org", A, { for: "1s" });
-    await until("it has ended", isGone(server, "_acme-challenge.soon.www.example.org"));
-    await present(server, "_acme-challenge.later.www.example.org", B, { for: "1s" });
-    await server.stop();
-    const next = await startTestDaemon(site);
-    await until("it has ended", isGone(next, "_acme-challenge.later.www.example.org"));
-    const kept = "_acme-challenge.www.example.org";
-    assert.deepEqual(await ask(next.v4, kept, "TXT"), quoted(B));
-    assert.equal((await cleanup(next, kept, B)).status, 200);
-    assert.ok(await isGone(next, kept)());
-  });
+  await t.test(
+    "a challenge record expires, even if the server was stopped meanwhile",
+    { skip: skipUnlessLong },
+    async () => {
+      const isGone = (at: TestDaemon, name: string) => async () =>
+        (await askUdp(at.v4, { name, type: "TXT" })).message.answers.length === 0;
+      await present(server, "_acme-challenge.soon.www.example.org", A, { for: "1s" });
+      await until("it has ended", isGone(server, "_acme-challenge.soon.www.example.org"));
+      await present(server, "_acme-challenge.later.www.example.org", B, { for: "1s" });
+      await server.stop();
+      const next = await startTestDaemon(site);
+      await until("it has ended", isGone(next, "_acme-challenge.later.www.example.org"));
+      const kept = "_acme-challenge.www.example.org";
+      assert.deepEqual(await ask(next.v4, kept, "TXT"), quoted(B));
+      assert.equal((await cleanup(next, kept, B)).status, 200);
+      assert.ok(await isGone(next, kept)());
+    },
+  );
 });

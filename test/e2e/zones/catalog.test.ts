@@ -15,6 +15,7 @@ import {
   zoneText,
 } from "../../support/daemon.ts";
 import { ask, askUdp, frame, openStream } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 import { missing } from "../../support/peers/primaries.ts";
 import {
   catalogText,
@@ -105,84 +106,92 @@ test("BIND: members are fetched, added and removed, and a broken catalog changes
   await isServed(again, "two.example.");
 });
 
-test("§5.4, BIND: a new member label discards the saved zone, which is fetched again at once", {
-  skip: missing("bind"),
-}, async (t) => {
-  const site = createSite(t, { node: { listen: ["127.0.0.1:0"] } });
-  const bind = await startBindProducer(site, {
-    "catalog.example": catalogText(1, "a.zones PTR one.example."),
-    "one.example": zoneText(9, "www A 192.0.2.1"),
-  });
-  site.configure({
-    node: { listen: ["127.0.0.1:0"] },
-    remotes: { primary: { addresses: [`127.0.0.1:${bind.port}`] } },
-    zones: { "catalog.example": { primaries: ["primary"], catalog: true } },
-  });
-  const server = await startTestDaemon(site);
-  await isServed(server, "one.example.");
-  // Nobody who has serial 9 takes 3, and nobody asks within the two hours of its refresh.
-  const other = { "one.example": zoneText(3, "www A 192.0.2.3") };
-  bind.write({ ...other, "catalog.example": catalogText(2, "b.zones PTR one.example.") });
-  await until("the new zone is served", async () => {
-    const [address] = await ask(server.v4, "www.one.example.");
-    return address === "192.0.2.3";
-  });
-  const zone = await zoneOf(server, "one.example");
-  assert.deepEqual([zone.serial, zone.state, zone.secondary.error], [3, "loaded", null]);
-});
-
-test("§4.4.2, Knot: groups choose the settings, and changes of either keep the data", {
-  skip: missing("knot"),
-}, async (t) => {
-  const site = createSite(t, {});
-  const listen = await freePort();
-  const members = { "one.example": "public", "two.example": null, "three.example": "nobodys" };
-  const knot = await startKnotProducer(site, listen, members);
-  const configure = (closedTo: readonly string[]): void =>
+longTest(
+  "§5.4, BIND: a new member label discards the saved zone, which is fetched again at once",
+  {
+    skip: missing("bind"),
+  },
+  async (t) => {
+    const site = createSite(t, { node: { listen: ["127.0.0.1:0"] } });
+    const bind = await startBindProducer(site, {
+      "catalog.example": catalogText(1, "a.zones PTR one.example."),
+      "one.example": zoneText(9, "www A 192.0.2.1"),
+    });
     site.configure({
-      node: { listen: [`127.0.0.1:${listen}`], log: { level: "info" }, watch: false },
-      remotes: { knot: { addresses: [`127.0.0.1:${knot.port}`] } },
-      zones: {
-        "catalog.example": {
-          primaries: ["knot"],
-          catalog: {
-            members: { allowTransfer: closedTo },
-            groups: { public: { allowTransfer: ["any"] } },
+      node: { listen: ["127.0.0.1:0"] },
+      remotes: { primary: { addresses: [`127.0.0.1:${bind.port}`] } },
+      zones: { "catalog.example": { primaries: ["primary"], catalog: true } },
+    });
+    const server = await startTestDaemon(site);
+    await isServed(server, "one.example.");
+    // Nobody who has serial 9 takes 3, and nobody asks within the two hours of its refresh.
+    const other = { "one.example": zoneText(3, "www A 192.0.2.3") };
+    bind.write({ ...other, "catalog.example": catalogText(2, "b.zones PTR one.example.") });
+    await until("the new zone is served", async () => {
+      const [address] = await ask(server.v4, "www.one.example.");
+      return address === "192.0.2.3";
+    });
+    const zone = await zoneOf(server, "one.example");
+    assert.deepEqual([zone.serial, zone.state, zone.secondary.error], [3, "loaded", null]);
+  },
+);
+
+longTest(
+  "§4.4.2, Knot: groups choose the settings, and changes of either keep the data",
+  {
+    skip: missing("knot"),
+  },
+  async (t) => {
+    const site = createSite(t, {});
+    const listen = await freePort();
+    const members = { "one.example": "public", "two.example": null, "three.example": "nobodys" };
+    const knot = await startKnotProducer(site, listen, members);
+    const configure = (closedTo: readonly string[]): void =>
+      site.configure({
+        node: { listen: [`127.0.0.1:${listen}`], log: { level: "info" }, watch: false },
+        remotes: { knot: { addresses: [`127.0.0.1:${knot.port}`] } },
+        zones: {
+          "catalog.example": {
+            primaries: ["knot"],
+            catalog: {
+              members: { allowTransfer: closedTo },
+              groups: { public: { allowTransfer: ["any"] } },
+            },
           },
         },
-      },
-    });
-  configure([]);
-  const server = await startProcess(site);
-  for (const zone of ["one", "two", "three"]) await isServed(server, `${zone}.example.`);
-  const open = (): Promise<boolean[]> =>
-    Promise.all(["one", "two", "three"].map((zone) => isOpen(server, `${zone}.example.`)));
-  assert.deepEqual(await open(), [true, false, false]);
-  const shown = async (zone: string) =>
-    (await httpRequest(`${server.url}/api/v1/zones/${zone}`)).body.member;
-  const catalog = "catalog.example.";
-  assert.deepEqual(await shown("one.example"), { catalog, groups: ["public"], group: "public" });
-  assert.deepEqual(await shown("two.example"), { catalog, groups: [], group: null });
-  assert.deepEqual(await shown("three.example"), { catalog, groups: ["nobodys"], group: null });
-  assert.match(server.stderr(), /groups without settings/);
+      });
+    configure([]);
+    const server = await startProcess(site);
+    for (const zone of ["one", "two", "three"]) await isServed(server, `${zone}.example.`);
+    const open = (): Promise<boolean[]> =>
+      Promise.all(["one", "two", "three"].map((zone) => isOpen(server, `${zone}.example.`)));
+    assert.deepEqual(await open(), [true, false, false]);
+    const shown = async (zone: string) =>
+      (await httpRequest(`${server.url}/api/v1/zones/${zone}`)).body.member;
+    const catalog = "catalog.example.";
+    assert.deepEqual(await shown("one.example"), { catalog, groups: ["public"], group: "public" });
+    assert.deepEqual(await shown("two.example"), { catalog, groups: [], group: null });
+    assert.deepEqual(await shown("three.example"), { catalog, groups: ["nobodys"], group: null });
+    assert.match(server.stderr(), /groups without settings/);
 
-  const files = ["one", "two", "three"].map((zone) => kept(site, `${zone}.example.`));
-  const inodes = (): number[] => files.map((file) => statSync(file).ino);
-  const before = inodes();
-  knot.list({ ...members, "one.example": null, "two.example": "public" });
-  await until("the groups are others", async () => (await open()).join() === "false,true,false");
+    const files = ["one", "two", "three"].map((zone) => kept(site, `${zone}.example.`));
+    const inodes = (): number[] => files.map((file) => statSync(file).ino);
+    const before = inodes();
+    knot.list({ ...members, "one.example": null, "two.example": "public" });
+    await until("the groups are others", async () => (await open()).join() === "false,true,false");
 
-  configure(["127.0.0.0/8"]);
-  server.child.kill("SIGHUP");
-  await until("the reload is in force", async () => (await open()).join() === "true,true,true");
-  assert.deepEqual(inodes(), before, "nothing was fetched again");
+    configure(["127.0.0.0/8"]);
+    server.child.kill("SIGHUP");
+    await until("the reload is in force", async () => (await open()).join() === "true,true,true");
+    assert.deepEqual(inodes(), before, "nothing was fetched again");
 
-  knot.list({ "two.example": "public", "four.example": "public" });
-  await isGone(server, "one.example.");
-  await isServed(server, "four.example.");
-  assert.deepEqual(await shown("four.example"), { catalog, groups: ["public"], group: "public" });
-  await until("what was kept is gone", () => !existsSync(files[0]!));
-});
+    knot.list({ "two.example": "public", "four.example": "public" });
+    await isGone(server, "one.example.");
+    await isServed(server, "four.example.");
+    assert.deepEqual(await shown("four.example"), { catalog, groups: ["public"], group: "public" });
+    await until("what was kept is gone", () => !existsSync(files[0]!));
+  },
+);
 
 test("a catalog from a file fetches its members, and handles clashes, coo and its own removal", {
   skip: missing("bind"),

@@ -19,6 +19,7 @@ import {
   zoneText,
 } from "../../support/daemon.ts";
 import { ask, askUdp, framed, parse } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 import {
   missing,
   PRIMARY_KINDS,
@@ -232,7 +233,7 @@ test("zones of other primaries are transferred, served and saved", async (t) => 
   );
 });
 
-test("a secondary logs its refreshes and transfers", async (t) => {
+longTest("a secondary logs its refreshes and transfers", async (t) => {
   const primary = { serial: 5 };
   const listener = createServer((socket) => {
     socket.on("error", () => {});

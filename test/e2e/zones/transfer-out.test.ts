@@ -83,6 +83,8 @@ interface Case {
 const cases: Case[] = [];
 for (const kind of PRIMARY_KINDS) {
   for (const [i, { algorithm, size }] of sizes.entries()) {
+    // Each kind and each size is tried in the short form too.
+    if (!isLong && PRIMARY_KINDS[i % PRIMARY_KINDS.length] !== kind) continue;
     const key = algorithm === null ? null : keyOf(algorithm);
     cases.push({ kind, apex: `${kind}${i}.example.`, key, size, port: await freePort() });
   }

@@ -5,6 +5,7 @@ import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { completionScript, type Shell } from "../../../../src/app/cli/completion.ts";
 import { verbGroups, verbs } from "../../../../src/app/cli/verbs.ts";
+import { longTest } from "../../../support/long.ts";
 
 const table = { verbs, groups: verbGroups };
 const missing = (shell: Shell) =>
@@ -54,7 +55,7 @@ printf '%s\\n' "\${COMPREPLY[@]}"`;
   }
 });
 
-test("zsh completes verbs, options and values", { skip: missing("zsh") }, () => {
+longTest("zsh completes verbs, options and values", { skip: missing("zsh") }, () => {
   for (const [line, wanted] of cases) {
     const typed = ["azimuth", ...line.split(" ")];
     const current = typed.at(-1)!;
@@ -71,7 +72,7 @@ _azimuth`;
   }
 });
 
-test("fish completes verbs, options and values", { skip: missing("fish") }, () => {
+longTest("fish completes verbs, options and values", { skip: missing("fish") }, () => {
   for (const [line, wanted] of cases) {
     const offered = complete("fish", `complete -C 'azimuth ${line}'`);
     assertOffers(

@@ -15,6 +15,7 @@ import {
 } from "../../../../src/features/databases/install.ts";
 import type { DatabaseConfig } from "../../../../src/state/config/node/databases.ts";
 import { countryMmdb } from "../../../support/daemon.ts";
+import { longTest } from "../../../support/long.ts";
 import { TRIAL_CONFIG, trialFolder } from "../../../support/steering/trial.ts";
 
 const FIRST = countryMmdb({ "0.0.0.0/1": "US", "128.0.0.0/1": "DE" });
@@ -159,7 +160,7 @@ test("an uploaded version is checked like a download", async (t) => {
   assert.ok(inUse().equals(SECOND));
 });
 
-test("a failing strategy does not block a database update", async (t) => {
+longTest("a failing strategy does not block a database update", async (t) => {
   const { config, database, write, inUse } = site(t, "");
   const withNode = TRIAL_CONFIG.replace("state: state }", "state: state, strategies: own }");
   write("azimuth.yaml", withNode.replace("{ pool: web }", "{ pool: web, strategy: west }"));
@@ -171,7 +172,7 @@ test("a failing strategy does not block a database update", async (t) => {
   assert.ok(inUse().equals(SECOND));
 });
 
-test("a version that somebody else has put in place meanwhile stays", async (t) => {
+longTest("a version that somebody else has put in place meanwhile stays", async (t) => {
   const { config, database, inUse, write } = site(t, "");
   const slow = putDatabase(database, SECOND, { config });
   write("country.mmdb", WRONG);

@@ -9,6 +9,7 @@ import { loadConfig } from "../../../../src/state/config/load.ts";
 import { expandPools } from "../../../../src/steering/discovery/pools.ts";
 import { iterateSteeredNames } from "../../../../src/steering/resource/steered-names.ts";
 import { createSite } from "../../../support/daemon.ts";
+import { longTest } from "../../../support/long.ts";
 import { runVerb } from "../../../support/verbs.ts";
 
 const plain = (name: string, Type: string, ...values: string[]) => ({
@@ -160,7 +161,7 @@ test("geolocation fails over to the next larger place, and IP-based routing to t
   assert.ok(lines.includes("net for net/office while net-office is down: from net-rest"));
 });
 
-test("latency and proximity become the nearest POP, and are called approximated", async (t) => {
+longTest("latency and proximity become the nearest POP, and are called approximated", async (t) => {
   const Coordinates = { Latitude: "48.10", Longitude: "11.60" };
   const { made, err, tested } = await convert(t, [
     ...PAIR,

@@ -10,6 +10,7 @@ import {
 } from "../../../support/certificates.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../../support/daemon.ts";
 import { ask } from "../../../support/daemon-client.ts";
+import { longTest } from "../../../support/long.ts";
 
 test("a fault is one line with its place", () => {
   const place = { file: "x.zone", line: 3, column: 7 };
@@ -67,7 +68,7 @@ test("a zone without data is a warning, and its error is listed before its warni
   assert.match(faults[0], /error ZONE_RDATA/);
 });
 
-test("an expired certificate of DNS over TLS is a warning", { skip: skipTls }, async (t) => {
+longTest("an expired certificate of DNS over TLS is a warning", { skip: skipTls }, async (t) => {
   const site = createSite(t, {
     node: { tls: { certificate: "cert.pem", key: "key.pem", listen: ["127.0.0.1:0"] } },
     zones: { "example.org": { file: "zone" } },

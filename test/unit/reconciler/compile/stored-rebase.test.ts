@@ -213,7 +213,7 @@ test("a TTL that has lost a conflict on the way forward does not return", async 
   assert.deepEqual(await edit(server, 1), [a("www", 2, 333)]);
 });
 
-test("a large export is rolled back outside the control thread", async (t) => {
+longTest("a large export is rolled back outside the control thread", async (t) => {
   const shared = createSharedStore(t);
   const server = await startServer(t, shared, { tableMiB: 64 });
   const lines = bulk(100);
@@ -247,32 +247,35 @@ test("only records that came and went before the last 100 files can be forgotten
   assert.equal(createLongGoneTest(files.slice(1))(cases[0]), false);
 });
 
-test("a large merge waits for the server that has claimed it, until the claim is old", async (t) => {
-  const shared = createSharedStore(t);
-  const server = await startServer(t, shared, { tableMiB: 64, revision: 1 });
-  const noise = () =>
-    randomBytes(37_500)
-      .toString("base64")
-      .replace(/.{250}/g, " $&");
-  const lines = Array.from({ length: 30 }, (_, i) => `n${i} 300 TXT${noise()}`);
-  await server.put(...lines);
-  shared.revision = server.state.revision = 2;
-  await server.edit(10, ...lines);
-  const key = { scope: zoneScope(APEX), key: "claim" };
-  const claim = (atMs: number) =>
-    shared.write([
-      {
-        kind: "put",
-        ...key,
-        value: Buffer.from(JSON.stringify({ name: "other", revision: 2, atMs })),
-      },
-    ]);
-  claim(Date.now());
-  const merged = server.commit({ pin: true });
-  assert.equal(await Promise.race([merged, pause(1000, "waits")]), "waits");
-  claim(0);
-  assert.deepEqual([(await merged).outcome, shared.reader.get(key).value], ["done", null]);
-});
+longTest(
+  "a large merge waits for the server that has claimed it, until the claim is old",
+  async (t) => {
+    const shared = createSharedStore(t);
+    const server = await startServer(t, shared, { tableMiB: 64, revision: 1 });
+    const noise = () =>
+      randomBytes(37_500)
+        .toString("base64")
+        .replace(/.{250}/g, " $&");
+    const lines = Array.from({ length: 30 }, (_, i) => `n${i} 300 TXT${noise()}`);
+    await server.put(...lines);
+    shared.revision = server.state.revision = 2;
+    await server.edit(10, ...lines);
+    const key = { scope: zoneScope(APEX), key: "claim" };
+    const claim = (atMs: number) =>
+      shared.write([
+        {
+          kind: "put",
+          ...key,
+          value: Buffer.from(JSON.stringify({ name: "other", revision: 2, atMs })),
+        },
+      ]);
+    claim(Date.now());
+    const merged = server.commit({ pin: true });
+    assert.equal(await Promise.race([merged, pause(1000, "waits")]), "waits");
+    claim(0);
+    assert.deepEqual([(await merged).outcome, shared.reader.get(key).value], ["done", null]);
+  },
+);
 
 test("a change that has won against a rollout outlasts the rollback of the next export", async (t) => {
   const shared = createSharedStore(t);

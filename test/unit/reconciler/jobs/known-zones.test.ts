@@ -20,6 +20,7 @@ import { NOTHING_DESIRED } from "../../../../src/steering/planning/state.ts";
 import type { Zone } from "../../../../src/steering/resource/types.ts";
 import { createFolder, desiredState } from "../../../support/control.ts";
 import { until, zoneText } from "../../../support/daemon.ts";
+import { longTest } from "../../../support/long.ts";
 import { zoneValue } from "../../../support/table/tables.ts";
 import { NO_TRANSFER } from "../../../support/zones/no-transfer.ts";
 
@@ -182,7 +183,7 @@ test("zones of the store are compiled at a start only if their rows have changed
   assert.equal(second.loop.rows.served("z6.example.")?.serial, 1);
 });
 
-test("one large zone of the store is not compiled again at a start", async (t) => {
+longTest("one large zone of the store is not compiled again at a start", async (t) => {
   const { folder } = createFolder(t);
   const writer = openStoreWriter(folder, false);
   t.after(writer.close);

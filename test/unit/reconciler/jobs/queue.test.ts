@@ -10,6 +10,7 @@ import { THREADS } from "../../../../src/reconciler/compile/pool.ts";
 import { createChangeWorld } from "../../../support/change-world.ts";
 import { CONFIG, createFolder } from "../../../support/control.ts";
 import { until, zoneText } from "../../../support/daemon.ts";
+import { longTest } from "../../../support/long.ts";
 
 const APEX = "plain.example.";
 const configOf = (settings = {}, others = {}): string =>
@@ -69,7 +70,7 @@ for (const [key, detail, attempts] of [
   });
 }
 
-test("a map of one file is read again after a lack of descriptors", async (t) => {
+longTest("a map of one file is read again after a lack of descriptors", async (t) => {
   const { loop, configure, drain, end, jobs } = await start(t);
   configure(CONFIG);
   await drain();

@@ -16,6 +16,7 @@ import {
   START,
   signOrder,
 } from "../../../support/dnssec/signed-loops.ts";
+import { longTest } from "../../../support/long.ts";
 
 const SIGNED = signOrder(newKey());
 const SPEC = SIGNED.spec;
@@ -111,17 +112,20 @@ test("without its key a zone stays as it is, others go on, and its edit is serve
   assert.equal(scene.loop.core.zones.get(APEX).phase, "loaded");
 });
 
-test("a zone that cannot be signed reports the current reason, not the first one", async (t) => {
-  const [first, next] = ["it cannot be fetched", "there is no copy"].map((detail) =>
-    fault("DNSSEC_KEY_MISSING", { file: "key", line: 0, column: 0 }, detail),
-  );
-  const scene = createScene(t, { kind: "blocked", fault: first });
-  await scene.configure(config(2));
-  await scene.change({ kind: "blocked", fault: next });
-  assert.deepEqual(scene.loop.core.zones.get(APEX).faults, [next]);
-  await scene.change({});
-  assert.deepEqual([scene.header().signed, scene.loop.core.zones.get(APEX).faults], [true, []]);
-});
+longTest(
+  "a zone that cannot be signed reports the current reason, not the first one",
+  async (t) => {
+    const [first, next] = ["it cannot be fetched", "there is no copy"].map((detail) =>
+      fault("DNSSEC_KEY_MISSING", { file: "key", line: 0, column: 0 }, detail),
+    );
+    const scene = createScene(t, { kind: "blocked", fault: first });
+    await scene.configure(config(2));
+    await scene.change({ kind: "blocked", fault: next });
+    assert.deepEqual(scene.loop.core.zones.get(APEX).faults, [next]);
+    await scene.change({});
+    assert.deepEqual([scene.header().signed, scene.loop.core.zones.get(APEX).faults], [true, []]);
+  },
+);
 
 test("a served zone gets signed in place, and unsigned again with a higher serial", async (t) => {
   const scene = createScene(t, { kind: "plain" });
@@ -134,7 +138,7 @@ test("a served zone gets signed in place, and unsigned again with a higher seria
   assert.deepEqual([scene.header().signed, scene.header().serial > serial], [false, true]);
 });
 
-test("signing stops when its zone is removed, and nothing waits for it", async (t) => {
+longTest("signing stops when its zone is removed, and nothing waits for it", async (t) => {
   const server = createLoops(t).signer(SIGNED);
   const { loop } = server;
   await server.configure(config(2));

@@ -13,7 +13,7 @@ import { createPrng, nextRandom } from "../../../support/prng.ts";
 const APEXES = ["a.example.", "b.example.", "c.example.", "d.example."];
 /** Its job does not end before all others have. */
 const HELD = "large.example.";
-const SEEDS = isLong ? 300 : 16;
+const SEEDS = isLong ? 300 : 6;
 const STEPS = 60;
 
 interface WantedZone {

@@ -6,6 +6,7 @@ import { explainConfig } from "../../../../src/reconciler/offline/explain-config
 import { createScorer } from "../../../../src/reconciler/offline/offline-strategies.ts";
 import { tryConfig } from "../../../../src/reconciler/what-if/trial.ts";
 import { whatIf } from "../../../../src/reconciler/what-if/what-if.ts";
+import { longTest } from "../../../support/long.ts";
 import { TRIAL_CONFIG, trialFolder } from "../../../support/steering/trial.ts";
 
 const WITH_STRATEGY = TRIAL_CONFIG.replace("state: state }", "state: state, strategies: own }");
@@ -80,10 +81,13 @@ test("check lists the available strategies if a policy names an unknown one", as
   );
 });
 
-test("a strategy that never answers is terminated after the same timeout as in a server", async (t) => {
-  const { file } = folderWith(t, "export default { score: () => { for (;;); } };");
-  const { trial } = tryConfig(file);
-  const scorer = createScorer(trial!.compiled, () => 0, 2000);
-  assert.match((await scorer.score())!.refusal, /no answer within 2000 ms/);
-  await scorer.close();
-});
+longTest(
+  "a strategy that never answers is terminated after the same timeout as in a server",
+  async (t) => {
+    const { file } = folderWith(t, "export default { score: () => { for (;;); } };");
+    const { trial } = tryConfig(file);
+    const scorer = createScorer(trial!.compiled, () => 0, 2000);
+    assert.match((await scorer.score())!.refusal, /no answer within 2000 ms/);
+    await scorer.close();
+  },
+);

@@ -16,6 +16,7 @@ import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
 import { createPublisher, publish } from "../../../../src/runtime/dataplane/publisher.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../../support/daemon.ts";
 import { ask } from "../../../support/daemon-client.ts";
+import { longTest } from "../../../support/long.ts";
 import { startWeb } from "../../../support/steering/daemon-web.ts";
 import { startSimplePrimary } from "../../../support/zones/simple-primary.ts";
 
@@ -177,36 +178,39 @@ test("a start is not ready between the publication of a catalog and the addition
   assert.equal(whyNot(), null);
 });
 
-test("a new server waits for the members of a catalog, but not for a failed zone; a restart waits for none", async (t) => {
-  const primary = await startSimplePrimary(t, {
-    lines: () => ['version.@ 0 TXT "2"', "m.zones.@ 0 PTR member.example."],
-    manner: (apex) => (apex === "member.example." ? "silent" : "answers"),
-  });
-  const other = await startSimplePrimary(t, { manner: () => "closes" });
-  const site = createSite(t, {
-    remotes: {
-      hidden: { addresses: [`127.0.0.1:${primary.port}`] },
-      other: { addresses: [`127.0.0.1:${other.port}`] },
-    },
-    zones: {
-      "catalog.example": { primaries: ["hidden"], catalog: true },
-      "failed.example": { primaries: ["other"] },
-    },
-  });
+longTest(
+  "a new server waits for the members of a catalog, but not for a failed zone; a restart waits for none",
+  async (t) => {
+    const primary = await startSimplePrimary(t, {
+      lines: () => ['version.@ 0 TXT "2"', "m.zones.@ 0 PTR member.example."],
+      manner: (apex) => (apex === "member.example." ? "silent" : "answers"),
+    });
+    const other = await startSimplePrimary(t, { manner: () => "closes" });
+    const site = createSite(t, {
+      remotes: {
+        hidden: { addresses: [`127.0.0.1:${primary.port}`] },
+        other: { addresses: [`127.0.0.1:${other.port}`] },
+      },
+      zones: {
+        "catalog.example": { primaries: ["hidden"], catalog: true },
+        "failed.example": { primaries: ["other"] },
+      },
+    });
 
-  const first = await startTestDaemon(site);
-  await until("it waits for the member alone", async () => {
-    const { status, body } = await first.api("/readyz");
-    assert.equal(status, 503);
-    const isAsked = primary.asked.includes("AXFR member.example.");
-    return isAsked && body.reasons.join() === "zones that wait for their first transfer: 1";
-  });
-  await first.stop();
+    const first = await startTestDaemon(site);
+    await until("it waits for the member alone", async () => {
+      const { status, body } = await first.api("/readyz");
+      assert.equal(status, 503);
+      const isAsked = primary.asked.includes("AXFR member.example.");
+      return isAsked && body.reasons.join() === "zones that wait for their first transfer: 1";
+    });
+    await first.stop();
 
-  const second = await startTestDaemon(site);
-  await until("it is ready", async () => {
-    const { status, body } = await second.api("/readyz");
-    assert.doesNotMatch(body.reasons.join(), /first transfer/);
-    return status === 200;
-  });
-});
+    const second = await startTestDaemon(site);
+    await until("it is ready", async () => {
+      const { status, body } = await second.api("/readyz");
+      assert.doesNotMatch(body.reasons.join(), /first transfer/);
+      return status === 200;
+    });
+  },
+);

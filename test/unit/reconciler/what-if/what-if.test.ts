@@ -7,6 +7,7 @@ import { formatWhatIfReport } from "../../../../src/reconciler/what-if/text.ts";
 import type { WhatIfRequest } from "../../../../src/reconciler/what-if/what-if.ts";
 import { whatIf } from "../../../../src/reconciler/what-if/what-if.ts";
 import { zoneText } from "../../../support/daemon.ts";
+import { longTest } from "../../../support/long.ts";
 import { TRIAL_CONFIG, trialFolder } from "../../../support/steering/trial.ts";
 
 const near = (a: number, b: number): boolean => Math.abs(a - b) < 0.02;
@@ -88,18 +89,21 @@ test("clients move if they lose an address or get another one, in any type", asy
   assert.deepEqual(await moves(TRIAL_CONFIG, zone("alias.zone", "www CNAME api")), []);
 });
 
-test("what-if shows where resolvers go that are located by the server they query", async (t) => {
-  const asked = (text: string) =>
-    text
-      .replace("node: {", "node: { location: lhr,")
-      .replace("{ pool: web }", "{ pool: web, client: site }");
-  const compare = comparer(t);
-  const [one] = (await compare(asked)).cases;
-  assert.deepEqual([one!.moved, one!.site], [0, [null, "lhr"]]);
-  assert.equal((await compare((text) => text)).cases[0]!.site, undefined);
-});
+longTest(
+  "what-if shows where resolvers go that are located by the server they query",
+  async (t) => {
+    const asked = (text: string) =>
+      text
+        .replace("node: {", "node: { location: lhr,")
+        .replace("{ pool: web }", "{ pool: web, client: site }");
+    const compare = comparer(t);
+    const [one] = (await compare(asked)).cases;
+    assert.deepEqual([one!.moved, one!.site], [0, [null, "lhr"]]);
+    assert.equal((await compare((text) => text)).cases[0]!.site, undefined);
+  },
+);
 
-test("both configurations are compared at another time on request", async (t) => {
+longTest("both configurations are compared at another time on request", async (t) => {
   const compare = comparer(t);
   const evenings = (text: string): string =>
     text.replace("iad1: {", "iad1: { active: { weekly: 18:00-23:00, timeZone: America/New_York },");
@@ -109,19 +113,22 @@ test("both configurations are compared at another time on request", async (t) =>
   assert.ok((await movedAt("2026-12-21T22:59:00Z")) > 0.3);
 });
 
-test("a given load reveals full POPs, and an outage applies to both configurations", async (t) => {
-  const report = await comparer(t)((text) => text.replaceAll("4000", "3000"), {
-    load: 7000,
-    down: ["iad"],
-  });
-  const { pops } = report.cases[0]!;
-  assert.deepEqual(
-    pops.map(({ pop }) => pop),
-    ["fra", "lhr"],
-  );
-  for (const { filled } of pops)
-    assert.ok(near(filled!, 7 / 6) || Math.abs(filled! - 7 / 6) < 0.05);
-});
+longTest(
+  "a given load reveals full POPs, and an outage applies to both configurations",
+  async (t) => {
+    const report = await comparer(t)((text) => text.replaceAll("4000", "3000"), {
+      load: 7000,
+      down: ["iad"],
+    });
+    const { pops } = report.cases[0]!;
+    assert.deepEqual(
+      pops.map(({ pop }) => pop),
+      ["fra", "lhr"],
+    );
+    for (const { filled } of pops)
+      assert.ok(near(filled!, 7 / 6) || Math.abs(filled! - 7 / 6) < 0.05);
+  },
+);
 
 test("endpoints with probes are up, so presets and load count", async (t) => {
   const { write } = trialFolder(t);
@@ -161,40 +168,46 @@ test("errors are reported: an error in a file, an unknown POP", async (t) => {
   assert.match("error" in unknown ? unknown.error : "", /far/);
 });
 
-test("load that is not reported is not shared, and a POP may be in one configuration alone", async (t) => {
-  const compare = comparer(t);
-  const load = 7000;
-  const silent = await compare((text) => text.replace("    load: agent\n", ""), { load });
-  const fullOf = (report: typeof silent): number[] =>
-    report.cases[0]!.pops.map(({ filled }) => Math.round(10 * filled!));
-  assert.notDeepEqual(fullOf(silent), fullOf(await compare((text) => text, { load })));
-  const gone = await compare((text) => text.replace("      lhr1:", "      #lhr1:"), {
-    down: ["web/lhr1"],
-  });
-  assert.equal(gone.cases[0]!.moved, 0);
-});
-
-test("many policies with the same plans have one table, and the load of one policy", async (t) => {
-  const { write } = trialFolder(t);
-  const ids = Array.from({ length: 20 }, (_, i) => `n${i}`);
-  const many = TRIAL_CONFIG.replace(
-    "  nearest: { pool: web }\n",
-    ids.map((id) => `  ${id}: { pool: web }\n`).join(""),
-  ).replace("www: nearest, api: nearest", ids.map((id) => `${id}: ${id}`).join(", "));
-  const compare = (text: string) => {
-    const after = write("new.yaml", text.replace("iad1:", "#"));
-    return whatIf({
-      before: write("old.yaml", text),
-      after,
-      queries: null,
-      load: 1000,
-      down: [],
-      atMs: null,
+longTest(
+  "load that is not reported is not shared, and a POP may be in one configuration alone",
+  async (t) => {
+    const compare = comparer(t);
+    const load = 7000;
+    const silent = await compare((text) => text.replace("    load: agent\n", ""), { load });
+    const fullOf = (report: typeof silent): number[] =>
+      report.cases[0]!.pops.map(({ filled }) => Math.round(10 * filled!));
+    assert.notDeepEqual(fullOf(silent), fullOf(await compare((text) => text, { load })));
+    const gone = await compare((text) => text.replace("      lhr1:", "      #lhr1:"), {
+      down: ["web/lhr1"],
     });
-  };
+    assert.equal(gone.cases[0]!.moved, 0);
+  },
+);
 
-  const [single, all] = [await compare(TRIAL_CONFIG), await compare(many)].map((report) =>
-    formatWhatIfReport(report, false).split("\n"),
-  );
-  assert.deepEqual(all.slice(ids.length), single.slice(1));
-});
+longTest(
+  "many policies with the same plans have one table, and the load of one policy",
+  async (t) => {
+    const { write } = trialFolder(t);
+    const ids = Array.from({ length: 20 }, (_, i) => `n${i}`);
+    const many = TRIAL_CONFIG.replace(
+      "  nearest: { pool: web }\n",
+      ids.map((id) => `  ${id}: { pool: web }\n`).join(""),
+    ).replace("www: nearest, api: nearest", ids.map((id) => `${id}: ${id}`).join(", "));
+    const compare = (text: string) => {
+      const after = write("new.yaml", text.replace("iad1:", "#"));
+      return whatIf({
+        before: write("old.yaml", text),
+        after,
+        queries: null,
+        load: 1000,
+        down: [],
+        atMs: null,
+      });
+    };
+
+    const [single, all] = [await compare(TRIAL_CONFIG), await compare(many)].map((report) =>
+      formatWhatIfReport(report, false).split("\n"),
+    );
+    assert.deepEqual(all.slice(ids.length), single.slice(1));
+  },
+);

@@ -12,6 +12,7 @@ import {
   firstMessage,
 } from "../../../../src/runtime/threads/supervised-threads.ts";
 import { createSite, until } from "../../../support/daemon.ts";
+import { longTest } from "../../../support/long.ts";
 
 /** Says a word, ends when it is told to `stop`, dies when it is told anything else. */
 const CODE = `
@@ -126,7 +127,7 @@ test("a restart that throws is retried, and affects nothing else", async () => {
   await supervised.stop([]);
 });
 
-test("a stop does not wait forever for a thread that cannot be terminated", async (t) => {
+longTest("a stop does not wait forever for a thread that cannot be terminated", async (t) => {
   const pipe = createSite(t, {}).path("pipe");
   execFileSync("mkfifo", [pipe]);
   const { supervised, lines } = posting();

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
 import { nameToText } from "../../../../src/dns/protocol/names.ts";
+import { rounds } from "../../../support/long.ts";
 import { ask, createWorld, replyOf } from "../../../support/world.ts";
 
 const HEAD = "@ 300 SOA ns1 h 1 7200 1800 259200 120\n@ 300 NS ns.example.com.\n$TTL 60\n";
@@ -47,6 +48,7 @@ test("a referral has the same records, whatever its servers have in common with 
       assert.deepEqual(sorted(authorities.map(({ rdata }) => rdata)), names.toSorted());
       assert.deepEqual(sorted(additionals.map(({ owner }) => owner)), glued.toSorted());
     }),
+    { numRuns: rounds(25, 100) },
   );
 });
 

@@ -59,7 +59,8 @@ for (const { name, create, pinned } of ENGINES) {
     const { folder } = createFolder(t);
     const path = join(import.meta.dirname, `../../../golden/merge/${name}.txt`);
     const released = isRewrite ? [] : readFileSync(path, "utf8").split("\n");
-    const seeds = CHOSEN ?? Array.from({ length: rounds(pinned, 4 * pinned) }, (_, i) => i + 1);
+    const count = isRewrite ? pinned : rounds(pinned / 4, 4 * pinned);
+    const seeds = CHOSEN ?? Array.from({ length: count }, (_, i) => i + 1);
     const lines: string[] = [];
     const total = { judged: 0, overridden: 0 };
 

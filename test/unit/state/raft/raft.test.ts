@@ -6,7 +6,7 @@ import * as raft from "../../../../src/state/raft/raft.ts";
 import { loadMutant, mutants } from "../../../support/cluster/raft-mutants.ts";
 import { scenarios } from "../../../support/cluster/raft-scenarios.ts";
 import { type Outcome, type RaftCore, runWorld } from "../../../support/cluster/raft-world.ts";
-import { rounds } from "../../../support/long.ts";
+import { longTest, rounds } from "../../../support/long.ts";
 
 const core: RaftCore = { ...raft, ...members };
 
@@ -35,7 +35,7 @@ test("clusters keep their invariants under random faults, for every seed", (t) =
 const SEEDS_MAX = 100;
 
 for (const mutant of mutants) {
-  test(`the simulation detects a mutant core that ${mutant.what}`, async () => {
+  longTest(`the simulation detects a mutant core that ${mutant.what}`, async () => {
     const wrong = await loadMutant(mutant);
     for (const run of Object.values(scenarios)) if (isBroken(() => run(wrong))) return;
     for (let seed = 1; seed <= SEEDS_MAX; seed += 1) {

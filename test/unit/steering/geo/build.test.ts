@@ -8,7 +8,7 @@ import { covers, keyHigh, keyLow } from "../../../../src/steering/geo/prefix.ts"
 import { privatePrefixes } from "../../../../src/steering/geo/private.ts";
 import { readResolvers } from "../../../../src/steering/geo/resolvers.ts";
 import type { FoldedMap, MapRules, WalkedDatabase } from "../../../../src/steering/geo/types.ts";
-import { rounds } from "../../../support/long.ts";
+import { longTest, rounds } from "../../../support/long.ts";
 import {
   asnRule,
   checkPartition,
@@ -145,7 +145,7 @@ test("faults are gathered, and an error leaves no map", () => {
   assert.notEqual(fold({ asns: [asnRule("a", [1])] }, null, places).value, null);
 });
 
-test("too many regions are refused with advice", () => {
+longTest("too many regions are refused with advice", () => {
   const rows = Array.from({ length: 65535 }, (_, i) => {
     const fields = {
       country: "US",

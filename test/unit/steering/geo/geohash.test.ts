@@ -8,6 +8,7 @@ import {
   indexPlaces,
   type Place,
 } from "../../../../src/steering/geo/geohash.ts";
+import { rounds } from "../../../support/long.ts";
 import { createPrng, nextRandom } from "../../../support/prng.ts";
 
 type Point = Pick<Place, "latitude" | "longitude">;
@@ -83,7 +84,7 @@ test("the nearest places match an exhaustive search, for any places", () => {
       () => ({ latitude: pick([-90, -89.99, 89.99, 90]), longitude: 360 * part() - 180 }),
       () => ({ latitude: 180 * part() - 90, longitude: pick([-180, -179.99, 179.99, 180]) }),
     ])();
-  for (let world = 0; world < 200; world += 1) {
+  for (let world = 0; world < rounds(40, 200); world += 1) {
     const isPlain = world % 2 === 0;
     const places = Array.from({ length: 1 + (nextRandom(prng) % 300) }, () => {
       const { latitude, longitude } = point();

@@ -7,7 +7,7 @@ import { createGroups } from "../../../../src/steering/rules/groups.ts";
 import { buildPolicyStructure } from "../../../../src/steering/rules/lines.ts";
 import { createPlanner } from "../../../../src/steering/rules/planner.ts";
 import { computeGroupStrength } from "../../../../src/steering/rules/strength.ts";
-import { isLong } from "../../../support/long.ts";
+import { isLong, longTest } from "../../../support/long.ts";
 import { runLoadWorld } from "../../../support/steering/load-world.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "./world.ts";
 
@@ -104,7 +104,7 @@ test("a POP that is down gets no clients, and the others take over its learned d
   assert.deepEqual(next.shares, [{ b: 1 }, { b: 1 }]);
 });
 
-test("no POP stays full for long under load, failure or a surge, and simpler rules do worse", () => {
+test("no POP stays full for long under load, failure or a surge", () => {
   const seeds = !isLong ? [1] : [1, 2, 3, 4, 5, 6];
   for (const seed of seeds) {
     // A POP that is filled to 70 % with clients who all ask twice as much has 140 % until their answers end.
@@ -117,6 +117,9 @@ test("no POP stays full for long under load, failure or a surge, and simpler rul
     const wrong = runLoadWorld({ seed, wrongBy: 0.3 });
     assert.ok(wrong.steady <= 0.98 && wrong.over === 0, `capacities off by 30 %: ${wrong.steady}`);
   }
+});
+
+longTest("simpler rules than load sharing leave POPs full", () => {
   const nearest = runLoadWorld({ seed: 1, balanced: false });
   const herd = runLoadWorld({ seed: 1, policy: { allocator: "least-loaded" } });
   assert.ok(nearest.steady > 1.5 && nearest.over > 0.05);

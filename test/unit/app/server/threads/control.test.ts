@@ -12,6 +12,7 @@ import { loadConfig } from "../../../../../src/state/config/load.ts";
 import type { NodeConfig } from "../../../../../src/state/config/node.ts";
 import { createFolder } from "../../../../support/control.ts";
 import { until } from "../../../../support/daemon.ts";
+import { longTest } from "../../../../support/long.ts";
 
 const code = (text: string): URL => new URL(`data:text/javascript,${encodeURIComponent(text)}`);
 
@@ -91,7 +92,7 @@ test("control and prober reconnect after either restarts, and control gets its e
   control.close();
 });
 
-test("a clock change does not stop the control thread", async (t) => {
+longTest("a clock change does not stop the control thread", async (t) => {
   const { write } = createFolder(t);
   const config = write("azimuth.yaml", 'node: { api: "127.0.0.1:0" }\nzones: {}\n');
   const { node } = loadConfig(config, { defaultCountryFile: "" }).value!;

@@ -6,6 +6,7 @@ import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
 import { createSite } from "../../../../support/daemon.ts";
 import { rdataOf } from "../../../../support/daemon-client.ts";
+import { longTest } from "../../../../support/long.ts";
 import {
   createAsker,
   writeDatabase,
@@ -226,14 +227,17 @@ test("a pre-signed zone waits for its keys if its views differ in more than sign
   assert.doesNotMatch(readFileSync(made.zones["example.org"].file, "utf8"), /RRSIG/);
 });
 
-test("without the database of BIND, the bundled one serves and the names are approximated", async (t) => {
-  const { run, view, world } = createBind(t);
-  const views = view("de", "geoip country DE;", "www A 192.0.2.2\nplain TXT same") + world;
-  const { err, made, ask } = await run(`options { geoip-directory "none"; };${views}`);
-  assert.deepEqual(made.maps.views, { database: "builtin" });
-  assert.match(err, /has no GeoIP2 database that BIND would use.*0 exact, 1 not exact/s);
-  assert.deepEqual([ask("85.214.0.1"), ask("8.8.4.4")], ["192.0.2.2", "192.0.2.1"]);
-});
+longTest(
+  "without the database of BIND, the bundled one serves and the names are approximated",
+  async (t) => {
+    const { run, view, world } = createBind(t);
+    const views = view("de", "geoip country DE;", "www A 192.0.2.2\nplain TXT same") + world;
+    const { err, made, ask } = await run(`options { geoip-directory "none"; };${views}`);
+    assert.deepEqual(made.maps.views, { database: "builtin" });
+    assert.match(err, /has no GeoIP2 database that BIND would use.*0 exact, 1 not exact/s);
+    assert.deepEqual([ask("85.214.0.1"), ask("8.8.4.4")], ["192.0.2.2", "192.0.2.1"]);
+  },
+);
 
 test("a list that allows every client restricts nothing, however it is written", async (t) => {
   const { site, run } = createBind(t);

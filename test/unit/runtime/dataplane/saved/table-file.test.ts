@@ -32,6 +32,7 @@ import {
   publications,
 } from "../../../../support/control.ts";
 import { zoneText } from "../../../../support/daemon.ts";
+import { rounds } from "../../../../support/long.ts";
 import { createPrng, nextRandom } from "../../../../support/prng.ts";
 import { loaded } from "../../../../support/table/saved.ts";
 
@@ -120,7 +121,8 @@ test("after any changes the file holds the active table", async (t) => {
     for (let n = below(4); n >= 0; n -= 1) changes[below(changes.length)]!();
   };
   let appended = 0;
-  for (let round = 0; round < 150; round += 1) {
+  const count = rounds(45, 150);
+  for (let round = 0; round < count; round += 1) {
     changeSome();
     // What changes during a save belongs to the next one.
     const saving = round % 20 === 0 ? table.replace(round) : table.append(round);
@@ -130,7 +132,7 @@ test("after any changes the file holds the active table", async (t) => {
     else await table.replace(round);
     assert.ok(isSaved(), `round ${round}`);
   }
-  assert.ok(appended > 140, `${appended}`);
+  assert.ok(appended > (14 * count) / 15, `${appended}`);
 });
 
 test("an edit among many zones writes only a small fraction of their size", async (t) => {

@@ -30,6 +30,7 @@ import { until } from "../../../../support/daemon.ts";
 import { collect, frame, framed, openStream } from "../../../../support/daemon-client.ts";
 import { notify } from "../../../../support/kernel/slow-end.ts";
 import { LOOPBACK, prefixes, startStreamThread } from "../../../../support/kernel/stream-thread.ts";
+import { longTest } from "../../../../support/long.ts";
 
 /** So much at once that no turn of a test is over it: only `exhaust` is. */
 const ON: Partial<LimitValues> = {
@@ -169,36 +170,40 @@ async function inPieces(t: TestContext, { host, port }: BoundAddress): Promise<B
   return { host: "127.0.0.1", port: (between.address() as { port: number }).port };
 }
 
-test("the signature of a handshake is charged, in however many pieces the hello comes", {
-  skip,
-}, async (t) => {
-  // One that takes much longer than all else of a handshake.
-  const pem = newCertificate("dns.test", ["-newkey", "rsa:4096"]);
-  const { thread, ca } = await startTls(t, ON, pem);
-  const at = await inPieces(t, thread.tls[0]!);
-  const shake = async (): Promise<number> => {
-    const before = thread.counted(COUNTER_STREAM_MICROS);
-    const stream = openTls(at, ca);
-    stream.socket.write(query(1));
-    await stream.got(1);
-    stream.socket.destroy();
-    return thread.counted(COUNTER_STREAM_MICROS) - before;
-  };
-  // As the server signs and is charged: with a key that is read already, in processor time.
-  const key = createPrivateKey(pem.key);
-  const signTimes = (count: number): number => {
-    const since = process.threadCpuUsage();
-    for (let i = 0; i < count; i += 1) sign("sha256", Buffer.of(1), key);
-    const { user, system } = process.threadCpuUsage(since);
-    return (user + system) / count;
-  };
-  const least = Math.min(signTimes(5), signTimes(5));
-  await shake();
-  for (let i = 0; i < 3; i += 1) {
-    const charged = await shake();
-    assert.ok(charged > least / 2, `${charged} µs, and a signature takes ${least} µs`);
-  }
-});
+longTest(
+  "the signature of a handshake is charged, in however many pieces the hello comes",
+  {
+    skip,
+  },
+  async (t) => {
+    // One that takes much longer than all else of a handshake.
+    const pem = newCertificate("dns.test", ["-newkey", "rsa:4096"]);
+    const { thread, ca } = await startTls(t, ON, pem);
+    const at = await inPieces(t, thread.tls[0]!);
+    const shake = async (): Promise<number> => {
+      const before = thread.counted(COUNTER_STREAM_MICROS);
+      const stream = openTls(at, ca);
+      stream.socket.write(query(1));
+      await stream.got(1);
+      stream.socket.destroy();
+      return thread.counted(COUNTER_STREAM_MICROS) - before;
+    };
+    // As the server signs and is charged: with a key that is read already, in processor time.
+    const key = createPrivateKey(pem.key);
+    const signTimes = (count: number): number => {
+      const since = process.threadCpuUsage();
+      for (let i = 0; i < count; i += 1) sign("sha256", Buffer.of(1), key);
+      const { user, system } = process.threadCpuUsage(since);
+      return (user + system) / count;
+    };
+    const least = Math.min(signTimes(5), signTimes(5));
+    await shake();
+    for (let i = 0; i < 3; i += 1) {
+      const charged = await shake();
+      assert.ok(charged > least / 2, `${charged} µs, and a signature takes ${least} µs`);
+    }
+  },
+);
 
 test("a client that leaves before its ClientHello is complete counts as a failed handshake", {
   skip,

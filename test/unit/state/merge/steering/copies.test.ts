@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { rounds } from "../../../../support/long.ts";
 import { changeOf, createWorld } from "../../../steering/resource/overlay/support.ts";
 
 const IDS = ["a", "d", "e"];
@@ -56,6 +57,6 @@ test("any history serves what it would serve with an export", () => {
     fc.property(fc.nat(1), histories, (number, steps) =>
       assert.deepEqual(play([number, number], steps), play([number, number + 1], steps)),
     ),
-    { seed: 44, numRuns: 80 },
+    { seed: 44, numRuns: rounds(25, 80) },
   );
 });
