@@ -25,6 +25,7 @@ import { validate } from "../../support/dnssec/validate.ts";
 import { bend, createGrammar, writeRequest } from "../../support/kernel/grammar.ts";
 import { askBoth, compareCursors, createPair, createSlots } from "../../support/kernel/parity.ts";
 import { changePlans, changeSettings } from "../../support/kernel/parity-worlds.ts";
+import { longTest } from "../../support/long.ts";
 import { nativeForTests } from "../../support/native.ts";
 import { createPrng, nextRandom, type Prng } from "../../support/prng.ts";
 import {
@@ -205,33 +206,37 @@ test("a changed block is refused, or both kernels answer from it alike", { skip:
   assert.ok(verdicts.accepted > 50 && verdicts.refused > 50, JSON.stringify(verdicts));
 });
 
-test("the largest block is verified, and both kernels find its variants", { skip: reason }, () => {
-  const endpoints = Array.from({ length: 4096 }, (_, i) => {
-    return { id: `e${i}`, v4: `10.0.${i >> 8}.${i & 255}` };
-  });
-  const [owner, keys] = [`www.${SIGNED}`, [generateKey(13, FLAGS_KSK)]];
-  const world = createWorld({
-    ...{ zones: { [SIGNED]: apexText() }, pools: [{ id: "www", endpoints }], tableMiB: 32 },
-    policies: [{ id: "www", picker: "all" }],
-    names: [{ zone: SIGNED, owner, types: ["A"], policy: "www" }],
-  });
-  signWorld(world, { [SIGNED]: { denial: "nsec", keys } });
-  const sites = sitesOf(world.memory.table, world.kernel.root);
-  const block = variantsAt(sites.v, sites.node("www"), sites.ref("www", Type.A));
-  assert.equal(sites.v.u32[(block + VARIANTS_COUNT) >> 2], 130_560);
-  assert.ok(sites.v.u32[(block + VARIANTS_LENGTH) >> 2]! < 130_560 * 75);
-  const slab = createSlots(1, UDP_SLOT_STRIDE * 3, UDP_SIZE_MAX);
-  const pair = createPair(addon!, world.memory, world.kernel.root, slab.u8.length);
-  const query = composeQuery({ name: owner, type: "A", edns: { dnssecOk: true } });
-  const down = endpoints.filter(() => nextRandom(random) % 2 === 0);
-  setFacts(world, Object.fromEntries(down.map(({ id }) => [`www/${id}`, { status: "down" }])));
-  for (let i = 0; i < 100; i += 1) {
-    const sender = { ...randomSender(random), tcp: false };
-    assert.equal(
-      validate(decoded(askOctets(world, query, sender)), keysOf(world), SIGNED_AT),
-      null,
-    );
-    putRequest(slab, query, sender);
-    askBoth(pair, slab, UDP_SLOT_STRIDE, 1, `SEED=${SEED}`);
-  }
-});
+longTest(
+  "the largest block is verified, and both kernels find its variants",
+  { skip: reason },
+  () => {
+    const endpoints = Array.from({ length: 4096 }, (_, i) => {
+      return { id: `e${i}`, v4: `10.0.${i >> 8}.${i & 255}` };
+    });
+    const [owner, keys] = [`www.${SIGNED}`, [generateKey(13, FLAGS_KSK)]];
+    const world = createWorld({
+      ...{ zones: { [SIGNED]: apexText() }, pools: [{ id: "www", endpoints }], tableMiB: 32 },
+      policies: [{ id: "www", picker: "all" }],
+      names: [{ zone: SIGNED, owner, types: ["A"], policy: "www" }],
+    });
+    signWorld(world, { [SIGNED]: { denial: "nsec", keys } });
+    const sites = sitesOf(world.memory.table, world.kernel.root);
+    const block = variantsAt(sites.v, sites.node("www"), sites.ref("www", Type.A));
+    assert.equal(sites.v.u32[(block + VARIANTS_COUNT) >> 2], 130_560);
+    assert.ok(sites.v.u32[(block + VARIANTS_LENGTH) >> 2]! < 130_560 * 75);
+    const slab = createSlots(1, UDP_SLOT_STRIDE * 3, UDP_SIZE_MAX);
+    const pair = createPair(addon!, world.memory, world.kernel.root, slab.u8.length);
+    const query = composeQuery({ name: owner, type: "A", edns: { dnssecOk: true } });
+    const down = endpoints.filter(() => nextRandom(random) % 2 === 0);
+    setFacts(world, Object.fromEntries(down.map(({ id }) => [`www/${id}`, { status: "down" }])));
+    for (let i = 0; i < 100; i += 1) {
+      const sender = { ...randomSender(random), tcp: false };
+      assert.equal(
+        validate(decoded(askOctets(world, query, sender)), keysOf(world), SIGNED_AT),
+        null,
+      );
+      putRequest(slab, query, sender);
+      askBoth(pair, slab, UDP_SLOT_STRIDE, 1, `SEED=${SEED}`);
+    }
+  },
+);

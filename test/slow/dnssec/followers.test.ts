@@ -14,7 +14,7 @@ import { createRecordCluster } from "../../support/cluster/record-cluster.ts";
 import type { ClusterOptions } from "../../support/cluster.ts";
 import { httpRequest, until, zoneText } from "../../support/daemon.ts";
 import { askSigned, keysOf, validate } from "../../support/dnssec/validate.ts";
-import { longTest } from "../../support/long.ts";
+import { longTest, skipUnlessLong } from "../../support/long.ts";
 import { startSimplePrimary } from "../../support/zones/simple-primary.ts";
 
 const APEX = "example.org";
@@ -240,13 +240,16 @@ test("followers, a relay and a server without the secret serve a signed zone", a
     await expect(["edge"], "www", "192.0.2.1,192.0.2.4");
   });
 
+  let lastEndpoint = 4;
   await t.test(
     "a follower gets the zone and the steering of a revision that it missed",
+    { skip: skipUnlessLong },
     async () => {
       await cluster.end("edge", "SIGTERM");
       for (const name of all.slice(0, -1)) cluster.start(name);
       await cluster.until("signer1", ({ trouble }) => trouble === "");
-      site.configure(sections(5));
+      lastEndpoint = 5;
+      site.configure(sections(lastEndpoint));
       await world.apply("signer1", 200, "b A 192.0.2.12");
       cluster.start("edge");
       await untilSound();
@@ -263,7 +266,7 @@ test("followers, a relay and a server without the secret serve a signed zone", a
         /^ {2}cluster:\n( {4}.*\n)+/m,
         "",
       );
-      const rows = Object.entries(sections(5)).map(
+      const rows = Object.entries(sections(lastEndpoint)).map(
         ([key, value]) => `${key}: ${JSON.stringify(value)}\n`,
       );
       writeFileSync(cluster.config("edge"), own + rows.join(""));
@@ -273,7 +276,7 @@ test("followers, a relay and a server without the secret serve a signed zone", a
         const reply = await api("edge", `/api/v1/zones/${APEX}`).catch(() => null);
         return /DNSSEC_KEY_MISSING/.test(reply?.text ?? "");
       });
-      await expect(["edge"], "www", "192.0.2.1,192.0.2.5");
+      await expect(["edge"], "www", `192.0.2.1,192.0.2.${lastEndpoint}`);
     },
   );
   await endWatch();
@@ -396,33 +399,36 @@ test("a cluster without any secret reports that, and serves its other zones", as
   assert.match((await world.api("plain", "/readyz")).text, /wait for their signatures: 1/);
 });
 
-test("a zone that gets no keys fails `apply`, and a follower serves it as its signer does", async (t) => {
-  const world = await createWorld(t, ["signer"], ["edge"]);
-  const { cluster, site } = world;
-  site.write("secret", "too short");
-  makeSubscriber(cluster, "edge", { follow: ["signer"] });
-  cluster.start("signer");
-  await cluster.until("signer", ({ trouble }) => trouble === "");
-  site.write("zone", zoneText(1, "a A 192.0.2.10"));
-  const applied = await world.verb("signer", "apply", "azimuth.yaml", "--yes");
-  assert.equal(applied.code, 1, applied.out);
-  assert.match(applied.err, /signer: .*DNSSEC_KEY_UNSAVED.*has no secret/);
+longTest(
+  "a zone that gets no keys fails `apply`, and a follower serves it as its signer does",
+  async (t) => {
+    const world = await createWorld(t, ["signer"], ["edge"]);
+    const { cluster, site } = world;
+    site.write("secret", "too short");
+    makeSubscriber(cluster, "edge", { follow: ["signer"] });
+    cluster.start("signer");
+    await cluster.until("signer", ({ trouble }) => trouble === "");
+    site.write("zone", zoneText(1, "a A 192.0.2.10"));
+    const applied = await world.verb("signer", "apply", "azimuth.yaml", "--yes");
+    assert.equal(applied.code, 1, applied.out);
+    assert.match(applied.err, /signer: .*DNSSEC_KEY_UNSAVED.*has no secret/);
 
-  cluster.start("edge");
-  await until("the follower is ready", () => world.isReady("edge"));
-  await world.expect(["signer", "edge"], "a", "192.0.2.10");
-  await until("it names the zone", async () =>
-    /example\.org.*served unsigned/.test((await world.api("edge", "/readyz")).text),
-  );
+    cluster.start("edge");
+    await until("the follower is ready", () => world.isReady("edge"));
+    await world.expect(["signer", "edge"], "a", "192.0.2.10");
+    await until("it names the zone", async () =>
+      /example\.org.*served unsigned/.test((await world.api("edge", "/readyz")).text),
+    );
 
-  site.write("secret", randomBytes(32).toString("base64"));
-  const keys = await until("the follower has the signed zone", async () => {
-    const found = await keysOf(world.at("edge"), APEX);
-    return found.length > 0 && found;
-  });
-  assert.equal(validate(await world.ask("edge", "www", "A"), keys), null);
-  await cluster.until("signer", (fleet) => assessClusterCondition(fleet) === "sound");
-});
+    site.write("secret", randomBytes(32).toString("base64"));
+    const keys = await until("the follower has the signed zone", async () => {
+      const found = await keysOf(world.at("edge"), APEX);
+      return found.length > 0 && found;
+    });
+    assert.equal(validate(await world.ask("edge", "www", "A"), keys), null);
+    await cluster.until("signer", (fleet) => assessClusterCondition(fleet) === "sound");
+  },
+);
 
 longTest(
   "a follower serves a secondary zone as its signer has it, and never its own unsigned copy",

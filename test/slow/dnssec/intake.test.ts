@@ -15,6 +15,7 @@ import {
   START,
   signOrder,
 } from "../../support/dnssec/signed-loops.ts";
+import { longTest } from "../../support/long.ts";
 
 const KEY = newKey();
 const unreachable = () => Promise.reject(new Error("it cannot be reached"));
@@ -242,66 +243,72 @@ test("a server that gets the secret compiles and signs, and one that loses it re
   assert.equal(edge.record().phase, "loaded");
 });
 
-test("a zone that changes faster than it transfers still arrives, and an edit sends few pieces", async (t) => {
-  const loops = createLoops(t);
-  const signer = loops.signer(signOrder(null));
-  // A shard is larger than an answer.
-  const text = (serial: number, last = serial) => {
-    const line = (i: number) =>
-      `n${i} TXT ${i === 0 ? last : serial} ${`${"x".repeat(250)} `.repeat(8)}`;
-    return zoneText(last, ...Array.from({ length: 1500 }, (_, i) => line(i)));
-  };
-  let serial = 1;
-  let isBusy = true;
-  signer.write(`${APEX}zone`, text(serial));
-  const edge = loops.receiver(async (question) => {
-    if (isBusy && question.kind === "zone-pieces") {
-      await signer.edit(text(++serial));
-      await loops.tick(1000);
-    }
-    return signer.answer(question);
-  });
-  await signer.configure();
-  await loops.tick();
-  await edge.configure();
-  await loops.until(() => edge.header()?.signing);
-  isBusy = false;
-  assert.deepEqual([edge.header()!.signing!.source.serial, serial > 10], [1, true]);
-  edge.verify();
-  await loops.until(() => edge.digest() === signer.digest());
-  const whole = edge.received / 2;
-  edge.received = 0;
-  await signer.edit(text(serial, serial + 1));
-  await loops.until(() => edge.digest() === signer.digest());
-  assert.ok(edge.received < whole / 2, `${edge.received} of ${whole}`);
-  await loops.tick(31_000);
-  assert.equal(signer.loop.publisher.holds.size, 0);
-});
+longTest(
+  "a zone that changes faster than it transfers still arrives, and an edit sends few pieces",
+  async (t) => {
+    const loops = createLoops(t);
+    const signer = loops.signer(signOrder(null));
+    // A shard is larger than an answer.
+    const text = (serial: number, last = serial) => {
+      const line = (i: number) =>
+        `n${i} TXT ${i === 0 ? last : serial} ${`${"x".repeat(250)} `.repeat(8)}`;
+      return zoneText(last, ...Array.from({ length: 1500 }, (_, i) => line(i)));
+    };
+    let serial = 1;
+    let isBusy = true;
+    signer.write(`${APEX}zone`, text(serial));
+    const edge = loops.receiver(async (question) => {
+      if (isBusy && question.kind === "zone-pieces") {
+        await signer.edit(text(++serial));
+        await loops.tick(1000);
+      }
+      return signer.answer(question);
+    });
+    await signer.configure();
+    await loops.tick();
+    await edge.configure();
+    await loops.until(() => edge.header()?.signing);
+    isBusy = false;
+    assert.deepEqual([edge.header()!.signing!.source.serial, serial > 10], [1, true]);
+    edge.verify();
+    await loops.until(() => edge.digest() === signer.digest());
+    const whole = edge.received / 2;
+    edge.received = 0;
+    await signer.edit(text(serial, serial + 1));
+    await loops.until(() => edge.digest() === signer.digest());
+    assert.ok(edge.received < whole / 2, `${edge.received} of ${whole}`);
+    await loops.tick(31_000);
+    assert.equal(signer.loop.publisher.holds.size, 0);
+  },
+);
 
-test("thousands of zones need few requests, and a new signer resends none of them", async (t) => {
-  const loops = createLoops(t);
-  const rows = Array.from(
-    { length: 2000 },
-    (_, i) => `z${i}.example: { file: plain.example.zone }`,
-  );
-  const config = configText(2, rows.join(", "));
-  const signers = [loops.signer(signOrder(null)), loops.signer(signOrder(null))] as const;
-  let [questions, offers] = [0, 0];
-  const counted = (signer: (typeof signers)[0]) => async (question: ZonesQuestion) => {
-    const answer = await signer.answer(question);
-    questions += 1;
-    offers += (answer as OfferPage).offers?.length ?? 0;
-    return answer;
-  };
-  const edge = loops.receiver(counted(signers[0]));
-  for (const server of [...signers, edge]) await server.configure(config);
-  await loops.until(() => edge.digest() === signers[0].digest() && edge.intake!.isCurrent());
-  assert.ok(questions < 200, `${questions} questions`);
-  [edge.received, offers] = [0, 0];
-  edge.connect(counted(signers[1]));
-  await loops.until(() => offers > rows.length && edge.isIdle());
-  assert.equal(edge.received, 0);
-});
+longTest(
+  "thousands of zones need few requests, and a new signer resends none of them",
+  async (t) => {
+    const loops = createLoops(t);
+    const rows = Array.from(
+      { length: 2000 },
+      (_, i) => `z${i}.example: { file: plain.example.zone }`,
+    );
+    const config = configText(2, rows.join(", "));
+    const signers = [loops.signer(signOrder(null)), loops.signer(signOrder(null))] as const;
+    let [questions, offers] = [0, 0];
+    const counted = (signer: (typeof signers)[0]) => async (question: ZonesQuestion) => {
+      const answer = await signer.answer(question);
+      questions += 1;
+      offers += (answer as OfferPage).offers?.length ?? 0;
+      return answer;
+    };
+    const edge = loops.receiver(counted(signers[0]));
+    for (const server of [...signers, edge]) await server.configure(config);
+    await loops.until(() => edge.digest() === signers[0].digest() && edge.intake!.isCurrent());
+    assert.ok(questions < 200, `${questions} questions`);
+    [edge.received, offers] = [0, 0];
+    edge.connect(counted(signers[1]));
+    await loops.until(() => offers > rows.length && edge.isIdle());
+    assert.equal(edge.received, 0);
+  },
+);
 
 test("a zone with an unchanged file accepts changes while others of a revision are being signed", async (t) => {
   const loops = createLoops(t);

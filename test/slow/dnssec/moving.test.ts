@@ -28,6 +28,7 @@ import {
 import { run, startParent } from "../../support/dnssec/signed-site.ts";
 import { askSigned, dsOf, keysOf, keyTag } from "../../support/dnssec/validate.ts";
 import { noValidators, startValidator, VALIDATORS } from "../../support/dnssec/validators.ts";
+import { isLong, longTest } from "../../support/long.ts";
 import { skipPowerDns, startPowerDns } from "../../support/migration/powerdns.ts";
 import { clientOf, KEY } from "../../support/migration/powerdns-client.ts";
 import { findDaemon } from "../../support/peers/peers.ts";
@@ -276,49 +277,54 @@ test("retired keys do not sign again, and deleted ones do not return", { skip },
   assert.deepEqual([keys.map(({ flags }) => flags).sort(), signers], [[256, 257], [tag]]);
 });
 
-test("one signer of a cluster imports the keys, and no server answers before that", {
-  skip,
-}, async (t) => {
-  const names = ["ns1", "ns2"];
-  const more = (name: string) => (names.includes(name) ? ["signing: { secretFile: secret }"] : []);
-  const { site, cluster, verb, serve } = await createRecordCluster(t, { names, more }, ["edge"]);
-  for (const name of names)
-    writeFileSync(join(cluster.folder(name), "secret"), `${"s".repeat(43)}=`);
-  makeSubscriber(cluster, "edge", { follow: ["ns1"] });
-  const all = [...names, "edge"];
-  for (const name of all) cluster.start(name);
-  await cluster.until("ns1", isWhole);
-  const tag = await signFile(site, 900);
-  const sections = {
-    signing: { moved: { imported: true } },
-    pops: { fra: { latitude: 50, longitude: 8 } },
-    pools: { web: { endpoints: { a: { pop: "fra", v4: "192.0.2.7" } } } },
-    maps: { world: { default: "EU" } },
-    policies: { web: { pool: "web" } },
-    zones: {
-      [APEX]: { file: "zone", dnssec: "moved" },
-      "example.org": { file: "zone", steer: { www: "web" } },
-    },
-  };
-  await changeFiles(cluster, "ns1", 0, { "azimuth.yaml": stringify(sections), zone: ZONE });
-  // The zone that waits holds up no other.
-  await serve(all, { www: "192.0.2.7" });
-  for (const name of names) {
-    await until(`${name} waits`, async () =>
-      /not imported/.test((await verb(name, "dnssec", "status", APEX)).out),
-    );
-  }
-  for (const name of all)
-    assert.notEqual((await askSigned(at(cluster.port(name)), APEX, "SOA"))?.rcode, "NOERROR");
-  assert.match((await verb("edge", ...FROM_FILE)).err, /a server that signs/);
-  const done = await verb("ns2", ...FROM_FILE);
-  assert.equal(done.code, 0, done.err);
-  for (const name of all) {
-    await untilSigned(cluster.port(name), APEX);
-    const { keys, serial } = await apexOf(cluster.port(name));
-    assert.deepEqual([keys.map(keyTag), serial > 900], [[tag], true]);
-  }
-});
+longTest(
+  "one signer of a cluster imports the keys, and no server answers before that",
+  {
+    skip,
+  },
+  async (t) => {
+    const names = ["ns1", "ns2"];
+    const more = (name: string) =>
+      names.includes(name) ? ["signing: { secretFile: secret }"] : [];
+    const { site, cluster, verb, serve } = await createRecordCluster(t, { names, more }, ["edge"]);
+    for (const name of names)
+      writeFileSync(join(cluster.folder(name), "secret"), `${"s".repeat(43)}=`);
+    makeSubscriber(cluster, "edge", { follow: ["ns1"] });
+    const all = [...names, "edge"];
+    for (const name of all) cluster.start(name);
+    await cluster.until("ns1", isWhole);
+    const tag = await signFile(site, 900);
+    const sections = {
+      signing: { moved: { imported: true } },
+      pops: { fra: { latitude: 50, longitude: 8 } },
+      pools: { web: { endpoints: { a: { pop: "fra", v4: "192.0.2.7" } } } },
+      maps: { world: { default: "EU" } },
+      policies: { web: { pool: "web" } },
+      zones: {
+        [APEX]: { file: "zone", dnssec: "moved" },
+        "example.org": { file: "zone", steer: { www: "web" } },
+      },
+    };
+    await changeFiles(cluster, "ns1", 0, { "azimuth.yaml": stringify(sections), zone: ZONE });
+    // The zone that waits holds up no other.
+    await serve(all, { www: "192.0.2.7" });
+    for (const name of names) {
+      await until(`${name} waits`, async () =>
+        /not imported/.test((await verb(name, "dnssec", "status", APEX)).out),
+      );
+    }
+    for (const name of all)
+      assert.notEqual((await askSigned(at(cluster.port(name)), APEX, "SOA"))?.rcode, "NOERROR");
+    assert.match((await verb("edge", ...FROM_FILE)).err, /a server that signs/);
+    const done = await verb("ns2", ...FROM_FILE);
+    assert.equal(done.code, 0, done.err);
+    for (const name of all) {
+      await untilSigned(cluster.port(name), APEX);
+      const { keys, serial } = await apexOf(cluster.port(name));
+      assert.deepEqual([keys.map(keyTag), serial > 900], [[tag], true]);
+    }
+  },
+);
 
 test("clients of PowerDNS turn signing on and off, and get no DS too early", async (t) => {
   const server = await startTestDaemon(createSite(t, { zones: {} }));
@@ -356,7 +362,7 @@ test("clients of PowerDNS turn signing on and off, and get no DS too early", asy
   }
 });
 
-for (const way of ["zone file", "API"]) {
+for (const way of isLong ? ["zone file", "API"] : ["API"]) {
   test(`Knot signs beside Azimuth, with its keys published by ${way}`, { skip }, async (t) => {
     const site = createSite(t, { zones: { [APEX]: { file: "zone", dnssec: "on" } } });
     for (const file of ["zone", "knot/zone"]) site.write(file, ZONE);

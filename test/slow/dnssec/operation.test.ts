@@ -42,6 +42,7 @@ import {
   verifiedZone,
 } from "../../support/dnssec/signed-site.ts";
 import { requesterOf, tokensOf } from "../../support/limited.ts";
+import { skipUnlessLong } from "../../support/long.ts";
 import { freePort } from "../../support/ports.ts";
 import { startReceiver } from "../../support/receiver.ts";
 import { runVerb } from "../../support/verbs.ts";
@@ -534,24 +535,33 @@ test("signing does not follow a clock that jumps", { skip: noClock }, async (t) 
     },
   );
 
-  await t.test("a server that was off renews by itself, but not into the past", async () => {
-    await restart(40);
-    await until("they are renewed", () => isValidAt(40));
-    await isSigned(site);
-    const roll = () => runVerb(site, "dnssec", "roll", "file.test", "ksk");
-    await until("a rollover has begun", async () => (await roll()).code === 0);
-    await restart(0);
-    await warns(site, /40 days behind the last run/);
-    await until("they hold by both clocks", () => isValidAt(0, 40));
-  });
+  await t.test(
+    "a server that was off renews by itself, but not into the past",
+    { skip: skipUnlessLong },
+    async () => {
+      await restart(40);
+      await until("they are renewed", () => isValidAt(40));
+      await isSigned(site);
+      const roll = () => runVerb(site, "dnssec", "roll", "file.test", "ksk");
+      await until("a rollover has begun", async () => (await roll()).code === 0);
+      await restart(0);
+      await warns(site, /40 days behind the last run/);
+      await until("they hold by both clocks", () => isValidAt(0, 40));
+    },
+  );
 
-  await t.test("key timers that started in the future are restarted", async () => {
-    const store = openStoreReader(site.path("state"));
-    t.after(store.close);
-    const isAhead = () => writtenAt(readKeyRow(store, "file.test.").state) > Date.now() / 1000 + 60;
-    assert.ok(isAhead());
-    assert.equal((await runVerb(site, "dnssec", "confirm", "clock")).code, 0);
-    await until("the state is of today", () => !isAhead());
-    await until("signing follows the clock", async () => !(await isValidAt(40)) && isValidAt(0));
-  });
+  await t.test(
+    "key timers that started in the future are restarted",
+    { skip: skipUnlessLong },
+    async () => {
+      const store = openStoreReader(site.path("state"));
+      t.after(store.close);
+      const isAhead = () =>
+        writtenAt(readKeyRow(store, "file.test.").state) > Date.now() / 1000 + 60;
+      assert.ok(isAhead());
+      assert.equal((await runVerb(site, "dnssec", "confirm", "clock")).code, 0);
+      await until("the state is of today", () => !isAhead());
+      await until("signing follows the clock", async () => !(await isValidAt(40)) && isValidAt(0));
+    },
+  );
 });

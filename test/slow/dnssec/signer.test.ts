@@ -27,7 +27,7 @@ import {
   writtenShards,
 } from "../../support/dnssec/signed-table.ts";
 import { checkHistory } from "../../support/dnssec/signing-history.ts";
-import { rounds } from "../../support/long.ts";
+import { rounds, skipUnlessLong } from "../../support/long.ts";
 import { findDaemon } from "../../support/peers/peers.ts";
 import { workerEntry } from "../../support/program.ts";
 import { name } from "../../support/table/tables.ts";
@@ -90,19 +90,21 @@ for (const algorithms of [[13], [15, 8, 14]]) {
 }
 
 test("any history of a small zone gives the same result as signing from scratch", () => {
-  for (let seed = 2; seed < rounds(22, 500); seed += 1) checkHistory(seed, 40, 2);
+  for (let seed = 2; seed < rounds(8, 500); seed += 1) checkHistory(seed, 40, 2);
 });
 
 test("any history of a zone with changing shards and segments equals signing from scratch", () => {
-  for (let seed = 0; seed < rounds(2, 50); seed += 1) checkHistory(seed, 40, 1016);
+  for (let seed = 0; seed < rounds(1, 50); seed += 1) checkHistory(seed, 40, 1016);
 });
 
 test("any history of a zone with slices gives the same result as signing from scratch", () => {
-  for (let seed = 0; seed < rounds(2, 20); seed += 1) checkHistory(seed, 12, 4200);
+  for (let seed = 0; seed < rounds(1, 20); seed += 1) checkHistory(seed, 12, 4200);
 });
 
 for (const denial of ["nsec", "nsec3"] as const) {
-  test(`${denial}: the pool signs a large zone as one thread does, and a renewal signs one slice`, async (t) => {
+  test(`${denial}: the pool signs a large zone as one thread does, and a renewal signs one slice`, {
+    skip: denial === "nsec" && skipUnlessLong,
+  }, async (t) => {
     const compilers = createCompilers(workerEntry("compiler"));
     t.after(() => compilers.close());
     const { keys, privateKeys } = realKeys([denial === "nsec" ? 13 : 15]);

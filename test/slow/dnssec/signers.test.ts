@@ -15,6 +15,7 @@ import { createRecordCluster } from "../../support/cluster/record-cluster.ts";
 import { changeFiles, isWhole } from "../../support/cluster.ts";
 import { httpRequest, until, zoneText } from "../../support/daemon.ts";
 import { askUdp, rdataOf } from "../../support/daemon-client.ts";
+import { skipUnlessLong } from "../../support/long.ts";
 
 const DAY_SECS = 86_400;
 const SECRET = randomBytes(32).toString("base64");
@@ -159,16 +160,20 @@ test("signers share their keys over Raft", async (t) => {
     await until("it is there", () => existsSync(file!));
   });
 
-  await t.test("a signer without the addon has other signatures, and the same digest", async () => {
-    await cluster.end("ns2", "SIGTERM");
-    environment = ["AZIMUTH_NATIVE=off"];
-    cluster.start("ns2");
-    await until("both have signed one window", async () => {
-      const [one, two] = [await signature("ns1"), await signature("ns2")];
-      return one !== two && one.split(" ", 7).join() === two.split(" ", 7).join();
-    });
-    await haveOneDigest(world);
-  });
+  await t.test(
+    "a signer without the addon has other signatures, and the same digest",
+    { skip: skipUnlessLong },
+    async () => {
+      await cluster.end("ns2", "SIGTERM");
+      environment = ["AZIMUTH_NATIVE=off"];
+      cluster.start("ns2");
+      await until("both have signed one window", async () => {
+        const [one, two] = [await signature("ns1"), await signature("ns2")];
+        return one !== two && one.split(" ", 7).join() === two.split(" ", 7).join();
+      });
+      await haveOneDigest(world);
+    },
+  );
 
   await t.test("a signer renews without a majority", async () => {
     for (const name of ["ns1", "plain", "edge"]) await cluster.end(name);
@@ -266,21 +271,25 @@ test("a single server keeps its keys", async (t) => {
     },
   );
 
-  await t.test("a server that joins a cluster passes its keys to the signer", async () => {
-    cluster.start("ns1");
-    await cluster.until("ns1", isWhole);
-    site.write("other.yaml", stringify({ zones: { "example.net": { file: "zone" } } }));
-    site.write("zone", zoneText(1));
-    assert.equal((await world.verb("ns1", "apply", "other.yaml", "--yes")).code, 0);
-    await cluster.end("ns2", "SIGTERM");
-    writeFileSync(cluster.config("ns2"), joined + zones);
-    cluster.start("ns2");
-    await cluster.until("ns2", () => true);
-    const added = await world.verb("ns1", "fleet", "add", "ns2", cluster.address("ns2"));
-    assert.equal(added.code, 0, added.err);
-    await until("the other signer has them", () => keysOf("ns1").length > 0);
-    await world.apply("ns1", 2);
-    await signAlike(world, "ns1", "ns2");
-    assert.deepEqual([keysOf("ns1"), keysOf("ns2")], [keys, keys]);
-  });
+  await t.test(
+    "a server that joins a cluster passes its keys to the signer",
+    { skip: skipUnlessLong },
+    async () => {
+      cluster.start("ns1");
+      await cluster.until("ns1", isWhole);
+      site.write("other.yaml", stringify({ zones: { "example.net": { file: "zone" } } }));
+      site.write("zone", zoneText(1));
+      assert.equal((await world.verb("ns1", "apply", "other.yaml", "--yes")).code, 0);
+      await cluster.end("ns2", "SIGTERM");
+      writeFileSync(cluster.config("ns2"), joined + zones);
+      cluster.start("ns2");
+      await cluster.until("ns2", () => true);
+      const added = await world.verb("ns1", "fleet", "add", "ns2", cluster.address("ns2"));
+      assert.equal(added.code, 0, added.err);
+      await until("the other signer has them", () => keysOf("ns1").length > 0);
+      await world.apply("ns1", 2);
+      await signAlike(world, "ns1", "ns2");
+      assert.deepEqual([keysOf("ns1"), keysOf("ns2")], [keys, keys]);
+    },
+  );
 });

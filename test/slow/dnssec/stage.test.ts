@@ -22,6 +22,7 @@ import {
   START,
   signOrder,
 } from "../../support/dnssec/signed-loops.ts";
+import { rounds } from "../../support/long.ts";
 
 const KEY = newKey();
 const PLAIN = "plain.example.";
@@ -148,7 +149,7 @@ test("changes at random moments never serve steering without its signatures, and
     () => server.change(signOrder(KEY, START + days * DAY)),
     () => below(3) === 0 && server.change({ kind: "blocked", fault: missing }),
   ];
-  for (let i = Number(process.env["STEPS"] ?? 200); i > 0; i -= 1) {
+  for (let i = Number(process.env["STEPS"] ?? rounds(60, 200)); i > 0; i -= 1) {
     void actions[below(actions.length)]!();
     let ticks = below(12);
     await until(() => ticks-- === 0);

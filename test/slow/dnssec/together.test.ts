@@ -124,7 +124,7 @@ test("a zone keeps its key and its serial in all its roles", { skip }, async (t)
   await goesOn("192.0.2.6");
 });
 
-test("a secondary is signed by IXFR, expires, and returns signed", { skip }, async (t) => {
+longTest("a secondary is signed by IXFR, expires, and returns signed", { skip }, async (t) => {
   const key = { name: "xfr", algorithm: "hmac-sha256", secret: "c2VjcmV0".repeat(6) };
   const port = await freePort();
   const sections = {
@@ -189,17 +189,20 @@ test("members of a catalog are signed, and catalogs are not", { skip }, async (t
   assert.deepEqual(await own.keys(A), keys);
 });
 
-test("signatures are renewed beside a refused configuration, also after a restart", async (t) => {
-  const zones = { [A]: { ...FILE, dnssec: "often" } };
-  const own = await startSigning(t, { zones }, { zone: ZONE });
-  await own.serves(A, WWW, "192.0.2.1");
-  own.configure({ zones: { [A]: { ...FILE, dnssec: "missing" } } });
-  own.site.replace("zone", "www A broken\n");
-  assert.equal((await runVerb(own.site, "reload")).code, 1);
-  await renews(own, A);
-  await own.restart();
-  await renews(own, A);
-});
+longTest(
+  "signatures are renewed beside a refused configuration, also after a restart",
+  async (t) => {
+    const zones = { [A]: { ...FILE, dnssec: "often" } };
+    const own = await startSigning(t, { zones }, { zone: ZONE });
+    await own.serves(A, WWW, "192.0.2.1");
+    own.configure({ zones: { [A]: { ...FILE, dnssec: "missing" } } });
+    own.site.replace("zone", "www A broken\n");
+    assert.equal((await runVerb(own.site, "reload")).code, 1);
+    await renews(own, A);
+    await own.restart();
+    await renews(own, A);
+  },
+);
 
 longTest("a zone that does not fit into the table holds up no renewal", async (t) => {
   const node = { limits: { tableMiB: 16 } };

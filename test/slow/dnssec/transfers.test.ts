@@ -9,6 +9,7 @@ import { promisify } from "node:util";
 import { SAVED_TABLE_NAME } from "../../../src/runtime/dataplane/saved/saved-name.ts";
 import { DAY_SECS } from "../../../src/steering/resource/signing.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
+import { isLong, longTest, skipUnlessLong } from "../../support/long.ts";
 import { findDaemon } from "../../support/peers/peers.ts";
 import { startSecondary } from "../../support/peers/secondaries.ts";
 import { freePort } from "../../support/ports.ts";
@@ -121,7 +122,7 @@ for (const [kind, denial] of [
 ] as const) {
   test(
     `${kind} follows edits, pools and renewals by NOTIFY and IXFR: ${denial}`,
-    options,
+    kind === "knot" && !isLong ? { skip: skipUnlessLong } : options,
     async (t) => {
       const story = await createStory(t, kind, denial);
       const { site, settled, configure } = story;
@@ -283,7 +284,7 @@ test("replaced signatures are bogus until the parent has their DS", options, asy
   await until("it is accepted", async () => !/validators reject/.test(await status()));
 });
 
-test("signatures are replaced when a primary that was down returns", options, async (t) => {
+longTest("signatures are replaced when a primary that was down returns", options, async (t) => {
   const [old, own] = [await freePort(), await freePort()];
   const parent = createSite(t, { zones: { org: { file: "zone" } } });
   parent.write("zone", zoneText(1, "example NS ns.invalid."));

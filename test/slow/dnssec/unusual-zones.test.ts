@@ -6,6 +6,7 @@ import { run } from "../../support/dnssec/signed-site.ts";
 import { quickZone, startSigning } from "../../support/dnssec/signing-server.ts";
 import { dsOf } from "../../support/dnssec/validate.ts";
 import { noValidators, startValidator } from "../../support/dnssec/validators.ts";
+import { isLong } from "../../support/long.ts";
 
 const ZONE = quickZone(
   1,
@@ -35,7 +36,7 @@ const QUESTIONS = [
   ...["far A", "gone A", "child DS", "www.child A", "plain DS", "away DS", "host.later A"],
 ].map((line) => line.split(" ") as [string, string]);
 
-for (const dnssec of ["own", "hashed"]) {
+for (const dnssec of isLong ? ["own", "hashed"] : ["hashed"]) {
   test(`unusual data validates, with the policy ${dnssec}`, { skip: noValidators }, async (t) => {
     const child = { file: "child", dnssec };
     const zones = {

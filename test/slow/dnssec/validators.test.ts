@@ -9,6 +9,7 @@ import { type TestContext, test } from "node:test";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { askSigned, dsOf, keysOf, validate } from "../../support/dnssec/validate.ts";
 import { noValidators, startValidator, VALIDATORS } from "../../support/dnssec/validators.ts";
+import { skipUnlessLong } from "../../support/long.ts";
 import { freePort } from "../../support/ports.ts";
 
 const APEX = "cdn.test";
@@ -102,7 +103,7 @@ async function machine(t: TestContext, hosts: readonly string[], port: number) {
 
 for (const denial of ["nsec", "nsec3"]) {
   const name = `validators stay secure through failovers, edits and renewals, with ${denial}`;
-  test(name, { skip: noValidators }, async (t) => {
+  test(name, { skip: noValidators || (denial === "nsec3" && skipUnlessLong) }, async (t) => {
     const probePort = await freePort();
     const first = await machine(t, ["127.0.0.2", "::1"], probePort);
     await machine(t, ["127.0.0.3"], probePort);

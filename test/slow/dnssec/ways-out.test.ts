@@ -15,6 +15,7 @@ import {
   type SigningServer,
   startSigning,
 } from "../../support/dnssec/signing-server.ts";
+import { longTest } from "../../support/long.ts";
 import { runVerb } from "../../support/verbs.ts";
 
 const WRONG_DIGEST = "AB".repeat(32);
@@ -176,7 +177,7 @@ test("keys missing from a backup are reported, and the parent is queried right a
   await becomes(own, "a.test", "bogus");
 });
 
-test("a parent that was silent is soon asked again", async (t) => {
+longTest("a parent that was silent is soon asked again", async (t) => {
   const parent = await startParent(t, ["a"]);
   const between = createSocket("udp4").bind(0, "127.0.0.1");
   t.after(() => between.close());

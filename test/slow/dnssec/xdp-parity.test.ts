@@ -71,7 +71,7 @@ function kindOf({ tc, rcode, answers, authorities, additionals }: Message): stri
 /** Asks often; each of `kinds` must be among the answers. */
 function askMany(t: TestContext, kinds: readonly string[], askOne: (i: number) => Message | null) {
   const counts: Record<string, number> = {};
-  for (let i = 0; i < rounds(15_000, 150_000); i += 1) {
+  for (let i = 0; i < rounds(6000, 150_000); i += 1) {
     const answer = askOne(i);
     const kind = answer === null ? "passed" : kindOf(answer);
     counts[kind] = (counts[kind] ?? 0) + 1;
@@ -219,7 +219,7 @@ test("XDP agrees on random policies with shared addresses, two keys, and types t
 }, async (t) => {
   const random = createPrng(SEED + 2);
   // Round 11 has a plan with a POP's group beside that of the whole pool.
-  for (let round = 0; round < rounds(12, 24); round += 1) {
+  for (let round = 0; round < rounds(4, 24); round += 1) {
     const signing = SIGNINGS[round % SIGNINGS.length]!;
     await t.test(`XDP agrees in round ${round}: ${signing?.denial ?? "unsigned"}`, (its) => {
       const { xdp, world, ask } = open(its, (memory) => steeredWorld(random, memory, signing));

@@ -80,7 +80,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
   });
 
   test("edits of exported files take effect", async (t) => {
-    const { run, serve, editZone, editConfig } = await changeAroundExport(t);
+    const { run, serve, editZone, editConfig } = await changeAroundExport(t, { isAlone: !isLong });
     editZone("out/zone", { same: 50, hand: 51, spare: 0, changed: 52, deleted: 53 });
     editZone(`out/${SHOP}`, { a: 54, c: 0 });
     editConfig("out", {
@@ -150,7 +150,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
   });
 
   longTest("changes between an export and its edit survive rolling back and forward", async (t) => {
-    const { run, step, site, editZone, editConfig } = await createWorld(t, { isAlone: !isLong });
+    const { run, step, site, editZone, editConfig } = await createWorld(t);
     await run(set("ttl", 10), set("both", 10), set("old", 10), ...addSteered("img", 20));
     await run("export twin", `endpoint add web/c pop=ams v4=${ip(5)}`, "export out");
     await run(set("ttl", 11), set("both", 11), remove("old"));
@@ -169,7 +169,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
   });
 
   longTest("changes during the rollout of an edited export win", async (t) => {
-    const { run, step, editZone, editConfig } = await createWorld(t, { isAlone: !isLong });
+    const { run, step, editZone, editConfig } = await createWorld(t);
     await run(set("kept", 10), set("gone", 10), `endpoint set web/a v4=${ip(3)}`, "export out");
     editZone("out/zone", { kept: 0, gone: 12, old: 0 });
     editConfig("out", { "pools web endpoints a v4": ip(4) });
@@ -181,15 +181,18 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await step([rollback(1), "endpoint set web/b weight=2", rollback(2)], { www: "5" });
   });
 
-  test("a pool is deleted during its rollout, and added again after the next export", async (t) => {
-    const { run, step } = await createWorld(t, { isAlone: !isLong });
-    await run(...addSteered("img", 20), "export out", `${apply("out")} --staged --stages 50`);
-    await run(...removeSteered("img"), "rollout promote --to 100", rollback(1), "export again");
-    await step([...addSteered("img", 21), apply("again")], { img: "21" });
-  });
+  longTest(
+    "a pool is deleted during its rollout, and added again after the next export",
+    async (t) => {
+      const { run, step } = await createWorld(t);
+      await run(...addSteered("img", 20), "export out", `${apply("out")} --staged --stages 50`);
+      await run(...removeSteered("img"), "rollout promote --to 100", rollback(1), "export again");
+      await step([...addSteered("img", 21), apply("again")], { img: "21" });
+    },
+  );
 
   longTest("an export that is larger than any change is rolled back", async (t) => {
-    const { run, step, cluster, editConfig } = await createWorld(t, { isAlone: !isLong });
+    const { run, step, cluster, editConfig } = await createWorld(t);
     const shop = "shop.example.org";
     await run(addZone("shop"), set("a", 30, shop), set("small", 10));
     const socket = join(stateFolder(cluster, "one"), "control.sock");
@@ -215,8 +218,8 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await step([rollback(2)], { "a.shop": "" });
   });
 
-  test("files that have lost their export line do not discard a later setting", async (t) => {
-    const { run, site } = await createWorld(t, { isAlone: !isLong });
+  longTest("files that have lost their export line do not discard a later setting", async (t) => {
+    const { run, site } = await createWorld(t);
     const allow = (last: number) => `zone set shop.example.org --allow-transfer ${ip(last)}`;
     await run(addZone("shop"), allow(1), "export out", apply("out"), allow(2), "export bare");
     const text = readFileSync(site.path("bare/azimuth.yaml"), "utf8");
@@ -227,14 +230,17 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     }
   });
 
-  test("a change during a withdrawn rollout is reported when the same files are applied again", async (t) => {
-    const { run, editConfig } = await createWorld(t, { isAlone: !isLong });
-    await run("export out");
-    editConfig("out", { "pools web endpoints a v4": ip(7) });
-    await run(`${apply("out")} --staged --stages 50`, `endpoint set web/a v4=${ip(3)}`);
-    const review = await run("rollout abort", `${apply("out")} --dry-run`);
-    assert.match(review, /endpoint web\/a, set by API/);
-  });
+  longTest(
+    "a change during a withdrawn rollout is reported when the same files are applied again",
+    async (t) => {
+      const { run, editConfig } = await createWorld(t);
+      await run("export out");
+      editConfig("out", { "pools web endpoints a v4": ip(7) });
+      await run(`${apply("out")} --staged --stages 50`, `endpoint set web/a v4=${ip(3)}`);
+      const review = await run("rollout abort", `${apply("out")} --dry-run`);
+      assert.match(review, /endpoint web\/a, set by API/);
+    },
+  );
 
   longTest("edits of a second export restore items that the API has removed", async (t) => {
     const { run, serve, site, editZone, editConfig } = await changeAroundExport(t);

@@ -23,8 +23,7 @@ zones:
   example.org: { file: org.zone, steer: { www: web } }
 `;
 const ZONES = ["example.org", "api.example"];
-const SEEDS =
-  process.env["SEEDS"]?.split(",").map(Number) ?? (isLong ? [1, 2, 3, 4, 6, 14] : [1, 14]);
+const SEEDS = process.env["SEEDS"]?.split(",").map(Number) ?? (isLong ? [1, 2, 3, 4, 6, 14] : [14]);
 const STEPS = 70;
 /** The server writes the merged rows a moment later, which must change nothing either. */
 const SETTLE_MS = 400;

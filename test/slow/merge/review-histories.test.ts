@@ -2,17 +2,16 @@
 /** After any history of exports and changes by API, the review of a revision names what it ends, and nothing else. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseDocument } from "yaml";
 import { Rcode } from "../../../src/dns/protocol/iana.ts";
 import { createRecordCluster } from "../../support/cluster/record-cluster.ts";
 import { until } from "../../support/daemon.ts";
 import { ask, frame, openStream } from "../../support/daemon-client.ts";
-import { isLong } from "../../support/long.ts";
+import { longTest } from "../../support/long.ts";
 import { createPrng, nextRandom } from "../../support/prng.ts";
 
-const SEEDS = process.env["SEEDS"]?.split(",").map(Number) ?? (isLong ? [1, 2, 6, 8, 23] : [8]);
+const SEEDS = process.env["SEEDS"]?.split(",").map(Number) ?? [1, 2, 6, 8, 23];
 const ROUNDS = 12;
 const ZONES = ["one.test", "two.test", "example.org"];
 const LABELS = ["a", "b", "www"];
@@ -84,7 +83,7 @@ function named(text: string): string[] {
 }
 
 for (const seed of SEEDS) {
-  test(`the review of revisions equals the difference of answers, seed ${seed}`, async (t) => {
+  longTest(`the review of revisions equals the difference of answers, seed ${seed}`, async (t) => {
     const prng = createPrng(seed);
     const pick = (list) => list[nextRandom(prng) % list.length];
     const { cluster, site, verb, apply } = await createRecordCluster(t, { names: ["ns1"] }, []);

@@ -485,7 +485,7 @@ async function openRevisions(t) {
   return { site, api, send, on: (words: string) => run(`${words} -c ${cluster.config("ns1")}`) };
 }
 
-test("a revision by API has the findings of check about signing", async (t) => {
+longTest("a revision by API has the findings of check about signing", async (t) => {
   const { send, on } = await openRevisions(t);
   const hints = ["@ HTTPS 1 one ipv4hint=auto", "@ HTTPS 2 two ipv4hint=auto"];
   const codes = async (settings: object, expireSecs: number, lines = hints, more = {}) => {
@@ -525,7 +525,7 @@ test("a revision by API has the findings of check about signing", async (t) => {
   );
 });
 
-test("apply and rollback show each finding of check once", async (t) => {
+longTest("apply and rollback show each finding of check once", async (t) => {
   const { site, api, on } = await openRevisions(t);
   const signing = { own: { parents: ["127.0.0.1:9"], validityDays: 7 } };
   const zones = { "a.example": { file: "a.zone", dnssec: "own", allowTransfer: ["127.0.0.1"] } };

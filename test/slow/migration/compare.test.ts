@@ -10,6 +10,7 @@ import { createSide } from "../../../src/features/compare/side.ts";
 import { createWorld } from "../../../src/features/compare/world.ts";
 import { compileAll } from "../../../src/reconciler/offline/compiled.ts";
 import { countryMmdb, createSite, startTestDaemon, zoneText } from "../../support/daemon.ts";
+import { skipUnlessLong } from "../../support/long.ts";
 import { freePort } from "../../support/ports.ts";
 import { runVerb } from "../../support/verbs.ts";
 
@@ -160,10 +161,14 @@ test("compare", async (t) => {
     );
   });
 
-  await t.test("another hash and another serial are equivalent", async (t) => {
-    const { code, found } = await compare(old, await start(t, { first: "b", serial: 2 }));
-    assert.deepEqual([code, found], [0, ["apex example.org. SOA"]]);
-  });
+  await t.test(
+    "another hash and another serial are equivalent",
+    { skip: skipUnlessLong },
+    async (t) => {
+      const { code, found } = await compare(old, await start(t, { first: "b", serial: 2 }));
+      assert.deepEqual([code, found], [0, ["apex example.org. SOA"]]);
+    },
+  );
 
   await t.test("a lost record, a swapped country and other shares are found", async (t) => {
     const next = await start(t, { records: RECORDS.slice(2), european: "EU/FR", weight: 70 });
@@ -222,6 +227,7 @@ test("compare", async (t) => {
 
   await t.test(
     "a swapped or pinned country is found behind shares, and the order of hints is ignored",
+    { skip: skipUnlessLong },
     async (t) => {
       const hints = (list: string) => [...RECORDS, `svc HTTPS 1 . ipv4hint=${list}`];
       const from = await start(t, {
@@ -253,18 +259,24 @@ test("compare", async (t) => {
     assert.deepEqual([code, subnets], [1, ["13.77.201.0/24"]]);
   });
 
-  await t.test("spot checks pass, but are not reported as equal", async (t) => {
+  await t.test("spot checks pass, but are not reported as equal", async () => {
     assert.deepEqual(await judgeOne([old, old], "mail", { thoroughMax: 0 }), ["places 100"]);
     assert.deepEqual(await judgeOne([old, old], "mail", { thoroughMax: 1 }), []);
-
-    const many = await start(t, { more: { "*.many": "drawn" }, weight: 50 });
-    const names = Array.from({ length: 25 }, (_, i) => `n${i}.many.example.org A\n`);
-    many.site.write("queries", names.join(""));
-    const { code, report } = await compare(many, many, "--queries", "queries");
-    assert.deepEqual([code, report.findings.map(({ cause }) => cause)], [0, ["weights"]]);
-    assert.equal(report.parts.equal, 0);
-    assert.ok(report.parts["spot-checked"] > 0.1, JSON.stringify(report.parts));
   });
+
+  await t.test(
+    "the weights of many names are only spot-checked",
+    { skip: skipUnlessLong },
+    async (t) => {
+      const many = await start(t, { more: { "*.many": "drawn" }, weight: 50 });
+      const names = Array.from({ length: 25 }, (_, i) => `n${i}.many.example.org A\n`);
+      many.site.write("queries", names.join(""));
+      const { code, report } = await compare(many, many, "--queries", "queries");
+      assert.deepEqual([code, report.findings.map(({ cause }) => cause)], [0, ["weights"]]);
+      assert.equal(report.parts.equal, 0);
+      assert.ok(report.parts["spot-checked"] > 0.1, JSON.stringify(report.parts));
+    },
+  );
 
   await t.test("a zone without a compared question is named", async () => {
     old.site.write("queries", "example.net A\n");

@@ -9,6 +9,7 @@ import { test } from "node:test";
 import type { BoundAddress } from "../../../src/base/system/address.ts";
 import { createSite, type Site, until } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
+import { skipUnlessLong } from "../../support/long.ts";
 import { bothServe, startImported } from "../../support/migration/imported.ts";
 import { findDaemon, stopDaemon } from "../../support/peers/peers.ts";
 import { freePort } from "../../support/ports.ts";
@@ -224,14 +225,22 @@ plugins => { ${GDNSD_PLUGINS} }`,
   for (const serial of await Promise.all(serials)) assert.match(String(serial), / 740264769 /);
   await assertEquivalent(site, v4, port);
 
-  await t.test("they stay equivalent with one backend stopped", async () => {
-    backends[0]!.close();
-    await bothGive("pair", "127.0.0.3");
-    await assertEquivalent(site, v4, port);
-  });
-  await t.test("they stay equivalent with two backends stopped", async () => {
-    backends[1]!.close();
-    await bothGive("chain", "192.0.2.9");
-    await assertEquivalent(site, v4, port);
-  });
+  await t.test(
+    "they stay equivalent with one backend stopped",
+    { skip: skipUnlessLong },
+    async () => {
+      backends[0]!.close();
+      await bothGive("pair", "127.0.0.3");
+      await assertEquivalent(site, v4, port);
+    },
+  );
+  await t.test(
+    "they stay equivalent with two backends stopped",
+    { skip: skipUnlessLong },
+    async () => {
+      backends[1]!.close();
+      await bothGive("chain", "192.0.2.9");
+      await assertEquivalent(site, v4, port);
+    },
+  );
 });

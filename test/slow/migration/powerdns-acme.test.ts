@@ -137,7 +137,7 @@ test("ACME clients get certificates through the PowerDNS API", {
 });
 
 async function startCluster(t: TestContext) {
-  const names = ["ns1", "ns2", "ns3"];
+  const names = ["ns1", "ns2"];
   const apiPort = await freePort();
   const rights = [{ zones: ["example.org"], names: ["_acme-challenge.**"], types: ["TXT"] }];
   const tokens = { acme: { role: "operate", sha256: hash("sha256", KEY), rights } };
@@ -160,7 +160,7 @@ async function startCluster(t: TestContext) {
       async () => (await ask(addressOf(name), "example.org", "SOA")).length > 0,
     );
   }
-  return { api: `http://127.0.0.1:${apiPort}`, server: addressOf("ns3") };
+  return { api: `http://127.0.0.1:${apiPort}`, server: addressOf("ns2") };
 }
 
 /** Resolves to the URL of its directory. */

@@ -10,7 +10,7 @@ import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
 import { createSite, type Site, startTestDaemon, until } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
-import { isLong } from "../../support/long.ts";
+import { isLong, skipUnlessLong } from "../../support/long.ts";
 import { citiesMmdb } from "../../support/migration/powerdns-files.ts";
 import { findDaemon, stopDaemon } from "../../support/peers/peers.ts";
 import { freePort } from "../../support/ports.ts";
@@ -149,14 +149,26 @@ test("PowerDNS and its import are equivalent, whatever fails", { skip }, async (
       }
     }
   };
-  const compare = async (): Promise<void> => {
+  const compare = async (...options: string[]): Promise<void> => {
     await settled((address) => backends.get(address)!.listening);
     const addresses = servers.map((one) => `127.0.0.1:${one.port}`);
-    const { code, out, err } = await runVerb(site, "compare", ...addresses, "--rate=20000");
+    const { code, out, err } = await runVerb(
+      site,
+      "compare",
+      ...addresses,
+      "--rate=20000",
+      ...options,
+    );
     assert.equal(code, 0, out + err);
   };
 
-  await t.test("they are equivalent with all backends up", compare);
+  await t.test("a script and a geoip service are equivalent", () => {
+    site.write("queries", "dl.lua.test A\nwww.geo.test A\n");
+    return compare("--queries", "queries");
+  });
+  await t.test("they are equivalent with all backends up", { skip: skipUnlessLong }, () =>
+    compare(),
+  );
   await t.test(
     "an import from the PowerDNS API gives the same steering, although it has no keys",
     async () => {
@@ -188,6 +200,6 @@ test("PowerDNS and its import are equivalent, whatever fails", { skip }, async (
       ]
     : []) {
     for (const address of stopped) backends.get(address)!.close().closeAllConnections();
-    await t.test(`they stay equivalent with ${stopped.join(" and ")} stopped too`, compare);
+    await t.test(`they stay equivalent with ${stopped.join(" and ")} stopped too`, () => compare());
   }
 });

@@ -20,6 +20,7 @@ import {
   zoneText,
 } from "../../support/daemon.ts";
 import { ask, askUdp, rdataOf } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 import {
   clientOf,
   dynamicContent,
@@ -209,40 +210,52 @@ async function startRelease(site: Site) {
   return { v4: udp[0] as BoundAddress, url: api[0] as string, stop };
 }
 
-test("stored rows survive an upgrade from 0.5.0", {
-  skip: lacksCommit(RELEASE_0_5),
-}, async (t) => {
-  const site = createZoneSite(t);
-  const before = await startRelease(site);
-  await send(before.url, [
-    ...numberedRecords(4),
-    dynamicRecord("office", "10.1.0.0/16", "127.0.0.0/24"),
-  ]);
-  assert.equal((await listMaps(before.url)).length, 5);
-  await before.stop();
+longTest(
+  "stored rows survive an upgrade from 0.5.0",
+  {
+    skip: lacksCommit(RELEASE_0_5),
+  },
+  async (t) => {
+    const site = createZoneSite(t);
+    const before = await startRelease(site);
+    await send(before.url, [
+      ...numberedRecords(4),
+      dynamicRecord("office", "10.1.0.0/16", "127.0.0.0/24"),
+    ]);
+    assert.equal((await listMaps(before.url)).length, 5);
+    await before.stop();
 
-  const server = await startQuiet(site);
-  await untilPasses("the maps are shared", async () =>
-    assert.equal((await listMaps(server.url)).length, 2),
-  );
-  await assertNumbered(server.v4, 4);
-  assert.equal(await answer(server.v4, "office", "10.2.0.0/24"), OWN, "by the resolver, as before");
-});
+    const server = await startQuiet(site);
+    await untilPasses("the maps are shared", async () =>
+      assert.equal((await listMaps(server.url)).length, 2),
+    );
+    await assertNumbered(server.v4, 4);
+    assert.equal(
+      await answer(server.v4, "office", "10.2.0.0/24"),
+      OWN,
+      "by the resolver, as before",
+    );
+  },
+);
 
-test("records with private subnets that 0.5.0 had no room for are served", {
-  skip: lacksCommit(RELEASE_0_5),
-}, async (t) => {
-  const site = createZoneSite(t, 16);
-  const before = await startRelease(site);
-  const rrsets = Array.from({ length: 40 }, (_, i) => dynamicRecord(`r${i}`, `10.${i}.0.0/16`));
-  assert.equal((await clientOf(before.url)(ZONE, { rrsets })).status, 503);
-  await before.stop();
+longTest(
+  "records with private subnets that 0.5.0 had no room for are served",
+  {
+    skip: lacksCommit(RELEASE_0_5),
+  },
+  async (t) => {
+    const site = createZoneSite(t, 16);
+    const before = await startRelease(site);
+    const rrsets = Array.from({ length: 40 }, (_, i) => dynamicRecord(`r${i}`, `10.${i}.0.0/16`));
+    assert.equal((await clientOf(before.url)(ZONE, { rrsets })).status, 503);
+    await before.stop();
 
-  const server = await startQuiet(site);
-  await until(
-    "they are served",
-    async () => (await answer(server.v4, "r7", "9.0.0.0/24")) === EUROPE,
-  );
-  assert.equal(await answer(server.v4, "r7", "10.7.0.0/24"), OWN);
-  assert.equal((await listMaps(server.url)).length, 1);
-});
+    const server = await startQuiet(site);
+    await until(
+      "they are served",
+      async () => (await answer(server.v4, "r7", "9.0.0.0/24")) === EUROPE,
+    );
+    assert.equal(await answer(server.v4, "r7", "10.7.0.0/24"), OWN);
+    assert.equal((await listMaps(server.url)).length, 1);
+  },
+);

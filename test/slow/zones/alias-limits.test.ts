@@ -2,7 +2,7 @@
 /** The ALIAS records of one zone must not take steering away from all others. */
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { ALIASES_MAX, ZONE_ALIASES_MAX } from "../../../src/base/common/alias-id.ts";
 import { composeMessage } from "../../../src/dns/protocol/compose.ts";
@@ -17,6 +17,7 @@ import type { Resolved } from "../../../src/serving/alias/resolve.ts";
 import { STAGE_POLICIES_MAX } from "../../../src/serving/table/plans.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { askUdp, parse, rdataOf } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 import { SECTIONS, stateOf } from "../../support/steering/discovery.ts";
 import { record } from "../../support/steering/hosts.ts";
 
@@ -59,40 +60,56 @@ test("beyond the limit a zone is refused, unless its records may be private data
   assert.deepEqual(check([opaque, ...full]), [ZONE_ALIASES_MAX, "ZONE_ALIAS_OPAQUE"]);
 });
 
-test("a server refuses the zone or the change that exceeds a limit, and no other", async (t) => {
+/** Its zones have as many ALIAS records as a server takes. The file of a.test is still missing. */
+function createFullSite(t: TestContext) {
   const apexes = Array.from({ length: ALIASES_MAX / ZONE_ALIASES_MAX }, (_, i) => `z${i}.test`);
   const files = apexes.map((apex) => [apex, { file: "full.zone" }]);
   const site = createSite(t, {
     zones: { ...Object.fromEntries(files), "a.test": { file: "a.zone" } },
   });
   site.write("full.zone", zoneText(1, ...different(ZONE_ALIASES_MAX)));
-  site.write("a.zone", zoneText(1, "www A 192.0.2.1"));
-  const { v4, api } = await startTestDaemon(site);
-  const answer = async (name: string) =>
-    rdataOf((await askUdp(v4, { name, type: "A" })).message.answers).join();
-  await until("all is served", async () => (await answer("n9.z9.test")) === "127.0.0.1");
-  const put = (ttl: number) =>
-    api("/api/v1/zones/z0.test/records/more.z0.test/ALIAS", "PUT", { ttl, data: ["ns1.z0.test."] });
-  assert.match((await put(9999)).text, /2001 ALIAS records that differ/);
-  assert.equal((await put(5)).status, 200);
-  assert.equal(await answer("more.z0.test"), "127.0.0.1");
+  return site;
+}
 
-  site.replace("a.zone", zoneText(2, "www ALIAS ns1"));
-  await until("it is refused", async () =>
-    /ZONE_ALIAS_LIMIT.*20001 different/s.test((await api("/api/v1/zones/a.test")).text),
-  );
-  assert.equal(await answer("www.a.test"), "192.0.2.1");
-  site.replace("a.zone", zoneText(3, "www 5 ALIAS ns1.z0.test."));
-  await until(
-    "an equal record is served",
-    async () => (await answer("www.a.test")) === "127.0.0.1",
-  );
-  site.replace("a.zone", zoneText(4, "www ALIAS ns1"));
+test("the zone that exceeds the limit of a server has a fault, and no other", (t) => {
+  const site = createFullSite(t);
+  site.write("a.zone", zoneText(1, "www ALIAS ns1"));
   const { faults } = compileAll(site.configFile);
   assert.equal(faults.filter(({ key }) => key === "ZONE_ALIAS_LIMIT").length, 1);
 });
 
-test("an ALIAS loop through a remote name neither grows nor causes a busy loop", async (t) => {
+longTest(
+  "a server refuses the zone or the change that exceeds a limit, and no other",
+  async (t) => {
+    const site = createFullSite(t);
+    site.write("a.zone", zoneText(1, "www A 192.0.2.1"));
+    const { v4, api } = await startTestDaemon(site);
+    const answer = async (name: string) =>
+      rdataOf((await askUdp(v4, { name, type: "A" })).message.answers).join();
+    await until("all is served", async () => (await answer("n9.z9.test")) === "127.0.0.1");
+    const put = (ttl: number) =>
+      api("/api/v1/zones/z0.test/records/more.z0.test/ALIAS", "PUT", {
+        ttl,
+        data: ["ns1.z0.test."],
+      });
+    assert.match((await put(9999)).text, /2001 ALIAS records that differ/);
+    assert.equal((await put(5)).status, 200);
+    assert.equal(await answer("more.z0.test"), "127.0.0.1");
+
+    site.replace("a.zone", zoneText(2, "www ALIAS ns1"));
+    await until("it is refused", async () =>
+      /ZONE_ALIAS_LIMIT.*20001 different/s.test((await api("/api/v1/zones/a.test")).text),
+    );
+    assert.equal(await answer("www.a.test"), "192.0.2.1");
+    site.replace("a.zone", zoneText(3, "www 5 ALIAS ns1.z0.test."));
+    await until(
+      "an equal record is served",
+      async () => (await answer("www.a.test")) === "127.0.0.1",
+    );
+  },
+);
+
+longTest("an ALIAS loop through a remote name neither grows nor causes a busy loop", async (t) => {
   const socket = createSocket("udp4");
   await new Promise<void>((resolve) => socket.bind(0, "127.0.0.1", resolve));
   t.after(() => socket.close());

@@ -13,6 +13,7 @@ import { createSite, startTestDaemon, until, zoneText } from "../../support/daem
 import { ask, askUdp, rdataOf, startLoad } from "../../support/daemon-client.ts";
 import { askSigned, dsOf, keysOf, validate } from "../../support/dnssec/validate.ts";
 import { noValidators, startValidator } from "../../support/dnssec/validators.ts";
+import { isLong, longTest } from "../../support/long.ts";
 import { nativeForTests } from "../../support/native.ts";
 import { findDaemon } from "../../support/peers/peers.ts";
 import { startSecondary } from "../../support/peers/secondaries.ts";
@@ -344,29 +345,33 @@ test("ALIAS answers of signed and unsigned zones work with a validator and an NS
   assert.equal(validate(await askSigned(v4, "n.kept.test", "A"), keys), null);
 });
 
-test("a secondary follows the endpoints of a source in a flattened zone", { skip }, async (t) => {
-  const [own, port] = [await freePort(), await freePort()];
-  const sent = { allowTransfer: ["127.0.0.1"], notify: ["nsd"], transferSteered: "flatten" };
-  const site = createSite(t, {
-    ...SECTIONS,
-    node: { listen: [`127.0.0.1:${own}`, "[::1]:0"] },
-    remotes: { nsd: { addresses: [`127.0.0.1:${port}`] } },
-    zones: { "example.org": { ...SECTIONS.zones["example.org"], ...sent } },
-  });
-  site.write("example.org.zone", zoneText(1));
-  site.write("eu.json", targetsText(["192.0.2.1"]));
-  await startTestDaemon(site);
-  const options = { folder: site.path("nsd"), apex: "example.org.", port, primaryPort: own };
-  site.atEnd(startSecondary("nsd", { ...options, key: null }));
-  for (const address of ["192.0.2.1", "192.0.2.2"]) {
-    site.replace("eu.json", targetsText([address]));
-    await until(`the secondary has ${address}`, async () =>
-      (await answer({ host: "127.0.0.1", port }, "www.example.org")).endsWith(address),
-    );
-  }
-});
+longTest(
+  "a secondary follows the endpoints of a source in a flattened zone",
+  { skip },
+  async (t) => {
+    const [own, port] = [await freePort(), await freePort()];
+    const sent = { allowTransfer: ["127.0.0.1"], notify: ["nsd"], transferSteered: "flatten" };
+    const site = createSite(t, {
+      ...SECTIONS,
+      node: { listen: [`127.0.0.1:${own}`, "[::1]:0"] },
+      remotes: { nsd: { addresses: [`127.0.0.1:${port}`] } },
+      zones: { "example.org": { ...SECTIONS.zones["example.org"], ...sent } },
+    });
+    site.write("example.org.zone", zoneText(1));
+    site.write("eu.json", targetsText(["192.0.2.1"]));
+    await startTestDaemon(site);
+    const options = { folder: site.path("nsd"), apex: "example.org.", port, primaryPort: own };
+    site.atEnd(startSecondary("nsd", { ...options, key: null }));
+    for (const address of ["192.0.2.1", "192.0.2.2"]) {
+      site.replace("eu.json", targetsText([address]));
+      await until(`the secondary has ${address}`, async () =>
+        (await answer({ host: "127.0.0.1", port }, "www.example.org")).endsWith(address),
+      );
+    }
+  },
+);
 
-for (const kernel of ["ts", "native"]) {
+for (const kernel of isLong ? ["ts", "native"] : ["native"]) {
   test(`an ALIAS is answered with the same machines as its target: ${kernel}`, {
     skip: kernel === "native" && nativeForTests().reason,
   }, async (t) => {

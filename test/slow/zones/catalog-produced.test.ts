@@ -11,6 +11,7 @@ import { soaSerial } from "../../../src/dns/zone/serial.ts";
 import { changeFiles, createCluster, isWhole } from "../../support/cluster.ts";
 import { createSite, httpRequest, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { askUdp } from "../../support/daemon-client.ts";
+import { longTest, skipUnlessLong } from "../../support/long.ts";
 import { axfr } from "../../support/migration/imported.ts";
 import { blockOf } from "../../support/page.ts";
 import { findDaemon, stopDaemon } from "../../support/peers/peers.ts";
@@ -54,7 +55,7 @@ zone catalog.example { type secondary; primaries { 127.0.0.1 port ${ours}; }; };
 
 for (const kind of ["knot", "bind"] as const) {
   test(`${kind} serves a zone that is made by API, and drops a deleted one`, {
-    skip: missing(kind),
+    skip: missing(kind) || (kind === "bind" && skipUnlessLong),
   }, async (t) => {
     const port = await freePort();
     const site = createSite(t, {
@@ -89,54 +90,63 @@ for (const kind of ["knot", "bind"] as const) {
   });
 }
 
-test("a cluster serves one catalog serial, which a rollback also raises", {
-  skip: noDig,
-}, async (t) => {
-  const names = ["a", "b", "c"];
-  const folder = mkdtempSync(join(tmpdir(), "azimuth-catalog-"));
-  const cluster = await createCluster({ folder, names });
-  t.after(cluster.endAll);
-  for (const name of names) cluster.start(name);
-  await cluster.until("a", isWhole);
-  const revision = (base: number, ...zones: string[]) =>
-    changeFiles(cluster, "a", base, {
-      "azimuth.yaml": `catalogs: { catalog.example: { allowTransfer: [127.0.0.1] } }
+longTest(
+  "a cluster serves one catalog serial, which a rollback also raises",
+  {
+    skip: noDig,
+  },
+  async (t) => {
+    const names = ["a", "b", "c"];
+    const folder = mkdtempSync(join(tmpdir(), "azimuth-catalog-"));
+    const cluster = await createCluster({ folder, names });
+    t.after(cluster.endAll);
+    for (const name of names) cluster.start(name);
+    await cluster.until("a", isWhole);
+    const revision = (base: number, ...zones: string[]) =>
+      changeFiles(cluster, "a", base, {
+        "azimuth.yaml": `catalogs: { catalog.example: { allowTransfer: [127.0.0.1] } }
 zones: { ${zones.map((zone) => `${zone}: { file: zone }`)} }\n`,
-      zone: zoneText(1),
-    });
-  const api = (name: string, method: string, path: string, body?: object) =>
-    httpRequest(`http://x${path}`, method, join(cluster.folder(name), "state/control.sock"), body);
-  let last = 0;
-  const allList = async (at: readonly string[], ...zones: string[]): Promise<void> => {
-    const serial = await until(`${at} list ${zones}`, () => {
-      const [first, ...others] = at.map((name) => axfr(cluster.port(name), "catalog.example"));
-      for (const one of others) assert.deepEqual(one, first);
-      const members = first!.flatMap((line) => / ptr (\S+)\.$/.exec(line)?.[1] ?? []);
-      assert.deepEqual(members.sort(), zones);
-      return serialAt(cluster.port(at[0]!), "catalog.example.");
-    });
-    assert.ok(serial > last, `${serial} after ${last}`);
-    last = serial;
-  };
+        zone: zoneText(1),
+      });
+    const api = (name: string, method: string, path: string, body?: object) =>
+      httpRequest(
+        `http://x${path}`,
+        method,
+        join(cluster.folder(name), "state/control.sock"),
+        body,
+      );
+    let last = 0;
+    const allList = async (at: readonly string[], ...zones: string[]): Promise<void> => {
+      const serial = await until(`${at} list ${zones}`, () => {
+        const [first, ...others] = at.map((name) => axfr(cluster.port(name), "catalog.example"));
+        for (const one of others) assert.deepEqual(one, first);
+        const members = first!.flatMap((line) => / ptr (\S+)\.$/.exec(line)?.[1] ?? []);
+        assert.deepEqual(members.sort(), zones);
+        return serialAt(cluster.port(at[0]!), "catalog.example.");
+      });
+      assert.ok(serial > last, `${serial} after ${last}`);
+      last = serial;
+    };
 
-  await revision(0, "one");
-  await allList(names, "one");
-  await revision(1, "one", "two");
-  await allList(names, "one", "two");
-  await revision(2, "one");
-  await allList(names, "one");
-  await until("it is made", async () => {
-    return [201, 409].includes((await api("b", "POST", "/api/v1/zones", newZone("api"))).status);
-  });
-  await allList(names, "api", "one");
-  await cluster.end("c");
-  await until("it is deleted", async () => {
-    return [200, 404].includes((await api("a", "DELETE", "/api/v1/zones/api")).status);
-  });
-  await until(
-    "it is not listed",
-    () => !/ptr api/.test(String(axfr(cluster.port("a"), "catalog.example"))),
-  );
-  cluster.start("c");
-  await allList(names, "one");
-});
+    await revision(0, "one");
+    await allList(names, "one");
+    await revision(1, "one", "two");
+    await allList(names, "one", "two");
+    await revision(2, "one");
+    await allList(names, "one");
+    await until("it is made", async () => {
+      return [201, 409].includes((await api("b", "POST", "/api/v1/zones", newZone("api"))).status);
+    });
+    await allList(names, "api", "one");
+    await cluster.end("c");
+    await until("it is deleted", async () => {
+      return [200, 404].includes((await api("a", "DELETE", "/api/v1/zones/api")).status);
+    });
+    await until(
+      "it is not listed",
+      () => !/ptr api/.test(String(axfr(cluster.port("a"), "catalog.example"))),
+    );
+    cluster.start("c");
+    await allList(names, "one");
+  },
+);

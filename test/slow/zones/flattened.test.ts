@@ -12,6 +12,7 @@ import { createRecordCluster } from "../../support/cluster/record-cluster.ts";
 import { isWhole } from "../../support/cluster.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 import { findDaemon } from "../../support/peers/peers.ts";
 import { startSecondary } from "../../support/peers/secondaries.ts";
 import { freePort } from "../../support/ports.ts";
@@ -197,52 +198,56 @@ test("a drain in the file raises the serial, although the table stays the same",
   assert.doesNotMatch(await transfer(v4.port, "a.test"), /192\.0\.2\.2\b/);
 });
 
-test("voters and followers send a drain under one new serial, and later edits still raise it", {
-  skip,
-}, async (t) => {
-  const zone = {
-    file: "zone",
-    steer: { www: "all" },
-    transferSteered: "flatten",
-    allowTransfer: ["127.0.0.1"],
-  };
-  const world = await createRecordCluster(t, { names: ["ns1", "ns2"] }, ["edge"], {
-    zones: { "example.org": zone },
-  });
-  const { cluster } = world;
-  const names = ["ns1", "ns2", "edge"];
-  makeSubscriber(cluster, "edge", { follow: ["ns1"] });
-  for (const name of names) cluster.start(name);
-  await cluster.until("ns1", isWhole);
-  await world.apply("ns1", 1);
+longTest(
+  "voters and followers send a drain under one new serial, and later edits still raise it",
+  {
+    skip,
+  },
+  async (t) => {
+    const zone = {
+      file: "zone",
+      steer: { www: "all" },
+      transferSteered: "flatten",
+      allowTransfer: ["127.0.0.1"],
+    };
+    const world = await createRecordCluster(t, { names: ["ns1", "ns2"] }, ["edge"], {
+      zones: { "example.org": zone },
+    });
+    const { cluster } = world;
+    const names = ["ns1", "ns2", "edge"];
+    makeSubscriber(cluster, "edge", { follow: ["ns1"] });
+    for (const name of names) cluster.start(name);
+    await cluster.until("ns1", isWhole);
+    await world.apply("ns1", 1);
 
-  const allSend = async (serial: number, addresses: string) => {
-    for (const name of names) {
-      await until(`${name} sends ${addresses} under serial ${serial}`, async () => {
-        const text = await transfer(cluster.port(name), "example.org").catch(() => "");
-        if (!new RegExp(`SOA\\s+\\S+ \\S+ ${serial} `).test(text)) return false;
+    const allSend = async (serial: number, addresses: string) => {
+      for (const name of names) {
+        await until(`${name} sends ${addresses} under serial ${serial}`, async () => {
+          const text = await transfer(cluster.port(name), "example.org").catch(() => "");
+          if (!new RegExp(`SOA\\s+\\S+ \\S+ ${serial} `).test(text)) return false;
 
-        const sent = Array.from(text.matchAll(/^www\S+\s.*\sA\s+(\S+)$/gm), ([, one]) => one);
-        assert.equal(sent.sort().join(" "), addresses);
-        return true;
-      });
-    }
-  };
-  await allSend(1, "192.0.2.1 192.0.2.2");
-  await world.verb("ns2", "drain", "fra");
-  await allSend(2, "192.0.2.2");
-  await world.verb("ns1", "undrain", "fra");
-  await allSend(3, "192.0.2.1 192.0.2.2");
-  await world.apply("ns1", 2, "new A 192.0.2.9");
-  await allSend(4, "192.0.2.1 192.0.2.2");
+          const sent = Array.from(text.matchAll(/^www\S+\s.*\sA\s+(\S+)$/gm), ([, one]) => one);
+          assert.equal(sent.sort().join(" "), addresses);
+          return true;
+        });
+      }
+    };
+    await allSend(1, "192.0.2.1 192.0.2.2");
+    await world.verb("ns2", "drain", "fra");
+    await allSend(2, "192.0.2.2");
+    await world.verb("ns1", "undrain", "fra");
+    await allSend(3, "192.0.2.1 192.0.2.2");
+    await world.apply("ns1", 2, "new A 192.0.2.9");
+    await allSend(4, "192.0.2.1 192.0.2.2");
 
-  const isBehind = async () => /miss an edit/.test((await world.verb("ns2", "troubles")).out);
-  world.site.write(
-    "azimuth.yaml",
-    readFileSync(world.site.configFile, "utf8").replace("192.0.2.2", "192.0.2.22"),
-  );
-  await world.apply("ns1", 2, "new A 192.0.2.9");
-  await until("the edit of steering is a trouble", isBehind);
-  await world.apply("ns1", 9, "new A 192.0.2.9");
-  await until("a higher serial ends it", async () => !(await isBehind()));
-});
+    const isBehind = async () => /miss an edit/.test((await world.verb("ns2", "troubles")).out);
+    world.site.write(
+      "azimuth.yaml",
+      readFileSync(world.site.configFile, "utf8").replace("192.0.2.2", "192.0.2.22"),
+    );
+    await world.apply("ns1", 2, "new A 192.0.2.9");
+    await until("the edit of steering is a trouble", isBehind);
+    await world.apply("ns1", 9, "new A 192.0.2.9");
+    await until("a higher serial ends it", async () => !(await isBehind()));
+  },
+);

@@ -11,6 +11,7 @@ import { recordKey } from "../../../src/serving/transfer/difference.ts";
 import type { TransferRecord } from "../../../src/serving/transfer/receive.ts";
 import { createSite, httpRequest, startProcess, until } from "../../support/daemon.ts";
 import { askUdp } from "../../support/daemon-client.ts";
+import { skipUnlessLong } from "../../support/long.ts";
 import { freePort } from "../../support/ports.ts";
 import {
   hostsOf,
@@ -142,7 +143,7 @@ test("IXFR differences of a signed zone are served, passed on and saved", async 
 
   await t.test(
     "saving recovers after the disk has accepted only part of a difference",
-    { skip: noPrlimit },
+    { skip: skipUnlessLong || noPrlimit },
     async () => {
       const limit = (size: number | string) =>
         execFileSync("prlimit", [`--pid=${story.server.child.pid}`, `--fsize=${size}:`]);

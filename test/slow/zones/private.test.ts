@@ -12,6 +12,7 @@ import { makeSubscriber } from "../../support/cluster/follow.ts";
 import { createRecordCluster } from "../../support/cluster/record-cluster.ts";
 import { isWhole } from "../../support/cluster.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
+import { isLong, skipUnlessLong } from "../../support/long.ts";
 import { findDaemon, stopDaemon } from "../../support/peers/peers.ts";
 import { freePort } from "../../support/ports.ts";
 import { runVerb } from "../../support/verbs.ts";
@@ -32,7 +33,7 @@ async function dig(port: number, from: string, name: string, ...options: string[
 const untilAnswer = (wanted: string, ...question: Parameters<typeof dig>) =>
   until(`${question.join(" ")} gets ${wanted}`, async () => (await dig(...question)) === wanted);
 
-for (const kernel of ["native", "ts"]) {
+for (const kernel of isLong ? ["native", "ts"] : ["native"]) {
   test(`the ${kernel} kernel admits by address, key and TLS, on every transport`, {
     skip: skip || skipTls,
   }, async (t) => {
@@ -301,7 +302,9 @@ zone:
 };
 
 for (const [kind, describe] of Object.entries(PEERS)) {
-  test(`the import of ${kind} answers the same clients as ${kind}`, { skip }, async (t) => {
+  test(`the import of ${kind} answers the same clients as ${kind}`, {
+    skip: skip || (kind !== "bind" && skipUnlessLong),
+  }, async (t) => {
     const [site, port] = [createSite(t, {}), await freePort()];
     const {
       command: [program, ...args],

@@ -9,7 +9,7 @@ import type { BoundAddress } from "../../../src/base/system/address.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask, askUdp, frame, openStream, rdataOf } from "../../support/daemon-client.ts";
 import { readScope } from "../../support/kernel/reflect.ts";
-import { isLong } from "../../support/long.ts";
+import { isLong, longTest } from "../../support/long.ts";
 import { findDaemon, stopDaemon } from "../../support/peers/peers.ts";
 import { freePort } from "../../support/ports.ts";
 import { runVerb } from "../../support/verbs.ts";
@@ -105,39 +105,46 @@ const GEO_ZONES = `domains:
       four.a.test: [a: "%ip4", txt: fixed]
 `;
 
-test("the addresses of PowerDNS's geoip backend and its import answer alike", {
-  skip:
-    globSync("/usr/lib/*/pdns/libgeoipbackend.so").length === 0 &&
-    "needs the Debian packages pdns-backend-bind and pdns-backend-geoip",
-}, async (t) => {
-  const site = createSite(t, {});
-  const port = await freePort();
-  const settings = [
-    `launch=geoip geoip-zones-file=${site.path("geo.yaml")} edns-subnet-processing=yes`,
-    `local-address=127.0.0.1 local-port=${port} socket-dir=${site.folder} security-poll-suffix=`,
-    "disable-syslog=yes cache-ttl=0 query-cache-ttl=0 negquery-cache-ttl=0",
-  ];
-  site.write("geo.yaml", GEO_ZONES);
-  site.write("pdns.conf", `${settings.join(" ").replaceAll(" ", "\n")}\n`);
-  const child = spawn(findDaemon("pdns_server")!, [`--config-dir=${site.folder}`], {
-    stdio: "ignore",
-  });
-  site.atEnd(() => stopDaemon(child));
-  const { v4, shorter } = await serveImport(site, "powerdns", "pdns.conf");
-  await waitForZone({ ...v4, port });
+longTest(
+  "the addresses of PowerDNS's geoip backend and its import answer alike",
+  {
+    skip:
+      globSync("/usr/lib/*/pdns/libgeoipbackend.so").length === 0 &&
+      "needs the Debian packages pdns-backend-bind and pdns-backend-geoip",
+  },
+  async (t) => {
+    const site = createSite(t, {});
+    const port = await freePort();
+    const settings = [
+      `launch=geoip geoip-zones-file=${site.path("geo.yaml")} edns-subnet-processing=yes`,
+      `local-address=127.0.0.1 local-port=${port} socket-dir=${site.folder} security-poll-suffix=`,
+      "disable-syslog=yes cache-ttl=0 query-cache-ttl=0 negquery-cache-ttl=0",
+    ];
+    site.write("geo.yaml", GEO_ZONES);
+    site.write("pdns.conf", `${settings.join(" ").replaceAll(" ", "\n")}\n`);
+    const child = spawn(findDaemon("pdns_server")!, [`--config-dir=${site.folder}`], {
+      stdio: "ignore",
+    });
+    site.atEnd(() => stopDaemon(child));
+    const { v4, shorter } = await serveImport(site, "powerdns", "pdns.conf");
+    await waitForZone({ ...v4, port });
 
-  for (const name of ["ip.a.test.", "four.a.test."]) {
-    for (const ecs of SUBNETS) {
-      for (const type of ["A", "AAAA", "TXT"]) {
-        // PowerDNS gives the length of a whole address as the scope, which caches cut to the subnet.
-        const ours = { ...(await describeAnswer(v4, name, type, ecs)), scope: null };
-        const theirs = { ...(await describeAnswer({ ...v4, port }, name, type, ecs)), scope: null };
-        if (shorter.includes(name.slice(0, -1))) theirs.denialTtl = ours.denialTtl;
-        assert.deepEqual(ours, theirs, `${name} ${type} for ${ecs}`);
+    for (const name of ["ip.a.test.", "four.a.test."]) {
+      for (const ecs of SUBNETS) {
+        for (const type of ["A", "AAAA", "TXT"]) {
+          // PowerDNS gives the length of a whole address as the scope, which caches cut to the subnet.
+          const ours = { ...(await describeAnswer(v4, name, type, ecs)), scope: null };
+          const theirs = {
+            ...(await describeAnswer({ ...v4, port }, name, type, ecs)),
+            scope: null,
+          };
+          if (shorter.includes(name.slice(0, -1))) theirs.denialTtl = ours.denialTtl;
+          assert.deepEqual(ours, theirs, `${name} ${type} for ${ecs}`);
+        }
       }
     }
-  }
-});
+  },
+);
 
 test("a record that is added by command is served, explained, transferred and exported", async (t) => {
   const site = createSite(t, {

@@ -12,6 +12,7 @@ import { makeSubscriber } from "../../support/cluster/follow.ts";
 import { createCluster } from "../../support/cluster.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask, askUdp, frame, openStream } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 import { missing, type SharedKey, startPrimary } from "../../support/peers/primaries.ts";
 import { freePort } from "../../support/ports.ts";
 import { runVerb } from "../../support/verbs.ts";
@@ -169,7 +170,7 @@ test("a secondary forwards updates", { skip }, async (t) => {
   });
 });
 
-test("a follower forwards updates to the primary", { skip }, async (t) => {
+longTest("a follower forwards updates to the primary", { skip }, async (t) => {
   const site = createSite(t, {});
   const knot = await startUpdatable(site, "knot", "knot.example");
   const cluster = await createCluster({ folder: site.path("cluster"), names: ["ns1"] }, ["edge"]);

@@ -13,6 +13,7 @@ import { signRequest } from "../../../src/dns/protocol/tsig.ts";
 import { tsigCrypto } from "../../../src/runtime/net/tsig.ts";
 import { createSite, type Site, zoneText } from "../../support/daemon.ts";
 import { framed, openStream, parse } from "../../support/daemon-client.ts";
+import { skipUnlessLong } from "../../support/long.ts";
 import { axfr, bothServe, startImported } from "../../support/migration/imported.ts";
 import { findDaemon, stopDaemon } from "../../support/peers/peers.ts";
 import { DAEMONS, missing } from "../../support/peers/primaries.ts";
@@ -169,7 +170,7 @@ for (const kind of ["bind", "knot"] as const) {
   const skip = missing(kind) || (findDaemon("dig") === null && "no dig here");
   test(
     `the imported rules of ${kind} accept and refuse the same updates as the original`,
-    { skip },
+    { skip: skip || (kind === "knot" && skipUnlessLong) },
     (t) => compare(t, kind),
   );
 }

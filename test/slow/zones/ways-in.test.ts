@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type FaultKey, faults } from "../../../src/base/common/faults.ts";
 import { ask } from "../../support/daemon-client.ts";
+import { isLong } from "../../support/long.ts";
 import {
   BATCH_SIZE,
   listTexts,
@@ -68,8 +69,12 @@ test("every way of loading zone data gives the same findings as check", async (t
     );
   });
 
+  // The short form takes one way of each kind.
+  const ways = (await listWays(t, world)).filter(
+    (way, _, all) => isLong || way === all.find(({ kind }) => kind === way.kind),
+  );
   const sent = [];
-  for (const [i, way] of (await listWays(t, world)).entries()) {
+  for (const [i, way] of ways.entries()) {
     const carried = cases.filter(
       ({ key, ways }) => (ways?.includes(way.kind) ?? true) && !way.cannotCarry?.includes(key),
     );

@@ -2,15 +2,15 @@
 /** A repeated import in a cluster with a follower. */
 import assert from "node:assert/strict";
 import { appendFileSync } from "node:fs";
-import { test } from "node:test";
 import { makeSubscriber } from "../../support/cluster/follow.ts";
 import { createCluster, isWhole } from "../../support/cluster.ts";
 import { createSite, until } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 import { route53List, route53Set } from "../../support/migration/exports.ts";
 import { runVerb } from "../../support/verbs.ts";
 
-test("any member accepts an import and its undo, and a follower serves them", async (t) => {
+longTest("any member accepts an import and its undo, and a follower serves them", async (t) => {
   const site = createSite(t, {});
   const all = ["ns1", "ns2", "edge"];
   const options = { folder: site.path("servers"), names: ["ns1", "ns2"], profile: "wan" } as const;

@@ -13,6 +13,7 @@ import {
   zoneText,
 } from "../../support/daemon.ts";
 import { ask, askUdp } from "../../support/daemon-client.ts";
+import { longTest } from "../../support/long.ts";
 import { dynamicZone, UPDATE_SECRET } from "../../support/zones/dynamic-zone.ts";
 import { startSimplePrimary } from "../../support/zones/simple-primary.ts";
 
@@ -146,7 +147,9 @@ async function changeRoles(t: TestContext, restarts: boolean): Promise<void> {
 
 test("a zone goes from each role to each other and back, by reloads", (t) => changeRoles(t, false));
 
-test("a zone goes from each role to each other and back, by restarts", (t) => changeRoles(t, true));
+longTest("a zone goes from each role to each other and back, by restarts", (t) =>
+  changeRoles(t, true),
+);
 
 test("secondaries follow their primary on a full and on a read-only disk", async (t) => {
   const primary = await startSimplePrimary(t, { times: "2 1 3" });

@@ -122,8 +122,8 @@ export const removeSteered = (id: string) => [
 ];
 
 /** Exports to `out`; then changes and deletes things of each kind, and makes a zone anew. */
-export async function changeAroundExport(t: TestContext) {
-  const world = await createWorld(t);
+export async function changeAroundExport(t: TestContext, { isAlone = false } = {}) {
+  const world = await createWorld(t, { isAlone });
   const shop = "shop.example.org";
   await world.run(set("changed", 10), set("deleted", 11), set("same", 12), remove("old"));
   await world.run(...addSteered("img", 20), ...addSteered("video", 21), set("spare", 15));
