@@ -16,7 +16,7 @@ pops:
   sin: { latitude: 1.35, longitude: 103.99, country: SG }
 
 probes:
-  web: { kind: http, port: 8081, method: HEAD, path: /healthz, intervalMs: 3000, timeoutMs: 500, retries: 2 }
+  web: { kind: http, port: 8081, path: /healthz }
 
 pools:
   web:

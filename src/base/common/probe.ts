@@ -88,7 +88,7 @@ export interface ProbeSettings extends Thresholds {
   readonly trustedHosts?: readonly string[];
   /** Set for a single target: the probe has secrets, but this endpoint does not get them. */
   readonly withholdsSecrets?: true;
-  /** Accepted status codes, inclusive ranges. */
+  /** Accepted status codes, inclusive ranges. Without any, 200 to 299 at the end of redirects. */
   readonly statuses: readonly (readonly [number, number])[];
   /** Text that the answer must contain; "" for any answer. */
   readonly expect: string;
@@ -107,6 +107,8 @@ export interface ProbeSettings extends Thresholds {
   readonly intervalMs: number;
   /** One deadline for connect and answer of each attempt. */
   readonly timeoutMs: number;
+  /** `timeoutMs` is not written, and only bounds the deadline (health/time-limit.ts). */
+  readonly adaptsTimeout?: true;
   /** Further attempts in the same round after a failed one. */
   readonly retries: number;
   /**
@@ -123,6 +125,9 @@ export interface ProbeSettings extends Thresholds {
   /** Its results are reported, and have no effect on any answer. */
   readonly observe?: boolean;
 }
+
+/** `timeoutMs` of a probe with `adaptsTimeout`: no attempt waits longer. */
+export const ADAPTIVE_TIMEOUT_MS_MAX = 2500;
 
 /** A header whose value is in a file. Only the prober reads the value. */
 export interface SecretHeader {

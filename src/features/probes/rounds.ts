@@ -46,6 +46,12 @@ import {
   setTargets,
   takeDue,
 } from "../../steering/health/schedule.ts";
+import {
+  chooseTimeoutMs,
+  isRoundSpent,
+  type Pace,
+  updatePace,
+} from "../../steering/health/time-limit.ts";
 import { RETRY_GAP_MAX_MS } from "../../steering/health/track.ts";
 import type {
   ControlTarget,
@@ -119,6 +125,8 @@ interface State {
   controls: Controls | null;
   /** Why probes cannot be sent, by target key (R8). */
   readonly obstacles: Map<string, string>;
+  /** By target key. */
+  readonly paces: Map<string, Pace>;
   stopped: boolean;
   outcomes: Outcome[];
   readings: LoadReading[];
@@ -141,6 +149,7 @@ export function createProber(options: ProberOptions): Prober {
     cancels: new Set(),
     controls: null,
     obstacles: new Map(),
+    paces: new Map(),
     stopped: false,
     outcomes: [],
     readings: [],
@@ -163,6 +172,8 @@ export function createProber(options: ProberOptions): Prober {
     setTargets(targets) {
       if (state.stopped) return;
       setTargets(state.schedule, targets, options.now());
+      for (const key of state.paces.keys())
+        if (!state.schedule.slots.has(key)) state.paces.delete(key);
       // Only these targets are evidence about this machine's network. Left out are probes that only
       // observe (R7), and those whose verdict comes from outside: by push, file or command.
       const judgingTargets = targets.filter(
@@ -214,6 +225,8 @@ async function runRound(state: State, target: ProbeTarget): Promise<void> {
   // A file is read without any network.
   const controls = target.probe.kind === "file" ? null : state.controls;
   const begunAt = options.now();
+  const pace = state.paces.get(target.key);
+  let attemptAt: number;
   let result: ProbeResult;
   // Identifies the last attempt in `ways`.
   let mark: AttemptMark;
@@ -224,8 +237,9 @@ async function runRound(state: State, target: ProbeTarget): Promise<void> {
   let controlsReached: Promise<boolean> | undefined;
 
   for (let retry = 0; ; retry += 1) {
-    mark = beginAttempt(ways, target, options.now());
-    result = await options.run(target);
+    attemptAt = options.now();
+    mark = beginAttempt(ways, target, attemptAt);
+    result = await options.run(limitAttempt(target, chooseTimeoutMs(target.probe, pace, retry)));
     if (state.stopped) return;
     if (target.load === undefined) {
       countAttempt(state, result);
@@ -241,11 +255,14 @@ async function runRound(state: State, target: ProbeTarget): Promise<void> {
       endAttempt(ways, mark, result.noWayOut, options.now());
 
     // A failure on a reused connection gets another attempt, even after the last retry (R4).
-    if (result.passed || (retry >= target.probe.retries && !result.reused)) break;
+    const isLast =
+      retry >= target.probe.retries || isRoundSpent(target.probe, pace, options.now() - begunAt);
+    if (result.passed || (isLast && !result.reused)) break;
     const gapMs = retryGapMs(target.key, retry);
     await new Promise<void>((resume) => setTimer(state, gapMs, resume));
   }
 
+  const attemptMs = options.now() - attemptAt;
   // True if the control targets failed too. This wait comes before `finishRound`, so that the
   // schedule still sees the round as running and not as skipped.
   const failedWithControls = !result.passed && (await controlsReached) === false;
@@ -254,7 +271,13 @@ async function runRound(state: State, target: ProbeTarget): Promise<void> {
   // The target was removed during the round (R2).
   if (!schedule.slots.has(target.key)) return;
 
+  state.paces.set(target.key, updatePace(pace, result.passed, attemptMs));
   queueResult(state, mark, result, controls, failedWithControls);
+}
+
+function limitAttempt(target: ProbeTarget, timeoutMs: number): ProbeTarget {
+  if (timeoutMs === target.probe.timeoutMs) return target;
+  return { ...target, probe: { ...target.probe, timeoutMs } };
 }
 
 /** Queues the last result of a round for the next post, as a reading (R5) or as an outcome. */

@@ -42,12 +42,6 @@ export interface SteeredNameSpec extends Placement {
   readonly copiedPolicy?: string | undefined;
 }
 
-/**
- * The default timeout is too short for a TLS handshake with another continent. Three attempts fit
- * into one interval.
- */
-const PROBE_TIMES = { timeoutMs: 1500, intervalMs: 5000 } as const;
-
 /** Validates a request with addresses. `owner` is the name without its final dot. */
 export function resolveAddressRequest(
   { addresses: given = [], probe: url }: NameRequest,
@@ -113,12 +107,11 @@ function parseProbeUrl(text: string, owner: string): SteeredNameSpec["probe"] | 
   if (!match || isInvalidTcp || port === 0 || (port ?? 0) > 65_535)
     return `${JSON.stringify(text)} is not a probe: write /health, http://:8080/health, https:///health or tcp://:443.`;
 
-  const common = { kind, ...(port && { port }), ...PROBE_TIMES };
+  const common = { kind, ...(port && { port }) };
   if (kind === "tcp") return { url: text, value: common };
   // For a wildcard name, any name that it matches will do.
   const host = givenHost || owner.replace(/^\*\./, "www.");
-  // Many pages for health checks refuse HEAD.
-  const value = { ...common, method: "GET", host, path: path ?? "/" };
+  const value = { ...common, host, path: path ?? "/" };
   return { url: `${kind}://${host}${port ? `:${port}` : ""}${value.path}`, value };
 }
 

@@ -149,7 +149,8 @@ function addSharedTargets(byKey: Map<string, ProbeTarget>, targets: readonly Pro
 export function targetKey(probe: ProbeSettings, address: string, port: number): string {
   const { kind } = probe;
   const destination = [kind, address, port];
-  const pace = [probe.intervalMs, probe.timeoutMs, probe.retries, probe.rise, probe.fall];
+  const timeoutMs = probe.adaptsTimeout ? 0 : probe.timeoutMs;
+  const pace = [probe.intervalMs, timeoutMs, probe.retries, probe.rise, probe.fall];
   const optional = optionalPart(probe);
   if (!hasHeaders(kind) && !hasTls(kind)) return JSON.stringify([destination, pace, ...optional]);
 

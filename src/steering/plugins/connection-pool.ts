@@ -76,15 +76,23 @@ function resolveHeaders({ probe }: ProbeTarget, tools: ProbeTools): RequestHeade
   return headers;
 }
 
+interface Line<L> extends ReusedConnection {
+  readonly line: L;
+  readonly connection: Connection;
+  /** Kind and port. A redirect changes them, and not the key of the target. */
+  readonly origin: string;
+}
+
 export function startPooledProbes<L extends ReusedConnection>(
   protocol: ReusableProtocol<L>,
   tools: ProbeTools,
 ): ProbeRunner {
-  const pool = createConnectionPool<{ line: L; connection: Connection } & ReusedConnection>();
+  const pool = createConnectionPool<Line<L>>();
   const request = (target: ProbeTarget, headers: RequestHeaders) =>
     runProbeAttempt(target.probe.timeoutMs, (settle) => {
       // The connection of this attempt. Null while a new one is being opened.
       let current = pool.take(target);
+      const origin = `${target.probe.kind} ${target.port}`;
       let isOver = false;
       let abortConnecting = () => {};
 
@@ -112,13 +120,19 @@ export function startPooledProbes<L extends ReusedConnection>(
             settle.failed(line);
             return;
           }
-          current = { line, connection, isOpen: () => line.isOpen(), close: () => line.close() };
+          current = {
+            line,
+            connection,
+            origin,
+            isOpen: () => line.isOpen(),
+            close: () => line.close(),
+          };
           sendRequest(false);
         });
       };
 
-      if (current === null) openNewConnection();
-      else sendRequest(true);
+      if (current?.origin === origin) sendRequest(true);
+      else openNewConnection();
 
       // When the attempt ends, the connection is kept only if it passed.
       return (passed) => {

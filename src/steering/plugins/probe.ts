@@ -48,6 +48,8 @@ export interface ProbeResult {
   readonly certificate: CertificateDates | null;
   /** The reported load, if this was a request for load and it passed. */
   readonly figures?: LoadFigures;
+  /** The endpoint has answered with a redirect, whose end decides. */
+  readonly location?: string;
 }
 
 export interface ProbePlugin {
@@ -98,12 +100,14 @@ export interface IcmpSocket {
 }
 
 /**
- * The callbacks of an attempt. `passed`, `failed`, `broken` and `abstained` end it; the others
+ * The callbacks of an attempt. The first five end it; the others
  * record details for its result.
  */
 export interface Settle {
   /** `agoMs`: the answer arrived that long before this call. */
   passed(reason: string, agoMs?: number): void;
+  /** Like `passed`, but with the `location` that is to be asked next. */
+  redirected(reason: string, location: string): void;
   /** The endpoint has answered wrongly. */
   failed(reason: string): void;
   /**
@@ -138,7 +142,7 @@ export function runProbeAttempt(
     let startedAt = performance.now();
     let reused = false;
     let certificate: CertificateDates | null = null;
-    let figures: LoadFigures | null = null;
+    let extra: Pick<ProbeResult, "figures" | "location"> | null = null;
     let cleanUp: ((passed: boolean) => void) | null = null;
     let ended = false;
     let hasPassed = false;
@@ -152,7 +156,7 @@ export function runProbeAttempt(
       const rttMs = performance.now() - startedAt;
       cleanUp?.(passed);
       const result = { passed, rttMs, reason, abstained, noWayOut, reused, certificate };
-      resolve(figures === null ? result : { ...result, figures });
+      resolve(extra === null ? result : { ...result, ...extra });
     };
 
     let describePartialReply = (): string | null => null;
@@ -164,6 +168,10 @@ export function runProbeAttempt(
       passed: (reason, agoMs = 0) => {
         // Ignore an age that reaches back before the start: the clock was set in the meantime.
         if (startedAt + agoMs <= performance.now()) startedAt += agoMs;
+        end(true, reason);
+      },
+      redirected: (reason, location) => {
+        extra = { location };
         end(true, reason);
       },
       failed: (reason) => end(false, reason),
@@ -178,8 +186,8 @@ export function runProbeAttempt(
       shown: (dates) => {
         certificate = dates;
       },
-      reported: (reportedFigures) => {
-        figures = reportedFigures;
+      reported: (figures) => {
+        extra = { figures };
       },
       awaits: (describe) => {
         describePartialReply = describe;

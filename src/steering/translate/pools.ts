@@ -92,14 +92,12 @@ function writeProbes(put: PutRow, checks: readonly Check[]): readonly string[] {
 }
 
 const PROBE_DEFAULTS = {
-  method: "HEAD",
+  method: "GET",
   path: "/",
   host: "",
   expect: "",
-  statuses: ["200-399"],
   verify: true,
   intervalMs: 3000,
-  timeoutMs: 500,
   retries: 2,
   rise: 3,
   fall: 1,

@@ -118,6 +118,7 @@ function buildProbe(check: HealthCheck): Check {
   const host = name?.replace(/\.$/, "").concat(port === 80 || port === 443 ? "" : `:${port}`);
   const expect = Type.endsWith("_STR_MATCH") ? SearchString : undefined;
   const verify = kind === "https" ? false : undefined;
-  const probe = { kind, port, method: "GET", path, host, expect, verify, ...pace };
+  // Route 53 accepts a redirect, and does not follow it.
+  const probe = { kind, port, path, host, statuses: ["200-399"], expect, verify, ...pace };
   return { name: path === "/" ? kind : `${kind}${path}`, probe };
 }

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Runs an `http` or `https` probe: sends an HTTP/1.1 request and checks the status (RFC 9110 §15).
- * It also checks the body if a text or a JSON field is expected in it. Redirects are not followed.
+ * It also checks the body if a text or a JSON field is expected in it.
  */
 
 import type { ProbeTarget } from "../../health/types.ts";
 import type { RequestHeaders } from "../connection-pool.ts";
 import {
   type BodyReader,
+  findHeaders,
   type HttpLine,
   isCompressed,
   type ResponseHead,
@@ -15,13 +16,22 @@ import {
 } from "../http-line.ts";
 import type { ProbeRunner, ProbeTools, Settle } from "../probe.ts";
 import { findJsonCheckFailure } from "./json.ts";
+import { followRedirects } from "./redirect.ts";
 import type { HttpSettings } from "./row.ts";
 
 /** At most this many octets of a body are read, whether to check it or to reuse the connection. */
 export const BODY_SIZE_MAX = 65_536;
 
+const SUCCESSES = [[200, 299]] as const;
+const REDIRECTS = [301, 302, 303, 307, 308];
+/** A cache in front of a dead application must not answer for it (RFC 9111 §5.2.1.4). */
+const HEADERS = { "cache-control": "no-cache" };
+/** A compressed body could not be searched (RFC 9110 §12.5.3). */
+const BODY_HEADERS = { ...HEADERS, "accept-encoding": "identity" };
+
 export function startHttpProbes(tools: ProbeTools): ProbeRunner {
-  return startHttpRequests(sendProbeRequest, tools);
+  const start = () => startHttpRequests(sendProbeRequest, tools);
+  return followRedirects(start(), start());
 }
 
 function sendProbeRequest(
@@ -32,9 +42,8 @@ function sendProbeRequest(
   probeHeaders: RequestHeaders,
 ): void {
   const { expect, json }: HttpSettings = target.probe;
-  // A compressed body could not be searched, so ask for none (RFC 9110 §12.5.3).
   const checksBody = expect !== "" || json !== undefined;
-  const headers = checksBody ? { "accept-encoding": "identity", ...probeHeaders } : probeHeaders;
+  const headers = { ...(checksBody ? BODY_HEADERS : HEADERS), ...probeHeaders };
   const onResponse = (head: ResponseHead) => judgeHead(target.probe, head, line, settle);
   line.send({ target, headers, settle, closed, onResponse });
 }
@@ -46,7 +55,15 @@ function judgeHead(
   settle: Settle,
 ): BodyReader | null {
   const { status } = head;
-  if (!probe.statuses.some(([low, high]) => status >= low && status <= high)) {
+  const isDefault = probe.statuses.length === 0;
+  const [location] = isDefault && REDIRECTS.includes(status) ? findHeaders(head, "location") : [];
+  if (location !== undefined) {
+    settle.redirected(`status ${status}`, location);
+    return skipBody(line);
+  }
+
+  const accepted = isDefault ? SUCCESSES : probe.statuses;
+  if (!accepted.some(([low, high]) => status >= low && status <= high)) {
     settle.failed(`status ${status}${statusHint(probe, status)}`);
     return null;
   }

@@ -205,7 +205,7 @@ export function checkRows(
 
 function checkProbe(probe: Probe, context: CheckContext): void {
   const totalMs = (probe.retries + 1) * probe.timeoutMs;
-  if (totalMs <= probe.intervalMs) return;
+  if (probe.adaptsTimeout || totalMs <= probe.intervalMs) return;
   const detail =
     `probe ${probe.id}: ${probe.retries + 1} attempts of ${probe.timeoutMs} ms take ` +
     `${totalMs} ms, but the interval is ${probe.intervalMs} ms: lower timeoutMs or retries, or raise intervalMs`;

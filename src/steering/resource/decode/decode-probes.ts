@@ -6,9 +6,11 @@
 
 import { type Fault, fault } from "../../../base/common/faults.ts";
 import {
+  ADAPTIVE_TIMEOUT_MS_MAX,
   type EndpointProbe,
   findKindFacts,
   hasHeaders,
+  isOutside,
   type ProbeSettings,
   type SecretHeader,
 } from "../../../base/common/probe.ts";
@@ -50,7 +52,7 @@ export function decodeProbe(id: string, fields: ProbeFields, context: ProbeConte
   const isWritten = (key: string) => valueAt(context.raw, ["probes", id, key]) !== undefined;
 
   checkExclusiveKeys(fields, isWritten, report);
-  const statuses = decodeStatuses(fields.statuses, report);
+  const statuses = decodeStatuses(fields.statuses ?? [], report);
   const host = decodeHost(fields, report);
 
   // Each entry of `needs` lists alternatives, one of which must be written.
@@ -63,6 +65,8 @@ export function decodeProbe(id: string, fields: ProbeFields, context: ProbeConte
   return {
     id,
     ...pickPlainFields(fields),
+    timeoutMs: fields.timeoutMs ?? ADAPTIVE_TIMEOUT_MS_MAX,
+    ...(fields.timeoutMs === undefined && !isOutside(kind) && { adaptsTimeout: true }),
     ...decodeVerdictKeys(
       { kind, file, maxAgeSecs, otherwise, command },
       { ...context, isWritten, report },
@@ -70,7 +74,6 @@ export function decodeProbe(id: string, fields: ProbeFields, context: ProbeConte
     statuses,
     host,
     port: fields.port ?? facts?.port ?? 80,
-    method: findBodyKey(fields) === undefined ? fields.method : "GET",
     ca: fields.ca === undefined ? "" : context.resolvePath(fields.ca),
     ...(sni !== undefined && { sni: decodeName(sni, ["sni"], report) }),
     ...(headers && { headers: decodeHeaders(headers, report) }),
@@ -112,7 +115,7 @@ function checkExclusiveKeys(
 
   // A check of the body needs GET.
   const bodyKey = findBodyKey(fields);
-  if (bodyKey !== undefined && fields.method === "HEAD" && isWritten("method")) {
+  if (bodyKey !== undefined && fields.method === "HEAD") {
     const detail = `\`${bodyKey}\` needs method GET, because an answer to HEAD has no body`;
     report("CONFIG_KEYS_EXCLUSIVE", ["method"], detail);
   }
@@ -174,7 +177,7 @@ export function decodeEndpointProbe(
 
 /** Turns each status, or range such as `200-299`, into a pair of the first and the last. */
 function decodeStatuses(
-  statuses: ProbeFields["statuses"],
+  statuses: NonNullable<ProbeFields["statuses"]>,
   report: Report,
 ): ProbeSettings["statuses"] {
   return statuses.map((written, i) => {

@@ -66,9 +66,9 @@ export const probeFields = deferStrictObject(() => ({
   kind: oneOf(probeKinds, describeKinds()),
   port: port(describePorts()).optional(),
   method: oneOf(
-    ["HEAD", "GET"],
-    "HTTP only: method of the request. It is GET if `expect` or `json` is given. Some pages refuse HEAD.",
-  ).default("HEAD"),
+    ["GET", "HEAD"],
+    "HTTP only: method of the request. HEAD spares the body, but some pages refuse it.",
+  ).default("GET"),
   path: text({ max: 2048, doc: "HTTP only: path of the request." }).default("/"),
   /** `true` accepts any text here; decode-probes.ts checks it. */
   host: hostField(
@@ -89,8 +89,9 @@ export const probeFields = deferStrictObject(() => ({
       "Host names to which the secrets of `tokenFile` and `headerFiles` may be sent, such as `*.edge.example.org`. Endpoints with any other host name do not get them.",
     "x-type": "list of names",
   }),
-  statuses: statuses.default(["200-399"]).meta({
-    description: "HTTP only: accepted status codes and ranges, both ends included.",
+  statuses: statuses.optional().meta({
+    description:
+      "HTTP only: accepted status codes and ranges, both ends included. If not given, redirects to the same host are followed, and the last status must be 200 to 299.",
     "x-type": "list of codes and ranges",
   }),
   send: octetText(
@@ -129,8 +130,8 @@ export const probeFields = deferStrictObject(() => ({
     min: 10,
     max: 60_000,
     unit: "milliseconds",
-    doc: "Time limit of one attempt, including the connection.",
-  }).default(500),
+    doc: "Time limit of one attempt, including the connection. If not given, it adapts to each endpoint, up to 2,500.",
+  }).optional(),
   retries: integer({
     min: 0,
     max: 10,

@@ -89,7 +89,13 @@ test("failover: the secondary is a standby, also behind an alias", async (t) => 
   });
   assert.deepEqual(Object.keys(made.zones["example.org"].steer), ["pair", "@"]);
   const pace = { intervalMs: 10_000, timeoutMs: 6000, retries: 0, rise: 2, fall: 2 };
-  const request = { kind: "https", method: "GET", path: "/up", host: "example.org", verify: false };
+  const request = {
+    kind: "https",
+    statuses: ["200-399"],
+    path: "/up",
+    host: "example.org",
+    verify: false,
+  };
   assert.deepEqual(made.probes["https-up"], { ...request, ...pace });
   assert.equal(made.pools["pair-spare"].endpoints["192.0.2.2"].probeAddress, "192.0.2.1");
   assert.match(

@@ -11,6 +11,7 @@ import {
 import { RETRY_GAP_MAX_MS } from "../../../../src/steering/health/track.ts";
 import type { Outcome, ProberReport, ProbeTarget } from "../../../../src/steering/health/types.ts";
 import type { ProbeResult } from "../../../../src/steering/plugins/probe.ts";
+import { configWith, loadText } from "../../../support/marked-config.ts";
 import { target } from "../../steering/plugins/servers.ts";
 
 const PASS: ProbeResult = {
@@ -292,4 +293,53 @@ test("R7: a probe that observes is no proof that the network works", async () =>
   await w.advance(10_000);
   const own = w.outcomes().filter(({ key }) => key === judging.key);
   assert.ok(own.length > 2 && own.every(({ abstained }) => abstained));
+});
+
+/** A prober whose one endpoint answers after `endpoint.takesMs`. */
+function probeAtPace(settings: string) {
+  const text = configWith({ probes: `probes: { web: { kind: http, ${settings} } }` });
+  const endpoint = { takesMs: 0 };
+  const w = world(async ({ probe }, tookMs) => {
+    const { takesMs } = endpoint;
+    await tookMs(Math.min(takesMs, probe.timeoutMs));
+    return takesMs < probe.timeoutMs ? PASS : FAIL;
+  });
+  w.prober.setTargets([target(80, loadText(text).value.state.probes[0])]);
+  const failures = () => w.outcomes().filter(({ passed }) => !passed);
+  return { ...w, endpoint, failures };
+}
+
+test("by default a slow endpoint passes, from the first round or all of a sudden", async () => {
+  for (const times of [[1200], [2200], [20, 1200, 2200, 20, 1400]]) {
+    const w = probeAtPace("");
+    for (const [i, takesMs] of times.entries()) {
+      w.endpoint.takesMs = takesMs;
+      await w.advance((i + 1) * 300_000);
+    }
+    assert.deepEqual(w.failures(), [], `${times}`);
+    assert.ok(w.outcomes().length > 95 * times.length);
+    assert.ok(w.stats().failures <= 2 * times.length, "few attempts are wasted");
+  }
+});
+
+test("by default a near endpoint that falls silent fails within 5.75 s, and skips no round", async () => {
+  for (let silentAt = 30_000; silentAt < 33_000; silentAt += 50) {
+    const w = probeAtPace("");
+    w.endpoint.takesMs = 30;
+    await w.advance(silentAt);
+    w.endpoint.takesMs = Number.POSITIVE_INFINITY;
+    // Plans follow within another quarter of a second.
+    await w.advance(silentAt + 5750);
+    assert.notEqual(w.failures().length, 0, `${silentAt}`);
+    await w.advance(silentAt + 20_000);
+    assert.equal(w.stats().late, 0);
+  }
+});
+
+test("a written timeout stays fixed", async () => {
+  const w = probeAtPace("timeoutMs: 500");
+  w.endpoint.takesMs = 600;
+  await w.advance(30_000);
+  assert.ok(w.outcomes().length > 5);
+  assert.deepEqual(w.failures(), w.outcomes());
 });

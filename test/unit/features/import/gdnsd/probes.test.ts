@@ -21,7 +21,7 @@ web => { plugin => http_status, vhost => www.example.org, url_path => /ok, ok_co
 plain => { plugin => http_status }`;
   const { made, notes } = pools(t, types, "tcp", "[ web, plain ]");
   const times = { intervalMs: 10_000, timeoutMs: 5000, retries: 0, rise: 20, fall: 10 };
-  const http = { kind: "http", method: "GET" };
+  const http = { kind: "http" };
   assert.deepEqual(made.probes, {
     tcp: { kind: "tcp", port: 25, ...times },
     web: {

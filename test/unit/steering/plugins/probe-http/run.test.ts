@@ -55,7 +55,7 @@ test("an IPv6 endpoint is probed with its address as Host", async (t) => {
   assert.equal(host, `[::1]:${port}`);
 });
 
-test("statuses decide, and redirects are not followed", async (t) => {
+test("written statuses decide, and then no redirect is followed", async (t) => {
   let status = 200;
   let requests = 0;
   const port = await serveHttp(t, (_, response) => {

@@ -49,10 +49,12 @@ test("a failover delay without probes is a warning", () => {
 test("attempts that outlast the interval are a warning at the probe", () => {
   expectMarked(
     configWith({
-      probes: "probes:\n  <CONFIG_PROBE_SLOW>web: { kind: http, intervalMs: 1499 }",
+      probes: "probes:\n  <CONFIG_PROBE_SLOW>web: { kind: http, intervalMs: 1499, timeoutMs: 500 }",
     }),
   );
-  expectMarked(configWith({ probes: "probes: { web: { kind: http, intervalMs: 1500 } }" }));
+  expectMarked(
+    configWith({ probes: "probes: { web: { kind: http, intervalMs: 1500, timeoutMs: 500 } }" }),
+  );
 });
 
 test("an unused resource is a warning at its key", () => {

@@ -68,7 +68,7 @@ test("a host is converted to its wire form, or is a fault at its position", () =
 test("an expected text makes the probe request the body", () => {
   const web = (fields: string) => `probes: { web: { kind: http, ${fields} } }`;
   assert.equal(stateOf({ probes: web("expect: ok") }).probes[0]?.method, "GET");
-  assert.equal(stateOf({ probes: web("path: /x") }).probes[0]?.method, "HEAD");
+  assert.equal(stateOf({ probes: web("path: /x") }).probes[0]?.method, "GET");
   expectMarked(configWith({ probes: web("expect: ok, method: <CONFIG_KEYS_EXCLUSIVE>HEAD") }));
 });
 

@@ -45,7 +45,7 @@ test("by default a probe runs every 3 s, waits 500 ms, and tries three times", (
   const probe = probeFields.parse({ kind: "http" });
   assert.deepEqual(
     [probe.intervalMs, probe.timeoutMs, probe.retries, probe.rise, probe.fall, probe.method],
-    [3000, 500, 2, 3, 1, "HEAD"],
+    [3000, undefined, 2, 3, 1, "GET"],
   );
   for (const key of Object.keys(PROBE_KEY_KINDS)) assert.ok(key in probeFields.shape, key);
 });
