@@ -56,7 +56,7 @@ export async function startCluster(t: TestContext, etcd?: string) {
       api: (name) => `127.0.0.1:${ports.get(name)}`,
       more: () => [
         'resolvers: ["127.0.0.1:9"]',
-        `apiAccess: { tokens: { ops: { role: admin, sha256: "${hash("sha256", TOKEN)}" } } }`,
+        `apiAccess: { loopbackRole: operate, tokens: { ops: { role: admin, sha256: "${hash("sha256", TOKEN)}" } } }`,
       ],
     },
     ["edge1"],

@@ -91,6 +91,8 @@ export async function createCluster(
     mkdirSync(folder(name), { recursive: true });
     writePems(name);
     const servers = [...new Set([...names, name])].map((one) => `${one}: "${address(one)}"`);
+    const more = options.more?.(name) ?? [];
+    const hasAccess = more.some((line) => line.startsWith("apiAccess:"));
     const lines = [
       ...[`name: ${name}`, `listen: ["${host(name)}:${ports.get(name)!.dns}"]`, "workers: 1"],
       ...[
@@ -103,7 +105,8 @@ export async function createCluster(
         ? [`  etcd: { endpoints: ["${options.etcd}"] }`, `  listen: "${address(name)}"`]
         : [`  servers: { ${servers.join(", ")} }`, `  profile: ${profile}`]),
       ...["  certificate: cert.pem", "  key: key.pem", "  ca: ../servers.pem"],
-      ...(options.more?.(name) ?? []),
+      ...more,
+      ...(options.api === undefined || hasAccess ? [] : ["apiAccess: { loopbackRole: operate }"]),
     ];
     writeFileSync(config(name), `node:\n${lines.map((line) => `  ${line}\n`).join("")}`);
   }

@@ -138,7 +138,9 @@ function configText({ node, ...rest }: Sections): string {
     log: { level: process.env["E2E_LOG"] ?? "silent" },
     limits: { tableMiB: 64 },
   };
-  return stringify({ node: { ...free, ...node }, ...rest });
+  // Most tests send no token. `loopbackRole: undefined` gives the default.
+  const apiAccess = { loopbackRole: "operate", ...(node?.["apiAccess"] as object) };
+  return stringify({ node: { ...free, ...node, apiAccess }, ...rest });
 }
 
 /** A zone file: SOA and NS, then the lines given. */

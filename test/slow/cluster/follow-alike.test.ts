@@ -83,7 +83,8 @@ test("a follower steers like its cluster, forwards changes, and continues withou
     const tokens = Object.entries(own).map(([id, token]) => {
       return [id, { role: "operate", sha256: hash("sha256", token) }];
     });
-    return [`apiAccess: ${JSON.stringify({ tokens: Object.fromEntries(tokens) })}`];
+    const apiAccess = { loopbackRole: "operate", tokens: Object.fromEntries(tokens) };
+    return [`apiAccess: ${JSON.stringify(apiAccess)}`];
   };
   const cluster = await createCluster(
     {
