@@ -54,6 +54,7 @@ export async function startAzimuth(options: AzimuthOptions): Promise<Server> {
   listen: ["127.0.0.1:${port}"]
   workers: 1
   state: ./state
+  requireForce: false
   api: ${options.api ?? "off"}
   log: { level: ${options.logLevel ?? "warn"} }
 ${(options.nodeLines ?? []).map((line) => `  ${line}\n`).join("")}${options.resources}`,

@@ -93,6 +93,7 @@ export async function createCluster(
     const servers = [...new Set([...names, name])].map((one) => `${one}: "${address(one)}"`);
     const more = options.more?.(name) ?? [];
     const hasAccess = more.some((line) => line.startsWith("apiAccess:"));
+    const setsForce = more.some((line) => line.startsWith("requireForce:"));
     const lines = [
       ...[`name: ${name}`, `listen: ["${host(name)}:${ports.get(name)!.dns}"]`, "workers: 1"],
       ...[
@@ -106,6 +107,7 @@ export async function createCluster(
         : [`  servers: { ${servers.join(", ")} }`, `  profile: ${profile}`]),
       ...["  certificate: cert.pem", "  key: key.pem", "  ca: ../servers.pem"],
       ...more,
+      ...(setsForce ? [] : ["requireForce: false"]),
       ...(options.api === undefined || hasAccess ? [] : ["apiAccess: { loopbackRole: operate }"]),
     ];
     writeFileSync(config(name), `node:\n${lines.map((line) => `  ${line}\n`).join("")}`);

@@ -137,6 +137,8 @@ function configText({ node, ...rest }: Sections): string {
     api: "127.0.0.1:0",
     log: { level: process.env["E2E_LOG"] ?? "silent" },
     limits: { tableMiB: 64 },
+    // Most tests remove what they like. `requireForce: undefined` gives the default.
+    requireForce: false,
   };
   // Most tests send no token. `loopbackRole: undefined` gives the default.
   const apiAccess = { loopbackRole: "operate", ...(node?.["apiAccess"] as object) };
