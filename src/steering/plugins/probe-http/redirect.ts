@@ -50,7 +50,7 @@ function resolveRedirect(target: ProbeTarget, location: string): ProbeTarget | s
   const from = urlOf(target);
   const to = URL.parse(location, from?.href);
   if (from === null || to === null || !/^https?:$/.test(to.protocol)) return "leads to no page";
-  if (to.hostname !== from.hostname)
+  if (![from.hostname, target.address, `[${target.address}]`].includes(to.hostname))
     return `leads elsewhere, to ${show(to)}: set the probe's host or path, or its statuses`;
 
   const { secrets, ...probe } = target.probe;

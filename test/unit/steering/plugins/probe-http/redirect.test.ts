@@ -28,6 +28,7 @@ test("the end of a redirect decides, and one to another host fails", async (t) =
     );
     response.end();
   });
+  locations["/address"] = `http://127.0.0.1:${port}/200`;
   const runner = startProbe(t, probeHttp);
   const ask = async (path) => {
     const { passed, reason, reused } = await runner.run(target(port, { ...DEFAULTS, host, path }));
@@ -48,6 +49,7 @@ test("the end of a redirect decides, and one to another host fails", async (t) =
     "status 302 after 5 redirects: probe another path",
   ]);
   assert.deepEqual(await ask("/mail"), [false, "status 302 leads to no page"]);
+  assert.equal((await ask("/address"))[0], true);
   assert.deepEqual(await ask("/302"), [false, "status 302"]);
   assert.deepEqual(await ask("/204"), [true, "status 204"]);
 });
