@@ -182,10 +182,7 @@ export async function withCluster(
   const { host, port } = splitAddress(self.address);
   const cluster = {
     ...(node["cluster"] as Written | undefined),
-    // Name servers are usually far apart.
-    ...(isVoter
-      ? { servers: { ...voters, [self.name]: self.address }, profile: "wan" }
-      : { follow: voters }),
+    ...(isVoter ? { servers: { ...voters, [self.name]: self.address } } : { follow: voters }),
     /** An address in front of NAT cannot be bound, so the voter listens on all addresses. */
     ...(isVoter && !(await isOwnAddress(host)) && { listen: `*:${port}` }),
     certificate: pathTo("certificate"),

@@ -132,6 +132,6 @@ export const clusterFields = deferStrictObject(() => ({
   rollout: rolloutFields.prefault({}),
   profile: oneOf(
     ["lan", "wan"],
-    "How soon a leader is replaced: `lan` after 0.4 s, for servers within 10 ms of each other; `wan` after 2 s.",
-  ).default("lan"),
+    "How soon a leader is replaced: `lan` after 0.4 s, for servers within 10 ms of each other; `wan` after 2 s. Changes wait for a leader, but answers never do.",
+  ).default("wan"),
 })).meta({ description: "Servers that share one configuration (docs/cluster.md)." });

@@ -31,7 +31,7 @@ test("a node without options is a node with defaults", () => {
     cluster: {
       etcd: { endpoints: [], prefix: "/azimuth" },
       ...{ follow: {}, relays: {} },
-      profile: "lan",
+      profile: "wan",
       rollout: {
         ...{ stages: [5, 30, 100], stageSecs: 600, successMinRatio: 0.9995 },
         ...{ latencyMaxRatio: 1.5, servfailMaxRatio: 0.005, loadMaxRatio: 1 },
