@@ -2,12 +2,11 @@
 /**
  * Parses the RDATA of one record from the text that an API client sends.
  *
- * The syntax is that of a zone file. But a comment or a relative name would silently change the
- * value, so the result then carries a "doubt": a message on why the client probably meant something
- * else.
+ * The syntax is that of a zone file, except for what would silently change the value, such as a
+ * comment or a relative name.
  *
  * Invariant
- *   D1  A value is read as its sender meant it, or has a doubt, or is refused.
+ *   D1  A value is read as its sender meant it, or is refused.
  */
 import { domainToASCII } from "node:url";
 import { Type } from "../protocol/iana.ts";
@@ -22,10 +21,9 @@ import {
 import { rdataNames } from "../protocol/rdata.ts";
 import { rdataFromText, tokensFromText } from "../protocol/rdata-text.ts";
 import { RDATA_SIZE_MAX } from "../protocol/sink.ts";
+import { TOKEN_QUOTED } from "../protocol/tokens.ts";
 
-type ParsedRdata =
-  | { readonly rdata: Uint8Array; readonly doubt?: string }
-  | { readonly error: string };
+type ParsedRdata = { readonly rdata: Uint8Array } | { readonly error: string };
 
 /** RFC 1035 §3.3. */
 const STRING_SIZE_MAX = 255;
@@ -36,26 +34,38 @@ const ZONE_FILE_TEXT = /^[\s(]*(?:"|\\#\s)/;
 const OTHER_ORIGIN = nameFromText("x.")!;
 
 /**
- * Parses the text. All names count as absolute, also without their final dot. An error or a doubt
- * is the rest of a sentence about the value, such as "is too long for a record".
+ * Parses the text. All names count as absolute, also without their final dot. An error is the rest
+ * of a sentence about the value, such as "is too long for a record".
  */
 export function readRecordData(type: number, text: string): ParsedRdata {
-  // TXT and SPF data that is not in zone file syntax is taken as one plain string.
-  const isPlainText = (type === Type.TXT || type === Type.SPF) && !ZONE_FILE_TEXT.test(text);
-  const parsed = isPlainText ? plainTextToRdata(text) : rdataFromText(type, text, ROOT_NAME);
-  if ("error" in parsed) return !isPlainText && hasComment(text) ? { error: COMMENT } : parsed;
+  if (!text.isWellFormed()) return { error: "is not valid Unicode" };
 
-  if (!text.isWellFormed()) return { ...parsed, doubt: "is not valid Unicode" };
-  const doubt = isPlainText ? null : findDoubt(type, text, parsed.rdata);
-  return doubt === null ? parsed : { ...parsed, doubt };
+  const isText = type === Type.TXT || type === Type.SPF;
+  if (isText && !ZONE_FILE_TEXT.test(text)) return plainTextToRdata(text);
+  if (hasComment(text)) return { error: COMMENT };
+  if (isText && leavesQuotes(text)) return { error: INNER_QUOTE };
+
+  const parsed = rdataFromText(type, text, ROOT_NAME);
+  const error = "error" in parsed ? null : checkNames(type, text, parsed.rdata);
+  return error === null ? parsed : { error };
 }
 
 const COMMENT = "has a ; outside of quotes, which begins a comment: put the text in quotes";
+const INNER_QUOTE = 'has text outside of its quotes: write a quote inside a text as \\"';
+const LOST_BACKSLASH = "has a backslash before a letter, which would be lost: write it twice";
 
-/** Returns the first doubt about a text that could be parsed, or null. */
-function findDoubt(type: number, text: string, rdata: Uint8Array): string | null {
-  if (hasComment(text)) return COMMENT;
+/** Whether quoted strings are followed by bare words, as in `"say "hi" there"`. */
+function leavesQuotes(text: string): boolean {
+  const tokens = tokensFromText(text);
+  if (tokens === null) return false;
 
+  const isQuoted = (flags: number): boolean => (flags & TOKEN_QUOTED) !== 0;
+  const flags = tokens.flags.subarray(0, tokens.count);
+  return isQuoted(flags[0]!) && !flags.every(isQuoted);
+}
+
+/** Returns why a name in the data is not the one that the sender meant, or null. */
+function checkNames(type: number, text: string, rdata: Uint8Array): string | null {
   for (const [i, name] of extractNames(type, rdata).entries()) {
     if (!isAscii(text) && name.some((octet) => octet > 127)) return describeNonAsciiName(text);
     if (hasOriginSign(text, name)) return ORIGIN_SIGN;
@@ -93,6 +103,8 @@ export function describeNonAsciiName(text: string): string {
  * (RFC 7208 §3.3).
  */
 function plainTextToRdata(text: string): ParsedRdata {
+  if (/\\[a-z]/i.test(text.replaceAll("\\\\", ""))) return { error: LOST_BACKSLASH };
+
   const octets = resolveEscapes(new TextEncoder().encode(text));
   // The number of strings. Each takes one more octet for its length.
   const count = Math.max(1, Math.ceil(octets.length / STRING_SIZE_MAX));

@@ -40,6 +40,12 @@ export const SIGNER_TYPES: ReadonlySet<number> = new Set([
 ]);
 /** These faults are ignored, because the zone template supplies a missing SOA or NS. */
 const FAULTS_FIXED_BY_TEMPLATE: ReadonlySet<string> = new Set(["ZONE_NO_SOA", "ZONE_NO_NS"]);
+/** Only warnings in a file. A request is refused, because it would be stored without these data. */
+const FAULTS_THAT_DROP: ReadonlySet<string> = new Set([
+  "ZONE_OUTSIDE",
+  "ZONE_RDATA_LEFT",
+  "ZONE_TTL_RANGE",
+]);
 const SIGNATURE_FAULTS = /^ZONE_(DENIAL|NSEC3|RRSIG|UNSIGNED)/;
 /** The faults of a line that begins like a record or a directive. */
 const RECORD_FAULTS = /^ZONE_(RDATA|NO_TTL|CLASS|DIRECTIVE|INCLUDE|GENERATE)/;
@@ -91,9 +97,14 @@ export function* readGivenRecords(
   const refuse = (detail: string, code?: ProblemCode) =>
     makeZoneRefusal(INVALID, [{ field: fieldOf(request), detail, ...(code && { code }) }]);
   if (text !== undefined && request.sets?.length) return refuse("cannot be combined with records");
+  if (text?.isWellFormed() === false) return refuse("is not valid Unicode");
 
   const dropsSignatures = request.dropSignatures === true;
   const scanned = text === undefined ? null : yield* scanAndCheckText(apex, text, dropsSignatures);
+  const isForOtherZone =
+    scanned?.sets.length === 0 && scanned.faults.some(({ key }) => key === "ZONE_OUTSIDE");
+  if (isForOtherZone) return refuse(`is for another zone: it has no record of ${nameToText(apex)}`);
+
   // An upload without any record may not be a zone file at all. One message for that is preferred
   // to the faults of its lines.
   const formatRefusal =
@@ -119,14 +130,8 @@ export function* readGivenRecords(
   }
 
   const notes = dropped.map((set) => makeRecordNote("Signatures and keys are left out", set));
-  const isForOtherZone =
-    scanned?.sets.length === 0 && scanned.faults.some(({ key }) => key === "ZONE_OUTSIDE");
-  const otherZoneWarning = `The file is for another zone: it has no record of ${nameToText(apex)}`;
   const faults = scanned?.faults ?? [];
-  const warnings = [
-    ...(isForOtherZone ? [otherZoneWarning] : []),
-    ...faultsToWarnings(faults, request),
-  ];
+  const warnings = faultsToWarnings(faults, request);
   return { sets, warnings, reported: new Set(faults.map(({ detail }) => detail)), notes };
 }
 
@@ -141,7 +146,9 @@ export function refuseZoneFaults(
   request: Given,
   strict: boolean,
 ): ZoneFailure | null {
-  const fatalFaults = faults.filter((fault) => refusesZone(fault, strict));
+  const fatalFaults = faults.filter(
+    (fault) => refusesZone(fault, strict) || FAULTS_THAT_DROP.has(fault.key),
+  );
   const errors = describeFaults(fatalFaults, request).map((detail, i): FieldError => {
     const { key, place } = fatalFaults[i]!;
     return {

@@ -26,8 +26,7 @@ export function readContent(type: number, content: string): Uint8Array | string 
 
   const parsed = readRecordData(type, content);
   if ("error" in parsed) return parsed.error;
-  const { rdata, doubt } = parsed;
-  if (doubt !== undefined) return doubt;
+  const { rdata } = parsed;
 
   const [firstName] = rdataNames(type, rdata);
   if (firstName === undefined) return rdata;

@@ -98,7 +98,6 @@ function buildChangeHeaders(
 ): Readonly<Record<string, string>> {
   if (method === "GET") return {};
   return {
-    prefer: "handling=strict",
     ...(user && { [USER_HEADER]: encodeURIComponent(user) }),
     ...(ifMatch && { "if-match": ifMatch }),
   };

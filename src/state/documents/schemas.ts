@@ -540,9 +540,7 @@ export const zoneVersionShape = deferLooseObject(() => ({
   removed: z.array(recordSetShape).optional().describe("In a dry run: RRsets before the change."),
   added: z.array(recordSetShape).optional().describe("In a dry run: RRsets after the change."),
   tags: texts.optional().describe("If a change has `ifTag`: the new tag of each of `changes`."),
-  warnings: texts
-    .optional()
-    .describe("Likely mistakes. With the header `Prefer: handling=strict` they are refused."),
+  warnings: texts.optional().describe("Findings of the check and of the review."),
 }));
 
 export const challengeShape = deferLooseObject(() => ({

@@ -146,8 +146,6 @@ test("records can be read and changed over the API", async (t) => {
       [row("good", "A"), 400, /given twice with the type A/],
       [row("b", "CNAME", "a.example.net", "b.example.net"), 400, /only one CNAME/],
       [row("b", "TXT", "a".repeat(40_000), "b".repeat(40_000)), 400, /does not fit/],
-    ];
-    const mistakes: typeof cases = [
       [row("good", "A", "192.0.2.2"), 400, /given twice with the type A/],
       [row("b", "CNAME", "@"), 400, /relative name @/],
       [{ ...row("b", "A", "192.0.2.1"), name: "@.example.org" }, 400, /@ as a label/],
@@ -160,18 +158,6 @@ test("records can be read and changed over the API", async (t) => {
       const got = await post(row("good", "A", "192.0.2.1"), change);
       assert.equal(got.status, status, got.text);
       assert.match(got.text, reason);
-    }
-    for (const [change, status, reason] of mistakes) {
-      const changes = [row("good", "A", "192.0.2.1"), change];
-      const warned = await server.api(`${records}?dryRun=true`, "POST", { changes });
-      assert.match(warned.body.warnings.join(), reason);
-      const refused = await fetch(server.daemon.api.find((one) => /^http:/.test(one)) + records, {
-        method: "POST",
-        headers: { "content-type": "application/json", prefer: "handling=strict" },
-        body: JSON.stringify({ changes }),
-      });
-      assert.equal(refused.status, status);
-      assert.match(await refused.text(), reason);
     }
     assert.equal((await server.api("/api/v1/zones/x.example/records")).status, 404);
     assert.equal((await put("www.example.org", "A", ["192.0.2.1"], "seven")).status, 400);

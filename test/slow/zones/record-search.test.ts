@@ -149,22 +149,12 @@ test("the API offers record search and conditional changes for editors", async (
       [row("www", "A", "192.0.2.1"), "name", /answered by a policy/],
       [row("x", "NSEC", "y.example.org. A"), "type", /cannot be changed/],
       [row("mail", "ALIAS", "shop.example.org"), "data", /ALIAS/],
+      [row("a.sub", "TXT", "a"), "name", /is delegated/],
     ] as const;
     for (const [change, field, reason] of cases) {
       const { status, body } = await post(row("gone", "TXT"), change);
       assert.deepEqual([status, body.errors?.[0].field], [422, `changes.1.${field}`], body.detail);
       assert.match(body.errors[0].detail, reason);
     }
-    const strict = await fetch(
-      `${server.daemon.api.find((one) => one.startsWith("http://"))}/api/v1/zones/example.org/records`,
-      {
-        method: "POST",
-        headers: { "content-type": "application/json", prefer: "handling=strict" },
-        body: JSON.stringify({ changes: [row("gone", "TXT"), row("a.sub", "TXT", "a")] }),
-      },
-    );
-    assert.equal(strict.status, 422);
-    const [{ field, detail }] = (await strict.json()).errors;
-    assert.match(`${field}: ${detail}`, /^changes.1.name: .*is delegated/);
   });
 });

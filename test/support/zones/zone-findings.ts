@@ -262,7 +262,9 @@ export const OTHER_ANSWERS: Partial<Record<FaultKey, Answers>> = {
     transfer: /^refused.*does not belong to the zone/s,
   },
   ZONE_RDATA_ODD: { ...byRecords(INVALID_DATA), import: INVALID_DATA, update: FORMERR },
-  ZONE_RDATA_LEFT: { ...byRecords(INVALID_DATA), update: FORMERR },
+  ZONE_RDATA_LEFT: { ...byApi(INVALID_DATA), update: FORMERR },
+  ZONE_OUTSIDE: byText(/^refused.*is outside the zone/s),
+  ZONE_TTL_RANGE: byText(/^refused.*which is too large/s),
   ZONE_SOA_NOT_AT_APEX: {
     ...byRecords(/^refused.*apex/s),
     update: MENDED,

@@ -75,7 +75,7 @@ export async function request<T>(
   if (ifMatch !== "") requestHeaders.set("if-match", ifMatch);
   const isRead = method === "GET";
   // Asks the server to refuse a change that it would otherwise accept with a warning.
-  if (!isRead) requestHeaders.set("prefer", "handling=strict, harm=refuse");
+  if (!isRead) requestHeaders.set("prefer", "harm=refuse");
 
   const timeout = AbortSignal.timeout(isRead && !isCostly ? READ_TIMEOUT_MS : CHANGE_TIMEOUT_MS);
   let reply: Response;

@@ -16,12 +16,7 @@ import {
   type Reply,
 } from "../../../runtime/http/problem.ts";
 import { refuseWrite } from "../../../runtime/http/rights.ts";
-import {
-  ERRORS_MAX,
-  errorsReply,
-  nameAuthor,
-  type RouteRequest,
-} from "../../../runtime/http/route.ts";
+import { errorsReply, nameAuthor, type RouteRequest } from "../../../runtime/http/route.ts";
 import { inSlices } from "../../../runtime/http/work-queue.ts";
 import type { ChangeResult, RecordSet } from "../../../state/documents/documents.ts";
 import { baseOf } from "../../../state/store/zone-rows.ts";
@@ -33,8 +28,6 @@ import { rrsetToRecordSet } from "./records.ts";
 
 /** The most RRsets that one request can change. They are published together. */
 const CHANGES_MAX = 10_000;
-
-const PREFERS_STRICT = /(?:^|,)\s*handling\s*=\s*"?strict\b/i;
 
 const ifTag = z
   .string()
@@ -83,11 +76,7 @@ export function applyChanges(
     const serial = parseIfMatchSerial(request.ifMatch);
     if (typeof serial === "object") return serial;
 
-    const replacesSets = updateClass === undefined;
-    // A lenient request gets warnings, not errors, for likely mistakes and for sets that a
-    // delegation hides.
-    const isLenient = replacesSets && !PREFERS_STRICT.test(request.prefer ?? "");
-    const parsed = await parseRecordSets(changes, nameFromText(apex)!, nameField, isLenient);
+    const parsed = await parseRecordSets(changes, nameFromText(apex)!, nameField);
     if ("errors" in parsed) return errorsReply("A record is not valid.", parsed.errors);
 
     const forbidden = refuseWrite(request, apex, parsed.sets);
@@ -96,7 +85,9 @@ export function applyChanges(
     const expected = listExpectedTags(changes);
     const dryRun = query.dryRun === "true";
     const result = await zones.changeRecords(apex, {
-      ...(replacesSets ? { sets: parsed.sets } : toSingleRecords(parsed.sets, updateClass)),
+      ...(updateClass === undefined
+        ? { sets: parsed.sets }
+        : toSingleRecords(parsed.sets, updateClass)),
       serial: serial ?? null,
       expected,
       anySerial: expected.some(({ type }) => type === Type.SOA),
@@ -104,7 +95,6 @@ export function applyChanges(
       by: nameAuthor(request),
       rights: request.rights,
       dryRun,
-      allowsHidden: isLenient,
       refusesHarm: zones.refusesHarm(query.force === "true", request.prefer),
     });
     if (result === null) return problemReply(404, `There is no zone ${request.params["zone"]}.`);
@@ -116,8 +106,7 @@ export function applyChanges(
     if (result.outcome !== "done")
       return refusalReply(result, OUTCOME_STATUSES[result.outcome], changes, nameField, tags);
 
-    const warnings = [...describeLikelyMistakes(parsed.warnings), ...(result.warnings ?? [])];
-    return makeChangeReply(zones, apex, { ...result, tags, warnings }, dryRun);
+    return makeChangeReply(zones, apex, { ...result, tags }, dryRun);
   });
 }
 
@@ -125,10 +114,6 @@ function listExpectedTags(changes: readonly Change[]) {
   return changes.flatMap((change) =>
     change.ifTag === undefined ? [] : { ...parseSetKey(change), tag: change.ifTag },
   );
-}
-
-function describeLikelyMistakes(mistakes: readonly FieldError[]): string[] {
-  return mistakes.slice(0, ERRORS_MAX).map(({ field, detail }) => `${field} ${detail}`);
 }
 
 /** The reply to a change that is not done. `status` does not apply to one that needs force. */

@@ -5,9 +5,6 @@
  *
  * The serial of the zone is the ETag of its records. With `If-Match` a change is made only if the
  * zone has not changed since (RFC 9110 §13.1.1). With `ifTag` only the set itself must be unchanged.
- *
- * Likely mistakes in whole sets, such as a relative name, may be meant. So these are only warnings,
- * unless the client sends `Prefer: handling=strict` (RFC 7240 §4.4), as the commands and the console do.
  */
 
 import * as z from "zod";

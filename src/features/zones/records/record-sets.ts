@@ -45,43 +45,25 @@ export const dataShape = deferStrictObject(() => ({
     ),
 }));
 
-interface ReadSets {
-  readonly sets: readonly RRset[];
-  readonly warnings: readonly FieldError[];
-}
-
 /**
  * Parses the RRsets of a request, whose names and types are already valid. `apex` is in lower case.
- * `nameField` returns the path of a field in the request, for messages. With `isLenient`, likely
- * mistakes are warnings instead of errors.
+ * `nameField` returns the path of a field in the request, for messages.
  */
 export async function parseRecordSets(
   requestSets: readonly RecordSet[],
   apex: Uint8Array,
   nameField: (index: number, field: string) => string,
-  isLenient = false,
-): Promise<ReadSets | { readonly errors: readonly FieldError[] }> {
+): Promise<{ readonly sets: readonly RRset[] } | { readonly errors: readonly FieldError[] }> {
   const errors: FieldError[] = [];
-  const warnings: FieldError[] = [];
   const sets = new Map<string, RRset>();
-  const reportTo =
-    (list: FieldError[]): Report =>
-    (index, field, detail) => {
-      list.push({ field: nameField(index, field), detail });
-    };
-
-  const steps = fillSets(
-    requestSets,
-    apex,
-    sets,
-    reportTo(errors),
-    reportTo(isLenient ? warnings : errors),
-  );
+  const steps = fillSets(requestSets, apex, sets, (index, field, detail) => {
+    errors.push({ field: nameField(index, field), detail });
+  });
   // Stop parsing when there are more errors than a reply shows.
   await inSlices(steps, () => {
     if (errors.length > ERRORS_MAX) steps.return(undefined);
   });
-  return errors.length > 0 ? { errors } : { sets: [...sets.values()], warnings };
+  return errors.length > 0 ? { errors } : { sets: [...sets.values()] };
 }
 
 /** Reports a problem in `field` of the RRset at `index` of the request. */
@@ -93,34 +75,29 @@ function* fillSets(
   apex: Uint8Array,
   sets: Map<string, RRset>,
   reportError: Report,
-  reportLikelyMistake: Report,
 ): Generator<void> {
   for (const [index, { name, type: typeWord, ttl, data }] of changes.entries()) {
     const owner = lowerName(nameFromText(name)!);
     const type = typeNumber(typeWord);
     const key = rrsetKey({ owner, type });
-    // A deletion may be followed by the new set.
-    const earlierRdatas = sets.get(key)?.rdatas ?? [];
 
-    // A name with a likely mistake can still be deleted, so only a change with data is checked.
+    // A name that cannot be added can still be deleted, since a file may have it.
     if (!isSubdomain(owner, apex)) {
       reportError(index, "name", `is not in the zone ${nameToText(apex)}`);
     } else if (data.length > 0) {
-      checkNameText(index, name, owner, reportLikelyMistake);
+      checkNameText(index, name, owner, reportError);
     }
-    if (earlierRdatas.length > 0) {
+    // A deletion may be followed by the new set.
+    if (sets.get(key)?.rdatas.length) {
       const detail = `is given twice with the type ${typeText(type)}: put all its data into one change`;
-      // Data after data are joined, which is a likely mistake. A deletion after data is an error.
-      (data.length === 0 ? reportError : reportLikelyMistake)(index, "name", detail);
+      reportError(index, "name", detail);
     }
 
-    const rdatas = [...earlierRdatas];
+    const rdatas: Uint8Array[] = [];
     for (const [i, text] of data.entries()) {
       const parsed = readRecordData(type, text);
       if ("error" in parsed) reportError(index, `data.${i}`, parsed.error);
       else rdatas.push(parsed.rdata);
-      // A `doubt` describes a likely mistake in data that are valid.
-      if ("doubt" in parsed) reportLikelyMistake(index, `data.${i}`, parsed.doubt!);
       yield;
     }
 

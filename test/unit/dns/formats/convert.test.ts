@@ -229,15 +229,17 @@ test("an unknown or truncated export is refused in one line", async () => {
   );
 });
 
-test("a text without records of the zone makes an empty zone, as in earlier versions", async () => {
+test("a text without records of the zone makes an empty zone, and one with foreign records none", async () => {
   const more = { nameservers: ["ns.b.test"] };
   for (const text of ["", "; nothing\n", "$TTL 60\n", HEAD]) {
     const { records, warnings } = await imported(text, more);
     assert.deepEqual([records, warnings], [[], []]);
   }
-  const { records, warnings } = await imported(HEAD.replaceAll("a.test", "c.test"), more);
-  assert.deepEqual(records, []);
-  assert.match(warnings[0]!, /for another zone: it has no record of a\.test/);
+  await assert.rejects(
+    imported(HEAD.replaceAll("a.test", "c.test"), more),
+    /for another zone: it has no record of a\.test/,
+  );
+  await assert.rejects(imported(`${HEAD}www.c.test. 60 A 192.0.2.1\n`), /is outside the zone/);
 });
 
 test("GoDaddy: names get their final dot only in the older files, which have none", async () => {

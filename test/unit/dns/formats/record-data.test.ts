@@ -9,7 +9,7 @@ import { rdataToText } from "../../../../src/dns/protocol/rdata.ts";
 function served(type: number, text: string): string {
   const read = readRecordData(type, text);
   if ("error" in read) return `refused: ${read.error}`;
-  return read.doubt === undefined ? rdataToText(type, read.rdata) : `doubted: ${read.doubt}`;
+  return rdataToText(type, read.rdata);
 }
 
 test("TXT without quotes is one text", () => {
@@ -50,11 +50,16 @@ test("the forms of a zone file stay valid", () => {
   assert.equal(served(Type.PTR, "b\\195\\188ro.example"), "b\\195\\188ro.example.");
 });
 
-test("D1: data that was probably meant differently gets a warning", () => {
+test("D1: data that was probably meant differently is refused", () => {
   const cases = [
     [Type.CAA, "0 issue ca.example; validationmethods=dns-01", /a ; outside of quotes/],
     [Type.TXT, '"v=DMARC1"; p=reject', /a ; outside of quotes/],
     [Type.A, "192.0.2.1;192.0.2.2", /a ; outside of quotes/],
+    [Type.TXT, '"say "hi" there"', /outside of its quotes/],
+    [Type.TXT, '"quoted" he said', /outside of its quotes/],
+    [Type.TXT, "C:\\temp", /backslash before a letter/],
+    [Type.A, "192.0.2.1\n192.0.2.2", /^refused/],
+    [Type.CAA, '0 issue "a"b"c"', /^refused/],
     [Type.CNAME, "@", /relative name @/],
     [Type.MX, "10 @.example.org.", /@ as a label/],
     [Type.MX, "10 mail", /relative name mail/],
