@@ -201,6 +201,9 @@ async function importFiles(hands: Hands) {
 
   await begin();
   await send({ "Or paste its text": EXPORTS.cli53.text, "Name servers": "n.test" }, "Preview");
+  await sees(dialog.getByRole("alert"), /The import changes answers.*as a standby/s);
+  await field("Accept the differences").check();
+  await click("Preview");
   await sees(
     dialog,
     /Format: Route 53 \(cli53\).*as a standby\s+fo\.a\.test\. A 192\.0\.2\.2.*IN NS n\.test/s,
@@ -225,6 +228,8 @@ async function importRareFiles(hands: Hands) {
   await begin();
   await choose("a.test.yaml", Buffer.from(EXPORTS.octodns.text));
   await until("it is read", async () => (await field("Or paste its text").inputValue()) !== "");
+  await click("Preview");
+  await field("Accept the differences").check();
   await click("Preview");
   await sees(dialog, /a\.test will be served with 9 records.*Format: octoDNS/s);
   await click("Close");

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The work of an ordinary week. Each step says which answers it is meant to change. */
+
+import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse, parseDocument } from "yaml";
 import { ageCertificate, lacksRenewal } from "./identities.ts";
-import { canShiftClock, sh } from "./system.ts";
+import { canShiftClock } from "./system.ts";
 import { type Done, NEW_SERVER, type Week, type Work, warningsOf } from "./week.ts";
 import { DEPLOYMENTS } from "./week-deployments.ts";
 import { type Files, writeTexts, zoneText } from "./week-files.ts";
@@ -98,9 +100,9 @@ function importZone(week: Week): Promise<void> {
     "named.conf": `options { directory "${folder}/checkout"; ${access} };
 zone "imported.example" { type primary; file "imported.zone"; };\n`,
   });
-  const imported = parse(sh(`${process.execPath} ${programs[0].launcher} import bind ${file}`));
-  // A cluster takes only paths from the folder of the configuration.
-  imported.zones["imported.example"].file = "imported.zone";
+  const words = [programs[0].launcher, "import", "bind", file];
+  const options = { cwd: join(folder, "checkout"), encoding: "utf8", stdio: "pipe" } as const;
+  const imported = parse(execFileSync(process.execPath, words, options));
   return edit(
     week,
     { imported },

@@ -124,6 +124,17 @@ export interface ProbeSettings extends Thresholds {
   readonly command?: readonly string[];
   /** Its results are reported, and have no effect on any answer. */
   readonly observe?: boolean;
+  readonly invert?: boolean;
+}
+
+/** Returns the result of a check as it counts: its opposite for a probe with `invert`. */
+export function applyInversion<T extends { readonly passed: boolean; readonly reason: string }>(
+  { invert }: ProbeSettings,
+  result: T,
+): T {
+  if (!invert) return result;
+  const reason = result.passed ? "the check passes, and the probe has `invert`" : result.reason;
+  return { ...result, passed: !result.passed, reason };
 }
 
 /** `timeoutMs` of a probe with `adaptsTimeout`: no attempt waits longer. */

@@ -65,7 +65,7 @@ export function* convertZoneExport(exported: Export, apex: string): Generator<vo
     );
     // The scanner takes escaped octets as intended, and would not warn of them.
     const isLatin = exported.encoding !== undefined && NON_ASCII_IN_DATA.test(text);
-    const notes = isLatin ? [...rest.notes, { reason: NOT_UTF8 }] : rest.notes;
+    const notes = isLatin ? [...rest.notes, { reason: NOT_UTF8, isHarmless: true }] : rest.notes;
     return {
       ...rest,
       notes,

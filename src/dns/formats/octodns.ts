@@ -6,6 +6,7 @@
  */
 import * as z from "zod";
 import { NEW_ZONE_BODY_MAX } from "../../base/common/new-zone.ts";
+import { resolveEscapes } from "./record-data.ts";
 import {
   number,
   octetsToQuotedStrings,
@@ -136,7 +137,11 @@ function convertRecord(
 ): void {
   const { type, ttl = DEFAULT_TTL_SECS, octodns = {} } = record;
   const note = (reason: string, data: string) =>
-    notes.push({ reason, record: recordText({ name, type, data }) });
+    notes.push({
+      reason,
+      record: recordText({ name, type, data }),
+      isHarmless: reason === IGNORED,
+    });
   const toRdataText = (value: Value) => valueToRdataText(name, type, value);
   const defaultValues = [record.values ?? record.value!].flat();
 
@@ -177,16 +182,19 @@ function listRoutedValues({ dynamic, geo = {} }: OctodnsRecord): string[] {
   return [...pools.map(({ value }) => value), ...Object.values(geo).flat()];
 }
 
-/** Quotes a text, cut into strings of at most `size` octets (255 by default). */
+/**
+ * Quotes a text, cut into strings of at most `size` octets (255 by default). octoDNS passes escapes
+ * on to its providers, which read them as in a zone file.
+ */
 const inQuotes = (text: string, size?: number) =>
-  octetsToQuotedStrings(new TextEncoder().encode(text), size);
+  octetsToQuotedStrings(resolveEscapes(new TextEncoder().encode(text)), size);
 
 function valueToRdataText(name: string, type: string, value: Value): string {
   if (typeof value === "string") {
     if (type !== "TXT" && type !== "SPF") return withAbsoluteNames(type, value);
-    // Undo the outer quotes, the splitting into strings, and the `\;` that octoDNS requires.
+    // Undo the outer quotes and the splitting into strings.
     const bare = value.startsWith('"') ? value.slice(1, -1) : value;
-    return inQuotes(bare.replaceAll('" "', "").replaceAll("\\;", ";"));
+    return inQuotes(bare.replaceAll('" "', ""));
   }
 
   // In older files a DS has the field names of a DNSKEY, in their order.

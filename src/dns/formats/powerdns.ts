@@ -40,7 +40,12 @@ export function readPowerDnsRecords(document: unknown): PlainRecords {
     for (const { content: data, disabled } of members) {
       const record = { ...set, data };
       if (!disabled && set.type !== "LUA") records.push(record);
-      else notes.push({ reason: disabled ? DISABLED : LUA, record: recordText(record) });
+      else
+        notes.push({
+          reason: disabled ? DISABLED : LUA,
+          record: recordText(record),
+          isHarmless: disabled,
+        });
     }
   }
   return { records, notes };

@@ -26,6 +26,8 @@ export interface Repair {
   readonly change: ((entry: Entry) => Partial<Entry>) | null;
   /** The note for the user on each record to which the rule applies. */
   readonly reason: string;
+  /** As in `RecordNote`. */
+  readonly isHarmless?: true;
 }
 
 interface Provider {
@@ -50,11 +52,13 @@ export const USUAL_REPAIRS: readonly Repair[] = [
     applies: ({ type, owner, origin }, { apex }) => type === "SOA" && lacksDot(owner, origin, apex),
     change: ({ owner }) => ({ owner: `${owner}.` }),
     reason: "Repaired, because the name of the zone lacks its final dot",
+    isHarmless: true,
   },
   {
     applies: ({ owner }) => /[^\\]\.@$/.test(owner),
     change: ({ owner }) => ({ owner: owner.slice(0, -2) }),
     reason: "Names that end in .@ are taken as names in this zone",
+    isHarmless: true,
   },
   {
     applies: ({ words }) => words.some(isAge),
@@ -65,6 +69,7 @@ export const USUAL_REPAIRS: readonly Repair[] = [
     applies: ({ type, words }) => type === "TSIG" && words.includes("ANY"),
     change: null,
     reason: "The signatures of the transfer are left out",
+    isHarmless: true,
   },
   {
     applies: ({ type, words }) => type === "ALIAS" && words.includes("AZURE"),
@@ -75,9 +80,17 @@ export const USUAL_REPAIRS: readonly Repair[] = [
 
 const CLOUDFLARE: readonly Repair[] = [
   {
+    /** Older exports have no tags. A proxied record always has the TTL Auto. */
+    applies: ({ type, words, comment }) =>
+      ["A", "AAAA", "CNAME"].includes(type) && words[0] === "1" && !comment.includes("cf-proxied:"),
+    change: () => ({}),
+    reason: "If Cloudflare proxies these names, clients now get the address of your origin server",
+  },
+  {
     applies: ({ words }) => words[0] === "1",
     change: ({ words }) => ({ words: words.with(0, "300") }),
     reason: "The TTL 1 stands for Auto, and becomes 300 seconds",
+    isHarmless: true,
   },
   {
     applies: ({ type, name, comment }, { apex, types }) =>
@@ -85,6 +98,7 @@ const CLOUDFLARE: readonly Repair[] = [
       (name === apex || types.get(name)!.size > 1 || comment.includes("cf-flatten-cname")),
     change: () => ({ type: "ALIAS" }),
     reason: "CNAME records that Cloudflare flattens become ALIAS records",
+    isHarmless: true,
   },
   {
     applies: ({ comment }) => comment.includes("cf-proxied:true"),
@@ -100,12 +114,14 @@ const FINAL_DOTS: readonly Repair[] = [
     applies: ({ type, data }) => type === "SOA" && /^\S+\s+[^\s.]+\.\S*[^\s.](\s|$)/.test(data),
     change: ({ data }) => ({ data: data.replace(/^\S+\s+\S+/, "$&.") }),
     reason: "Repaired, because names in their data lack the final dot",
+    isHarmless: true,
   },
   {
     /** The data ends in a name of several labels without a final dot. */
     applies: ({ type, data }) => endsInName(type) && /\.[\w-]+$/.test(data),
     change: ({ data }) => ({ data: absolute(data) }),
     reason: "Repaired, because names in their data lack the final dot",
+    isHarmless: true,
   },
 ];
 

@@ -120,7 +120,7 @@ function plainTextToRdata(text: string): ParsedRdata {
 }
 
 /** Resolves escapes (RFC 1035 §5.1). A backslash that begins no valid escape is kept. */
-function resolveEscapes(text: Uint8Array): Uint8Array {
+export function resolveEscapes(text: Uint8Array): Uint8Array {
   const octets = new Uint8Array(text.length);
   let size = 0;
   for (let offset = 0; offset < text.length; offset += 1) {

@@ -8,6 +8,7 @@
  *   text-stays-text   Whatever a name or value contains, a record becomes one line with one record.
  */
 import * as z from "zod";
+import type { FaultKey } from "../../base/common/faults.ts";
 
 export interface PlainRecord {
   /** As in a zone file, so `@` and relative names are possible. */
@@ -23,7 +24,27 @@ export interface RecordNote {
   readonly reason: string;
   /** Absent if the note is about the whole export. */
   readonly record?: string;
+  /** Set if clients get the answers that they got before. Any other note is a difference. */
+  readonly isHarmless?: boolean | undefined;
 }
+
+/** The warnings that records are ignored, or served differently from how they are written. */
+export const ALTERING_WARNINGS: ReadonlySet<FaultKey> = new Set([
+  "ZONE_TTL_MIXED",
+  "ZONE_TTL_RANGE",
+  "ZONE_RDATA_LEFT",
+  "ZONE_RRSET_CUT",
+  "ZONE_TYPES_CUT",
+  "ZONE_ALIAS_OPAQUE",
+  "ZONE_ALIAS_NUMBER",
+  "ZONE_ALIAS_TARGET",
+  "ZONE_RRSIG_STRAY",
+  "ZONE_NSEC3_STRAY",
+  "ZONE_UNSIGNED",
+  "ZONE_DENIAL_TTL",
+  // Any of the others may be among those that are not reported.
+  "ZONE_WARNINGS_MANY",
+]);
 
 export interface PlainRecords {
   readonly records: readonly PlainRecord[];

@@ -83,6 +83,7 @@ function repairOrigins(
     notes.push({
       reason: "Repaired, because the name of the zone lacks its final dot",
       record: `$ORIGIN ${data}`,
+      isHarmless: true,
     });
   }
 }
@@ -111,11 +112,12 @@ function applyRepairs(
   notes: RecordNote[],
 ) {
   let entry = original;
-  for (const { applies, change, reason } of repairs) {
+  for (const { applies, change, reason, isHarmless } of repairs) {
     if (!applies(entry, zone)) continue;
     notes.push({
       reason,
       record: recordText({ ...original, name: original.owner || original.name }),
+      isHarmless,
     });
     if (change === null) return null;
     entry = { ...entry, ...change(entry) };
@@ -141,7 +143,11 @@ function stripTitle(text: string): { lines: string[]; notes: RecordNote[] } {
     // Blank lines and comments stay. A line with `#` or `//` in front is title, whatever follows.
     if (/^\s*(;|$)/.test(line)) continue;
     if (!/^\s*(#|\/\/)/.test(line) && LIKE_A_RECORD.test(line)) break;
-    notes.push({ reason: "The text above the first record is left out", record: line.trim() });
+    notes.push({
+      reason: "The text above the first record is left out",
+      record: line.trim(),
+      isHarmless: true,
+    });
     lines[i] = "";
   }
   return { lines, notes };
@@ -168,7 +174,8 @@ function readCommentedRecords(
     const hasAddress = ["A", "AAAA", "ALIAS", "CNAME"].some((addressType) =>
       zone.types.get(record.name)?.has(addressType),
     );
-    const note = (reason: string) => notes.push({ reason, record: recordText(record) });
+    const note = (reason: string, isHarmless = false) =>
+      notes.push({ reason, record: recordText(record), isHarmless });
 
     if (!isDnsimple) {
       if (!hasAddress)
@@ -178,7 +185,7 @@ function readCommentedRecords(
     } else if (type !== "ALIAS") note("Left out, because their type is a service of DNSimple");
     else if (hasAddress) note("Left out, because an ALIAS cannot coexist with addresses");
     else {
-      note("DNSimple writes ALIAS records as comments. They are imported");
+      note("DNSimple writes ALIAS records as comments. They are imported", true);
       records.push({ ...record, data: absolute(data) });
     }
   }

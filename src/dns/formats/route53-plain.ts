@@ -22,6 +22,7 @@ const FAMILIES = ["A", "AAAA"];
 interface Outcome {
   readonly kind: "changed" | "dangling" | "left-out";
   readonly reason: string;
+  readonly isHarmless?: true;
 }
 
 const changed = (reason: string): Outcome => ({ kind: "changed", reason });
@@ -42,7 +43,10 @@ const DANGLING: Outcome = {
   reason: "These aliases give no address, because the zone lacks their target",
 };
 const LOOP = leftOut("Left out, because these aliases form a loop");
-const COPIED = changed("Aliases within the zone become copies of their targets");
+const COPIED: Outcome = {
+  ...changed("Aliases within the zone become copies of their targets"),
+  isHarmless: true,
+};
 const UNFIT = leftOut(
   "Left out, because an ALIAS can replace only A and AAAA records, and only all those of a name",
 );
@@ -120,8 +124,9 @@ function convertGroup(group: Sets, find: FindSets, records: PlainRecord[]): Outc
     // is then lost.
     const hasSameTarget = alias?.target === target || lastAlias?.target === target;
     if (!hasSameTarget) return UNFIT;
-    const isDangling = lastAlias && findTargetFamilies(lastAlias.target, find)?.length === 0;
-    return isDangling ? DANGLING : ALIASED;
+    // Only the values of this zone are known. A target at AWS may have private or regional addresses.
+    if (!lastAlias) return { ...ALIASED, isHarmless: true };
+    return findTargetFamilies(lastAlias.target, find)?.length === 0 ? DANGLING : ALIASED;
   }
   // No ALIAS is made. A chain that ends in values is copied, and one that ends in an alias cannot
   // be.

@@ -79,7 +79,10 @@ export function* readTinydnsRecords(
 
   const { records, notes, soaOwners, outOfZoneCount } = conversion;
   if (outOfZoneCount > 0)
-    notes.push({ reason: `Records of other zones are left out: ${outOfZoneCount}` });
+    notes.push({
+      reason: `Records of other zones are left out: ${outOfZoneCount}`,
+      isHarmless: true,
+    });
   return apex === null ? { records, notes } : removeChildZones({ records, notes }, apex, soaOwners);
 }
 
@@ -109,14 +112,15 @@ function convertLine(conversion: Conversion, line: string, lineNumber: number): 
   // Fields 4 and 5 are weight and priority. Their order matters only if they differ.
   const hasAmbiguousSrvOrder = kind === "S" && (fields[4] || "0") !== (fields[5] || "0");
   if (lineRecords.length === 0 && isInZone(fieldToName(fields[0]), apex))
-    notes.push({ reason: NO_ADDRESS, record: line });
+    notes.push({ reason: NO_ADDRESS, record: line, isHarmless: true });
 
   for (const record of lineRecords) {
     if (!isInZone(record.name, apex)) {
       conversion.outOfZoneCount += 1;
       continue;
     }
-    if (reason !== null) notes.push({ reason, record: recordText(record) });
+    if (reason !== null)
+      notes.push({ reason, record: recordText(record), isHarmless: reason === DISABLED });
     if (!isKept) continue;
 
     // Only the first SOA of a name counts.

@@ -11,6 +11,7 @@ import {
   note,
 } from "./draft.ts";
 import { buildKeyRights, type ZoneRule } from "./rights.ts";
+import { correctZoneFiles } from "./zone-copies.ts";
 
 /**
  * Runs an importer's `fill` on a new draft, and returns the result. If it throws an ImportError,
@@ -24,6 +25,7 @@ export function buildImport(
   const draft = createDraft(zonesFolder);
   try {
     fill(draft);
+    correctZoneFiles(draft);
     if (draft.listen.length === 0) listenOnLoopback(draft, file);
   } catch (error) {
     if (!(error instanceof ImportError)) throw error;

@@ -5,11 +5,12 @@
  * tests.
  */
 import { rmSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { errorsOf, fault, severityOf } from "../../base/common/faults.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { createScratchFolder } from "../../base/system/scratch.ts";
 import { checkConfig } from "../../reconciler/offline/check-config.ts";
+import { gatherZoneFiles } from "./gather.ts";
 import type { ImportReport, Progress } from "./offline.ts";
 import { generateFailoverTests } from "./steering/tests.ts";
 import { dropStrays } from "./strays.ts";
@@ -19,21 +20,23 @@ import { noteWarnings } from "./warnings.ts";
 const OUTPUT = "(output)";
 const NO_ZONES = { file: OUTPUT, line: 0, text: "the configuration has no zones" };
 
-export interface CheckOptions {
-  /** The kind of the other server. */
-  readonly from?: string;
-  /** The folder for copies of zones from which invalid records were dropped. */
-  readonly zonesFolder?: string;
+export interface ImportTarget {
+  /** The absolute path of the folder for zone files. */
+  readonly zonesFolder: string;
+  /** The folder to which the paths of zone files are made relative. Without it they stay absolute. */
+  readonly home?: string | undefined;
   readonly progress?: Progress | undefined;
 }
 
 /**
  * Adds the errors, warnings and generated tests of the configuration to the report. The check runs
- * in a temporary folder, so all paths in the configuration must be absolute.
+ * in a temporary folder, so all paths in the configuration must be absolute. `from` is the kind of
+ * the other server.
  */
 export async function checkImportReport(
   report: ImportReport,
-  options: CheckOptions = {},
+  from: string,
+  target: ImportTarget,
 ): Promise<ImportReport> {
   if (report.yaml === null) return report;
 
@@ -41,7 +44,10 @@ export async function checkImportReport(
   try {
     // Only its owner can read this folder, because the configuration has secrets.
     folder = createScratchFolder();
-    return await writeAndCheck(join(folder, "azimuth.yaml"), report, options);
+    const checked = await writeAndCheck(join(folder, "azimuth.yaml"), report, from, target);
+    const { home, zonesFolder } = target;
+    if (home === undefined || checked.errors!.length > 0) return checked;
+    return gatherZoneFiles(checked, home, zonesFolder);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
     const detail = `it cannot be checked: ${reasonOf(error)}`;
@@ -55,7 +61,8 @@ export async function checkImportReport(
 async function writeAndCheck(
   file: string,
   converted: ImportReport,
-  { from, zonesFolder = "azimuth-zones", progress }: CheckOptions,
+  from: string,
+  { zonesFolder, progress }: ImportTarget,
 ): Promise<ImportReport> {
   const check = ({ yaml }: ImportReport) => {
     progress?.("checking the result");
@@ -64,7 +71,7 @@ async function writeAndCheck(
   };
 
   const firstResult = await check(converted);
-  const cleaned = dropStrays(converted, errorsOf(firstResult.faults), resolve(zonesFolder));
+  const cleaned = dropStrays(converted, errorsOf(firstResult.faults), zonesFolder);
   const report = cleaned ?? converted;
   const { faults, summary } = cleaned === null ? firstResult : await check(cleaned);
 

@@ -4,6 +4,7 @@
  * not converted on stderr.
  */
 
+import { isAbsolute, join } from "node:path";
 import {
   type Call,
   type Commands,
@@ -19,34 +20,30 @@ import { request } from "../../runtime/terminal/request.ts";
 import { printable } from "../../runtime/terminal/table.ts";
 import type { Terminal } from "../../runtime/terminal/terminal.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
+import type { ImportTarget } from "./check.ts";
 import type { ImportReport, ImportSource, Progress } from "./offline.ts";
 import type { PowerDnsSource } from "./powerdns/client.ts";
-import { formatImportFailure, formatImportNotes, formatImportSummary, kindOf } from "./report.ts";
+import {
+  formatImportFailure,
+  formatImportNotes,
+  formatImportSummary,
+  isDifference,
+} from "./report.ts";
 
 /** The actions of the command. Their modules are loaded on first use. */
 const importActions = {
-  importConfig: async (
-    from: ImportSource,
-    file: string,
-    zonesFolder: string,
-    view?: string,
-    progress?: Progress,
-  ) => {
+  importConfig: async (from: ImportSource, file: string, target: ImportTarget, view?: string) => {
     const { importConfig } = await import("./offline.ts");
     const { checkImportReport } = await import("./check.ts");
-    const report = importConfig(from, file, zonesFolder, view, progress);
-    return checkImportReport(report, { from, zonesFolder, progress });
+    const report = importConfig(from, file, target.zonesFolder, view, target.progress);
+    return checkImportReport(report, from, target);
   },
-  importPowerDns: async (
-    source: PowerDnsSource | string,
-    zonesFolder: string,
-    progress?: Progress,
-  ) => {
+  importPowerDns: async (source: PowerDnsSource | string, target: ImportTarget) => {
     const { importPowerDns } = await import("./powerdns/convert.ts");
     const { withFiles } = await import("./offline.ts");
     const { checkImportReport } = await import("./check.ts");
-    const report = withFiles(await importPowerDns(source, zonesFolder, progress));
-    return checkImportReport(report, { zonesFolder, progress });
+    const report = withFiles(await importPowerDns(source, target.zonesFolder, target.progress));
+    return checkImportReport(report, "powerdns", target);
   },
   writeImported: lazy(async () => (await import("./files.ts")).writeImported),
   copyPowerDns: lazy(async () => (await import("./powerdns/copy.ts")).copyPowerDns),
@@ -83,16 +80,17 @@ const verbs: readonly Verb<ImportActions>[] = [
     ],
     options: [
       {
-        flags: "--strict",
-        doc: "Exit with code 1 if anything differs that clients or other servers may notice.",
+        flags: "--accept-differences",
+        doc: "Exit with code 0 despite the differences that the report lists.",
       },
+      { flags: "--strict", doc: "Accept no differences, which is the default." },
       {
         flags: "--view <name>",
         doc: "From BIND: convert this view alone. Default: the view of the public, with those that differ by geography as policies.",
       },
       {
         flags: "--zones <folder>",
-        doc: "From gdnsd: folder for new versions of the zone files that have DYNA or DYNC records. From BIND and Knot: for copies without signatures or steered records. From PowerDNS and Route 53: folder for all zone files. From any server: for copies without stray records.",
+        doc: "Folder for the zone files that the import writes or copies. If it is relative, so are the paths of all zone files, as `apply` needs them: save the output in the current folder.",
         default: "azimuth-zones",
       },
       {
@@ -109,14 +107,14 @@ const verbs: readonly Verb<ImportActions>[] = [
       },
     ],
     negative:
-      "the file cannot be read, `check` refuses the result, a zone or name is lost, or with --strict something differs that may be noticed",
+      "the file cannot be read, `check` refuses the result, or it has differences that are not accepted",
     examples: [
       { line: "azimuth import bind /etc/bind/named.conf", doc: "from BIND" },
       { line: "azimuth import gdnsd /etc/gdnsd/config", doc: "from gdnsd" },
       { line: "azimuth import knot /etc/knot/knot.conf", doc: "from Knot" },
       {
-        line: "azimuth import nsd --strict /etc/nsd/nsd.conf",
-        doc: "from NSD; fail if anything is lost",
+        line: "azimuth import nsd --accept-differences /etc/nsd/nsd.conf",
+        doc: "from NSD, once you have read the report",
       },
       {
         line: "azimuth import powerdns /etc/powerdns/pdns.conf",
@@ -141,19 +139,17 @@ interface Options {
   /** The folder for the zone files that the import writes. */
   readonly zones: string;
   readonly strict?: true;
+  readonly acceptDifferences?: true;
   readonly keyFile?: string;
   /** The configuration of a running server, into which PowerDNS is copied. */
   readonly into?: string;
   readonly view?: string;
 }
 
-/**
- * Runs the importer that the first argument names. `zones` is the absolute folder for zone files.
- */
+/** Runs the importer that the first argument names. */
 function runImporter(
   call: Call<Options, ImportActions>,
-  zones: string,
-  progress: Progress,
+  target: ImportTarget,
 ): Promise<ImportReport> {
   const { actions, args } = call;
   const [from, fileOrUrl = ""] = args;
@@ -161,9 +157,8 @@ function runImporter(
     return actions.importConfig(
       from as ImportSource,
       resolveArgumentPath(call, fileOrUrl),
-      zones,
+      target,
       call.options.view,
-      progress,
     );
   }
 
@@ -171,8 +166,7 @@ function runImporter(
   const isUrl = /:\/\/|^[^/]*:\d+(?:\/|$)/.test(fileOrUrl);
   return actions.importPowerDns(
     isUrl ? buildPowerDnsSource(call) : resolveArgumentPath(call, fileOrUrl),
-    zones,
-    progress,
+    target,
   );
 }
 
@@ -206,13 +200,13 @@ function buildPowerDnsSource(call: Call<Options, ImportActions>): PowerDnsSource
   return { url: args[1] ?? "", key, keyFile: path(options.keyFile), ca: path(options.ca) };
 }
 
-/**
- * Whether the notes make the command fail. A lost zone or name always does; with --strict, so does
- * any noticeable difference.
- */
-function isRefused({ options }: Call<Options>, notes: ImportReport["notes"]): boolean {
-  const kinds = notes.filter(({ isUncertain }) => !isUncertain).map(kindOf);
-  return kinds.some((kind) => kind === "lost" || (options.strict && kind !== "none"));
+/** Returns the exit code for the notes of an import, and explains a failure. */
+function judgeNotes({ options, terminal }: Call<Options>, notes: ImportReport["notes"]): number {
+  if (options.acceptDifferences || !notes.some(isDifference)) return exitCodes.GOOD;
+  terminal.err(
+    "azimuth: the import is not exact: resolve its differences, or add --accept-differences\n",
+  );
+  return exitCodes.NEGATIVE;
 }
 
 /** Handles `--into`: copies zones and keys from PowerDNS into a running server, through its API. */
@@ -226,8 +220,7 @@ async function runCopy(call: Call<Options, ImportActions>, config: string): Prom
 
     call.terminal.err(formatImportNotes(notes));
     call.terminal.out(`Zones copied: ${copied}${failed > 0 ? `, not copied: ${failed}` : ""}\n`);
-    const hasFailed = isAborted || failed > 0 || isRefused(call, notes);
-    return hasFailed ? exitCodes.NEGATIVE : exitCodes.GOOD;
+    return isAborted || failed > 0 ? exitCodes.NEGATIVE : judgeNotes(call, notes);
   });
 }
 
@@ -248,11 +241,20 @@ async function runImport(call: Call<Options, ImportActions>): Promise<Outcome> {
   const { terminal, options, args } = call;
   if (options.view !== undefined && args[0] !== "bind")
     return { misuse: "--view is only for bind" };
+  if (options.strict && options.acceptDifferences)
+    return { misuse: "--strict contradicts --accept-differences" };
   if (options.into !== undefined) return runCopy(call, options.into);
 
-  const zones = resolveArgumentPath(call, options.zones);
+  // Views have zones of the same name, and a private one must not replace the file of a public one.
+  const viewFolder = options.view === undefined ? "" : `view-${encodeURIComponent(options.view)}`;
+  const zones = resolveArgumentPath(call, join(options.zones, viewFolder));
   const progress = createProgress(terminal);
-  const report = await runImporter(call, zones, progress.show).finally(progress.end);
+  const home = isAbsolute(options.zones) ? undefined : resolveArgumentPath(call, ".");
+  const report = await runImporter(call, {
+    zonesFolder: zones,
+    home,
+    progress: progress.show,
+  }).finally(progress.end);
 
   // `written` are the new zone files. `errors` and `warnings` come from checking the result as
   // `azimuth check` does.
@@ -274,5 +276,5 @@ async function runImport(call: Call<Options, ImportActions>): Promise<Outcome> {
 
   if (report.tests !== undefined) await writeTests(call, report.tests);
   if (report.zones) terminal.err(formatImportSummary(notes, report.zones));
-  return isRefused(call, notes) ? exitCodes.NEGATIVE : exitCodes.GOOD;
+  return judgeNotes(call, notes);
 }

@@ -23,10 +23,11 @@ export interface ImportNote {
   /** 0 for the file as a whole. */
   readonly line: number;
   readonly text: string;
-  /** Absent for a setting whose difference clients or other servers may notice. */
+  /**
+   * Absent for a setting whose difference clients or other servers may notice. It concerns all
+   * zones, unless `text` begins with `zone <apex>:`.
+   */
   readonly effect?: Effect;
-  /** Set if possibly nothing differs. `--strict` does not fail for such a note. */
-  readonly isUncertain?: boolean;
 }
 
 /** A zone, or a name in it. Both are in lower case, without the final dot. */
@@ -47,7 +48,7 @@ export type Effect =
 export interface ImportedFile {
   /** Absolute. */
   readonly path: string;
-  readonly text: string;
+  readonly text: string | Uint8Array;
 }
 
 export interface Imported {
@@ -152,6 +153,16 @@ interface DraftRemote {
   readonly tls?: RemoteTls;
 }
 
+/** How the other server reads a zone file, where Azimuth reads it differently. */
+export interface ZoneSyntax {
+  /** The folder for relative paths in $INCLUDE. The default is that of the including file. */
+  readonly folder?: string;
+  /** The TTL of records without one, before any $TTL. The default is that of BIND. */
+  readonly ttlSecs?: number;
+  /** A $TTL ends with the file that has it. */
+  readonly hasLocalTtl?: true;
+}
+
 export interface Draft {
   readonly listen: string[];
   /** The options of the section `node` other than `listen`. */
@@ -161,6 +172,7 @@ export interface Draft {
   readonly files: ImportedFile[];
   /** The absolute path of the folder for zone files that had to be changed. */
   readonly zonesFolder: string;
+  zoneSyntax: ZoneSyntax;
   /** The signing policies, by id. */
   readonly signing: Map<string, object>;
   /** The TSIG keys, by their lower-case name. */
@@ -206,6 +218,7 @@ export function createDraft(zonesFolder = resolve("azimuth-zones")): Draft {
     },
     files: [],
     zonesFolder,
+    zoneSyntax: {},
     signing: new Map(),
     keys: new Map(),
     remotes: new Map(),
@@ -223,16 +236,6 @@ export function note(draft: Draft, { file, line }: Place, text: string, effect?:
   if (draft.noteKeys.has(key)) return;
   draft.noteKeys.add(key);
   draft.notes.push({ file, line, text, ...(effect && { effect }) });
-}
-
-/** Adds a note that asks the operator to check something that may make no difference. */
-export function noteUncertain(draft: Draft, at: Place, text: string): void {
-  // If `note` skips a duplicate, nothing appears at this index.
-  const index = draft.notes.length;
-  note(draft, at, text);
-
-  const added = draft.notes[index];
-  if (added !== undefined) draft.notes[index] = { ...added, isUncertain: true };
 }
 
 export function noteZoneLeftOut(draft: Draft, at: Place, zone: string, why: string): void {

@@ -7,7 +7,7 @@
  * line of each file has a digest of the rest.
  */
 import { createHash } from "node:crypto";
-import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
 import { readRegular } from "../../base/system/file.ts";
@@ -31,7 +31,8 @@ export function writeImported(files: readonly ImportedFile[]): readonly FileRefu
     const tempPath = `${path}.new`;
     try {
       makeFolder(dirname(path));
-      writeFileSync(tempPath, `${buildMarkLine(path, text)}${text}`);
+      writeFileSync(tempPath, buildMarkLine(path, text));
+      appendFileSync(tempPath, text);
       renameSync(tempPath, path);
     } catch (error) {
       if (existsSync(tempPath)) rmSync(tempPath, { force: true });
@@ -49,6 +50,12 @@ const isTests = (path: string): boolean => path.endsWith(".tests.yaml");
 const buildMarkLine = (path: string, text: string | Uint8Array): string =>
   `${isTests(path) ? "#" : ";"} azimuth import ${computeDigest(text)}\n`;
 const MARK_SIZE = buildMarkLine("", "").length;
+
+/** Returns a zone file without the line with which an import has begun it. */
+export function removeMark(octets: Uint8Array): Uint8Array {
+  const start = new TextDecoder().decode(octets.subarray(0, MARK_SIZE));
+  return /^; azimuth import [\da-f]{16}\n$/.test(start) ? octets.subarray(MARK_SIZE) : octets;
+}
 
 /**
  * Returns the reason why a file must not be replaced, or null if it is missing or unchanged since

@@ -21,10 +21,10 @@ const HARMLESS = new RegExp(
     "transfers-(?:in|out|per-ns)|transfer-format|interface-interval|cleaning-interval|notify-(?:rate|delay|retry)|startup-notify-rate",
     "semantic-checks|check-.*|edns-udp-size",
     // With this value the other server does what Azimuth does.
-    "(?:minimal-responses|minimal-any|refuse-any|allow-axfr-fallback) (?:yes|true|1)",
+    "(?:minimal-responses|minimal-any|refuse-any|allow-axfr-fallback|dnssec-enable) (?:yes|true|1)",
     "(?:round-robin|answer-rotation) (?:no|off|false)",
     // Only for recursive queries.
-    "dnssec-(?:validation|enable|lookaside)|(?:managed|trusted)-keys|trust-anchors|max-n?cache-.*|recursive-clients|prefetch",
+    "dnssec-(?:validation|lookaside)|(?:managed|trusted)-keys|trust-anchors|max-n?cache-.*|recursive-clients|prefetch",
     "empty-zones-enable|disable-empty-zone|qname-minimization|query-source.*|additional-from-.*|fetch-glue|forward(?:ers)?",
     "allow-recursion(?:-on)?|allow-query-cache(?:-on)?|auth-nxdomain",
   ].join("|")})(?: |$)`,

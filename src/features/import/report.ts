@@ -14,7 +14,10 @@ const HEADINGS = {
   none: "Settings that change no answer",
 } as const;
 
-export const kindOf = ({ effect }: ImportNote): keyof typeof HEADINGS => effect?.kind ?? "other";
+const kindOf = ({ effect }: ImportNote): keyof typeof HEADINGS => effect?.kind ?? "other";
+
+/** Whether clients or other servers may notice what the note describes. */
+export const isDifference = (note: ImportNote): boolean => kindOf(note) !== "none";
 
 const formatNote = ({ file, line, text }: ImportNote): string =>
   `${printable(line === 0 ? file : `${file}:${line}`)}: ${printable(text)}\n`;
@@ -24,10 +27,7 @@ const formatNote = ({ file, line, text }: ImportNote): string =>
  * reason for the failure.
  */
 export const formatImportFailure = (notes: readonly ImportNote[]): string =>
-  notes
-    .filter((note) => kindOf(note) !== "none")
-    .map(formatNote)
-    .join("");
+  notes.filter(isDifference).map(formatNote).join("");
 
 export function formatImportNotes(notes: readonly ImportNote[]): string {
   const byKind = Map.groupBy(notes, kindOf);
@@ -39,6 +39,8 @@ export function formatImportNotes(notes: readonly ImportNote[]): string {
   });
   return groups.join("");
 }
+
+const ALL_ZONES = "";
 
 /**
  * Counts the exact, inexact and lost zones and names. `served` are the apexes in the new
@@ -56,6 +58,10 @@ export function formatImportSummary(
 
   const lostZones = collectZones(lost.filter(({ name }) => name === undefined));
   const noted = collectZones(effects);
+  const concerned = notes.flatMap(({ effect, text }) =>
+    effect ? [] : (/^zone (\S+): /.exec(text)?.[1] ?? ALL_ZONES),
+  );
+  for (const apex of concerned.includes(ALL_ZONES) ? served : concerned) noted.add(apex);
   const waiting = collectZones(effects.filter(({ kind }) => kind === "waiting"));
   const exact = served.filter((apex) => !noted.has(apex));
   const inexact = served.filter((apex) => noted.has(apex) && !waiting.has(apex));

@@ -9,14 +9,14 @@
 import { join } from "node:path";
 import { errorsOf, mainFault } from "../../base/common/faults.ts";
 import { Type } from "../../dns/protocol/iana.ts";
-import { equalName, nameFromText } from "../../dns/protocol/names.ts";
+import { equalName } from "../../dns/protocol/names.ts";
 import { rrsetToLines } from "../../dns/zone/master.ts";
 import { recordOwner, recordRdata, recordTtl, recordType } from "../../dns/zone/records.ts";
-import { scanZone } from "../../dns/zone/scan.ts";
 import { zoneFileName } from "../../runtime/keys/key-folder.ts";
 import { DAY_SECS, DEFAULT_SIGNING } from "../../steering/resource/signing.ts";
 import { type Draft, type DraftZone, note, type Place } from "./draft.ts";
 import { readZoneOctets } from "./read.ts";
+import { scanZoneFile } from "./zone-records.ts";
 
 /**
  * How the other server signs a zone. An absent time means our default, and an absent key lifetime
@@ -153,7 +153,7 @@ function removeSignatures(draft: Draft, at: Place, apex: string, file: string): 
   const octets = readZoneOctets(file);
   if (typeof octets === "string") return file;
 
-  const { value: zone, faults } = scanZone(octets, { apex: nameFromText(apex)!, file });
+  const { value: zone, faults } = scanZoneFile({ apex, file, ...draft.zoneSyntax }, octets);
   const records = Array.from({ length: zone.recordCount }, (_, i) => i);
   if (!records.some((i) => isSignature(recordType(zone, i)))) return file;
 

@@ -11,6 +11,7 @@
  *   originals-stay  A zone gets a copy; the file of the other server is not changed. If that file
  *       cannot be parsed, nothing is dropped: the error is one that the operator has to see.
  */
+import { dirname } from "node:path";
 import { type Document, parseDocument } from "yaml";
 import type { Fault, FaultKey } from "../../base/common/faults.ts";
 import { readRegular } from "../../base/system/file.ts";
@@ -96,7 +97,9 @@ function cleanZones(
     const cleaned = cleanZone(zone, steered, isOurs);
     if (cleaned === null) continue;
 
-    const path = isOurs ? zone.file : locateCopy(zonesFolder, zone.apex);
+    // A file in a subfolder is a copy that other zones may share (zone-copies.ts).
+    const isOwnFile = isOurs && dirname(zone.file) === zonesFolder;
+    const path = isOwnFile ? zone.file : locateCopy(zonesFolder, zone.apex);
     copies.push({ path, text: cleaned.text });
     for (const zoneNote of cleaned.notes) notes.push(zoneNote);
     if (!isOurs) {

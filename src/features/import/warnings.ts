@@ -7,43 +7,15 @@
 import type { Fault, FaultKey } from "../../base/common/faults.ts";
 import { indexById } from "../../base/common/remembered.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
+import { ALTERING_WARNINGS } from "../../dns/formats/records.ts";
 import { type Loaded, loadConfig } from "../../state/config/load.ts";
 import { collectPolicyReach } from "../../steering/resource/chain.ts";
 import { iterateSteeredNames } from "../../steering/resource/steered-names.ts";
 import { type ImportNote, normalizeImportedName, type Subject } from "./draft.ts";
-import { readZoneOctets } from "./read.ts";
-import { findZonesByFile, scanNodes, type ZoneFile } from "./zone-records.ts";
+import { findZonesByFile } from "./zone-records.ts";
 
-/** Warnings that records are ignored, or served differently from how they are written. */
-const ZONE_WARNINGS: ReadonlySet<FaultKey> = new Set([
-  "ZONE_TTL_UNSET",
-  "ZONE_TTL_MIXED",
-  "ZONE_TTL_RANGE",
-  "ZONE_RDATA_LEFT",
-  "ZONE_RRSET_CUT",
-  "ZONE_TYPES_CUT",
-  "ZONE_ALIAS_OPAQUE",
-  "ZONE_ALIAS_NUMBER",
-  "ZONE_ALIAS_TARGET",
-  "ZONE_RRSIG_STRAY",
-  "ZONE_NSEC3_STRAY",
-  "ZONE_UNSIGNED",
-  "ZONE_DENIAL_TTL",
-  // Any of the others may be among those that are not reported.
-  "ZONE_WARNINGS_MANY",
-]);
-/** Warnings despite which resolvers may have got the same answers from the other server. */
-const UNCERTAIN: ReadonlySet<FaultKey> = new Set([
-  // NSD and PowerDNS send all TTLs, of which resolvers use the lowest. BIND takes the first, and Knot the last.
-  "ZONE_TTL_MIXED",
-  "ZONE_RRSIG_STRAY",
-  "ZONE_NSEC3_STRAY",
-  "ZONE_UNSIGNED",
-  "ZONE_DENIAL_TTL",
-  "ZONE_WARNINGS_MANY",
-]);
-/** The TTL that NSD and Knot give to records without one. */
-const DEFAULT_TTL_SECS = 3600;
+const ZONE_WARNINGS: ReadonlySet<FaultKey> = new Set([...ALTERING_WARNINGS, "ZONE_TTL_UNSET"]);
+
 /**
  * Warnings that a rule matches no client. They count only with the built-in database: with the
  * other server's own, it matched no client there either.
@@ -81,12 +53,8 @@ export function noteWarnings(
     const subjects: readonly Subject[] = ZONE_WARNINGS.has(key)
       ? ownZones.map(({ apex }) => ({ zone: normalizeImportedName(apex) }))
       : findNames(warning);
-    // An uncertain note says "may change", and does not fail `--strict`.
-    const isUncertain =
-      key === "ZONE_TTL_UNSET" ? mayGuessSameTtl(ownZones, from) : UNCERTAIN.has(key);
-
     for (const subject of subjects) {
-      const subjectNote = buildNote(warning, subject, isUncertain);
+      const subjectNote = buildNote(warning, subject);
       notes.set(subjectNote.text, subjectNote);
     }
   }
@@ -94,35 +62,15 @@ export function noteWarnings(
 }
 
 function mayChangeAnswers(key: FaultKey, from: string | undefined): boolean {
-  // Azimuth takes the TTL that BIND takes.
-  if (key === "ZONE_TTL_UNSET" && from === "bind") return false;
+  // Azimuth guesses the TTL that these servers guess.
+  if (key === "ZONE_TTL_UNSET" && (from === "bind" || from === "powerdns")) return false;
   return ZONE_WARNINGS.has(key) || RULE_WARNINGS.has(key) || MAP_WARNINGS.has(key);
 }
 
-function buildNote({ key, place }: Fault, subject: Subject, isUncertain: boolean): ImportNote {
+function buildNote({ key, place }: Fault, subject: Subject): ImportNote {
   const what = subject.name ?? `zone ${subject.zone}`;
-  const verb = isUncertain ? "may change" : "change";
-  const text = `${what}: some answers ${verb}; see the warning ${key} below`;
-  const effect = { kind: "approximated", ...subject } as const;
-  const doubt = isUncertain && { isUncertain };
-  return { file: place.file, line: 0, text, effect, ...doubt };
-}
-
-/** Whether the other server may give records without a TTL the same one as Azimuth does. */
-function mayGuessSameTtl(zones: readonly ZoneFile[], from: string | undefined): boolean {
-  // Like Azimuth, PowerDNS takes the TTL of the previous record.
-  if (from === "powerdns") return true;
-
-  // NSD and Knot would use DEFAULT_TTL_SECS. The answers can be equal only if Azimuth has given
-  // some record that TTL.
-  return zones.some((zone) => {
-    const octets = readZoneOctets(zone.file);
-    if (typeof octets === "string") return false;
-
-    const { nodes } = scanNodes(zone, octets);
-    const sets = nodes.values().flatMap((node) => node.values());
-    return sets.some(({ ttl }) => ttl === DEFAULT_TTL_SECS);
-  });
+  const text = `${what}: some answers change; see the warning ${key} below`;
+  return { file: place.file, line: 0, text, effect: { kind: "approximated", ...subject } };
 }
 
 /**

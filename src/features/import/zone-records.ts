@@ -12,6 +12,7 @@ import { rdataToText } from "../../dns/protocol/rdata.ts";
 import { recordOwner, recordRdata, recordTtl, recordType } from "../../dns/zone/records.ts";
 import { scanZone } from "../../dns/zone/scan.ts";
 import { zoneFileName } from "../../runtime/keys/key-folder.ts";
+import type { ZoneSyntax } from "./draft.ts";
 import { readZoneOctets } from "./read.ts";
 
 export interface TextSet {
@@ -24,11 +25,9 @@ export type OwnRecords = ReadonlyMap<string, TextSet>;
 /** By owner. */
 export type Nodes = Map<string, Map<string, TextSet>>;
 
-export interface ZoneFile {
+export interface ZoneFile extends ZoneSyntax {
   readonly apex: string;
   readonly file: string;
-  /** The folder for relative paths in $INCLUDE. The default is that of the including file. */
-  readonly folder?: string;
 }
 
 /** The records that can be read, and the errors of the others. */
@@ -36,7 +35,7 @@ export function scanNodes(
   source: ZoneFile,
   octets: Uint8Array,
 ): { readonly nodes: Nodes; readonly errors: readonly Fault[] } {
-  const { value: zone, faults } = scanFile(source, octets);
+  const { value: zone, faults } = scanZoneFile(source, octets);
   const nodes = new Map<string, Map<string, { ttl: number; data: string[] }>>();
   for (let i = 0; i < zone.recordCount; i += 1) {
     const [owner, type] = [nameToText(lowerName(recordOwner(zone, i))), recordType(zone, i)];
@@ -47,7 +46,7 @@ export function scanNodes(
   return { nodes, errors: errorsOf(faults) };
 }
 
-function scanFile({ apex, file, folder }: ZoneFile, octets: Uint8Array) {
+export function scanZoneFile({ apex, file, folder, ttlSecs }: ZoneFile, octets: Uint8Array) {
   const open = (path: string, from: string) => {
     const name = resolve(folder ?? dirname(from), path);
     const content = readZoneOctets(name);
@@ -56,7 +55,20 @@ function scanFile({ apex, file, folder }: ZoneFile, octets: Uint8Array) {
       ? fault("FILE_UNREADABLE", place, content)
       : { name, octets: content };
   };
-  return scanZone(octets, { apex: nameFromText(apex)!, file, open });
+  const options = { apex: nameFromText(apex)!, file, open };
+  if (ttlSecs === undefined) return scanZone(octets, options);
+  return scanZone(withTtl(octets, ttlSecs), { ...options, firstLine: 0 });
+}
+
+/** Puts a line with $TTL before the text of a zone file. */
+export function withTtl(octets: Uint8Array, ttlSecs: number): Uint8Array {
+  return Buffer.concat([Buffer.from(`$TTL ${ttlSecs}\n`), removeByteOrderMark(octets)]);
+}
+
+export function removeByteOrderMark(octets: Uint8Array): Uint8Array {
+  return octets[0] === 0xef && octets[1] === 0xbb && octets[2] === 0xbf
+    ? octets.subarray(3)
+    : octets;
 }
 
 export function printNodes(nodes: ReadonlyMap<string, OwnRecords>): string {
@@ -116,7 +128,8 @@ export function findZonesByFile(
 
   for (const zone of zones) {
     const octets = readZoneOctets(zone.file);
-    const included = typeof octets === "string" ? [] : scanFile(zone, octets).value.files.slice(1);
+    const included =
+      typeof octets === "string" ? [] : scanZoneFile(zone, octets).value.files.slice(1);
     for (const file of new Set(included)) getOrCompute(byFile, file, () => []).push(zone);
   }
   return byFile;

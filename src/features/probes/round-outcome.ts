@@ -3,6 +3,7 @@
  * Decides whether the last result of a round of probes (rounds.ts) counts for or against its
  * target.
  */
+import { applyInversion } from "../../base/common/probe.ts";
 import {
   type AttemptMark,
   countsAgainst,
@@ -57,7 +58,8 @@ export function buildOutcome(
     : result.reason;
   const abstained = result.abstained || isOwnNetworkDown;
 
-  const outcome = { key, passed, rttMs, at, reason, abstained, certificate };
+  const plain = { key, passed, rttMs, at, reason, abstained, certificate };
+  const outcome = abstained ? plain : applyInversion(target.probe, plain);
   // `noVerdict`: a probe whose verdict comes from outside has none.
   return noVerdict ? { ...outcome, noVerdict } : outcome;
 }

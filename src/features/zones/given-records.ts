@@ -6,11 +6,11 @@
  */
 
 import { type Fault, severityOf } from "../../base/common/faults.ts";
-import { NEW_RECORDS_MAX } from "../../base/common/new-zone.ts";
+import { NEW_RECORDS_MAX, ZONE_FILE } from "../../base/common/new-zone.ts";
 import { type Volume } from "../../base/common/volume.ts";
 import { estimateObjects } from "../../base/system/budget/estimates.ts";
 import { requireRoom } from "../../base/system/budget/room.ts";
-import { type RecordNote, UNKNOWN } from "../../dns/formats/records.ts";
+import { ALTERING_WARNINGS, type RecordNote, UNKNOWN } from "../../dns/formats/records.ts";
 import { Type, typeText } from "../../dns/protocol/iana.ts";
 import { isSubdomain, nameToText } from "../../dns/protocol/names.ts";
 import { estimateDirectiveOutput } from "../../dns/zone/ahead.ts";
@@ -56,7 +56,10 @@ export const INVALID = "The records of the zone are not valid";
  * The records of a request: `sets`, or the `text` of a zone file. `converted` describes the upload
  * that `text` was made from.
  */
-export type Given = Pick<NewZone, "sets" | "text" | "converted" | "dropSignatures">;
+export type Given = Pick<
+  NewZone,
+  "sets" | "text" | "converted" | "dropSignatures" | "acceptDifferences"
+>;
 
 export interface GivenRecords {
   readonly sets: readonly RRset[];
@@ -129,10 +132,45 @@ export function* readGivenRecords(
     );
   }
 
-  const notes = dropped.map((set) => makeRecordNote("Signatures and keys are left out", set));
   const faults = scanned?.faults ?? [];
+  const differenceRefusal = refuseDifferences(faults, request);
+  if (differenceRefusal !== null) return differenceRefusal;
+
+  const notes = dropped.map((set) => makeRecordNote("Signatures and keys are left out", set));
   const warnings = faultsToWarnings(faults, request);
   return { sets, warnings, reported: new Set(faults.map(({ detail }) => detail)), notes };
+}
+
+const NOT_EXACT =
+  "The import changes answers. To accept that, set acceptDifferences (--accept-differences of `zone add` and `zone import`)";
+/** The most records that are named for one kind of difference. */
+const DIFFERING_MAX = 50;
+
+/** Refuses a converted file whose answers differ from those of its provider, unless that is accepted. */
+function refuseDifferences(faults: readonly Fault[], request: Given): ZoneFailure | null {
+  const { converted, acceptDifferences } = request;
+  if (converted === undefined || acceptDifferences) return null;
+
+  const notes = converted.notes.filter(({ isHarmless }) => !isHarmless);
+  const noted = Array.from(
+    Map.groupBy(notes, ({ reason }) => reason),
+    ([reason, group]) => {
+      const records = [...new Set(group.flatMap(({ record }) => record ?? []))];
+      const rest =
+        records.length > DIFFERING_MAX ? `, and ${records.length - DIFFERING_MAX} more` : "";
+      return records.length === 0
+        ? reason
+        : `${reason}: ${records.slice(0, DIFFERING_MAX).join(", ")}${rest}`;
+    },
+  );
+  // A plain zone file has no provider, and means what it would mean in the configuration.
+  const isPlain = converted.format === ZONE_FILE;
+  const altering = isPlain ? [] : faults.filter(({ key }) => ALTERING_WARNINGS.has(key));
+
+  const errors = [...noted, ...describeFaults(altering, request)].map(
+    (detail): FieldError => ({ field: "text", detail, code: "has-differences" }),
+  );
+  return errors.length === 0 ? null : makeZoneRefusal(NOT_EXACT, errors);
 }
 
 export function makeRecordNote(reason: string, { owner, type }: RRset): RecordNote {

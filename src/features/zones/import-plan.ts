@@ -46,6 +46,7 @@ import type { Imported } from "./schemas.ts";
 export interface ImportRequest extends Export {
   readonly nameservers?: readonly string[] | undefined;
   readonly dropSignatures?: boolean | undefined;
+  readonly acceptDifferences?: boolean | undefined;
 }
 
 export interface ImportPlan extends Pick<GivenRecords, "warnings" | "reported"> {
@@ -76,8 +77,8 @@ export async function readImport(host: Host, zone: string, request: ImportReques
   const converted = await convertExport(request, zone);
   if ("outcome" in converted) return converted;
 
-  const { dropSignatures } = request;
-  const file = { text: converted.text, converted, dropSignatures };
+  const { dropSignatures, acceptDifferences } = request;
+  const file = { text: converted.text, converted, dropSignatures, acceptDifferences };
   const order = orderChange(zone, estimateObjects(measureGivenRecords(file)));
   // The `false` is `strict`: warnings do not refuse the file.
   const fileRecords = await withWork(order, () =>

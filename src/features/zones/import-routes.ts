@@ -153,7 +153,7 @@ async function refuseGenerated(
   if (text === body.text) return null;
 
   // Errors in this sample are ignored, because the import of the whole text reports them.
-  const compare = await zones.readImport(apex, { ...body, text });
+  const compare = await zones.readImport(apex, { ...body, text, acceptDifferences: true });
   const plan = "outcome" in compare ? compare : await compare();
   return "outcome" in plan ? null : refuseWrite(request, apex, plan.added);
 }

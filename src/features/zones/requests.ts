@@ -36,6 +36,10 @@ export const textFields = {
     .boolean()
     .optional()
     .describe("Leave out the signatures, denial records and keys among the given records."),
+  acceptDifferences: z
+    .boolean()
+    .optional()
+    .describe("Import `text` even if clients get other answers than from its provider."),
 };
 
 /** Returns the name absolute and in lower case, or null if `text` is not a domain name. */

@@ -23,6 +23,7 @@ const FILE = "Zone file or export of a provider, or `-` for standard input.";
 const fileOptions: readonly OptionRow[] = [
   { flags: "--nameservers <list>", doc: "Names for its NS records, separated by commas." },
   { flags: "--drop-signatures", doc: "Leave out the signatures and keys that the file has." },
+  { flags: "--accept-differences", doc: "Import the file even if that changes answers." },
 ];
 
 const SERVERS = "ids of remotes or addresses, separated by commas";

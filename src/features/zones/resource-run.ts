@@ -27,6 +27,7 @@ type Options = Partial<Record<Lists | "key" | "dnssec" | "settings" | "file", st
   dryRun?: true;
   force?: true;
   dropSignatures?: true;
+  acceptDifferences?: true;
   prune?: true;
   yes?: true;
 };
@@ -64,8 +65,8 @@ export async function runZoneImport(call: Call<Options, ZoneActions>): Promise<O
   return withServer(call, (server) => askForChange(server, call.options, buildCall, { print }));
 }
 
-function listRecordOptions({ nameservers, dropSignatures }: Options) {
-  return { nameservers: splitList(nameservers), dropSignatures };
+function listRecordOptions({ nameservers, dropSignatures, acceptDifferences }: Options) {
+  return { nameservers: splitList(nameservers), dropSignatures, acceptDifferences };
 }
 
 async function readRecordFields(call: Call<Options, ZoneActions>, file: string) {

@@ -62,6 +62,8 @@ export interface NewZone {
   readonly nameservers?: readonly string[] | undefined;
   /** Leaves out the signatures, keys and denial records of another signer. */
   readonly dropSignatures?: boolean | undefined;
+  /** Takes a converted file even if the conversion changes answers. */
+  readonly acceptDifferences?: boolean | undefined;
   /** Creates the zone even without name servers, as clients of PowerDNS expect. */
   readonly mayLackNs?: boolean;
   /** Chooses the first serial. `own` is that of the given SOA, or null if the SOA comes from `zoneTemplate`. */

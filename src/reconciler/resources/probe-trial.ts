@@ -8,7 +8,7 @@
  *   admin-only     A dry run is not in the audit log, and its reply reveals what a service has answered. So
  *                  nothing is sent for a caller who may not set probes.
  */
-import { hasTls, isOutside } from "../../base/common/probe.ts";
+import { applyInversion, hasTls, isOutside } from "../../base/common/probe.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { createTlsContextCache } from "../../runtime/net/authorities.ts";
 import { createSecretHeaderCache, createTokenCache } from "../../runtime/net/token-file.ts";
@@ -60,7 +60,10 @@ export async function tryProbes(states: States, role: Role): Promise<ProbeTrial>
   const results = await sendProbes(new Set(uses.map(({ target }) => target)));
   const probes = uses.map((use) => {
     // `abstained` means that the probe could not be sent. `passed` has no meaning then.
-    const { passed, abstained, reason } = results.get(use.target)!;
+    const { passed, abstained, reason } = applyInversion(
+      use.target.probe,
+      results.get(use.target)!,
+    );
     return describeUse(use, abstained ? "untried" : passed ? "passed" : "failed", reason);
   });
   return { probes, failing: judgeFailures(uses.filter((_, i) => probes[i]!.outcome === "failed")) };

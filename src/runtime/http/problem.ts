@@ -44,6 +44,7 @@ export type ProblemCode =
   | "place-required"
   | "too-many-records"
   | "has-signatures"
+  | "has-differences"
   | "memory-short";
 
 export interface Problem {

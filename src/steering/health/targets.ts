@@ -188,6 +188,7 @@ function optionalPart(probe: ProbeSettings): readonly string[] {
     sendHex,
     expect,
     expectHex,
+    invert: probe.invert || undefined,
     ...pickOwnSettings(probe),
   });
 

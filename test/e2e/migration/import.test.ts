@@ -260,7 +260,7 @@ const hosts = {
     hidden: [] as readonly string[],
     updates: true,
     told: [/named\.conf:\d+: view nobody is not mapped/],
-    lost: /zones\.conf:6: zone empty\.example: allow-transfer is left out as a whole/,
+    lost: /^To check.*\n.*zero-no-soa-ttl.*\n\n/,
   },
   knot: {
     daemon: "knotd",
@@ -303,7 +303,7 @@ for (const kind of PRIMARY_KINDS) {
     run(site, host.daemon, ...host.flags, conf);
 
     const { v4, notes, made } = await startImported(site, kind, conf);
-    assert.deepEqual(made.node, { listen: [`127.0.0.1:${port}`] });
+    assert.deepEqual(made.node.listen, [`127.0.0.1:${port}`]);
     for (const note of [...host.told, host.lost]) assert.match(notes, note);
     assert.doesNotMatch(notes, /is left out: /);
     const shown = APEXES.filter((apex) => !host.hidden.includes(apex));

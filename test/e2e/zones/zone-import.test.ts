@@ -43,13 +43,14 @@ test("zones are imported, and imported again", async (t) => {
       const { body } = await server.api("/api/v1/zones?dryRun=true", "POST", {
         zone: "a.test",
         text,
+        acceptDifferences: true,
       });
       assert.deepEqual(
         [body.imported.format, shortRecords(body.contents.lines)],
         [format, records.toSorted()],
       );
       site.write("export", text);
-      const printed = await run("zone add a.test --file export --dry-run");
+      const printed = await run("zone add a.test --file export --dry-run --accept-differences");
       for (const line of [
         `Format: ${format}`,
         ...body.imported.notes.flatMap((one) => [one.reason, ...one.records]),

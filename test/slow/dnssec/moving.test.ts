@@ -46,7 +46,7 @@ async function azimuth(site: Site, args: readonly string[], code = 0) {
 
 /** The sections that `azimuth import` prints, and the words of the command that it names. */
 async function converted(site: Site, ...args: string[]) {
-  const { out, err } = await azimuth(site, ["import", ...args]);
+  const { out, err } = await azimuth(site, ["import", ...args, "--accept-differences"]);
   const { node: _, ...sections } = parse(out);
   return { sections, command: /azimuth (dnssec import .*)/.exec(err)![1]!.split(" ") };
 }

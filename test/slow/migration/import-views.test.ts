@@ -23,9 +23,17 @@ test("each client gets its view, and no other", { skip }, async (t) => {
   execFileSync(...inside(server, "nft", "-f", "-"), { input: /```nft\n(.*?)```/s.exec(page)![1] });
   for (const name of ["internal", "external"]) {
     site.write(name, zoneText(1, `@ TXT ${name}`));
-    const { code, out, err } = await runVerb(site, "import", "bind", "named.conf", "--view", name);
+    const { code, out, err } = await runVerb(
+      site,
+      "import",
+      "bind",
+      "named.conf",
+      "--view",
+      name,
+      "--accept-differences",
+    );
     assert.equal(code, 0, err);
-    site.write(`${name}.yaml`, out.replace("127.0.0.1:5301", '"*:5301"'));
+    site.write(`${name}.yaml`, out.replace("127.0.0.1:5401", '"*:5401"'));
     runAzimuth(site, ["serve", `${name}.yaml`], site.folder, "ignore", inside(server).flat());
   }
   const dig = (from: string, ...more: string[]): string => {
@@ -46,6 +54,6 @@ test("each client gets its view, and no other", { skip }, async (t) => {
   for (const transport of ["+notcp", "+tcp"]) {
     await until("the inner view answers", () => dig("10.1.1.1", transport) === '"internal"');
     await until("the outer view answers", () => dig(client.v4, transport) === '"external"');
-    assert.match(dig(client.v4, transport, "-p", "5301"), /timed out/);
+    assert.match(dig(client.v4, transport, "-p", "5401"), /timed out/);
   }
 });

@@ -119,9 +119,10 @@ test("PowerDNS and its import are equivalent, whatever fails", { skip }, async (
   const webPort = await freePort();
   const backends = await startBackends(t, webPort);
   const { port, url } = await startPowerDns(site, webPort);
-  const done = await runVerb(site, "import", "powerdns", "pdns.conf");
+  const done = await runVerb(site, "import", "powerdns", "pdns.conf", "--accept-differences");
   assert.equal(done.code, 0, done.err);
-  assert.match(done.err, /Zones: 2 exact, 0 not exact, 0 lost/);
+  assert.match(done.err, / 0 lost\. Names in them: 3 approximated, 0 lost/);
+  assert.equal(done.err.match(/its probe follows redirects only/g)!.length, 3);
   const { node: _, ...sections } = parse(done.out);
   site.configure(sections);
   const { v4 } = await startTestDaemon(site);
@@ -174,7 +175,10 @@ test("PowerDNS and its import are equivalent, whatever fails", { skip }, async (
     async () => {
       site.write("key", "key\n");
       const byApi = await runVerb(site, "import", "powerdns", url, "--key-file=key", "--zones=api");
-      assert.match(byApi.err, /no TSIG keys are imported.*Zones: 2 exact, 0 not exact, 0 lost/s);
+      assert.match(
+        byApi.err,
+        /no TSIG keys are imported.* 0 lost\. Names in them: 3 approximated, 0 lost/s,
+      );
       const steered = (zones: Record<string, { steer: object }>) =>
         Object.values(zones).flatMap(({ steer }) => Object.keys(steer));
       assert.deepEqual(steered(parse(byApi.out).zones).sort(), steered(sections.zones).sort());

@@ -86,7 +86,14 @@ test("an import serves what PowerDNS serves, and reports the rest", { skip }, as
     [200, "PUT /zones/a.test./metadata/ALLOW-AXFR-FROM", { metadata: ["192.0.2.0/24"] }],
   ]);
   site.write("key", `${KEY}\n`);
-  const done = runAzimuth(site, ["import", "powerdns", theirs.url, "--key-file", "key"]);
+  const done = runAzimuth(site, [
+    "import",
+    "powerdns",
+    theirs.url,
+    "--key-file",
+    "key",
+    "--accept-differences",
+  ]);
   assert.equal(await done.ended, 0, done.stderr());
   for (const note of [/off\.b.* disabled/, /signed.test: it is signed/]) {
     assert.match(done.stderr(), note);
@@ -99,7 +106,10 @@ test("an import serves what PowerDNS serves, and reports the rest", { skip }, as
   assert.deepEqual(sections.remotes[sections.zones["copy.test"].primaries[0]].addresses, [
     "127.0.0.1:1",
   ]);
-  assert.match(readFileSync(sections.zones["a.test"].file, "utf8"), /left out: .*192\.0\.2\.3/);
+  assert.match(
+    readFileSync(site.path(sections.zones["a.test"].file), "utf8"),
+    /left out: .*192\.0\.2\.3/,
+  );
 
   site.configure(sections);
   const command = /azimuth (dnssec import .*)/.exec(done.stderr())![1]!.split(" ");

@@ -18,7 +18,7 @@ const SUBNETS = [undefined, "203.0.113.0/24", "198.51.0.0/17", "192.0.2.7/32", "
 
 /** Imports a configuration with one zone, in which only the TTL of denials may differ, and serves it. */
 async function serveImport(site: Site, ...args: readonly string[]) {
-  const { code, out, err } = await runVerb(site, "import", ...args);
+  const { code, out, err } = await runVerb(site, "import", ...args, "--accept-differences");
   assert.equal(code, 0, err);
   const notes = /^Approximated.*\n((?:.+\n)+)/m.exec(err)?.[1]?.trimEnd().split("\n") ?? [];
   for (const line of notes) assert.match(line, /the empty answer .* lasts \d+ seconds instead of/);

@@ -30,7 +30,7 @@ export async function startImported(
   file: string,
   node: object = {},
 ): Promise<Imported> {
-  const done = runAzimuth(site, ["import", from, file]);
+  const done = runAzimuth(site, ["import", from, file, "--accept-differences"]);
   assert.equal(await done.ended, 0, done.stderr());
   const made = parse(done.stdout());
   const { node: _, ...sections } = made;

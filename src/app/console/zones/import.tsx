@@ -43,7 +43,12 @@ async function tryImport({ name = "", ...file }: ZoneFile, values: Values): Prom
   if (file.text.trim() === "") throw new Error("Choose a zone file, or paste its text.");
 
   const nameservers = splitWords(values["nameservers"]).map(asciiName);
-  const body = { ...file, nameservers, dropSignatures: Boolean(values["dropSignatures"]) };
+  const body = {
+    ...file,
+    nameservers,
+    dropSignatures: Boolean(values["dropSignatures"]),
+    acceptDifferences: Boolean(values["acceptDifferences"]),
+  };
   const typed = readTypedZoneName(values) || undefined;
   if (new Blob([JSON.stringify({ ...body, typed })]).size > NEW_ZONE_BODY_MAX)
     throw new Error(TOO_LARGE);
@@ -94,6 +99,11 @@ function quoteFaultyLines(refusal: Refusal, text: string): Refusal {
   if (textErrors.some(({ code }) => code === "too-many-records"))
     return new Refusal({ detail: TOO_LARGE });
 
+  if (textErrors.some(({ code }) => code === "has-differences")) {
+    const reasons = textErrors.map(({ detail }) => detail);
+    return new Refusal({ detail: "The import changes answers.", code: "has-differences", reasons });
+  }
+
   // A file without line feeds may end its lines with carriage returns.
   const lines = text.split(text.includes("\n") ? "\n" : "\r");
   const reasons = textErrors.slice(0, ERRORS_SHOWN).map(({ detail, code, line }) => {
@@ -118,13 +128,17 @@ function Import({ close }: { close: () => void }) {
   const [file, setFile] = useState<ZoneFile>({ text: "" });
   // The server has refused the file for its DNSSEC signatures, so the form offers to drop them.
   const [isSigned, setSigned] = useState(false);
+  // The text whose differences the server has listed. They cannot be accepted for another one.
+  const [differingText, setDifferingText] = useState<string | null>(null);
   const [trial, setTrial] = useState<Trial | null>(null);
 
   const preview = async (values: Values): Promise<void> => {
     try {
       setTrial(await tryImport(file, values));
     } catch (error) {
-      if (errorToRefusal(error).code === "has-signatures") setSigned(true);
+      const { code } = errorToRefusal(error);
+      if (code === "has-signatures") setSigned(true);
+      if (code === "has-differences") setDifferingText(file.text);
       throw error;
     }
   };
@@ -156,6 +170,9 @@ function Import({ close }: { close: () => void }) {
               </p>
               <Check name="dropSignatures" label="Import it without signatures and keys" />
             </Notice>
+          )}
+          {differingText === file.text && (
+            <Check name="acceptDifferences" label="Accept the differences" />
           )}
         </Form>
       </div>

@@ -3,13 +3,13 @@
  * Converts the option `blackhole` of a named.conf: the networks that BIND neither answers nor sends
  * to.
  *
- * Azimuth answers queries from every client. Most blackholes hold bogus networks or a few
- * attackers, and the zones are public. Such zones are converted, and the networks are removed from
- * all access lists. A blackhole that covers most of the Internet serves to keep the zones private,
- * so it is treated as a restriction of queries.
+ * The networks are removed from all access lists, and `allowQuery` gets all other networks. If those
+ * are too many for a list, public zones answer everybody: most blackholes hold bogus networks or a
+ * few attackers. But one that covers most of the Internet keeps the zones private, and they are lost.
  */
 import { type Prefix, parsePrefix } from "../../../steering/geo/prefix.ts";
 import { subtractPrefixes } from "../../../steering/geo/subtract.ts";
+import { LIST_MAX } from "../../../steering/resource/schema/schema-transfer.ts";
 import { createDraft, type Draft, note } from "../draft.ts";
 import { toNetworkText } from "../draft-access.ts";
 import { EVERYBODY } from "../everybody.ts";
@@ -37,18 +37,22 @@ export function readBlackhole(
   const answeredV4 = subtractPrefixes(ALL_V4, networks);
   const isPrivate = answeredV4.reduce((part, { length }) => part + 2 ** -length, 0) < 0.5;
   const addNote = (text: string): void => note(draft, statement.at, `options: blackhole: ${text}`);
-  if (!isPrivate) {
+  const answeredCount = EVERYBODY.flatMap((all) => subtractPrefixes(all, networks)).length;
+  const fitsQueries = unknownNames.length === 0 && answeredCount <= LIST_MAX.access;
+  if (fitsQueries) {
+    const text = "options: blackhole: allowQuery has all other networks, so these get REFUSED";
+    note(draft, statement.at, text, { kind: "none" });
+  } else if (!isPrivate) {
     addNote(
       "these networks get no transfers or updates, but Azimuth answers their queries: block them with a firewall",
     );
   }
-
-  if (unknownNames.length === 0) return { networks, isPrivate };
+  if (unknownNames.length === 0) return { networks, isPrivate, fitsQueries };
 
   addNote(
     `the addresses of ${unknownNames.join(", ")} are not known, so all access rules are left out`,
   );
-  return { networks, isPrivate, isVague: true };
+  return { networks, isPrivate, fitsQueries, isVague: true };
 }
 
 /**
@@ -69,8 +73,8 @@ function listMatchedNetworks(
     const [first = ""] = parts;
     const entry = { at: element.at, parts: [first] };
     if (isNegated) {
-      // An unreadable exception is skipped. That is safe, because it only makes the blackhole larger.
-      excepted.push(...readNetworks(entry, lists, []));
+      // An inexact exception is skipped. That is safe, because it only makes the blackhole larger.
+      excepted.push(...readNetworks(entry, lists, unknownNames));
       continue;
     }
 
@@ -107,8 +111,10 @@ function readNetworks(
   const scratchDraft = createDraft();
   const rows =
     flattenAccessList({ draft: scratchDraft, lists, at: entry.at, what: "" }, [entry]) ?? [];
-  const isUnreadable = rows.length === 0 && scratchDraft.notes.length > 0;
-  if (isUnreadable) unknownNames.push(wordOf(entry.parts[0]));
+  if (scratchDraft.notes.length > 0) {
+    unknownNames.push(wordOf(entry.parts[0]));
+    return [];
+  }
 
   return rows.flatMap(({ prefix, key }) => {
     if (prefix === null) return key === null ? EVERYBODY : [];

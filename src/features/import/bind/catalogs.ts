@@ -81,6 +81,7 @@ export function addCatalogs(
         allowUpdateForwarding: convertAccessList("allow-update-forwarding"),
       }),
     };
-    putZone(draft, catalog.at, apex, { ...catalogZone, catalog: { members } });
+    // BIND shows a catalog to everybody, and Azimuth by default only to its secondaries.
+    putZone(draft, catalog.at, apex, { allowQuery: ["any"], ...catalogZone, catalog: { members } });
   }
 }

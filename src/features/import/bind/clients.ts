@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Converts the options of a named.conf that restrict which clients may query a zone. `allow-query`
- * becomes `allowQuery`. A zone whose restriction cannot be converted is left out, so that it does
- * not become public. That applies to `allow-query-on`, a list with exceptions, and a `blackhole`
- * that covers most of the Internet.
+ * and `blackhole` become `allowQuery`. A zone whose restriction cannot be converted is left out, so
+ * that it does not become public.
  */
 
 import { type DraftZone } from "../draft.ts";
@@ -27,6 +26,10 @@ export const CLIENT_KEYS: readonly string[] = [
   "blackhole",
 ];
 
+/** `allow-query { any; }`. It gets no note, and so needs no place. */
+const NOWHERE = { file: "", line: 0 };
+const ANY: Statement = { at: NOWHERE, parts: ["allow-query", [{ at: NOWHERE, parts: ["any"] }]] };
+
 type Scopes = readonly (readonly Statement[])[];
 
 /** The `allow-query` of a zone; null if it admits all clients that reach the server. */
@@ -42,7 +45,7 @@ export function findQueryObstacle(scopes: Scopes, lists: BindLists): string | nu
   const destinations = findStatement(scopes, "allow-query-on");
   if (destinations !== null && !isOpen(lists, destinations))
     return "allow-query-on restricts queries by the address of the server, which allowQuery cannot";
-  if (lists.blackhole?.isPrivate)
+  if (lists.blackhole?.isPrivate && !lists.blackhole.fitsQueries)
     return "blackhole restricts queries: write its clients in allow-query";
 
   const list = findQueryList(scopes, lists);
@@ -58,7 +61,7 @@ export function convertQueryList(
   { draft, lists, what }: Omit<ListContext, "at">,
   scopes: Scopes,
 ): Pick<DraftZone, "allowQuery"> {
-  const list = findQueryList(scopes, lists);
+  const list = findQueryList(scopes, lists) ?? (lists.blackhole?.fitsQueries ? ANY : null);
 
   if (list === null) return {};
   return {

@@ -89,6 +89,7 @@ function fillDraft(draft: Draft, file: string, read: ReadText, wantedView?: stri
   const conf = readConf(draft, file, read, wantedView);
   const { statements, options, base, view, lists } = conf;
   const scopes = [view.statements, options];
+  draft.zoneSyntax = { folder: base };
   notePeers(draft, lists.peers);
   noteUnhandled(draft, statements, options, view.statements);
   noteResolver(draft, scopes);

@@ -7,7 +7,15 @@
 import { type Draft, note } from "../draft.ts";
 import { addTlsListener } from "../tls.ts";
 import { type BindLists, flattenAccessList } from "./lists.ts";
-import { blockOf, findStatement, findWordAfter, keyword, type Statement, wordOf } from "./text.ts";
+import {
+  blockOf,
+  findStatement,
+  findWordAfter,
+  keyword,
+  type Statement,
+  splitNegation,
+  wordOf,
+} from "./text.ts";
 
 /**
  * Converts each `listen-on port 53 { 192.0.2.1; };` of the options. Without one for a family, BIND
@@ -52,7 +60,7 @@ function addListener(draft: Draft, statement: Statement, lists: BindLists): void
   }
 
   const rows = flattenAccessList({ draft, lists, at, what }, blockOf(statement));
-  if (rows === null) {
+  if (rows === null || blockOf(statement).some((element) => splitNegation(element).isNegated)) {
     note(draft, at, `${what} is left out as a whole: it has exceptions (!)`);
     return;
   }

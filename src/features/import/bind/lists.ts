@@ -2,16 +2,29 @@
 /**
  * Converts the access lists of a named.conf (address_match_list) to Azimuth's access rules.
  *
- * An access list of BIND has an order and exceptions; ours has neither. So a list with an exception
- * becomes an empty list with a note: leaving out only the exception would allow the clients that it
- * excludes.
+ * An access list of BIND has an order and exceptions; ours has neither. So an exception is subtracted
+ * from the entries after it. If that is not possible, the list becomes empty, with a note: leaving
+ * out only the exception would allow the clients that it excludes.
  */
+import { networkInterfaces } from "node:os";
 import { append } from "../../../base/common/append.ts";
-import { type Prefix, parsePrefix, printPrefix } from "../../../steering/geo/prefix.ts";
+import {
+  type Prefix,
+  parseAddress,
+  parsePrefix,
+  printPrefix,
+} from "../../../steering/geo/prefix.ts";
 import { subtractPrefixes } from "../../../steering/geo/subtract.ts";
-import { createDraft, type Draft, type DraftAccess, note, type Place } from "../draft.ts";
+import {
+  createDraft,
+  type Draft,
+  type DraftAccess,
+  normalizeImportedName,
+  note,
+  type Place,
+} from "../draft.ts";
 import { buildAccessRule, requireCertificate, toNetworkText } from "../draft-access.ts";
-import { coversEverybody } from "../everybody.ts";
+import { coversEverybody, EVERYBODY } from "../everybody.ts";
 import { INCLUDE_DEPTH_MAX } from "../includes.ts";
 import { noteMissingClientCa } from "../tls.ts";
 import {
@@ -51,6 +64,8 @@ export interface Blackhole {
   readonly networks: readonly Prefix[];
   /** Whether the networks cover most of the Internet, which makes the zones private. */
   readonly isPrivate: boolean;
+  /** Whether `allowQuery` can list all other networks. */
+  readonly fitsQueries: boolean;
   /** Set if the blackhole also has entries whose addresses are not known. */
   readonly isVague?: true;
 }
@@ -118,7 +133,7 @@ export function convertAccessEntries(
   const { draft, at, what } = context;
   const rows = flattenAccessList(context, list);
   if (rows === null) {
-    note(draft, at, `${what} is left out as a whole: it has exceptions (!)`);
+    note(draft, at, `${what} is left out as a whole: its exceptions (!) cannot be converted`);
     return [];
   }
 
@@ -136,15 +151,25 @@ function subtractBlackhole(blackhole: Blackhole | undefined, row: Row): readonly
   // The unknown addresses could be in any rule, so no rule is safe.
   if (blackhole.isVague) return [];
 
-  const texts = row.prefix === null ? ["0.0.0.0/0", "::/0"] : [toNetworkText(row.prefix)];
-  // An invalid prefix is passed on, and `buildAccessRule` notes it.
-  if (texts.includes(null)) return [row];
+  return subtractNetworks(row, blackhole.networks);
+}
 
-  const whole = texts.map((text) => parsePrefix(text!) as Prefix);
-  const remaining = whole.flatMap((prefix) => subtractPrefixes(prefix, blackhole.networks));
+function subtractNetworks(row: Row, holes: readonly Prefix[]): readonly Row[] {
+  const whole = readNetworks(row);
+  // An invalid prefix is passed on, and `buildAccessRule` notes it.
+  if (whole === null) return [row];
+
+  const remaining = whole.flatMap((prefix) => subtractPrefixes(prefix, holes));
   // If nothing was removed, the rule keeps its original form.
   if (whole.every((prefix) => remaining.includes(prefix))) return [row];
   return remaining.map((prefix) => ({ prefix: printPrefix(prefix), key: row.key }));
+}
+
+/** Returns null if the prefix of the row is invalid. */
+function readNetworks({ prefix }: Row): readonly Prefix[] | null {
+  if (prefix === null) return EVERYBODY;
+  const text = toNetworkText(prefix);
+  return text === null ? null : [parsePrefix(text) as Prefix];
 }
 
 /** Creates a context for inspecting a list without adding notes to the real draft. */
@@ -167,9 +192,8 @@ export function isOpen(lists: BindLists, statement: Statement): boolean {
 }
 
 /**
- * False if the conversion gives notes and no rule: the list has exceptions, or all its clients
- * would be lost, as with `localnets` alone. A list that admits nobody by intent gives no note, and
- * is convertible.
+ * False if the conversion gives notes and no rule, so that all clients of the list would be lost. A
+ * list that admits nobody by intent gives no note, and is convertible.
  */
 export function isConvertible(lists: BindLists, statement: Statement): boolean {
   const context = createScratchContext(lists, statement);
@@ -185,7 +209,7 @@ export function mayExpandList(list: Statement, enclosingLists: readonly Statemen
 }
 
 /**
- * Flattens a list and its nested lists into rows. Returns null if it has an exception.
+ * Flattens a list and its nested lists into rows. Returns null if an exception cannot be subtracted.
  * `enclosingLists` are the named lists being expanded.
  */
 export function flattenAccessList(
@@ -194,25 +218,67 @@ export function flattenAccessList(
   enclosingLists: readonly Statement[] = [],
 ): readonly Row[] | null {
   const flattened: Row[] = [];
-  for (const { parts } of list) {
-    const first = parts[0]!;
-    if (typeof first === "string" && first.startsWith("!")) return null;
-    // `none` means "not any", so the entries after it never match.
-    if (wordOf(first).toLowerCase() === "none") return flattened;
+  const exceptions: Exception[] = [];
+  for (const element of list) {
+    const { isNegated, parts } = splitNegation(element);
+    const [first = ""] = parts;
+    // `none` means `!any`, so the entries after it never match.
+    if (wordOf(first).toLowerCase() === "none") return isNegated ? null : flattened;
 
+    const inner = isNegated ? createScratchContext(context.lists, element) : context;
     const rows =
       typeof first === "string"
-        ? flattenWordEntry(context, parts, enclosingLists)
-        : flattenAccessList(context, first, enclosingLists);
+        ? flattenWordEntry(inner, parts, enclosingLists)
+        : flattenAccessList(inner, first, enclosingLists);
     if (rows === null) return null;
-    append(flattened, rows);
+
+    if (!isNegated) {
+      const remaining = subtractExceptions(rows, exceptions);
+      if (remaining === null) return null;
+      append(flattened, remaining);
+      continue;
+    }
+
+    // An exception that is known only in part would admit the rest of its clients.
+    const isKnown = inner.draft.notes.length === 0 && rows.every(readNetworks);
+    if (!isKnown || exceptions.length + rows.length > EXCEPTIONS_MAX) return null;
+    // In `11/8; !{ 11/8; };` BIND keeps one entry for both, and rejects the network.
+    const isNested = typeof first !== "string" || context.lists.acls.has(first.toLowerCase());
+    const prefixes = new Set(rows.flatMap(({ prefix }) => prefix ?? []));
+    if (isNested && flattened.some(({ prefix }) => prefixes.has(prefix ?? ""))) return null;
+
+    for (const row of rows) exceptions.push({ networks: readNetworks(row)!, key: row.key });
   }
   return flattened;
 }
 
+/** More would take long to subtract, and leave more networks than a list can have. */
+const EXCEPTIONS_MAX = 4096;
+
+interface Exception {
+  readonly networks: readonly Prefix[];
+  /** Null if it applies to all clients in these networks. */
+  readonly key: string | null;
+}
+
+/** Returns null if a row without a key follows an exception with one: no rule can forbid a key. */
+function subtractExceptions(rows: readonly Row[], exceptions: readonly Exception[]) {
+  if (exceptions.length === 0) return rows;
+  if (rows.some(({ key }) => key === null) && exceptions.some(({ key }) => key !== null))
+    return null;
+
+  return rows.flatMap((row) => {
+    const applying = exceptions.filter(({ key }) => key === null || key === row.key);
+    return subtractNetworks(
+      row,
+      applying.flatMap(({ networks }) => networks),
+    );
+  });
+}
+
 /**
  * Flattens an entry that is not a block: a keyword, a key, the name of an `acl`, or an address.
- * Returns null if a named list has an exception.
+ * Returns null if a named list cannot be flattened.
  */
 function flattenWordEntry(
   context: ListContext,
@@ -222,11 +288,21 @@ function flattenWordEntry(
   const { draft, lists, at, what } = context;
   const word = wordOf(parts[0]).toLowerCase();
   if (word === "any") return [{ prefix: null, key: null }];
-  if (word === "key") return [{ prefix: null, key: wordOf(parts[1]) }];
+  if (word === "key") return [{ prefix: null, key: normalizeImportedName(wordOf(parts[1])) }];
   if (word === "localhost") {
-    // In BIND, `localhost` is every address of the machine. These are not known here.
-    note(draft, at, `${what}: localhost was converted to 127.0.0.1 and ::1`);
+    note(
+      draft,
+      at,
+      `${what}: localhost was converted to 127.0.0.1 and ::1, without the other addresses of the machine`,
+    );
     return ["127.0.0.1", "::1"].map((prefix) => ({ prefix, key: null }));
+  }
+
+  if (word === "localnets") {
+    const networks = listLocalNetworks();
+    const text = `localnets was converted to the networks of this machine, ${networks.join(", ")}`;
+    note(draft, at, `${what}: ${text}: correct them if BIND has others`);
+    return networks.map((prefix) => ({ prefix, key: null }));
   }
 
   const acl = lists.acls.get(word);
@@ -237,6 +313,17 @@ function flattenWordEntry(
 
   note(draft, at, `${what}: ${word} is left out`);
   return [];
+}
+
+function listLocalNetworks(): readonly string[] {
+  const addresses = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
+  const networks = addresses.flatMap(({ address, netmask, cidr }) => {
+    const [host, mask] = [parseAddress(address), parseAddress(netmask)];
+    if (host === null || mask === null || cidr === null) return [];
+    const octets = host.octets.map((octet, i) => octet & mask.octets[i]!);
+    return printPrefix({ ...host, octets, length: Number(cidr.split("/")[1]) });
+  });
+  return [...new Set(networks)];
 }
 
 /** Completes an abbreviated IPv4 network: BIND reads `10/8` as 10.0.0.0/8. */

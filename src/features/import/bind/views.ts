@@ -48,8 +48,8 @@ export interface ViewRequest {
   readonly databases: string;
 }
 
-/** View number n listens on this port plus n. */
-const PORT_BASE = 5300;
+/** View number n listens on this port plus n. The manual gives those from 5300 to clusters and anycast. */
+const PORT_BASE = 5400;
 
 /** BIND's name for the only view of a file that has none. */
 const IMPLICIT = "_default";
@@ -154,6 +154,7 @@ function readWantedView(
   { lists, usual }: { readonly lists: BindLists; readonly usual: Statement | undefined },
 ): View {
   const view = readView(views, wantedView);
+  noteSharedZones(draft, views, wantedView);
   const conditions = listConditions(wantedView, lists);
   if (wantedView === usual && conditions.length === 0) return view;
 
@@ -168,6 +169,20 @@ function readWantedView(
     `view ${view.name} ${describeSeparateServer(apart)}: ${[conditions, exclusion].flat().join("; ")}`,
   );
   return { ...view, apart, audience: findStatement([view.statements], "match-clients") };
+}
+
+/** Notes the zones that `in-view` shares between this view and another, which gets a server of its own. */
+function noteSharedZones(draft: Draft, views: readonly Statement[], wantedView: Statement): void {
+  for (const view of views) {
+    for (const statement of listZones(view)) {
+      const pair = [findHome(statement), nameOf(view)];
+      if (pair[0] === "" || !pair.includes(nameOf(wantedView))) continue;
+
+      const zone = normalizeImportedName(nameOf(statement));
+      const text = `zone ${zone}: the views ${pair.join(" and ")} share it, but each server gets its own, so a change or an update reaches only one`;
+      note(draft, statement.at, text, { kind: "approximated", zone });
+    }
+  }
 }
 
 /**

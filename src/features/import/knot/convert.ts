@@ -45,6 +45,9 @@ export function importKnot(file: string, read: ReadText, zonesFolder?: string): 
   );
 }
 
+/** The TTL of a record without one, before any $TTL. */
+const DEFAULT_TTL_SECS = 3600;
+
 const MAPPED_SECTIONS = new Set([
   "server",
   "key",
@@ -58,6 +61,7 @@ const MAPPED_SECTIONS = new Set([
 ]);
 
 function fillDraft(draft: Draft, sections: readonly Section[], read: ReadText): void {
+  draft.zoneSyntax = { ttlSecs: DEFAULT_TTL_SECS, hasLocalTtl: true };
   for (const { at, name } of sections) {
     if (MAPPED_SECTIONS.has(name) || SIGNING_SECTIONS.includes(name) || isMappedModule(name))
       continue;

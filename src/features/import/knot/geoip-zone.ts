@@ -40,7 +40,7 @@ export function readGeoipZone(draft: Draft, apex: string, file?: string): ZoneRe
   const copy = draft.files.at(-1)?.path === file ? draft.files.at(-1) : undefined;
   const octets = copy ? Buffer.from(copy.text) : readZoneOctets(file);
   if (typeof octets === "string") return `${file}: ${octets}`;
-  const { nodes, errors } = scanNodes({ apex, file }, octets);
+  const { nodes, errors } = scanNodes({ apex, file, ...draft.zoneSyntax }, octets);
   if (errors.length > 0) return `${file} has errors`;
 
   const { find: recordsOf, findCover } = createLookup(apex, nodes);

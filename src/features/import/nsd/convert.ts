@@ -17,11 +17,14 @@ import { readTlsAuths } from "./tls.ts";
 import { readNsdZoneList } from "./zone-list.ts";
 import { addZone } from "./zones.ts";
 
-export function importNsd(file: string, read: ReadText): Imported {
-  return buildImport(file, (draft) =>
-    fillDraft(draft, groupIntoSections(parseAttributes(file, read, 0, { file, line: 0 })), read),
-  );
+export function importNsd(file: string, read: ReadText, zonesFolder?: string): Imported {
+  const fill = (draft: Draft) =>
+    fillDraft(draft, groupIntoSections(parseAttributes(file, read, 0, { file, line: 0 })), read);
+  return buildImport(file, fill, zonesFolder);
 }
+
+/** The TTL of a record without one, before any $TTL. */
+const DEFAULT_TTL_SECS = 3600;
 
 function fillDraft(draft: Draft, sections: readonly Section[], read: ReadText): void {
   const listSections = (name: string) => sections.filter((section) => section.name === name);
@@ -51,6 +54,7 @@ function fillDraft(draft: Draft, sections: readonly Section[], read: ReadText): 
     ]),
   );
   const folder = readLastValue(server, "zonesdir") || ZONES_FOLDER;
+  draft.zoneSyntax = { folder, ttlSecs: DEFAULT_TTL_SECS };
   const authSections = listSections("tls-auth").map(({ attributes }) => attributes);
   const auths = readTlsAuths(authSections, server, folder);
   const needsCertificate = readLastValue(server, "tls-auth-xfr-only") === "yes";

@@ -61,6 +61,7 @@ export function fillSettings(draft: Draft, server: readonly Attribute[]): void {
   fillIdentity(findSetting);
   fillCookies(findSetting);
   fillLimits(findSetting);
+  fillRateLimit(draft, findSetting);
 }
 
 function fillIdentity(findSetting: FindSetting): void {
@@ -115,28 +116,41 @@ function fillCookies(findSetting: FindSetting): void {
   if (secret) setOption(secret, "cookies.secrets", secrets);
 }
 
+/** Reads a number. `defaultCount` is the default of NSD. */
+const readCount = (findSetting: FindSetting, key: string, defaultCount: number): number =>
+  parseImportedCount(findSetting(key)?.value ?? `${defaultCount}`);
+
 function fillLimits(findSetting: FindSetting): void {
-  // The defaults that are passed in are NSD's.
-  const readCount = (key: string, defaultCount: number): number =>
-    parseImportedCount(findSetting(key)?.value ?? `${defaultCount}`);
   const [connections, idle] = [findSetting("tcp-count"), findSetting("tcp-timeout")];
   if (connections) {
     // NSD's limit applies to each of its processes.
-    const total = parseImportedCount(connections.value) * readCount("server-count", 1);
+    const total = parseImportedCount(connections.value) * readCount(findSetting, "server-count", 1);
     setOption(connections, "limits.tcpConnections", total);
   }
   if (idle) setOption(idle, "limits.tcpIdleSecs", parseImportedCount(idle.value));
 
   const size = findSetting("ipv4-edns-size") ?? findSetting("ipv6-edns-size");
-  if (size) setUdpSize(size, readCount("ipv4-edns-size", 1232), readCount("ipv6-edns-size", 1232));
+  if (size)
+    setUdpSize(
+      size,
+      readCount(findSetting, "ipv4-edns-size", 1232),
+      readCount(findSetting, "ipv6-edns-size", 1232),
+    );
+}
 
-  // The rate limit is set only if some `rrl-` attribute is written. A rate of 0 turns it off.
-  const limit = findSetting("rrl-ratelimit") ?? findSetting("rrl-slip") ?? findSetting("rrl-size");
-  const rate = readCount("rrl-ratelimit", 200);
-  if (limit === undefined || rate === 0) return;
+/** NSD limits by default. A rate of 0 turns that off. */
+function fillRateLimit(draft: Draft, findSetting: FindSetting): void {
+  // No note names this origin, since the default is a valid value.
+  const limit = findSetting("rrl-ratelimit") ?? { draft, at: { file: "", line: 0 }, what: "" };
+  const rate = readCount(findSetting, "rrl-ratelimit", 200);
+  if (rate === 0) return;
 
   setOption(limit, "rateLimit.mode", "on");
   setOption(limit, "rateLimit.answersPerSecond", rate);
   setOption(limit, "rateLimit.answersAtOnce", rate);
-  setOption(findSetting("rrl-slip") ?? limit, "rateLimit.slip", readCount("rrl-slip", 2));
+  setOption(
+    findSetting("rrl-slip") ?? limit,
+    "rateLimit.slip",
+    readCount(findSetting, "rrl-slip", 2),
+  );
 }

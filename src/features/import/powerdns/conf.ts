@@ -32,8 +32,10 @@ const CONVERTED = matchAnyOf(
 const HARMLESS = matchAnyOf(
   "set[ug]id|daemon|guardian|config-dir|module-dir|socket-dir|write-pid|.*log.*|carbon-.*|api.*",
   "webserver.*|security-poll-suffix|.*cache.*|.*-threads|reuseport|non-local-bind|.*-fail",
-  "consistent-backends|max-queue-length|queue-limit|overload-queue-length|.*tcp.*|bind-check-interval|.*journal-mode",
-  "lua-records-exec-limit|lua-health-checks-expire-delay|g(?:mysql|pgsql|sqlite3|odbc)-.*|default-.*",
+  "consistent-backends|max-queue-length|queue-limit|overload-queue-length|(?:max-)?tcp-.*|bind-check-interval|.*journal-mode",
+  "lua-records-exec-limit|lua-health-checks-expire-delay|g(?:mysql|pgsql|sqlite3|odbc)-.*",
+  // These apply only to zones and keys that are yet to be created or changed.
+  "default-(?:[kz]sk-.*|api-rectify|soa-content|catalog-zone)",
 );
 
 /** Throws an ImportError. */

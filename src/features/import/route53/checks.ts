@@ -54,8 +54,31 @@ type Health = Pick<Member, "checks" | "checksUpMin" | "checkAddress" | "isDown">
 function convertHealthCheck(context: CheckContext, id: string, member: Member): Health | string {
   const check = context.checks.get(id);
   if (check === undefined) return "is not in the export (`aws route53 list-health-checks`)";
-  if (check.Disabled) return check.Inverted ? { isDown: true } : {};
-  if (check.Inverted) return "is inverted";
+  const health = check.Disabled ? {} : convertEnabledCheck(context, id, check, member);
+  return check.Inverted && typeof health !== "string" ? invertHealth(health) : health;
+}
+
+/** "Fewer than 2 of 3 pass" means that at least 2 of the 3 fail. */
+function invertHealth(health: Health): Health {
+  if (health.checks === undefined) return health.isDown ? {} : { isDown: true };
+
+  const checks = health.checks.map((check): Check => {
+    const { name, probe } = check as Exclude<Check, string>;
+    const { invert, ...plain } = probe as { readonly invert?: true };
+    return invert
+      ? { name, probe: plain }
+      : { name: `not-${name}`, probe: { ...plain, invert: true } };
+  });
+  if (health.checksUpMin === undefined) return { ...health, checks };
+  return { ...health, checks, checksUpMin: checks.length - health.checksUpMin + 1 };
+}
+
+function convertEnabledCheck(
+  context: CheckContext,
+  id: string,
+  check: HealthCheck,
+  member: Member,
+): Health | string {
   if (check.Type === "CALCULATED") return convertCalculated(context, check, member);
   if (!/^(?:HTTPS?(?:_STR_MATCH)?|TCP)$/.test(check.Type)) return `is of the type ${check.Type}`;
 

@@ -122,7 +122,11 @@ function addZone(zone: Zone, groups: readonly Sets[]): void {
   for (const { kind, reason, record } of notes) {
     const name = normalizeImportedName(record.split(" ")[0]!);
     if (kind === "dangling")
-      note(draft, at, `${record} gives no address: the zone lacks its target`);
+      note(draft, at, `${record} gives no address: the zone lacks its target`, {
+        kind: "approximated",
+        zone: apex,
+        name,
+      });
     if (kind !== "left-out") continue;
     // The reason begins with "Left out", whose first letter is put in lower case.
     note(draft, at, `${record} is l${reason.slice(1)}`, { kind: "lost", zone: apex, name });

@@ -6,7 +6,7 @@
  */
 import type { Route53Set } from "../../../dns/formats/route53.ts";
 import { findTargetFamilies } from "../../../dns/formats/route53-plain.ts";
-import { type Draft, normalizeImportedName, note, noteUncertain, type Place } from "../draft.ts";
+import { type Draft, normalizeImportedName, note, type Place } from "../draft.ts";
 import type { RoutingContext } from "./routing.ts";
 
 const INTERNAL = /(?:^|\.)(?:internal|vpce)-.*\.(?:amazonaws\.com(?:\.cn)?|on\.aws)\.$/;
@@ -30,7 +30,7 @@ export function notePrivateTargets(
       note(draft, at, text, { kind: "lost", zone: apex, name });
     } else if (UNMARKED.test(alias.target)) {
       const text = `${name}: if ${target} is internal, it has private addresses: ${REMEDY}`;
-      noteUncertain(draft, at, text);
+      note(draft, at, text, { kind: "approximated", zone: apex, name });
     } else {
       const text = `aliases get only the public addresses of their targets; for private ones, ${REMEDY}`;
       note(draft, at, text, { kind: "none" });

@@ -149,6 +149,7 @@ export const probeFields = deferStrictObject(() => ({
   }).default(1),
   ...verdictShape,
   observe: flag("Only report the results. They have no effect on answers.").optional(),
+  invert: flag("Pass if the check fails, and fail if it passes.").optional(),
 })).meta({ description: "How to check whether an endpoint works." });
 
 function describeKinds(): string {
@@ -210,6 +211,7 @@ const KEYS_OF_SOME_KINDS = [
 /** For each key that only some kinds of probes have, those kinds. */
 export const PROBE_KEY_KINDS: Readonly<Record<string, readonly ProbeKind[]>> = {
   ...VERDICT_KEY_KINDS,
+  invert: sentKinds,
   ...Object.fromEntries(KEYS_OF_SOME_KINDS.map((key) => [key, listKindsWith(key)])),
 };
 

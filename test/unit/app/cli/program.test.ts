@@ -36,9 +36,9 @@ function noting(): { readonly calls: unknown[][]; readonly actions: Partial<AllA
         calls.push(["zone check", request]);
         return fake.checkZone(request);
       },
-      importConfig: (from, file, zones) => {
-        calls.push(["import", from, file, zones]);
-        return fake.importConfig(from, file, zones);
+      importConfig: (from, file, target) => {
+        calls.push(["import", from, file, target.zonesFolder]);
+        return fake.importConfig(from, file, target);
       },
       controlSocket: async (config) => {
         calls.push(["socket", config]);

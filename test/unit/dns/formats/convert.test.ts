@@ -26,7 +26,11 @@ const RULES = { template: DEFAULT_TEMPLATE, strict: false, lastSerial: null };
 async function imported(file: Buffer | string, more = {}) {
   const converted = await convertExport(zoneFileToRequestFields(Buffer.from(file)), "a.test.");
   if ("outcome" in converted) throw new Error(JSON.stringify(converted));
-  const made = buildNewRecords("a.test.", { text: converted.text, converted, ...more }, RULES);
+  const made = buildNewRecords(
+    "a.test.",
+    { text: converted.text, converted, acceptDifferences: true, ...more },
+    RULES,
+  );
   if ("outcome" in made) throw new Error(JSON.stringify(made));
   const { lines } = summarizeZoneContents("a.test.", made.sets);
   const { format, notes: grouped } = summarizeImport(converted, made.notes);
@@ -278,4 +282,43 @@ test("tinydns: a record that expires later is imported, and one that has expired
   );
   assert.deepEqual(records, ["later 3600 A 192.0.2.1"]);
   assert.match(notes.join("\n"), /without the expiry time.*later.*\nLeft out.*past/);
+});
+
+test("only an export that changes answers is refused until that is accepted", async () => {
+  const refusalOf = (text: string) =>
+    imported(text, { acceptDifferences: false }).then(() => "", String);
+  const cloudflare = (
+    records: string,
+  ) => `a.test. 1 IN SOA x.ns.cloudflare.com. h.b.test. 1 7200 1800 1209600 60
+a.test. 1 IN NS x.ns.cloudflare.com.\n${records}\n`;
+  const exact = [
+    cloudflare("w.a.test. 1 IN A 192.0.2.1 ; cf_tags=cf-proxied:false"),
+    route53List(route53Set("w.", "A", "192.0.2.1"), route53Alias("", "A", "w.a.test.")),
+    EXPORTS.powerdns.text.replaceAll('"LUA"', '"TXT"'),
+    `${HEAD}w 60 A 192.0.2.1\nw 30 A 192.0.2.2\n`,
+  ];
+  for (const text of exact) assert.equal(await refusalOf(text), "");
+
+  const differing = [
+    cloudflare("w.a.test. 1 IN A 192.0.2.1"),
+    cloudflare("w.a.test. 60 IN A 192.0.2.1\nw.a.test. 30 IN A 192.0.2.2"),
+    ...["cloudflare", "route53", "azure", "octodns", "tinydns"].map((name) => EXPORTS[name].text),
+  ];
+  for (const text of differing) assert.match(await refusalOf(text), /has-differences/);
+});
+
+test("the escapes of octoDNS are read as in a zone file", async () => {
+  const { records } = await imported(
+    String.raw`
+'': { type: NS, value: ns.b.test. }
+t: { type: TXT, value: 'say \"hi\" there\; \\o/' }
+n:
+  type: NAPTR
+  value: { order: 1, preference: 1, flags: U, service: s, regexp: '!^\\+49(.*)$!sip:\\1@b!', replacement: . }
+`,
+  );
+  assert.deepEqual(records, [
+    String.raw`n 3600 NAPTR 1 1 "U" "s" "!^\\+49(.*)$!sip:\\1@b!" .`,
+    String.raw`t 3600 TXT "say \"hi\" there; \\o/"`,
+  ]);
 });

@@ -29,10 +29,10 @@ test("an import fails if check refuses its result, which is still printed", asyn
   assert.doesNotMatch(badKey.err, /not\+base64/);
 });
 
-test("--strict refuses the import of an empty file", async (t) => {
+test("the import of an empty file fails", async (t) => {
   const site = createSite(t, {});
   site.write("named.conf", "");
-  const { code, err } = await runVerb(site, "import", "bind", "named.conf", "--strict");
+  const { code, err } = await runVerb(site, "import", "bind", "named.conf");
   assert.equal(code, 1);
   assert.match(err, /^\(output\): the configuration has no zones$/m);
 });
@@ -47,7 +47,7 @@ function createImporter(t: TestContext, zone: string) {
   site.write("nsd.conf", `server: ip-address: 127.0.0.1\n${nsd.join("")}`);
   site.write("bind.conf", `options { allow-transfer { none; }; }; ${bind.join("")}`);
   const run = (from: string, own: Partial<Terminal> = {}) =>
-    runVerbAt(site, own, ["import", from, `${from}.conf`, "--strict"]);
+    runVerbAt(site, own, ["import", from, `${from}.conf`]);
   return { site, run };
 }
 
@@ -55,10 +55,10 @@ test("a zone is not exact if a warning changes its answers, also in an included 
   const { site, run } = createImporter(t, zoneText(1, "$INCLUDE part"));
   site.write("part", "www 60 A 192.0.2.1\nwww 30 A 192.0.2.2\n");
   const mixed = await run("nsd");
-  assert.equal(mixed.code, 0, "resolvers use the lowest of NSD's TTLs too");
+  assert.equal(mixed.code, 1);
   assert.match(
     mixed.err,
-    /zone a.example: some answers may change.*warning ZONE_TTL_MIXED .*1 exact, 1 not/s,
+    /zone a.example: some answers change.*warning ZONE_TTL_MIXED .*1 exact, 1 not/s,
   );
 
   site.write("part", "www A 192.0.2.1\nwww A 192.0.2.1\n");
@@ -70,18 +70,7 @@ test("a zone is not exact if a warning changes its answers, also in an included 
     "a.zone",
     "@ SOA ns.example. mail.example. 1 7200 1800 1209600 60\n@ NS ns.example.\n",
   );
-  assert.match((await run("nsd")).err, /ZONE_TTL_UNSET.*Zones: 1 exact, 1 not exact/s);
   assert.match((await run("bind")).err, /ZONE_TTL_UNSET.*Zones: 2 exact/s);
-});
-
-test("--strict fails for a missing $TTL only if NSD's default cannot be the same", async (t) => {
-  for (const [minimum, code] of [
-    [60, 1],
-    [3600, 0],
-  ]) {
-    const zone = `@ SOA ns.example. mail.example. 1 7200 1800 1209600 ${minimum}\n@ NS ns.example.\n`;
-    assert.equal((await createImporter(t, zone).run("nsd")).code, code);
-  }
 });
 
 test("originals-stay: stray records are left out of a copy, by name", async (t) => {

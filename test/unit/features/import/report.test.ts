@@ -20,13 +20,13 @@ function importer(t: TestContext, from: string, text: string, files: Record<stri
 const zone = (name: string, file: string, more = "") =>
   `zone "${name}" { type primary; file "${file}"; allow-transfer { none; }; ${more} };`;
 
-test("settings that change no answer are listed separately, and do not fail --strict", async (t) => {
+test("settings that change no answer are listed separately, and are no difference", async (t) => {
   const run = importer(
     t,
     "nsd",
     'server:\n zonesdir: FOLDER\n pidfile: x\nzone:\n name: "a.example."\n zonefile: "db.%s"\n',
   );
-  const { code, err } = await run("--strict");
+  const { code, err } = await run();
   assert.equal(code, 0, err);
   assert.match(
     err,
@@ -35,12 +35,12 @@ test("settings that change no answer are listed separately, and do not fail --st
 });
 
 test("a lost zone comes first, and is a failure", async (t) => {
-  const text = `options { pid-file "x"; dns64 64:ff9b::/96 {}; }; ${zone("a.example", "a")} ${zone("b.example", "b", "allow-query { localnets; };")}`;
+  const text = `options { pid-file "x"; dns64 64:ff9b::/96 {}; }; ${zone("a.example", "a")} ${zone("b.example", "b", "allow-query { !localnets; any; };")}`;
   const { code, err, config } = await importer(t, "bind", text)();
   assert.deepEqual([code, Object.keys(config.zones)], [1, ["a.example"]]);
   assert.match(
     err,
-    /^Lost.*\n.*b.example is left out.*\n\nTo check.*\n.*dns64.*\n\nSettings.*\n.*pid-file.*\n\nZones: 1 exact, 0 not exact, 1 lost/,
+    /^Lost.*\n.*b.example is left out.*\n\nTo check.*\n.*dns64.*\n\nSettings.*\n.*pid-file.*\n\nZones: 0 exact, 1 not exact, 1 lost/,
   );
 });
 
@@ -64,14 +64,16 @@ test("never-wider: each view is a configuration, and one with a condition listen
   const { config, err } = await run("--view", "inside");
   assert.deepEqual(
     [config.node.listen, Object.keys(config.zones)],
-    [["127.0.0.1:5301"], ["a.example", "s.example"]],
+    [["127.0.0.1:5401"], ["a.example", "s.example"]],
   );
   assert.match(err, /with a firewall: match-clients \{ 10\/8; \}/);
   const late = await run("--view", "late");
   assert.deepEqual(
     [late.code, late.config.node.listen, Object.keys(late.config.zones)],
-    [0, ["127.0.0.1:5303"], ["p.example"]],
+    [1, ["127.0.0.1:5403"], ["p.example"]],
   );
+  for (const { err } of [late, await run("--view", "world")])
+    assert.match(err, /zone p.example: the views world and late share it/);
   assert.match(
     (await run("--view", "none")).err,
     /there is no view none: it has inside, world, late/,
@@ -86,20 +88,16 @@ test("a forwarded zone is open only to clients that all lists allow", async (t) 
   const { code, err, config } = await run(
     "allow-recursion { 10/8; 192.0.2.0/24; }; allow-query-cache { 10.1/16; 192.0/16; 172.16/12; };",
   );
-  assert.equal(code, 0, err);
+  assert.equal(code, 1, err);
   assert.deepEqual(config.zones["f.example"], {
     forward: ["192.0.2.1:5353", "[2001:db8::1]:53"],
     allowForward: ["10.1.0.0/16", "192.0.2.0/24"],
   });
-  assert.match(err, /Zones: 2 exact, 1 not exact, 0 lost/);
+  assert.match(err, /^Approximated.*\n.*zone s.example.*\n\nTo check/);
   assert.match((await run("")).err, /Zones: 1 exact, 2 not exact/);
-  assert.match(
-    (await run("allow-recursion { !10.1/16; 10/8; };")).err,
-    /Zones: 1 exact, 2 not exact/,
-  );
   assert.deepEqual((await run("")).config.zones["s.example"].allowForward, ["127.0.0.1", "::1"]);
   assert.deepEqual(
-    (await run("allow-recursion { !10.1/16; 10/8; };")).config.zones["s.example"].allowForward,
+    (await run("allow-recursion { !localhost; 10/8; };")).config.zones["s.example"].allowForward,
     [],
   );
   assert.deepEqual(Object.keys((await run("recursion no;")).config.zones), ["a.example"]);
@@ -110,7 +108,7 @@ test("all primaries of the root zone are kept", async (t) => {
   const { code, config } = await importer(
     t,
     "bind",
-    `zone "." { type secondary; primaries { ${primaries} }; };`,
+    `zone "." { type secondary; primaries { ${primaries} }; allow-transfer { none; }; };`,
   )();
   assert.deepEqual([code, config.zones["."].primaries.length], [0, 26]);
 });
@@ -120,7 +118,7 @@ test("zones that nsd-control has added are imported", async (t) => {
     pattern: name: ours zonefile: a provide-xfr: 192.0.2.1 NOKEY notify-retry: 3`;
   const added =
     "# NSD zone list\n# name pattern\nadd a.example ours\r\ndel b.example ours\ncat c.example ours 0a1b\n";
-  const { code, err, config } = await importer(t, "nsd", text, { added })("--strict");
+  const { code, err, config } = await importer(t, "nsd", text, { added })();
   assert.deepEqual([code, Object.keys(config.zones)], [0, ["a.example", "c.example"]], err);
   assert.deepEqual(config.zones["a.example"].allowTransfer, ["192.0.2.1"]);
   assert.match((await importer(t, "nsd", text)()).err, /^To check.*\n.*added is not found/);
@@ -128,8 +126,7 @@ test("zones that nsd-control has added are imported", async (t) => {
 
 test("a BIND that is also a resolver is flagged for review", async (t) => {
   const codeOf = async (options: string) =>
-    (await importer(t, "bind", `options { ${options} }; ${zone("a.example", "a")}`)("--strict"))
-      .code;
+    (await importer(t, "bind", `options { ${options} }; ${zone("a.example", "a")}`)()).code;
   assert.equal(await codeOf("forwarders { 192.0.2.1; };"), 1);
   assert.equal(await codeOf("allow-recursion { 10/8; };"), 1);
   assert.equal(await codeOf("forwarders { 192.0.2.1; }; recursion no;"), 0);
@@ -139,7 +136,7 @@ test("a BIND that is also a resolver is flagged for review", async (t) => {
 test("the value of a setting decides whether it changes answers", async (t) => {
   const codeOf = async (line: string) => {
     const text = `server: zonesdir: FOLDER ${line} zone: name: a.example zonefile: a`;
-    return (await importer(t, "nsd", text)("--strict")).code;
+    return (await importer(t, "nsd", text)()).code;
   };
   assert.equal(await codeOf("round-robin: no minimal-responses: yes"), 0);
   assert.equal(await codeOf("round-robin: yes"), 1);
@@ -154,7 +151,7 @@ test("never-wider: a server for some clients gets allowQuery, or is converted li
   const { config, err } = await run("--view", "_default");
   assert.deepEqual(
     [config.node.listen, listClients(config)],
-    [["127.0.0.1:5301"], [undefined, ["10.1.0.0/16"]]],
+    [["127.0.0.1:5401"], [undefined, ["10.1.0.0/16"]]],
   );
   assert.match(err, /with a firewall: allow-query \{ 10\/8; \}/);
 });
@@ -167,7 +164,7 @@ test("answers that Knot synthesises or proxies count as lost", async (t) => {
     (await importer(t, "knot", knot(sections, items))()).err;
   const proxy =
     "template:\n  - id: default\n    global-module: mod-dnsproxy/p\nmod-dnsproxy:\n  - id: p";
-  assert.match(await errOf(proxy), /Zones: 1 exact/);
+  assert.match(await errOf(proxy), /^To check/);
   const lost = /^Lost.*Zones: 0 exact, 1 not exact/s;
   assert.match(await errOf(`${proxy}\n    catch-nxdomain: on`), lost);
   assert.match(await errOf("", "module: mod-synthrecord/s"), lost);
@@ -197,7 +194,21 @@ test("a signed zone does not count as exact before it has its keys", async (t) =
     "bind",
     zone("a.example", "a", "dnssec-policy default;"),
   )();
-  assert.equal(code, 0);
+  assert.equal(code, 1);
   assert.match(err, /^Waiting.*\n.*a.example: it is signed/);
   assert.match(err, /Zones: 0 exact, 0 not exact, 0 lost, 1 waiting for keys/);
+});
+
+test("a difference in a setting makes its zone not exact, or all zones if it names none", async (t) => {
+  const zones = `${zone("a.example", "a", "allow-query { localhost; localnets; };")} ${zone("b.example", "b")}`;
+  const { code, err, config } = await importer(t, "bind", zones)();
+  assert.equal(code, 1);
+  assert.ok(config.zones["a.example"].allowQuery.includes("127.0.0.0/8"));
+  assert.match(
+    err,
+    /localnets was converted to the networks of this machine.*1 exact, 1 not exact/s,
+  );
+
+  const all = await importer(t, "bind", `options { dnssec-enable no; }; ${zones}`)();
+  assert.match(all.err, /Zones: 0 exact, 2 not exact/);
 });

@@ -43,6 +43,13 @@ const CHECKS = {
   },
   tcp: { Type: "TCP", IPAddress: "192.0.2.1", Port: 25 },
   either: { Type: "CALCULATED", ChildHealthChecks: ["web", "tcp"], HealthThreshold: 1 },
+  neither: {
+    Type: "CALCULATED",
+    ChildHealthChecks: ["web", "tcp"],
+    HealthThreshold: 1,
+    Inverted: true,
+  },
+  closed: { Type: "TCP", IPAddress: "192.0.2.1", Port: 25, Inverted: true },
   off: { ...web, Disabled: true },
   out: { ...web, Disabled: true, Inverted: true },
   alarm: { Type: "CLOUDWATCH_METRIC" },
@@ -99,7 +106,7 @@ test("failover: the secondary is a standby, also behind an alias", async (t) => 
   assert.deepEqual(made.probes["https-up"], { ...request, ...pace });
   assert.equal(made.pools["pair-spare"].endpoints["192.0.2.2"].probeAddress, "192.0.2.1");
   assert.match(
-    readFileSync(made.zones["example.org"].file, "utf8"),
+    readFileSync(site.path(made.zones["example.org"].file), "utf8"),
     /^\*\.example\.org\. 60 IN TXT/m,
   );
   assert.deepEqual(await tested(), [
@@ -283,13 +290,30 @@ test("aliases to internal targets are lost until their addresses are allowed", a
   assert.match(err, /net.example.org: if \S+ is internal.*only the public addresses.*0 exact/s);
 });
 
-test("--strict accepts an alias to a network load balancer, which may be public", async (t) => {
+test("an alias to a network load balancer is a difference, since it may be internal", async (t) => {
   const target = "app-0a1.elb.eu-west-1.amazonaws.com.";
-  const sets = ["A", "AAAA"].map((Type) => alias("net.", target, false, { Type }));
-  const { site } = await convert(t, sets);
-  const { code, err } = await runVerb(site, "import", "route53", "export", "--strict");
+  const { code, err } = await convert(
+    t,
+    ["A", "AAAA"].map((Type) => alias("net.", target, false, { Type })),
+  );
   assert.match(err, /if \S+ is internal/);
+  assert.equal(code, 1);
+});
+
+test("inverted checks become inverted probes", async (t) => {
+  const { code, err, made } = await convert(t, [
+    routed("pair", "main", 1, { Failover: "PRIMARY", HealthCheckId: "neither" }),
+    routed("pair", "spare", 2, { Failover: "SECONDARY", HealthCheckId: "closed" }),
+  ]);
   assert.equal(code, 0, err);
+  assert.deepEqual(made.pools["pair-main"].probes, ["not-https-up", "not-tcp-25"]);
+  assert.equal(
+    made.pools["pair-main"].endpoints["192.0.2.1"].probesUpMin,
+    undefined,
+    "both must fail",
+  );
+  assert.deepEqual(made.pools["pair-spare"].probes, ["not-tcp-25"]);
+  assert.equal(made.probes["not-tcp-25"].invert, true);
 });
 
 test("a standby gets no AAAA queries while a primary without IPv6 is up", async (t) => {
@@ -342,7 +366,7 @@ test("aliases and policies at a delegation, and unreadable data, do not affect o
     ...[delegate("far."), routed("www.far", "a", 1, { Weight: 1 })],
   ];
   const { code, err, made, tested } = await convert(t, [...PAIR, ...hidden]);
-  assert.equal(code, 0, err);
+  assert.equal(code, 1, err);
   assert.match(err, /sub.example.org. ALIAS lb.example.net. is left out: the delegation/);
   assert.match(err, /the steering of www.far.example.org. A is left out.*Zones: 0 exact, 1 not/s);
   assert.deepEqual(Object.keys(made.zones["example.org"].steer), ["pair"]);

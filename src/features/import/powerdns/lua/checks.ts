@@ -47,9 +47,8 @@ export function convertUrlCheck(text: string, options: Options, isExternal = fal
     host: url.host,
     path: url.pathname + url.search,
     method: "GET",
-    // PowerDNS follows redirects and requires 200 at their end, so a redirect counts as success
-    // here.
-    statuses: httpcode === undefined ? [200, "301-308"] : [Number(httpcode)],
+    // Without `statuses` a probe follows redirects, as PowerDNS does.
+    statuses: httpcode === undefined || httpcode === "200" ? undefined : [Number(httpcode)],
     expect: stringmatch,
     headers: useragent === undefined ? undefined : { "User-Agent": useragent },
     verify: kind === "https" ? false : undefined,

@@ -43,6 +43,9 @@ export interface World {
   readonly differences: Set<string>;
 }
 
+const URL_CHECK =
+  "its probe follows redirects only to the same host, and accepts any status from 200 to 299";
+
 type Result = string | boolean | readonly string[];
 
 /** Lua has one kind of table, and an empty one arrives as a list. */
@@ -145,6 +148,7 @@ export const FUNCTIONS: Readonly<
   ifurlup: defineFunction(
     z.tuple([z.string(), sets, options]),
     (world, [url, lists, callOptions]) => {
+      world.differences.add(URL_CHECK);
       const check = convertUrlCheck(url, { interval: world.intervalSecs, ...callOptions });
       return selectHealthy(world, lists, () => check, callOptions);
     },
@@ -160,6 +164,7 @@ export const FUNCTIONS: Readonly<
         tables.flatMap(Object.entries).map(([target, url]) => [normalizeAddressText(target), url]),
       );
       const lists = tables.map((table) => Object.keys(table).map(normalizeAddressText));
+      world.differences.add(URL_CHECK);
       const checkOptions = { interval: world.intervalSecs, ...callOptions };
       return selectHealthy(
         world,

@@ -25,8 +25,8 @@ test("allow-query is converted, and a zone whose limit cannot be converted is le
     zone("office", "allow-query { 10/8; };"),
     zone("shut", "allow-query { none; };"),
     zone("on", "allow-query-on { 10.0.0.1; };"),
-    zone("except", "allow-query { !10.1/16; 10/8; };"),
-    zone("local", "allow-query { localnets; };"),
+    zone("except", "allow-query { !10.0/9; 10/8; };"),
+    zone("local", "allow-query { !localnets; any; };"),
   ];
   const listClients = ({ rows }) =>
     Object.entries(rows).map(([apex, row]) => [apex, row.allowQuery]);
@@ -36,9 +36,9 @@ test("allow-query is converted, and a zone whose limit cannot be converted is le
     ["open.example", undefined],
     ["office.example", ["10.0.0.0/8"]],
     ["shut.example", []],
+    ["except.example", ["10.128.0.0/9"]],
   ]);
   assert.match(single.told, /^5 zone on\.example is left out: allow-query-on restricts/m);
-  assert.match(single.told, /^6 zone except\.example is left out: allow-query restricts/m);
   assert.match(single.told, /^7 zone local\.example is left out: allow-query restricts/m);
 
   const all = imported(t, `options { allow-query { localhost; }; };\n${zone("plain")}${open}`);
@@ -52,7 +52,11 @@ test("allow-query is converted, and a zone whose limit cannot be converted is le
   for (const list of ["none;", "10/8; 224/3; 8000::/1;", "localnets;", "!10/8;"]) {
     assert.deepEqual(ignoring(list), ["plain.example"], list);
   }
-  for (const list of ["!10/8; any;", "! { 10/8; }; 0/0;", "{ 0/1; 128/2; };"]) {
+  for (const list of [
+    "!localnets; any;",
+    "! { localhost; }; 0/0;",
+    "{ 0/1; 128/2; localnets; };",
+  ]) {
     assert.deepEqual(ignoring(list), [], list);
   }
 });
@@ -61,7 +65,7 @@ test("the members of a catalog inherit the enclosing options, not those of the c
   const catalog = `zone "c.example" { type secondary; primaries { 192.0.2.1; }; allow-query { any; }; };`;
   const listing = `catalog-zones { zone "c.example" default-primaries { 192.0.2.1; }; };`;
   const { rows } = imported(t, `options { allow-query { 10/8; }; ${listing} };\n${catalog}`);
-  assert.equal(rows["c.example"].allowQuery, undefined);
+  assert.deepEqual(rows["c.example"].allowQuery, ["any"]);
   assert.deepEqual(rows["c.example"].catalog.members.allowQuery, ["10.0.0.0/8"]);
 
   const hidden = imported(t, `options { ${listing} };\n${catalog.replace("any", "none")}`).rows[

@@ -18,7 +18,7 @@ const MAIN = `// three
 /* comments // { " */
 key "K1." { algorithm HMAC-SHA256; secret "${SECRET}"; };
 acl inside { 10/8; 2001:db8::/32; };
-acl odd { !10.0.0.1; 10/8; };
+acl odd { !key k1; 10/8; };
 primaries hidden port 5353 { 192.0.2.1 key k1; 2001:db8::1; };
 options {
   directory "ZONES";
@@ -94,7 +94,7 @@ test("zones, keys, servers and rules of a named.conf are converted", (t) => {
   const told = notes.map(({ line, text }) => `${line} ${text}`).join("\n");
   for (const part of [
     "12 zone example.net: allow-notify: localhost",
-    "14 zone odd.example: allow-transfer is left out as a whole: it has exceptions",
+    "14 zone odd.example: allow-transfer is left out as a whole: its exceptions",
     "16 zone up.example: allow-update: a rule without a key",
     "17 zone . is left out: type hint",
     "18 zone fwd.example is left out: BIND forwards nothing",
@@ -135,11 +135,13 @@ zone "bare.example" { type secondary; primaries { hidden; }; };
   const { zones, remotes } = parse(yaml!);
   const primaries = ["server-1", "server-2"];
   assert.deepEqual(zones["cat.example"], {
+    allowQuery: ["any"],
     primaries: ["server-1"],
     allowTransfer: ["any"],
     notifyNs: true,
     catalog: {
       members: {
+        allowQuery: ["any"],
         primaries,
         notify: [],
         notifyNs: true,

@@ -62,7 +62,7 @@ test("by-resolver: a name that differs is steered by the source address alone", 
     [alone.code, alone.made.policies, alone.ask(GERMANY)],
     [0, undefined, "192.0.2.1"],
   );
-  assert.deepEqual((await run(views, "--view", "eu")).made.node.listen, ["127.0.0.1:5301"]);
+  assert.deepEqual((await run(views, "--view", "eu")).made.node.listen, ["127.0.0.1:5401"]);
 });
 
 test("private-stays-shut: nothing of a guarded view is in the result", async (t) => {
@@ -101,7 +101,7 @@ test("private-stays-shut: nothing of a guarded view is in the result", async (t)
   }
 
   const named = await run(outside("!10/8; any;"), "--view", "inside");
-  assert.deepEqual(named.made.node.listen, ["127.0.0.1:5302"]);
+  assert.deepEqual(named.made.node.listen, ["127.0.0.1:5402"]);
   // Without a view for all others, the zone is only for these places.
   assert.deepEqual((await run(view("eu", EUROPE, secret))).made.zones, {});
 });
@@ -207,12 +207,12 @@ test("shared zones stay as they are, and $INCLUDE is read as BIND reads it", asy
   );
   assert.equal(code, 0, err);
   assert.match(err, /Zones: 4 exact/);
-  assert.equal(made.zones["same.example"].file, site.path("common"));
+  assert.equal(made.zones["same.example"].file, "common");
   assert.equal(ask(GERMANY), "192.0.2.2");
 });
 
 test("a pre-signed zone waits for its keys if its views differ in more than signatures", async (t) => {
-  const { run, view } = createBind(t);
+  const { site, run, view } = createBind(t);
   const sign = (tag: number) =>
     `@ RRSIG SOA 13 2 60 20400101000000 20200101000000 ${tag} example.org. AAAA`;
   const convert = (last: number) =>
@@ -224,7 +224,7 @@ test("a pre-signed zone waits for its keys if its views differ in more than sign
   assert.equal((await convert(1)).made.zones["example.org"].dnssec, undefined);
   const { err, made } = await convert(2);
   assert.match(err, /azimuth dnssec import example.org KEYS.*1 waiting for keys/s);
-  assert.doesNotMatch(readFileSync(made.zones["example.org"].file, "utf8"), /RRSIG/);
+  assert.doesNotMatch(readFileSync(site.path(made.zones["example.org"].file), "utf8"), /RRSIG/);
 });
 
 longTest(

@@ -26,16 +26,22 @@ function contextOf(text: string): ListContext {
   return { draft, lists, at, what: "list" };
 }
 
-test("access lists are flattened, and exceptions at any depth empty them", () => {
-  const acls = "acl in { 10/8; deep; }; acl deep { ::1; key k; }; acl not { ! 10.0.0.1; any; };";
+test("access lists are flattened, and exceptions are subtracted or empty them", () => {
+  const acls = "acl in { 10/8; deep; }; acl deep { ::1; key k; }; acl not { ! 10/9; 10/8; };";
   const cases: readonly (readonly [string, unknown, number])[] = [
     ["in; { 192.0.2.1; };", ["10.0.0.0/8", "::1", { key: "k" }, "192.0.2.1"], 0],
     ["any;", ["any"], 0],
     ["none;", [], 0],
-    ["not;", [], 1],
-    ["192.0.2.1; { { not; }; };", [], 1],
-    ["!192.0.2.1; any;", [], 1],
-    ["localnets; 192.0.2.1;", ["192.0.2.1"], 1],
+    ["not;", ["10.128.0.0/9"], 0],
+    ["10.0.0.1; { { not; }; };", ["10.0.0.1", "10.128.0.0/9"], 0],
+    ["!not; 10/8;", ["10.0.0.0/9"], 0],
+    ["!{ !10/8; any; }; key k;", [{ prefix: "10.0.0.0/8", key: "k" }], 0],
+    ["!key K.; key k;", [], 0],
+    ["!key k; any;", [], 1],
+    ["!localhost; any;", [], 1],
+    ["!geoip country DE; any;", [], 1],
+    ["!300.1.1.1; any;", [], 1],
+    ["11/8; !{ 11/8; };", [], 1],
     ["key other;", [], 1],
     ["300.1.1.1;", [], 1],
   ];

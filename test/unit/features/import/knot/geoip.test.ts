@@ -21,7 +21,11 @@ zone:\n  - domain: example.org\n    storage: ${folder}\n    module: mod-geoip/m\
     yaml,
     notes,
     errors = [],
-  } = await checkImportReport(importConfig("knot", write("knot.conf", conf), `${folder}/new`));
+  } = await checkImportReport(
+    importConfig("knot", write("knot.conf", conf), `${folder}/new`),
+    "knot",
+    { zonesFolder: `${folder}/new` },
+  );
   assert.deepEqual(errors, []);
   const made = yaml === null ? null : parse(yaml);
   return { made, notes: notes.map(({ line, text, effect }) => `${line} ${effect?.kind} ${text}`) };

@@ -11,6 +11,9 @@ import { loadConfig } from "../../../../../src/state/config/load.ts";
 import { createFolder } from "../../../../support/control.ts";
 import { findDaemon } from "../../../../support/peers/peers.ts";
 
+/** The default of NSD. */
+const rateLimit = { mode: "on", answersPerSecond: 200, answersAtOnce: 200, slip: 2 };
+
 const SECRET = "MTIzNDU2Nzg5MDEyMzQ1Njc4OTA=";
 
 const MAIN = `# a comment
@@ -67,7 +70,7 @@ test("zones, keys, servers and rules of an nsd.conf are converted", (t) => {
   write("more/a.conf", MORE);
   const { yaml, notes } = importConfig("nsd", file);
   assert.deepEqual(parse(yaml!), {
-    node: { listen: ["127.0.0.1:5311", "[::1]:5312"] },
+    node: { listen: ["127.0.0.1:5311", "[::1]:5312"], rateLimit },
     keys: { k1: { algorithm: "hmac-sha256", secret: SECRET } },
     remotes: {
       "server-1": { addresses: ["[2001:db8::1]:5353"] },
@@ -141,7 +144,7 @@ test("Debian's default nsd.conf is imported", {
   skip: !existsSync("/etc/nsd/nsd.conf") && "no /etc/nsd/nsd.conf here",
 }, () => {
   const { yaml } = importConfig("nsd", "/etc/nsd/nsd.conf");
-  assert.deepEqual(parse(yaml!), { node: { listen: ["*:53"] }, zones: {} });
+  assert.deepEqual(parse(yaml!), { node: { listen: ["*:53"], rateLimit }, zones: {} });
 });
 
 test("a catalog's member pattern is the default, and other patterns with primaries become groups", (t) => {

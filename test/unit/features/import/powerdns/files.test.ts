@@ -29,7 +29,7 @@ function siteOf(t: TestContext, files: Readonly<Record<string, string>>) {
     const { code, out, err } = await runVerb(site, "import", from, file);
     assert.doesNotMatch(err, /refuses it/);
     const made = parse(out);
-    const textOf = (zone: string) => readFileSync(made.zones[zone].file, "utf8");
+    const textOf = (zone: string) => readFileSync(site.path(made.zones[zone].file), "utf8");
     /** The endpoints of each tier, by row. */
     const rowsOf = (id: string) => {
       const { match, pool, pools } = made.policies[id];
@@ -71,7 +71,8 @@ test("E1: tiers are derived from the behaviour of a script, and a standby is in 
     "pdns.conf": `${CONF}lua-global-include-dir=lua`,
     "lua/a.lua": "function address(n) return '192.0.2.' .. n end",
   }).run();
-  assert.equal(code, 0, err);
+  assert.equal(code, 1, err);
+  assert.match(err, /outside\.a\.test: its probe follows redirects only to the same host/);
   assert.deepEqual(rowsOf("first"), { default: "192.0.2.1 > 192.0.2.2" });
   assert.deepEqual(rowsOf("chain"), { default: "192.0.2.1 192.0.2.2 > 192.0.2.9" });
   assert.deepEqual(rowsOf("isp"), {
@@ -94,7 +95,7 @@ test("E1: tiers are derived from the behaviour of a script, and a standby is in 
     err,
     /sites.a.test: it has only LUA code that other records include, so it gets NXDOMAIN/,
   );
-  assert.match(err, /Names in them: 3 approximated, 0 lost/);
+  assert.match(err, /Names in them: 4 approximated, 0 lost/);
 });
 
 test("a name that combines networks with places or AS numbers is not called exact", async (t) => {
@@ -189,7 +190,7 @@ test("zone files are read as PowerDNS reads them, also by import bind", async (t
   assert.deepEqual([code, /Lost.*\n.*x.a.test: LUA is left out/.test(err)], [1, true]);
   assert.match(textOf("a.test"), /^x.a.test. +TXT kept\ny.a.test. 60 IN TXT "two words"$/m);
   site.write("a", HEAD);
-  assert.equal((await run()).made.zones["a.test"].file, site.path("a"));
+  assert.equal((await run()).made.zones["a.test"].file, "a");
 });
 
 test("secondaries, signed zones and keys come from named.conf and its database", async (t) => {
@@ -228,7 +229,7 @@ test("a truncated file, or one of another kind, gives no configuration", async (
 
 test("targets of a service at the apex may repeat its SOA and NS records", async (t) => {
   const head = "{ soa: ns.example. ops.example. 1 7200 1800 604800 60 }, { ns: ns.example. }";
-  const { code, err, made } = await siteOf(t, {
+  const { code, err, made, textOf } = await siteOf(t, {
     "pdns.conf": `${CONF}geoip-zones-file=g.yaml\n`,
     "g.yaml": `domains:
 - domain: geo.test
@@ -241,9 +242,9 @@ test("targets of a service at the apex may repeat its SOA and NS records", async
     geo.test: ["%cn.geo.test", rest.geo.test]
 `,
   }).run();
-  assert.equal(code, 0, err);
+  assert.equal(code, 1, err);
   assert.match(err, /eu.geo.test. SOA .* is left out.*Zones: 1 exact, 1 not exact, 0 lost/s);
-  const text = readFileSync(made.zones["geo.test"].file, "utf8");
+  const text = textOf("geo.test");
   assert.deepEqual(text.match(/^\S+ \d+ IN \w+/gm)!.sort(), [
     "eu.geo.test. 60 IN A",
     "geo.test. 60 IN NS",
