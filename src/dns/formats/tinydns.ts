@@ -46,6 +46,7 @@ const TIMING_NOTES = {
 const NO_ADDRESS = "Left out, as tinydns does, because they have no valid address";
 const SRV_ORDER =
   "The numbers of these SRV records are read as port, weight, priority. Check them: some builds of tinydns swap the last two";
+const WILDCARD = "Unlike in tinydns, these wildcards do not cover the names below one that exists";
 const OF_CHILD = "Left out, because they belong to a zone below this one. Import that too";
 
 /** A record that a line produces. Without `ttl` it gets the TTL of the line. */
@@ -78,6 +79,8 @@ export function* readTinydnsRecords(
   }
 
   const { records, notes, soaOwners, outOfZoneCount } = conversion;
+  for (const record of records)
+    if (record.name.startsWith("*.")) notes.push({ reason: WILDCARD, record: recordText(record) });
   if (outOfZoneCount > 0)
     notes.push({
       reason: `Records of other zones are left out: ${outOfZoneCount}`,

@@ -222,6 +222,11 @@ function readRecordHead({ list, blank }: Tokeniser): Head {
   return { typeAt: list.count, ttl };
 }
 
+/** The defaults of `min_ttl`, `max_ttl` and `max_ncache_ttl`, in seconds. */
+const TTL_MIN = 5;
+const TTL_MAX = 3_600_000;
+const NEGATIVE_TTL_MAX = 10_800;
+
 /** Moves a DYNA or DYNC record to `state.records`, and copies any other record to the new text. */
 function handleRecord(state: State, source: Source, tokeniser: Tokeniser, raw: string): void {
   const { list, blank } = tokeniser;
@@ -244,10 +249,17 @@ function handleRecord(state: State, source: Source, tokeniser: Tokeniser, raw: s
     return;
   }
 
+  const ownSecs = ttl === null ? (state.ttl ?? state.options.ttlDefault) : parseSeconds(ttl);
   if (type === "SOA") {
-    const ownSecs = ttl === null ? (state.ttl ?? state.options.ttlDefault) : parseSeconds(ttl);
     // The lower of the SOA's own TTL and its last field (RFC 2308 §3).
     state.negativeTtlSecs = Math.min(ownSecs, tokenTtl(list, list.count - 1));
+  }
+
+  const [secs, secsMax] =
+    type === "SOA" ? [state.negativeTtlSecs, NEGATIVE_TTL_MAX] : [ownSecs, TTL_MAX];
+  if (secs < TTL_MIN || secs > secsMax) {
+    const text = `by default gdnsd keeps this TTL of ${secs} between ${TTL_MIN} and ${secsMax} seconds, but Azimuth serves it as written`;
+    state.notes.push({ at: { file: source.file, line: tokeniser.startLine }, text });
   }
 
   if (ttl === null && state.ttl === null) state.usesDefault = true;

@@ -302,6 +302,7 @@ a.test. 1 IN NS x.ns.cloudflare.com.\n${records}\n`;
   const differing = [
     cloudflare("w.a.test. 1 IN A 192.0.2.1"),
     cloudflare("w.a.test. 60 IN A 192.0.2.1\nw.a.test. 30 IN A 192.0.2.2"),
+    ".a.test::ns.b.test\n+*.a.test:192.0.2.1\n",
     ...["cloudflare", "route53", "azure", "octodns", "tinydns"].map((name) => EXPORTS[name].text),
   ];
   for (const text of differing) assert.match(await refusalOf(text), /has-differences/);

@@ -118,3 +118,9 @@ test("an unreadable entry is reported with its line, and an include cycle does n
 test("broken entries stay, so that a check reports their place", () => {
   assert.match(zone(`${HEAD}a ( A 192.0.2.1\n`).text!, /a \( A 192\.0\.2\.1\n$/);
 });
+
+test("a TTL that gdnsd changes by default is reported", () => {
+  const text = "@ SOA a b 1 2 3 4 86400\n@ NS a\na 1 A 192.0.2.1\nb 9999999 A 192.0.2.1\n";
+  const lines = zone(text).notes.map(({ at }) => at.line);
+  assert.deepEqual(lines, [1, 3, 4]);
+});
