@@ -32,6 +32,6 @@ export const tableStep: Step = {
 
     const { table, rows } = viewImageParts(memory, header);
     const head = buildImageHeader(header, header.savedAtSecs, sha256(table), sha256(rows), sha256);
-    writePieces(file, [head, table, rows], 0o640);
+    writePieces(file, [head, table, rows]);
   },
 };

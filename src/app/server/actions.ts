@@ -38,6 +38,7 @@ import { isLoopback, listenText } from "../../state/config/listen.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
 import type { UpgradeStatus } from "../../state/documents/documents.ts";
 import { needsMigration } from "../../state/files/format.ts";
+import { closeStateFiles } from "../../state/files/private-state.ts";
 import type { Early } from "./early.ts";
 import type { DaemonOptions } from "./options.ts";
 import { type Daemon, startDaemon } from "./supervisor.ts";
@@ -62,6 +63,7 @@ export async function start(configFile: string, startOptions: StartOptions = {})
   const log = createLog({ thread: "main" });
   let config = await pendingConfig;
   const folder = config.node?.stateFolder ?? (await findStateFolder(file));
+  const openFiles = folder === null ? [] : closeStateFiles(folder);
 
   if (folder !== null && needsMigration(folder)) {
     // What the early threads have read has the old format.
@@ -88,7 +90,7 @@ export async function start(configFile: string, startOptions: StartOptions = {})
   boundLogFile(node.stateFolder);
   log.level = node.logLevel;
 
-  for (const line of repairs) log.warn(line);
+  for (const line of [...openFiles, ...repairs]) log.warn(line);
   if (!isGood && lastGood !== null) {
     log.error({ file }, "the configuration has errors; the last good one is used");
   } else if (!isGood) {
@@ -320,8 +322,11 @@ export function createActions(early: Early | null): Actions {
     program: { script: resolve(process.argv[1] ?? ""), node: process.execPath },
 
     serve: (config) => serve(config, early),
-    migrateRestored: async (config, stateFolder) =>
-      (await import("../../migrations/migrate.ts")).migrateRestored(config, stateFolder),
+    migrateRestored: async (config, stateFolder) => {
+      const openFiles = closeStateFiles(stateFolder);
+      const { migrateRestored } = await import("../../migrations/migrate.ts");
+      return [...openFiles, ...(await migrateRestored(config, stateFolder))];
+    },
     apiAddress: async (config) => {
       const { salvageNode } = await import("../../state/config/salvage.ts");
       const { api = null } = salvageNode(config) ?? {};

@@ -88,7 +88,7 @@ function importAll(draft: Draft, journals: readonly string[]): void {
     loaded.state.zones.filter(hasOwnFile).map((zone) => [journalPath("updates", zone.apex), zone]),
   );
   const targetFolder = loaded.node.cluster ? join(folder, "updates", "store") : folder;
-  mkdirSync(targetFolder, { recursive: true });
+  mkdirSync(targetFolder, { recursive: true, mode: 0o700 });
   const stores = { own: openStoreReader(folder), target: openStoreReader(targetFolder) };
   const writer = openStoreWriter(targetFolder, false);
   const commit = (all: readonly Write[]): void => {

@@ -6,7 +6,7 @@
  * No other code of the process may open this file: closing any descriptor of it drops SQLite's locks.
  */
 
-import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
+import { accessSync, constants, existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { pathToFileURL } from "node:url";
@@ -91,6 +91,7 @@ export function openForWriting(
   name = STORE_FILE,
 ): Connection {
   const path = join(stateFolder, name);
+  createPrivately(path);
   const [connection, format] = connect(path, { readOnly: false, isFrozen: false });
   try {
     connection.exec(`PRAGMA journal_mode = WAL; PRAGMA journal_size_limit = 16777216;
@@ -121,6 +122,15 @@ export function checkpointStore(stateFolder: string, name = STORE_FILE): void {
     connection.exec("PRAGMA wal_checkpoint(TRUNCATE)");
   } finally {
     connection.close();
+  }
+}
+
+/** SQLite would let everybody read a new file. Its log files get the mode of this one. */
+function createPrivately(path: string): void {
+  try {
+    writeFileSync(path, "", { flag: "wx", mode: 0o600 });
+  } catch {
+    // The file exists, or SQLite reports why it cannot.
   }
 }
 

@@ -75,7 +75,7 @@ export async function saveTable(
 
   const { table, rows } = viewImageParts(publisher.memory, outline);
   try {
-    const saved = await replaceFile(file, 0o640, async (handle) => {
+    const saved = await replaceFile(file, 0o600, async (handle) => {
       const digests = [
         await writeSlices(handle, table, TABLE_OFFSET, mayRead),
         await writeSlices(handle, rows, TABLE_OFFSET + table.length, mayRead),
