@@ -9,7 +9,7 @@
  */
 
 import { createReadStream, createWriteStream, rmSync, statSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import type { Fault } from "../../base/common/faults.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
@@ -22,6 +22,7 @@ import { readZone } from "../../reconciler/compile/unbuilt-zone.ts";
 import { compileZone } from "../../reconciler/compile/zone.ts";
 import { applyStoredChanges } from "../../reconciler/desired/stored-steering.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
+import { createZoneBounds, findRealPath } from "../../state/config/file-bounds.ts";
 import { loadConfig } from "../../state/config/load.ts";
 import type { ZoneStatus } from "../../state/documents/documents.ts";
 import type { SteeredNames } from "../../steering/resource/types.ts";
@@ -109,7 +110,7 @@ export function checkZoneFile(request: CheckRequest, text?: string): ZoneReport 
 
   const nowSecs = Math.floor(Date.now() / 1000);
   const tableOctets = TABLE_OCTETS;
-  const source = { apex, file, ...textOption(text) };
+  const source = { apex, file, ...textOption(text), bounds: chooseBounds(file) };
   // `known` is null, because there is no earlier version of the zone to reuse.
   const job = { ...source, steered, known: null, strict, isCheck: true, nowSecs, tableOctets };
   const { built, faults, recordCount } = compileZone(job);
@@ -128,13 +129,18 @@ function loadSteeredNames(config: string, apex: string): SteeredNames | Refusal 
   return zone?.steered ?? { error: `there is no zone ${apex} in ${config}` };
 }
 
+/** The file itself may be a link that leads out of its folder. /dev/stdin is the caller's own. */
+const chooseBounds = (file: string) =>
+  createZoneBounds(dirname(file.startsWith("/dev/") ? findRealPath(file) : file));
+
 const textOption = (text: string | undefined) => (text === undefined ? {} : { text });
 
 /** Runs `azimuth zone diff`. `text` is the path of a copy to read instead of the file. */
 export function diffZoneFile(request: DiffRequest, text?: string): ZoneDiffReport {
   const { file, served, steered } = request;
   const apex = normalizeApex(request.apex);
-  const { zone, faults } = readZone({ apex, file, ...textOption(text), steered });
+  const bounds = chooseBounds(file);
+  const { zone, faults } = readZone({ apex, file, ...textOption(text), steered, bounds });
   if (zone === null) return { faults, lines: null };
 
   const before = scanZone(new TextEncoder().encode(served), {

@@ -10,7 +10,7 @@ import { checkFittedZone } from "../../dns/zone/check.ts";
 import { fitZone } from "../../dns/zone/fit.ts";
 import type { ZoneIndex } from "../../dns/zone/owner-index.ts";
 import type { ZoneValue } from "../../dns/zone/value.ts";
-import { hideOutsideText } from "../../state/config/file-bounds.ts";
+import { hideOutsideZoneText } from "../../state/config/file-bounds.ts";
 import { readZoneExportLine, type ZoneExport } from "../../state/merge/records/export-line.ts";
 import { applyAliasRecords } from "./aliases.ts";
 import { isFault } from "./job-faults.ts";
@@ -48,7 +48,7 @@ export function readZone(job: Omit<ZoneJob, "known" | "strict">): FileZone {
   const steered = buildIndexOfSteeredNames(job.steered);
   const { zone, index, faults: fitFaults } = fitZone(scanned.zone, scanned.index, steered);
   const { faults: checkFaults } = checkAsServed({ zone, index, steered }, reading);
-  const faults = hideOutsideText(job.bounds, [...scanned.faults, ...fitFaults, ...checkFaults]);
+  const faults = hideOutsideZoneText(job, [...scanned.faults, ...fitFaults, ...checkFaults]);
 
   const digest = digestOfFiles(reading.digests);
   const exported = readZoneExportLine(reading.text);
@@ -66,7 +66,7 @@ export function readChangedZone(job: Omit<ZoneJob, "known" | "strict">): Changed
 
   const { zone, index, faults: fitFaults } = fitZone(scanned.zone, scanned.index, scanned.steered);
   const checked = checkAsServed({ zone, index, steered: scanned.steered }, reading);
-  const faults = hideOutsideText(job.bounds, [...scanned.faults, ...fitFaults, ...checked.faults]);
+  const faults = hideOutsideZoneText(job, [...scanned.faults, ...fitFaults, ...checked.faults]);
   return {
     zone: hasError(faults) ? null : { value: zone, index },
     faults,

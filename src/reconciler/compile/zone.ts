@@ -20,7 +20,7 @@ import { failsStrictCheck, refusesStrict } from "../../dns/zone/strict.ts";
 import { measureScanned } from "../../dns/zone/volume.ts";
 import { estimateShardOctets } from "../../serving/table/build/build-shard.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
-import { hideOutsideText } from "../../state/config/file-bounds.ts";
+import { hideOutsideZoneText } from "../../state/config/file-bounds.ts";
 import { isFault } from "./job-faults.ts";
 import type { WorkLink } from "./shared-work.ts";
 import type { FileStamp } from "./stamps.ts";
@@ -81,8 +81,7 @@ export function compileZone(
   onSlow: () => void = () => {},
 ): ZoneResult {
   const result = compileSteps(job, link, onSlow);
-  // Faults must not quote a file outside the allowed folders (`bounds`).
-  const faults = hideOutsideText(job.bounds, result.faults);
+  const faults = hideOutsideZoneText(job, result.faults);
   return faults === result.faults ? result : { ...result, faults };
 }
 

@@ -7,7 +7,7 @@
  *
  * | Configuration | Files outside its folder |
  * |---|---|
- * | the operator's own, on a single server | are read, and may be quoted in findings |
+ * | the operator's own, on a single server | are read, and may be quoted in findings, except a zone's includes from outside its folder |
  * | a checkout | are not read |
  * | a revision | are read, since a server may have its own includes and lists, but not quoted. Secrets are not read |
  */

@@ -9,7 +9,7 @@
  */
 
 import { realpathSync } from "node:fs";
-import { basename, dirname, join, resolve, sep } from "node:path";
+import { basename, dirname, isAbsolute, join, resolve, sep } from "node:path";
 import type { Fault } from "../../base/common/faults.ts";
 import { locateCredential } from "../../base/system/credentials.ts";
 import { SHARED_CONFIG_NAME } from "../revision/revision.ts";
@@ -19,7 +19,7 @@ export interface FileBounds {
   /** The absolute path of the folder with the files that came with the configuration. */
   readonly folder: string;
   /** The name for the folder in messages. */
-  readonly kind: "checkout" | "revision";
+  readonly kind: "checkout" | "revision" | "zone";
   /** Whether files outside the folder are read. Findings never quote them. */
   readonly readsOutside: boolean;
   /** Real paths of files and folders with secrets, which are never read. */
@@ -31,7 +31,26 @@ const HIDDEN_TEXT_DETAILS = {
   // A command with AZIMUTH_SERVER distrusts even a file that may be a single server's own (bounds.ts).
   checkout:
     "the text is not shown, because the file is outside the folder and AZIMUTH_SERVER is set",
+  zone: "the text is not shown, because the file is outside the folder of the zone file",
 };
+
+/** Lets a zone include any file, but findings quote only those in this folder. */
+export function createZoneBounds(folder: string): FileBounds {
+  return { folder, kind: "zone", readsOutside: true, secrets: [] };
+}
+
+/**
+ * Works as `hideOutsideText` for the findings of one zone. Even without `bounds`, the author of a
+ * zone file may not be the operator, and a reader of the API or the log sees the findings.
+ */
+export function hideOutsideZoneText(
+  { file, bounds }: { readonly file: string; readonly bounds?: FileBounds | undefined },
+  faults: readonly Fault[],
+): readonly Fault[] {
+  if (bounds !== undefined) return hideOutsideText(bounds, faults);
+  if (faults.every(({ place }) => place.file === file)) return faults;
+  return hideOutsideText(createZoneBounds(dirname(findRealPath(file))), faults);
+}
 
 /** Returns the reason why the file must not be read, or null if it may be read. */
 export function refuseFile(bounds: FileBounds | undefined, file: string): string | null {
@@ -49,6 +68,8 @@ export function refuseFile(bounds: FileBounds | undefined, file: string): string
 /** Whether the text of a file must not be quoted, because the author of the configuration may not know it. */
 export function isOutside(bounds: FileBounds | undefined, file: string): boolean {
   if (bounds === undefined) return false;
+  // Records of the store and of a request have a place too, but no path.
+  if (bounds.kind === "zone" && !isAbsolute(file)) return false;
   // A revision's files may be quoted, except its own configuration, which may have secrets.
   if (isRevisionFile(bounds, file)) return isRevisionConfig(bounds, file);
   return !isWorkingFile(bounds, findRealPath(file));

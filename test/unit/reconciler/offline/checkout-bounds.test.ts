@@ -125,11 +125,7 @@ test("a checkout that poses as a single server gets no outside text either", asy
   const { out } = await run("check azimuth.yaml", { AZIMUTH_SERVER: "https://127.0.0.1:1" });
   assert.match(out, /ci\.token:1:1 .* the text is not shown/);
   assert.doesNotMatch(out, /pl4nted/);
-  assert.match(
-    (await run("check azimuth.yaml")).out,
-    /pl4nted/,
-    "an operator's own files are quoted",
-  );
+  assert.match((await run("check azimuth.yaml")).out, /ci\.token:1:1 .* the text is not shown/);
 });
 
 test("the token file is not read even inside the checkout", async (t) => {
