@@ -10,10 +10,13 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { start } from "../src/app/server/main.ts";
+import { apiCall } from "../src/base/common/api.ts";
 import { defaultCountryFile } from "../src/base/system/default-country.ts";
 import { HEALTH_FILE_NAME } from "../src/features/probes/health-file.ts";
 import { LEARNED_FILE_NAME } from "../src/features/probes/learned-file.ts";
 import { SAVED_TABLE_NAME } from "../src/runtime/dataplane/saved/saved-name.ts";
+import { CONTROL_SOCKET_NAME } from "../src/runtime/http/socket.ts";
+import { askServer } from "../src/runtime/terminal/client.ts";
 import { loadConfig } from "../src/state/config/load.ts";
 import { type Machines, startMachines } from "./machines.ts";
 
@@ -43,7 +46,15 @@ export async function runExample(example: Example): Promise<void> {
   }
   const daemon = await start(configFile).catch(fail);
   await daemon.serving;
+  const printLink = async (): Promise<void> => {
+    const socket = join(value.node.stateFolder, CONTROL_SOCKET_NAME);
+    const reply = await askServer(socket, apiCall("createLink"), null, "example");
+    if (reply.kind !== "document") return;
+    print(`The console shows why a client gets its answer: ${reply.document.url}`);
+    print('This link signs you in once. Type "console" for another.\n');
+  };
   process.stdout.write(welcome);
+  await printLink();
 
   const input = createInterface({ input: process.stdin });
   let ending = false;
@@ -59,6 +70,7 @@ export async function runExample(example: Example): Promise<void> {
     const words = line.trim().split(/\s+/);
     const [verb] = words;
     if (verb === "quit" || verb === "exit") void end();
+    else if (verb === "console") void printLink();
     else if (verb !== "") void obey(machines, words).then(print);
   });
   process.on("SIGINT", () => void end());

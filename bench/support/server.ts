@@ -56,6 +56,7 @@ export async function startAzimuth(options: AzimuthOptions): Promise<Server> {
   state: ./state
   requireForce: false
   api: ${options.api ?? "off"}
+  apiAccess: { loopbackRole: operate }
   log: { level: ${options.logLevel ?? "warn"} }
 ${(options.nodeLines ?? []).map((line) => `  ${line}\n`).join("")}${options.resources}`,
   );

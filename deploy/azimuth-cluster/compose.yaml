@@ -52,7 +52,7 @@ x-invite: &invite
   command:
     - |
       umask 077
-      until node /azimuth/bin/azimuth.mjs invite "$$ROLE" --quiet --expires 10m > /home/node/token; do
+      until node /azimuth/bin/azimuth.mjs invite "$$ROLE" --many --quiet --expires 10m > /home/node/token; do
         sleep 2
       done
 

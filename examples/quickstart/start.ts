@@ -12,7 +12,6 @@ sin (Singapore). In a second terminal, ask as a client in the United States and 
 
 Type "stop iad" here, and ask again after a few seconds. "start iad" starts it again.
 
-Why a client gets its answer, and what changes: http://127.0.0.1:8053/
 Ctrl-C stops everything.
 
 `;

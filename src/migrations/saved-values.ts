@@ -17,7 +17,8 @@ import type { Saved } from "../reconciler/reload/last-good-format.ts";
 import { withAllNames } from "../reconciler/reload/saved-names.ts";
 import { zonesFromRuns, zonesToRuns } from "../reconciler/reload/zone-runs.ts";
 import { RULES_NAME } from "../reconciler/service-host/saved-steering.ts";
-import { NO_ACCESS } from "../state/config/node/api.ts";
+import { isLoopback } from "../state/config/listen.ts";
+import { type ApiAccess, NO_ACCESS } from "../state/config/node/api.ts";
 import { overloadFields } from "../state/config/node/schema-overload.ts";
 import { NODE_SIGNING_DEFAULT } from "../state/config/node/section.ts";
 import type { NodeConfig } from "../state/config/node.ts";
@@ -120,10 +121,19 @@ function decodeBase({ baseId, baseSize }: OldEdit, octets: Buffer, baseOctets: B
   return base;
 }
 
+/** `operate` was the default, and nothing shows whether it was written. The file says so at its next reading. */
+function closeLoopback({ api, apiAccess }: NodeConfig): ApiAccess {
+  const access = { ...NO_ACCESS, loopbackRole: "operate" as const, ...apiAccess };
+  if (access.loopbackRole !== "operate") return access;
+
+  const isLocal = api !== null && isLoopback(api) && !access.publicOrigin;
+  return { ...access, loopbackRole: "none", ...(isLocal && { withoutToken: "select" }) };
+}
+
 function completeNode(node: NodeConfig): NodeConfig {
   return {
     ...node,
-    apiAccess: { ...NO_ACCESS, ...node.apiAccess },
+    apiAccess: closeLoopback(node),
     overload: node.overload ?? overloadFields.parse({}),
     signing: node.signing ?? NODE_SIGNING_DEFAULT,
   };

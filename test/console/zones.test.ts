@@ -142,7 +142,7 @@ async function createWithRecord({ page, main, open, click, send, wrongField, dig
   await page.keyboard.press("Escape");
   const [file] = await Promise.all([
     page.waitForEvent("download"),
-    page.getByRole("link", { name: "Export" }).click(),
+    page.getByRole("button", { name: "Export" }).click(),
   ]);
   assert.equal(file.suggestedFilename(), "xn--grn-ioa.test.zone");
   assert.match(readFileSync(await file.path(), "utf8"), /^www\.\S+ \d+ IN A 192\.0\.2\.77$/m);

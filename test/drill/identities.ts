@@ -57,7 +57,7 @@ export async function joinByToken(
   voter: Server,
   ...more: string[]
 ): Promise<Outcome> {
-  const invited = await command(world, voter, ["invite", roleOf(server), "--quiet", "--once"]);
+  const invited = await command(world, voter, ["invite", roleOf(server), "--quiet"]);
   if (invited.code !== 0) return invited;
   return command(world, server, [
     "join",

@@ -80,7 +80,7 @@ export async function raceForInvitation(week: Week): Promise<void> {
   const { world, dice } = week;
   if (!world.shape.hasTokens) return;
 
-  const invited = await week.expect({}, () => week.run("invite follower --once --quiet"));
+  const invited = await week.expect({}, () => week.run("invite follower --quiet"));
   if (invited === null) return;
 
   const joins = dice.some(deciders(world), 2).map(async (voter, index) => {

@@ -216,7 +216,7 @@ test("a client certificate gives its role to its own connection", { skip: skipTl
   assert.deepEqual(await Promise.all(names.map(callerOf)), [
     "operate",
     "The client certificate of guest.example.org has no role on this server. Give it one in node.apiAccess.clients, or use a token.",
-    "This request needs a token or a client certificate.",
+    "This request needs a token or a client certificate. `azimuth token add` makes a token.",
   ]);
 });
 

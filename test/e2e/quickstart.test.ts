@@ -15,6 +15,9 @@ test("the quickstart works as written", { skip: await portInUse(PORTS) }, async 
   t.after(() => child.kill("SIGKILL"));
   await until("it says what to try", () => said().includes("Ctrl-C stops everything."));
   assert.equal(said().match(/^ {2}dig @/gm)?.length, 2);
+  const [, secret] = await until("it prints a link", () => /:8053\/#link=(\S+)\n/.exec(said()));
+  const sessions = "http://127.0.0.1:8053/api/v1/sessions";
+  assert.equal((await httpRequest(sessions, "POST", undefined, { secret })).status, 201);
   const america = () => ask(SERVER, "www.example.org.", "A", "8.8.8.0/24");
   await until("America goes to iad", async () => (await america())[0] === "198.51.100.1");
   const shown = readPage("README.md").matchAll(

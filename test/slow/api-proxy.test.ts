@@ -66,7 +66,7 @@ test("tokens, commands and the API of PowerDNS work below the path of a proxy", 
     shop: { role: "operate", file: "shop.token", rights },
     admin: { role: "operate", file: "admin.token" },
   };
-  const apiAccess = { tokens, loopbackRole: "none" };
+  const apiAccess = { tokens, loopbackRole: undefined };
   const zones = { "example.org": { file: "org" } };
   const site = createSite(t, { node: { apiAccess }, zones });
   site.write("org", zoneText(1));
@@ -80,7 +80,7 @@ test("tokens, commands and the API of PowerDNS work below the path of a proxy", 
     fetch(new URL(path, publicUrl), { method, headers: { "x-api-key": token, origin } });
   await until("the origin is known", async () => (await send("admin", "api/v1/reload", "POST")).ok);
 
-  for (const path of ["", "api/v1/resources", "api/v1/servers/localhost/zones"]) {
+  for (const path of ["metrics", "api/v1/resources", "api/v1/servers/localhost/zones"]) {
     assert.equal((await fetch(publicUrl + path)).status, 401, path);
     assert.equal((await send("admin", path)).status, 200, path);
   }

@@ -39,7 +39,6 @@ async function start(t: TestContext, host: string, apiAccess: object = {}) {
 
 test("a stored token alone opens an API to other machines, until it is revoked", async (t) => {
   const { site, port, verb, add, statusOf, server } = await start(t, "0.0.0.0");
-  assert.match((await verb("troubles")).out, /Nobody can use the API/);
   const token = await add("alice --role admin");
   const ways = () =>
     Promise.all([
@@ -49,10 +48,6 @@ test("a stored token alone opens an API to other machines, until it is revoked",
     ]);
   assert.deepEqual(await ways(), [200, 200, 303]);
   assert.equal(await statusAt(port, {}), 401);
-  await until(
-    "the notice is gone",
-    async () => !/Nobody|tokens/.test((await verb("troubles")).out),
-  );
   assert.match((await verb("token list")).out, /^alice +admin +all +20\S+ +never$/m);
   await server.stop();
   for (const file of globSync(site.path("state/**")).filter((one) => statSync(one).isFile()))

@@ -181,8 +181,8 @@ test("the tutorial ends with a cluster that is monitored, and that a resolver va
   let token = "";
   assert.equal(
     steps.findIndex(({ host }) => host === "you"),
-    5,
-    "five commands",
+    6,
+    "six commands",
   );
   for (const { host, line, expected } of steps) {
     if (line.includes("dnssec ds")) {
@@ -192,10 +192,10 @@ test("the tutorial ends with a cluster that is monitored, and that a resolver va
     }
     const step = async (): Promise<string> => {
       const output = await world.run(host, line.replace("TOKEN", token));
-      token ||= /azimuth join \S+ (\S+)/.exec(output)![1];
+      token = /azimuth join \S+ (\S+)/.exec(output)?.[1] ?? token;
       for (const one of expected)
         assert.ok(
-          output.includes(one.replace("TOKEN", token).replace(/ …$/, "")),
+          output.includes(one.replace("TOKEN", token).replace(/ ?…$/, "")),
           `${line}\n${output}`,
         );
       return output;

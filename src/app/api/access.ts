@@ -3,11 +3,10 @@
  * Identifies the sender of a request, and determines its role.
  *
  * Invariants
- *   A1  On an address that other machines can reach, a role requires a token, a certificate or a
- *       session. The exceptions are the routes that lead to a sign-in, and health and metrics if
- *       the operator has opened them.
+ *   A1  A role requires a token, a certificate or a session. The exceptions are the routes that lead
+ *       to a sign-in, and those that `withoutToken` opens.
  *   A2  A token or certificate never has more than its role and its rights. On a loopback address,
- *       a client without one has the role that the operator has chosen. The same holds for a client
+ *       the operator may give a role to clients without one. The same role goes to a client
  *       whose password is not a token, since a proxy may forward its own. If tokens exist, a wrong
  *       one in `Bearer` is refused, and so is a wrong one in `X-API-Key` on the routes whose
  *       clients send it there.
@@ -83,11 +82,6 @@ export interface AccessRules {
    * Whether any token exists. Revoked and expired ones count, so that their clients are refused.
    */
   readonly hasTokens: boolean;
-  /**
-   * Whether any caller has the role `report`. Until then, the role `read` is enough for reports,
-   * except for stored tokens.
-   */
-  readonly hasReporter: boolean;
   /** Scheme, host and port under which a proxy offers the API; "" for none. */
   readonly publicOrigin: string;
   /** Where a browser begins to sign in by OpenID Connect; absent if that is off. */
@@ -95,9 +89,8 @@ export interface AccessRules {
 }
 
 export const DEFAULT_RULES: AccessRules = {
-  loopbackRole: "operate",
+  loopbackRole: null,
   hasTokens: false,
-  hasReporter: false,
   publicOrigin: "",
 };
 
@@ -129,7 +122,8 @@ export function identifyCaller(
   return { name: "", role: local.loopbackRole };
 }
 
-const isBearer = ({ authorization = "" }: Proof): boolean => /^Bearer\b/i.test(authorization);
+export const isBearer = ({ authorization = "" }: Proof): boolean =>
+  /^Bearer\b/i.test(authorization);
 
 /**
  * Returns the token of a request, or undefined if it has none. A proxy may add either header for
@@ -159,7 +153,9 @@ function authenticate(proof: Proof, credentials: Credentials): Caller | Unidenti
 
   const certificate = tls?.getPeerX509Certificate();
   if (tls === null || certificate === undefined) {
-    return { detail: "This request needs a token or a client certificate.", isGuess: false };
+    const detail =
+      "This request needs a token or a client certificate. `azimuth token add` makes a token.";
+    return { detail, isGuess: false };
   }
   if (!tls.authorized) {
     return {

@@ -123,7 +123,6 @@ export function createApp(options: AppOptions): FastifyInstance {
 
 function addOidcSignIn(app: FastifyInstance, options: AppOptions): void {
   const answer = createOidcSignIn(options);
-  // `openAs` lets clients without credentials in, while sign-in is configured.
   const config = { role: "read", rights: "own", openAs: "sign-in" };
   for (const path of [OIDC_PATH, CALLBACK_PATH]) {
     app.get(path, { config }, async (request, reply) => {

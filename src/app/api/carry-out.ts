@@ -11,7 +11,7 @@ import { refuseManage, refuseRead } from "../../runtime/http/rights.ts";
 import { REPORTS, type RouteRequest, type RouteRow } from "../../runtime/http/route.ts";
 import type { ControlView } from "../../runtime/http/view.ts";
 import type { AuditDocument } from "../../state/documents/documents.ts";
-import { type Caller, type Credentials, findRequestToken } from "./access.ts";
+import { ANONYMOUS_CALLER, type Caller, type Credentials, findRequestToken } from "./access.ts";
 import { buildAuditEntry, readClaimedUser } from "./audit.ts";
 import { whyTooComplex } from "./body.ts";
 import { replyToRefusal } from "./request-budget.ts";
@@ -100,14 +100,15 @@ export function passOnOrCarryOut(
 
 /**
  * Returns the request's token only if it is valid here. Anything else may be the password of a
- * proxy, and is not passed on.
+ * proxy, and is not passed on. Nor is the secret of a session, which only this server knows.
  */
 function findValidToken(headers: Readonly<Record<string, unknown>>, access: Credentials) {
   const [authorization, apiKey] = ["authorization", "x-api-key"].map((name) =>
     headers[name]?.toString(),
   );
   const token = findRequestToken({ authorization, apiKey, tls: null }, access);
-  return token !== undefined && access.ofToken(token) !== null ? token : undefined;
+  const caller = token === undefined ? null : access.ofToken(token);
+  return caller !== null && caller.session === undefined ? token : undefined;
 }
 
 /**
@@ -158,6 +159,8 @@ async function runAndAuditChange(
   const outcome = await runHandler(row, recorder, request);
   // A routine request is frequent and has changed nothing, so it is neither logged nor audited.
   if (outcome.isRoutine) return outcome;
+  // Strangers must not be able to fill the logs.
+  if (request.caller === ANONYMOUS_CALLER && outcome.status >= 400) return outcome;
 
   // REPORTS are periodic reports, such as those of load, which would flood the log.
   if (!REPORTS.has(row.id)) log.info({ operation: row.id, status: outcome.status }, "API request");

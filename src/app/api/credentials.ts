@@ -24,13 +24,14 @@ import type { StoredTokens } from "../../features/tokens/service.ts";
 import { API_CERTIFICATE_NAME, coversName, makeSelfSigned } from "../../runtime/net/self-signed.ts";
 import { type LoadedTls, loadPem, loadTls, PEM_SIZE_MAX } from "../../runtime/net/tls-files.ts";
 import { createTokenCache } from "../../runtime/net/token-file.ts";
-import { type ApiAccess, hasReporter, NO_ACCESS } from "../../state/config/node/api.ts";
+import { type ApiAccess, NO_ACCESS } from "../../state/config/node/api.ts";
 import { type ClusterConfig, findOwnAddress } from "../../state/config/node/cluster.ts";
+import { openToAll } from "../../state/config/node/schema-api.ts";
 import type { ApiCertificate } from "../../state/documents/documents.ts";
 import { writePieces } from "../../state/files/write-file.ts";
 import { type AccessRules, type Caller, DEFAULT_RULES } from "./access.ts";
 import type { Access } from "./app-options.ts";
-import { findSessionCaller } from "./session-cookie.ts";
+import { findLinkCaller, findSessionCaller } from "./session-cookie.ts";
 import { findSignInUrl } from "./sign-in.ts";
 
 /** In the state folder. */
@@ -131,11 +132,8 @@ export function createApiCredentials(options: ApiCredentialsOptions): ApiCredent
     /** The tokens in the store count too. */
     rules: () => (stored?.rows().size ? { ...rules, hasTokens: true } : rules),
     requestsPerSecond: () => access.requestsPerSecond,
-    isOpen(what) {
-      if (what === "sign-in") return access.oidc !== undefined;
-      // Opening the metrics also opens the health checks.
-      return access.withoutToken === "metrics" || access.withoutToken === what;
-    },
+    isOpen: (what) =>
+      what === "sign-in" || openToAll.indexOf(what) <= openToAll.indexOf(access.withoutToken),
     ofSession: (request) => (sessions ? findSessionCaller(sessions, request) : null),
     ofToken(token) {
       const hash = hashOf(token);
@@ -143,7 +141,8 @@ export function createApiCredentials(options: ApiCredentialsOptions): ApiCredent
       // All tokens are compared, even after a match, so that the time reveals nothing (R2).
       for (const configured of tokens)
         if (timingSafeEqual(configured.hash, hash)) caller = configured.caller;
-      return caller ?? (stored ? findStoredCaller(stored, hash.toString("hex")) : null);
+      caller ??= stored ? findStoredCaller(stored, hash.toString("hex")) : null;
+      return caller ?? (sessions ? findLinkCaller(sessions, token) : null);
     },
     ofCertificate(names) {
       const client = access.clients.find(({ name }) => names.includes(name));
@@ -176,7 +175,6 @@ function accessToRules(access: ApiAccess): AccessRules {
   return {
     loopbackRole: loopbackRole === "none" ? null : loopbackRole,
     hasTokens: access.tokens.length > 0,
-    hasReporter: hasReporter(access),
     publicOrigin,
     signInUrl: findSignInUrl(access.oidc),
   };

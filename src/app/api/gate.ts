@@ -30,6 +30,7 @@ import {
   DEFAULT_RULES,
   findRequestToken,
   identifyCaller,
+  isBearer,
   type Proof,
 } from "./access.ts";
 import {
@@ -167,36 +168,28 @@ function admitCaller(
   }
 
   if (!("role" in caller)) {
-    // A local proxy may send a password of its own with each request.
-    const mayIgnoreToken = isLocal && request.openAs === "sign-in";
-    // An open route admits a client without credentials, but not one with a wrong token.
-    if (isPublic && (!hasToken || mayIgnoreToken)) return ANONYMOUS_CALLER;
     if (caller.isGuess) guesses.take(peer);
+    // An open route refuses a wrong token. But a local proxy may send a password of its own with
+    // each request, and a browser one that has been revoked.
+    const isProxyPassword = isLocal && !isBearer(request) && request.apiKey === undefined;
+    const mayIgnoreToken = isProxyPassword || request.openAs === "sign-in";
+    if (isPublic && (!hasToken || mayIgnoreToken)) return ANONYMOUS_CALLER;
     const reply = askForCredentials(request, caller.detail, rules);
     return refuse(caller.isGuess ? "token" : "credentials", reply);
   }
 
-  return authorize(request, caller, rules, isPublic);
+  return authorize(request, caller, isPublic);
 }
 
 /** Checks the rights and the role of an identified caller. `isPublic`: the route is open to all. */
-function authorize(
-  request: GateRequest,
-  caller: Caller,
-  rules: AccessRules,
-  isPublic: boolean,
-): Caller | Refused {
+function authorize(request: GateRequest, caller: Caller, isPublic: boolean): Caller | Refused {
   // A route that checks no rights is closed to a caller that is limited by them (T2).
   if (caller.rights !== undefined && request.role !== null && request.rights === undefined) {
     const detail = `The ${caller.name} is limited to zones, and may not use this route.`;
     return isPublic ? ANONYMOUS_CALLER : { ...refuse("rights", problemReply(403, detail)), caller };
   }
 
-  // As long as no caller has the role `report`, a configured token or certificate may report with
-  // the role `read`. Callers without a name, sessions and stored tokens may not.
-  const mayReaderReport = !rules.hasReporter && caller.name !== "" && caller.stored === undefined;
-  const neededRole = request.role === "report" && mayReaderReport ? "read" : request.role;
-  if (neededRole === null || includesRole(caller.role, neededRole)) return caller;
+  if (request.role === null || includesRole(caller.role, request.role)) return caller;
 
   const who = caller.name === "" ? "requests without a token have" : `${caller.name} has`;
   const detail = `This needs the role ${request.role}, but ${who} the role ${caller.role}.`;

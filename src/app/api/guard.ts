@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Protects the API on a loopback address, where it needs no password: programs on this machine may
- * use it, but web pages from other sites may not.
+ * Protects the API on a loopback address, where some or all routes need no token: programs on this
+ * machine may use them, but web pages from other sites may not.
  *
  * A loopback address cannot be reached from the network, but from a browser on the same machine.
  * Two checks refuse foreign pages:

@@ -73,10 +73,9 @@ function describeOperation(row: RouteRow): Json {
     operationId: row.id,
     summary: row.doc,
     tags: [row.service ?? "server"],
-    // Each list names the role that is needed. The empty object means no credentials: on a loopback
-    // address, roles up to `operate` need none.
+    // Each list names the role that is needed. The empty object means no credentials.
     security: [
-      ...(row.role === "admin" ? [] : [{}]),
+      ...(row.openAs === undefined ? [] : [{}]),
       { token: [row.role] },
       { certificate: [row.role] },
     ],

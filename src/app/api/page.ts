@@ -28,8 +28,8 @@ export interface PageRow {
 
 export const pageRows: readonly PageRow[] = [
   { path: "/", media: "text/html", text: "html", openAs: "sign-in" },
-  { path: "/api", media: "text/html", text: "apiHtml" },
-  { path: "/api.js", media: "text/javascript", text: "apiScript" },
+  { path: "/api", media: "text/html", text: "apiHtml", openAs: "sign-in" },
+  { path: "/api.js", media: "text/javascript", text: "apiScript", openAs: "sign-in" },
   { path: "/beacon.js", media: "text/javascript", text: "beaconScript" },
   { path: "/page.css", media: "text/css", text: "css", openAs: "sign-in" },
   { path: "/page.js", media: "text/javascript", text: "script", openAs: "sign-in" },

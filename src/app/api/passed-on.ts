@@ -14,7 +14,7 @@ import { type ApiRequest, carryOut } from "./carry-out.ts";
 import { plainAddress } from "./pace.ts";
 import { routes } from "./routes.ts";
 
-/** The gate is given an address that is not loopback, because loopback clients need no token. */
+/** The gate is given an address that is not loopback, because loopback clients may need no token. */
 const NON_LOOPBACK = "0.0.0.0";
 
 type PassedFields = Pick<ApiRequest, "params" | "body" | "ifMatch">;

@@ -20,8 +20,6 @@ import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import { openAuditFile } from "../../runtime/telemetry/audit-file.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import { type Family, family } from "../../runtime/telemetry/metrics.ts";
-import { isLoopback, listenText } from "../../state/config/listen.ts";
-import { NO_ACCESS } from "../../state/config/node/api.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
 import type { AuditDocument, Status } from "../../state/documents/documents.ts";
 import { symptomsFromWarnings } from "../../state/documents/symptom.ts";
@@ -160,7 +158,6 @@ export function createApiService(options: ApiServiceOptions): ApiService {
     symptoms: () => [
       ...symptomsFromWarnings("listeners", missing),
       ...symptomsFromWarnings("disk", warnOfAuditFailure()),
-      ...symptomsFromWarnings("api-closed", warnIfClosed(options)),
     ],
     statusPart() {
       const url = addresses.find((address) => address.startsWith("http"));
@@ -174,32 +171,6 @@ export function createApiService(options: ApiServiceOptions): ApiService {
       ),
     ],
   };
-}
-
-/**
- * Warns if the API listens, but nobody can use it. `azimuth check` cannot report this, because it does not know
- * the tokens in the store.
- */
-function warnIfClosed({
-  node: { api },
-  configuration,
-  stored,
-}: ApiServiceOptions): readonly string[] {
-  if (api === null) return [];
-
-  const access = configuration.state.loaded.node.apiAccess ?? NO_ACCESS;
-  const { tokens, clients, withoutToken, loopbackRole, oidc } = access;
-  // `withoutToken` names what is open to all: health, metrics, or nothing.
-  const needsNoToken = (isLoopback(api) && loopbackRole !== "none") || withoutToken !== "nothing";
-  const allowsSignIn = oidc !== undefined && oidc.groups.length > 0;
-  const hasConfiguredCallers = tokens.length + clients.length > 0;
-  if (needsNoToken || allowsSignIn || hasConfiguredCallers) return [];
-
-  const storedHashes = stored?.rows().keys();
-  if (storedHashes?.some((hash) => stored!.valid(hash) !== null)) return [];
-  return [
-    `${listenText(api)} needs a token, and there is no valid one: create one with \`azimuth token add\``,
-  ];
 }
 
 /** In a cluster, answers the requests that followers forward. A follower also gets the function that forwards. */

@@ -31,19 +31,36 @@ export function findSessionCaller(
 
   const secret = readCookie(config, "session", request);
   if (secret === null || !isFromConsole(config, request)) return null;
+  return findCaller(sessions, secret, false);
+}
 
+/** The session of a sign-in link has no cookie. The console sends its secret as a token. */
+export const findLinkCaller = (sessions: Pick<SessionService, "find">, token: string) =>
+  findCaller(sessions, token, true);
+
+function findCaller(
+  sessions: Pick<SessionService, "find">,
+  secret: string,
+  isByLink: boolean,
+): Caller | null {
   const session = sessions.find(secret);
-  if (session === null) return null;
+  if (session === null || session.isByLink !== isByLink) return null;
 
   // A stream must not outlast the role with which it was opened.
   const isValid = (): boolean => sessions.find(secret) === session;
   return { ...describeCaller(session), stored: { isValid } };
 }
 
-export function describeCaller({ id, person, permission: { role, rights } }: Session): Caller {
+export function describeCaller({ id, person, permission, isByLink }: Session): Caller {
+  const { role, rights } = permission;
   // Users choose their names, and `x (token deploy)` would be found as a change of that token.
   const name = person.name.includes("(") ? JSON.stringify(person.name) : person.name;
-  return { name: `user ${name}`, role, ...(rights && { rights }), session: id };
+  return {
+    name: `${isByLink ? "link of" : "user"} ${name}`,
+    role,
+    ...(rights && { rights }),
+    session: id,
+  };
 }
 
 function isFromConsole({ consoleUrl }: OidcConfig, { method, headers }: GuardedRequest): boolean {

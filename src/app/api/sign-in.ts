@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The route /sign-in makes a browser prompt for a token. On a loopback address no other route does,
- * since they are served without one. The browser then sends the token with all requests below the
- * same path (RFC 7617 §2.2).
+ * The route /sign-in makes a browser prompt for a token. The console's own files do not, since they
+ * are served without one. The browser then sends the token with all requests below the same path
+ * (RFC 7617 §2.2).
  *
  * The paths for OpenID Connect are named here too, and served by sign-in-oidc.ts.
  */

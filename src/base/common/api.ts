@@ -30,6 +30,9 @@ export interface ApiCall<Reply = unknown> {
 
 export const OPENAPI_PATH = "/api/v1/openapi.json";
 
+/** In the address of the console, the secret of a sign-in link follows this. */
+export const LINK_FRAGMENT = "#link=";
+
 /** The operation of each action on a forced state. */
 export const FORCED_OPERATIONS = {
   drain: "drain",

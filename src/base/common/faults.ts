@@ -136,11 +136,6 @@ export const faults = {
     text: "on a loopback address, `rights` have no effect while requests without a token have the role `operate`",
     see: "docs/api.md",
   },
-  CONFIG_API_READ_REPORTS: {
-    severity: "warning",
-    text: "the role `read` may report latencies as long as no token or client has the role `report`",
-    see: "docs/api.md",
-  },
   TLS_CERTIFICATE: {
     severity: "error",
     text: "a certificate and its key must be usable; until they are, the previous ones stay in use",

@@ -21,7 +21,7 @@ interface NewInvitation {
   readonly kind: "invite";
   readonly role: Role;
   readonly lifetimeMs: number;
-  readonly isSingleUse?: boolean;
+  readonly isSingleUse: boolean;
 }
 
 /** A request on the socket of the cluster thread. */
@@ -40,6 +40,7 @@ export interface Invited {
   /** The address of this voter, at which the new server joins. */
   readonly address: string;
   readonly expiresMs: number;
+  readonly isSingleUse: boolean;
 }
 
 export interface ListedInvitation {
@@ -111,7 +112,7 @@ async function createInvitation(
 
   const { address } = voter.view().servers.find(({ name }) => name === voter.name)!;
   const id = shortInvitationId(key);
-  return { id, token: tokenText(token), address: listenText(address), expiresMs };
+  return { id, token: tokenText(token), address: listenText(address), expiresMs, isSingleUse };
 }
 
 async function listInvitations(voter: VoterContext): Promise<ListedInvitation[]> {

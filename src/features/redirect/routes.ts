@@ -12,15 +12,29 @@ import { deferStrictObject } from "../../base/common/deferred-object.ts";
 import { typeNumber } from "../../dns/protocol/iana.ts";
 import { isNameText } from "../../dns/protocol/names.ts";
 import { jsonReply, problemReply } from "../../runtime/http/problem.ts";
-import { one, questionName, type RouteRow, routeOf } from "../../runtime/http/route.ts";
+import {
+  ANONYMOUS,
+  one,
+  questionName,
+  type RouteRequest,
+  type RouteRow,
+  routeOf,
+} from "../../runtime/http/route.ts";
 import type { SelectDocument } from "../../state/documents/documents.ts";
-import { parseAddress } from "../../steering/geo/prefix.ts";
+import { covers, type Prefix, parseAddress, parsePrefix } from "../../steering/geo/prefix.ts";
+import { privatePrefixes } from "../../steering/geo/private.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);
 
 /** For requests over the control socket, which have no address. */
 const CLIENT_DEFAULT = "127.0.0.1";
+
+const PRIVATE_BLOCKS = privatePrefixes.map((text) => parsePrefix(text) as Prefix);
+const PRIVATE_CLIENT = problemReply(
+  403,
+  "A request for a client with a private address needs a token.",
+);
 
 const redirectQuery = deferStrictObject(() => ({
   name: z
@@ -58,6 +72,7 @@ export const routes: readonly RouteRow[] = [
     id: "select",
     method: "GET",
     role: "read",
+    openAs: "select",
     path: "/api/v1/select",
     doc: "The endpoints that a client would get now, in the order of the answer. For applications that choose a server themselves.",
     query: selectQuery,
@@ -65,8 +80,10 @@ export const routes: readonly RouteRow[] = [
       one("Selection", "The endpoints, with their addresses, and their records of the type."),
       one("Problem", "The name is not steered, or has no endpoint for this client.", 404),
     ],
-    handle: (selector, { name, client, type }, { peer }) => {
-      const selection = selector.select(name, client, type, peer);
+    handle: (selector, { name, client, type }, request) => {
+      if (isPrivateToCaller(client, request)) return PRIVATE_CLIENT;
+
+      const selection = selector.select(name, client, type, chooseCallerAddress(request));
       if (selection !== null && selection.endpoints.length > 0) return jsonReply(selection);
 
       const types = type === "" ? "A or AAAA" : type;
@@ -79,6 +96,7 @@ export const routes: readonly RouteRow[] = [
     id: "redirect",
     method: "GET",
     role: "read",
+    openAs: "select",
     path: "/api/v1/redirect",
     doc: "Redirects to the endpoint that the client would get now.",
     query: redirectQuery,
@@ -86,9 +104,11 @@ export const routes: readonly RouteRow[] = [
       one("Selection", "The header Location leads to the first of these endpoints.", 302),
       one("Problem", "The name is not steered, or has no endpoint for this client.", 404),
     ],
-    handle(selector, { name, path, scheme, client }, { peer }) {
-      const address = client === "" ? (peer ?? CLIENT_DEFAULT) : client;
-      const selection = selector.select(name, address, "", peer);
+    handle(selector, { name, path, scheme, client }, request) {
+      const address = client === "" ? (request.peer ?? CLIENT_DEFAULT) : client;
+      if (isPrivateToCaller(address, request)) return PRIVATE_CLIENT;
+
+      const selection = selector.select(name, address, "", chooseCallerAddress(request));
       const host = selection === null ? null : chooseRedirectHost(selection, address);
       if (host === null) return problemReply(404, `${name} has no endpoint for ${address}.`);
 
@@ -97,6 +117,22 @@ export const routes: readonly RouteRow[] = [
     },
   }),
 ];
+
+/**
+ * The address that a private zone must admit. A caller without credentials may be any client of a
+ * local proxy, so it gets an address that is in no network of its own.
+ */
+const chooseCallerAddress = ({ caller, peer }: RouteRequest): string | null =>
+  caller === ANONYMOUS ? "0.0.0.0" : peer;
+
+/** The endpoints of a private network, such as an office, are not for strangers who name it. */
+function isPrivateToCaller(client: string, { caller, peer }: RouteRequest): boolean {
+  if (caller !== ANONYMOUS || client === peer) return false;
+
+  const address = parseAddress(client)!;
+  const host = { ...address, length: address.octets.length * 8 };
+  return PRIVATE_BLOCKS.some((block) => covers(block, host));
+}
 
 /**
  * Returns the host for the redirect: the name of the first endpoint if it has one, because

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The commands for sessions: `azimuth session <verb>`. Their handlers are in run.ts. */
+/** The commands for sessions: `azimuth console` and `azimuth session <verb>`. Their handlers are in run.ts. */
 import { type Commands, lazy } from "../../runtime/terminal/command.ts";
 import { ofServer } from "../../runtime/terminal/verb-rows.ts";
 
@@ -11,10 +11,20 @@ export const commands: Commands = {
     {
       name: "session",
       summary: "list and end sessions of the console",
-      doc: "Each sign-in by OpenID Connect starts a session. It is valid only on the server where the user signed in.",
+      doc: "Each sign-in by a link or by OpenID Connect starts a session. It is valid only on the server where the user signed in.",
     },
   ],
   verbs: [
+    {
+      name: "console",
+      summary: "print a link that signs in to the console",
+      doc: "The link works once, within 15 minutes, and gives the role `admin` for 8 hours, or until the server restarts.",
+      arguments: [],
+      options: ofServer,
+      negative: "the server has no console, or the request was refused",
+      examples: [{ line: "azimuth console", doc: "then open the link in a browser" }],
+      run: lazy(async () => (await handlers()).runConsole),
+    },
     {
       name: "session list",
       summary: "list the sessions on this server",

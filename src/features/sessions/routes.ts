@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Routes that list and end sessions. */
+/** Routes that list and end sessions, and start them by a link. */
+import * as z from "zod";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
 import { jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
 import {
   list,
@@ -9,10 +11,18 @@ import {
   type RouteRow,
   routeOf,
 } from "../../runtime/http/route.ts";
+import { LINK_MINUTES } from "./links.ts";
 import { NAME_MAX } from "./person.ts";
-import { type SessionDocument, type SignOut, sessionShape, signOutShape } from "./schemas.ts";
+import {
+  linkSessionShape,
+  linkShape,
+  type SessionDocument,
+  type SignOut,
+  sessionShape,
+  signOutShape,
+} from "./schemas.ts";
 import { type SessionService, service } from "./service.ts";
-import type { Session } from "./table.ts";
+import { LINK_SESSION_HOURS, type Session } from "./table.ts";
 
 const route = routeOf(service);
 
@@ -74,6 +84,46 @@ export const routes: readonly RouteRow[] = [
       one("Problem", "The sessions have ended only on this server.", 503),
     ],
     handle: (sessions, _, { params: { user = "" } }) => endUserSessions(sessions, user),
+  }),
+  route({
+    id: "createLink",
+    method: "POST",
+    role: "admin",
+    path: "/api/v1/links",
+    doc: `Makes a link that signs in to the console of this server as an admin. It works once, within ${LINK_MINUTES} minutes.`,
+    query: noQuery,
+    replies: [
+      one({ name: "Link", shape: linkShape }, "The link.", 201),
+      one("Problem", "The API of this server listens on no address.", 409),
+    ],
+    handle(sessions, _, { caller, user }) {
+      const link = sessions.createLink(caller.replace(/^link of /, "") || user || "the server");
+      if (link === null)
+        return problemReply(409, "This server has no console: `node.api` is off, or not open.");
+      return jsonReply({ url: link.url, expiresAt: new Date(link.expiresAtMs).toISOString() }, 201);
+    },
+  }),
+  route({
+    id: "signInByLink",
+    method: "POST",
+    role: "read",
+    rights: "own",
+    openAs: "sign-in",
+    hasSecrets: true,
+    path: PATH,
+    doc: `Uses a link up, and starts a session of ${LINK_SESSION_HOURS} hours. This needs no token.`,
+    query: noQuery,
+    body: deferStrictObject(() => ({ secret: z.string().describe("The secret of the link.") })),
+    bodyMax: 1024,
+    replies: [
+      one({ name: "LinkSession", shape: linkSessionShape }, "The session has started.", 201),
+      one("Problem", "The link is used, expired or wrong.", 403),
+    ],
+    handle(sessions, _, { peer }, { secret }) {
+      const started = sessions.startByLink(secret, peer ?? "control socket");
+      if (started !== null) return jsonReply({ secret: started.secret }, 201);
+      return problemReply(403, "This link has been used, or has expired.");
+    },
   }),
 ];
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The handlers of `azimuth session`. */
+/** The handlers of `azimuth console` and `azimuth session`. */
 import { apiCall } from "../../base/common/api.ts";
 import {
   describeCountedServers,
@@ -12,6 +12,16 @@ import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import type { SessionDocument, SignOut } from "./schemas.ts";
 
 const HEADINGS = ["USER", "ROLE", "FROM", "STARTED", "EXPIRES"];
+
+export function runConsole(call: Call): Promise<Outcome> {
+  return withServer(call, (server) =>
+    ask(server, apiCall("createLink"), {
+      // The address of --server is known to work from this machine.
+      print: ({ url }) =>
+        `${printable(server.remote ? new URL(new URL(url).hash, server.remote.url).href : url)}\n`,
+    }),
+  );
+}
 
 export function runList(call: Call): Promise<Outcome> {
   const columns = HEADINGS.map((heading) => ({ heading }));

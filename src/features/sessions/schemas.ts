@@ -34,5 +34,14 @@ export const signOutShape = deferLooseObject(() => ({
   coverage: coverageShape.optional().describe("Only in a cluster."),
 }));
 
+export const linkShape = deferLooseObject(() => ({
+  url: text.describe("Address of the console, with the secret of the link after `#link=`."),
+  expiresAt: text.describe("ISO 8601 in UTC."),
+}));
+
+export const linkSessionShape = deferLooseObject(() => ({
+  secret: text.describe("Works as a token on this server until the session ends."),
+}));
+
 export type SessionDocument = Plain<z.infer<typeof sessionShape>>;
 export type SignOut = Plain<z.infer<typeof signOutShape>>;

@@ -19,15 +19,20 @@ import type { OidcConfig } from "../../state/config/node/api.ts";
 import { addSum, type Coverage, type Sums, sumOf } from "../../state/documents/survey.ts";
 import { SIGN_OUT_SCOPE } from "../../state/store/sign-out-rows.ts";
 import { putText } from "../../state/store/transaction.ts";
+import { chooseConsoleUrl, createLinkTable } from "./links.ts";
 import type { Person } from "./person.ts";
-import { createSessionTable, type Session, type SessionTable } from "./table.ts";
+import { createSessionTable, type Session, type SessionTable, type Started } from "./table.ts";
 
 export interface SessionService extends Service, Pick<SessionTable, "find" | "list" | "end"> {
   /** Null if sign-in is off. */
   config(): OidcConfig | null;
   /** Returns the last valid content of the secret's file. */
   clientSecret(config: OidcConfig): string | Error;
-  start(person: Person, from: string): ReturnType<SessionTable["start"]>;
+  start(person: Person, from: string): Started | null;
+  /** Returns null if the server has no console. */
+  createLink(author: string): { readonly url: string; readonly expiresAtMs: number } | null;
+  /** Returns null unless the secret is that of a valid link. */
+  startByLink(secret: string, from: string): Started | null;
   /**
    * Ends all sessions of a user. Those on this server end even if the cluster cannot be reached.
    */
@@ -49,6 +54,7 @@ const ENDED_SUM = "ended";
 
 export const service = defineService("sessions", (host): SessionService => {
   const table = createSessionTable();
+  const links = createLinkTable();
   const readSecret = createTokenCache(readClientSecret);
   let config: OidcConfig | null = null;
   // How many sessions each order has ended on this server, oldest order first.
@@ -81,6 +87,21 @@ export const service = defineService("sessions", (host): SessionService => {
     list: table.list,
     end: table.end,
     start: (person, from) => table.start({ person, from, signOutMarks: readMarks(host, person) }),
+    createLink(author) {
+      const { api } = host.services.statusPart();
+      if (!api) return null;
+
+      const { fragment, expiresAtMs } = links.create(author);
+      const url = chooseConsoleUrl(host.configuration.state.loaded.node, api.url) + fragment;
+      return { url, expiresAtMs };
+    },
+    startByLink(secret, from) {
+      const name = links.take(secret);
+      if (name === null) return null;
+
+      const person = { subject: `link ${name}`, name, aliases: [name.toLowerCase()], groups: [] };
+      return table.startByLink({ person, from, signOutMarks: readMarks(host, person) });
+    },
     onStore(changes) {
       // Null means that any row may have changed.
       if (changes !== null && !changes.some(({ scope }) => scope === SIGN_OUT_SCOPE)) return;

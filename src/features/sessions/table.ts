@@ -21,17 +21,26 @@ export interface Session {
   readonly startedAtMs: number;
   readonly expiresAtMs: number;
   readonly permission: Permission;
+  /** It was started by a link of `azimuth console`, and does not depend on the provider's configuration. */
+  readonly isByLink: boolean;
   /** For each alias of the person, the last order to end its sessions that was known at the sign-in. */
   readonly signOutMarks: readonly string[];
 }
 
 export type NewSession = Pick<Session, "person" | "from" | "signOutMarks">;
 
+export interface Started {
+  readonly secret: string;
+  readonly session: Session;
+}
+
 export interface SessionTable {
-  /** Null turns sign-in off. */
+  /** Null turns sign-in by OpenID Connect off. */
   configure(config: OidcConfig | null): void;
   /** Starts a session. Returns null if the person has no role. */
-  start(newSession: NewSession): { readonly secret: string; readonly session: Session } | null;
+  start(newSession: NewSession): Started | null;
+  /** Only an admin can make a link, so its session has that role. */
+  startByLink(newSession: NewSession): Started;
   find(secret: string): Session | null;
   /** Oldest first. */
   list(): readonly Session[];
@@ -42,7 +51,9 @@ export interface SessionTable {
 /** Beyond either limit, the oldest session ends. One person cannot push out the others. */
 export const SESSIONS_MAX = { ofPerson: 10, ofServer: 1000 } as const;
 /** Too many to guess, so a quick hash without salt is enough. */
-const SECRET_OCTETS = 32;
+export const SECRET_OCTETS = 32;
+/** A working day. */
+export const LINK_SESSION_HOURS = 8;
 const ID_OCTETS = 8;
 
 export function createSessionTable(nowMs: () => number = Date.now): SessionTable {
@@ -66,16 +77,28 @@ export function createSessionTable(nowMs: () => number = Date.now): SessionTable
       end((session) => session === personSessions[0]);
     else if (all.length >= SESSIONS_MAX.ofServer) end((session) => session === all[0]);
   };
+  const add = (fields: Omit<Session, "id" | "startedAtMs" | "expiresAtMs">, secs: number) => {
+    makeRoom(fields.person);
+
+    const id = randomBytes(ID_OCTETS).toString("hex");
+    const startedAtMs = nowMs();
+    const session = { ...fields, id, startedAtMs, expiresAtMs: startedAtMs + secs * 1000 };
+
+    const secret = randomBytes(SECRET_OCTETS).toString("base64url");
+    sessions.set(hash("sha256", secret), session);
+    return { secret, session };
+  };
 
   return {
     list,
     end,
     configure(next) {
-      if (!hasSameMeaning(config, next)) sessions.clear();
+      if (!hasSameMeaning(config, next)) end(({ isByLink }) => !isByLink);
       config = next;
       if (next === null) return;
 
       for (const [key, session] of sessions) {
+        if (session.isByLink) continue;
         const permission = findPermission(next, session.person);
         const limitMs = session.startedAtMs + next.sessionSecs * 1000;
         const expiresAtMs = Math.min(session.expiresAtMs, limitMs);
@@ -86,17 +109,13 @@ export function createSessionTable(nowMs: () => number = Date.now): SessionTable
     start(newSession) {
       const permission = config && findPermission(config, newSession.person);
       if (config === null || permission === null) return null;
-      makeRoom(newSession.person);
-
-      const id = randomBytes(ID_OCTETS).toString("hex");
-      const startedAtMs = nowMs();
-      const expiresAtMs = startedAtMs + config.sessionSecs * 1000;
-      const session = { ...newSession, id, startedAtMs, expiresAtMs, permission };
-
-      const secret = randomBytes(SECRET_OCTETS).toString("base64url");
-      sessions.set(hash("sha256", secret), session);
-      return { secret, session };
+      return add({ ...newSession, permission, isByLink: false }, config.sessionSecs);
     },
+    startByLink: (newSession) =>
+      add(
+        { ...newSession, permission: { role: "admin" }, isByLink: true },
+        LINK_SESSION_HOURS * 3600,
+      ),
     find(secret) {
       const key = hash("sha256", secret);
       const session = sessions.get(key);

@@ -119,7 +119,7 @@ const verbs: readonly Verb<SetupActions>[] = [
   {
     name: "invite",
     summary: "print the command with which another server joins",
-    doc: "Makes a join token. Without `--once`, any number of servers can use it until it expires. A single server first becomes a cluster of one, without losing a query: its files become revision 1, and later edits need `azimuth apply`.",
+    doc: "Makes a join token for one server. A single server first becomes a cluster of one, without losing a query: its files become revision 1, and later edits need `azimuth apply`.",
     arguments: [
       {
         name: "role",
@@ -135,7 +135,8 @@ const verbs: readonly Verb<SetupActions>[] = [
         default: "1h",
         doc: "How long the token is valid.",
       },
-      { flags: "--once", doc: "Only one server can use the token." },
+      { flags: "--once", doc: "Only one server can use the token. This is the default." },
+      { flags: "--many", doc: "Any number of servers can use the token until it expires." },
       { flags: "--list", doc: "List the valid join tokens instead." },
       {
         flags: "--revoke [id]",
@@ -149,8 +150,8 @@ const verbs: readonly Verb<SetupActions>[] = [
     negative:
       "this server is a follower, its cluster has your own certificates or etcd, there is no majority, or there is no such token",
     examples: [
-      { line: "azimuth invite --once", doc: "for another voter" },
-      { line: "azimuth invite follower --expires 7d", doc: "for edge servers" },
+      { line: "azimuth invite", doc: "for another voter" },
+      { line: "azimuth invite follower --many --expires 7d", doc: "for edge servers" },
       { line: "azimuth invite --revoke 3fa91c07", doc: "by its id in `azimuth invite --list`" },
     ],
     run: (call: Call<SetupOptions, SetupActions>) =>

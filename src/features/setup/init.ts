@@ -4,6 +4,8 @@
  * `--cluster` the server founds a cluster. `site` is the installation on this machine (site.ts).
  */
 import { isIP } from "node:net";
+import { apiCall } from "../../base/common/api.ts";
+import { askServer } from "../../runtime/terminal/client.ts";
 import type { Call } from "../../runtime/terminal/command.ts";
 import { printable } from "../../runtime/terminal/table.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
@@ -26,7 +28,12 @@ import {
   warn,
   withPublicNames,
 } from "./site.ts";
-import { bringUpServer, prepareInstallation, serverLogLocation } from "./start.ts";
+import {
+  bringUpServer,
+  controlSocketPath,
+  prepareInstallation,
+  serverLogLocation,
+} from "./start.ts";
 import { withXdp } from "./xdp/command.ts";
 import { reportXdp } from "./xdp/report.ts";
 
@@ -64,7 +71,7 @@ export async function runInit(call: Call<SetupOptions>): Promise<number> {
   if (options.cluster) site = await foundCluster(site, options.address);
   // This writes the configuration, and starts the server unless `site.start` is "no".
   await bringUpServer(call, site);
-  terminal.out(await formatSetupSummary(call, site));
+  terminal.out(await formatSetupSummary(call, site, await createLinkFragment(call, site)));
   if (site.start === "no") return exitCodes.GOOD;
 
   const code = await concludeSetup(call, site);
@@ -83,9 +90,19 @@ export async function concludeSetup(call: Call<SetupOptions>, site: Installation
   return (await reportXdp(call, site)) ? exitCodes.GOOD : exitCodes.NEGATIVE;
 }
 
+/** Returns the end of a link that signs in to the console, or "" if there is no console yet. */
+async function createLinkFragment({ terminal }: Call, site: Installation): Promise<string> {
+  if (site.start === "no" || site.loaded.node.api === null) return "";
+
+  const socket = controlSocketPath(site);
+  const reply = await askServer(socket, apiCall("createLink"), null, terminal.user());
+  return reply.kind === "document" ? new URL(reply.document.url).hash : "";
+}
+
 export async function formatSetupSummary(
   call: Call<SetupOptions>,
   site: Installation,
+  linkFragment = "",
 ): Promise<string> {
   const { name, listen, api } = site.loaded.node;
   const { address } = call.options;
@@ -114,9 +131,10 @@ export async function formatSetupSummary(
 
   if (api) {
     const host = advertised ?? (address && splitAddress(address).host);
-    const links = await listConsoleLinks(site, api, host);
+    const links = await listConsoleLinks(site, api, host, linkFragment);
     lines.push(...links.map((link) => `Console        ${link}`));
-    lines.push("Sign in        with the token from `azimuth token add NAME --role admin`");
+    const how = linkFragment === "" ? "by the link from" : "by this link, once; for another, run";
+    lines.push(`Sign in        ${how} \`azimuth console\``);
   }
 
   return lines.map((line) => `${printable(line)}\n`).join("");
@@ -131,12 +149,13 @@ async function listConsoleLinks(
   site: Installation,
   api: ListenAddress,
   host: string | undefined,
+  fragment: string,
 ): Promise<readonly string[]> {
   const names = listHostNames(site);
   if (isLoopback(api)) {
     const tunnel = quoteAddress(`${api.port}:${listenText(api)}`);
     return [
-      `http://${listenText(api)}/ (from elsewhere: ssh -L ${tunnel} ${names[0] ?? host ?? site.loaded.node.name})`,
+      `http://${listenText(api)}/${fragment} (from elsewhere: ssh -L ${tunnel} ${names[0] ?? host ?? site.loaded.node.name})`,
     ];
   }
 
@@ -145,6 +164,6 @@ async function listConsoleLinks(
   const first = api.every || isBehindNat ? (host ?? (await findDefaultAddress())) : api.address;
   return Array.from(
     new Set([first, ...names]),
-    (address) => `https://${listenText({ address, port: api.port })}/`,
+    (address) => `https://${listenText({ address, port: api.port })}/${fragment}`,
   );
 }

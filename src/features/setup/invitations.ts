@@ -22,16 +22,19 @@ export async function manageInvitations(
   call: Call<SetupOptions>,
   site: Installation,
 ): Promise<void> {
-  const { list, revoke, address, quiet, once, expires } = call.options;
+  const { list, revoke, address, quiet, once, many, expires } = call.options;
   if (list && revoke !== undefined) throw new Error("give either --list or --revoke");
 
   // In `invite --revoke voter` the word is the role.
   const isRole = ROLES.some((role) => role === revoke);
   const idOrToken = typeof revoke === "string" && !isRole ? revoke : null;
-  if (isRole || call.args[0] || address || quiet || once || expires !== "1h") {
+  if (isRole || call.args[0] || address || quiet || once || many || expires !== "1h") {
     const ended = idOrToken === null ? "all tokens" : "one token";
     const effect = list ? "--list shows all tokens" : `--revoke revokes ${ended}`;
-    warn(call, `${effect}, so a role, --address, --expires, --once and --quiet have no effect`);
+    warn(
+      call,
+      `${effect}, so a role, --address, --expires, --once, --many and --quiet have no effect`,
+    );
   }
 
   if (list) await printInvitations(call, site);

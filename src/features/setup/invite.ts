@@ -208,7 +208,7 @@ export async function createJoinInvitation(
       "the files of the first server",
     );
 
-  const isSingleUse = call.options.once === true;
+  const isSingleUse = call.options.once === true || call.options.many !== true;
   const question = { kind: "invite", role, lifetimeMs, isSingleUse } as const;
   return (await askAboutInvitations(call, site, question)) as Invited;
 }
@@ -216,7 +216,7 @@ export async function createJoinInvitation(
 export function formatInvitation(
   site: Installation,
   role: Role,
-  { address, token, expiresMs }: Invited,
+  { address, token, expiresMs, isSingleUse }: Invited,
 ): string {
   const until = formatExpiry(expiresMs);
   const { port } = splitAddress(address);
@@ -224,5 +224,6 @@ export function formatInvitation(
     .map((name) => `${name}:${port}`)
     .join(" or ");
   const hint = named === "" ? "" : `\nIn place of the address you can write ${named}.\n`;
-  return `To add a ${role}, run this on it before ${until}:\n\n  azimuth join ${quoteAddress(address)} ${token}\n${hint}`;
+  const uses = isSingleUse ? "The token admits one server; `azimuth invite` makes another. " : "";
+  return `${uses}To add a ${role}, run this on it before ${until}:\n\n  azimuth join ${quoteAddress(address)} ${token}\n${hint}`;
 }

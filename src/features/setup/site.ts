@@ -50,6 +50,7 @@ export interface SetupOptions {
   readonly revoke?: true | string;
   readonly list?: true;
   readonly once?: true;
+  readonly many?: boolean;
   readonly quiet?: true;
 }
 
@@ -124,8 +125,6 @@ node:
   listen: ${JSON.stringify(addresses)}
   state: ${toYamlScalar(state === undefined ? defaultState : resolveArgumentPath(call, state))}
   api: ${JSON.stringify(api ?? "127.0.0.1:8443")}
-  # Changes by API or in the console need a token.
-  apiAccess: { loopbackRole: read }
   # A change that takes answers away from clients needs --force.
   requireForce: true
 

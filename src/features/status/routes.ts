@@ -30,7 +30,8 @@ export const routes: readonly RouteRow[] = [
       legacy: z.enum(["true", "false"]).optional().describe("Has no effect."),
     })),
     replies: [{ status: 200, doc: "The metrics.", body: METRICS_MEDIA }],
-    handle: (server) => textReply(server.metricsText(), 200, METRICS_MEDIA),
+    handle: (server, _, { caller }) =>
+      textReply(server.metricsText(caller === ANONYMOUS), 200, METRICS_MEDIA),
   }),
   route({
     id: "getHealth",

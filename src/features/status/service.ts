@@ -31,6 +31,7 @@ import {
   type Reported,
   readSavedTableTime,
 } from "./metrics.ts";
+import { hidePrivateLabels } from "./private-labels.ts";
 import {
   checkLiveness,
   checkReadiness,
@@ -42,7 +43,7 @@ import { buildXdpDocument, listXdpWarnings, readXdpCounts } from "./xdp.ts";
 import { RecentXdp } from "./xdp-part.ts";
 
 export interface StatusService extends Service {
-  metricsText(): string;
+  metricsText(hidesPrivate: boolean): string;
   /** The process works: threads run, sockets are bound. */
   live(): Condition;
   /**
@@ -134,7 +135,10 @@ export const service = defineService("status", (host): StatusService => {
         ...certificates.flatMap((watch) => watch.symptoms()),
       ];
     },
-    metricsText: () => exposition(services.metrics()),
+    metricsText(hidesPrivate) {
+      const families = services.metrics();
+      return exposition(hidesPrivate ? hidePrivateLabels(families, loop.core.desired) : families);
+    },
     live: () => checkLiveness(host),
     ready: () => checkReadiness(host, reported.threads, whyUnserved()),
     status() {

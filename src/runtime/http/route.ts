@@ -62,10 +62,10 @@ export interface ReplyRow {
 }
 
 /**
- * Kinds of route that the operator may open to anonymous callers. `sign-in` is what a browser needs
- * before it has a session.
+ * Kinds of route that the operator may open to anonymous callers. `sign-in` is always open: a browser
+ * needs it before it has a session.
  */
-export type OpenKind = "health" | "metrics" | "sign-in";
+export type OpenKind = "health" | "metrics" | "select" | "sign-in";
 
 export interface RouteRow {
   /** Name of the operation in OpenAPI. */

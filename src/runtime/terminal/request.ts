@@ -58,6 +58,9 @@ export async function fetchDocument<T>(
 const START_WAIT_MS = 15_000;
 const START_POLL_MS = 50;
 
+const NO_SOCKET =
+  "The server has no control socket, as when its state folder cannot be written. Use --server and --token-file.";
+
 /** Sends one request, and prints nothing. It waits for a server that is starting. */
 export async function request<T>(
   { terminal, socketPath, apiAddress, remote = null }: ServerContext,
@@ -77,7 +80,7 @@ export async function request<T>(
 
     refusal ??= reply.refusal;
     if (findServerPid(dirname(socketPath)) === null || performance.now() > deadline)
-      return refusal ?? reply;
+      return refusal?.kind === "problem" ? { ...refusal, reasons: [NO_SOCKET] } : reply;
     await pause(START_POLL_MS);
   }
 }

@@ -635,11 +635,6 @@ const notice = {
     effect: "The next step of the keys waits for it.",
     advice: "Change the DS record at the registrar.",
   },
-  "api-closed": {
-    title: "Nobody can use the API of {id}",
-    effect: "The API and the console refuse every request. Commands on the server still work.",
-    advice: "Make a token with `azimuth token add NAME --role admin`.",
-  },
   "restart-needed": {
     title: "Some settings wait for a restart",
     effect: "Their previous values are in force.",

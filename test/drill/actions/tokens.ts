@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Makes and revokes tokens of the API. */
+/** Makes and revokes tokens of the API, and signs in by a link. */
 import { Broken, eventually, forAll, type Objection } from "../patience.ts";
 import { outcomeOf, serversBoundBy } from "../records.ts";
 import type { Row } from "../row.ts";
@@ -47,6 +47,22 @@ async function expect(servers: readonly Server[], token: string, isValid: boolea
 }
 
 export const tokenActions: readonly Row[] = [
+  {
+    name: "sign in by a link",
+    async run(world, dice) {
+      const server = dice.pick(world.servers);
+      const made = await api(server, "POST", "/api/v1/links");
+      if (made.status !== 201) return false;
+
+      const secret = JSON.parse(made.text).url.split("#link=")[1];
+      const signIn = () => api(server, "POST", "/api/v1/sessions", { secret });
+      const statuses = [(await signIn()).status, (await signIn()).status];
+      world.note(`${server.name}: two sign-ins by one link → ${statuses}`);
+      if (statuses.every((status) => status === 201))
+        throw new Broken("D2", "a link signs in once", `${server.name} accepts it twice`);
+      return true;
+    },
+  },
   {
     name: "make and revoke a token",
     async run(world, dice) {

@@ -34,14 +34,18 @@ const OF_CUSTOMERS =
 const isCustomer = (caller: Caller): boolean => caller.startsWith("customer");
 
 /** The zone in each path is not the customer's. */
-function isAllowed(caller: Caller, { role, path }: Pick<RouteRow, "role" | "path">): boolean {
+function isAllowed(
+  caller: Caller,
+  { role, path, openAs }: Pick<RouteRow, "role" | "path" | "openAs">,
+): boolean {
+  if (caller === "nobody") return openAs === "sign-in";
   if (!ROLES[caller].includes(role)) return false;
   return !isCustomer(caller) || (OF_CUSTOMERS.test(path) && !/\/zones\/:/.test(path));
 }
 
 const callers = Object.keys(ROLES) as Caller[];
 
-test("all but three routes that change something need the operate or admin role", () => {
+test("all but four routes that change something need the operate or admin role", () => {
   const weaker = everyRoute.filter(
     ({ method, role }) => method !== "GET" && role !== "operate" && role !== "admin",
   );
@@ -49,6 +53,7 @@ test("all but three routes that change something need the operate or admin role"
     "endSession",
     "reportLatencies",
     "sendVerdicts",
+    "signInByLink",
   ]);
 });
 
@@ -99,7 +104,7 @@ async function sweepGrpc({ servers, tokens }: Guarded): Promise<void> {
 
     for (const { name, row } of buildProtoFile().methods) {
       // An empty message names no zone, so only the role and the kind of route count.
-      const route = { role: row.role, path: row.path.replace("/zones/:", "/zones/") };
+      const route = { ...row, path: row.path.replace("/zones/:", "/zones/") };
       for (const caller of callers) {
         const mayCall = isAllowed(caller, route);
         if (mayCall && (row.method !== "GET" || isCustomer(caller))) continue;

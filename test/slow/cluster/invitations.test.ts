@@ -36,8 +36,8 @@ test("invitations are listed, revoked singly and used once, and the audit log na
     assert.rejects(askVoter(to, { kind: "proof", invitation: "" }), /runs another version/),
   );
 
-  await t.test("a single-use token admits one server, which may repeat its join", async () => {
-    const { id, token } = await runJson("invite follower --once");
+  await t.test("by default a token admits one server, which may repeat its join", async () => {
+    const { id, token } = await runJson("invite follower");
     const line = `join ${voter.address} ${token} ${edge.options} --start no`;
     await edge.run(line);
     await edge.run(line);
@@ -68,7 +68,10 @@ test("invitations are listed, revoked singly and used once, and the audit log na
   );
 
   await t.test("one token is revoked by its id or by itself, and the others stay", async () => {
-    const [first, second] = [await runJson("invite follower"), await runJson("invite follower")];
+    const [first, second] = [
+      await runJson("invite follower"),
+      await runJson("invite follower --many"),
+    ];
     await askToJoin("kept", second.token);
     const row = new RegExp(`^${second.id} +follower .* UTC +any number +${user} +kept$`, "m");
     assert.match(await voter.run("invite --list"), row);

@@ -48,10 +48,11 @@ async function createCluster(t: TestContext, ...names: string[]): Promise<Newcom
   await first.runHere("zone add example.org --nameservers ns.invalid --dnssec on");
   await setRecord(first, 1);
   for (const one of others) {
-    const isEdge = one.name.startsWith("edge");
-    const token = isEdge
-      ? await first.runHere("invite follower -q")
-      : /azimuth join \S+ (\S+)/.exec(printed)![1];
+    const role = one.name.startsWith("edge") ? "follower" : "voter";
+    const token =
+      one.name === "ns2"
+        ? /azimuth join \S+ (\S+)/.exec(printed)![1]
+        : await first.runHere(`invite ${role} --many -q`);
     await one.run(joinLine(first, token, one));
     used.set(one, token);
     assert.deepEqual(await one.ask("a.example.org"), ["192.0.2.1"], "it is up to date, as it says");
@@ -105,11 +106,14 @@ suite("setting up", { concurrency: 3 }, () => {
     await one.refuses(`init ${one.options}`, /another program uses this address.*--listen/);
     assert.deepEqual(readdirSync(one.folder), []);
     await once(taken.close(), "close");
-    assert.match(await one.run(`init ${one.options}`), new RegExp(`Console +http://${one.api}/`));
+    const link = new RegExp(`Console +http://${one.api}/#link=(\\S+)`);
+    const [, secret] = link.exec(await one.run(`init ${one.options}`))!;
+    const sessions = `http://${one.api}/api/v1/sessions`;
+    assert.equal((await httpRequest(sessions, "POST", undefined, { secret })).status, 201);
     const body = { name: "example.net", nameservers: ["ns.invalid"] };
     assert.equal(
       (await httpRequest(`http://${one.api}/api/v1/zones`, "POST", undefined, body)).status,
-      403,
+      401,
     );
     const written = one.read("azimuth.yaml");
     await one.refuses(`init ${one.options}`, /exists already/);

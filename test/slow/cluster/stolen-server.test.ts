@@ -150,7 +150,7 @@ async function startIssuedCluster(t: TestContext) {
   assert.equal(applied.code, 0, applied.out + applied.err);
 
   const admit = async (server: Newcomer, role: string): Promise<string> => {
-    const { token: invitation } = JSON.parse(await ns1.run(`invite ${role} --json`));
+    const { token: invitation } = JSON.parse(await ns1.run(`invite ${role} --many --json`));
     await server.run(`join ${ns1.address} ${invitation} ${server.options}`);
     return invitation;
   };

@@ -202,8 +202,8 @@ async function testBrowsers(t: TestContext, ns1: Tutorial): Promise<void> {
       const local = composeProxy(ns2).replaceAll(`${NS1}:8443`, "127.0.0.1:8444");
 
       await frankfurt.serve(local.replace(/.*Authorization.*/, ""));
-      for (const _ of range(5)) assert.equal((await sendReport(CLIENTS.de)).status, 403);
-      await awaitCause(ns2, /403: their role is too low/);
+      for (const _ of range(5)) assert.equal((await sendReport(CLIENTS.de)).status, 401);
+      await awaitCause(ns2, /401: they have no token/);
 
       await frankfurt.serve(local);
       assert.equal((await fetch(`http://${FRANKFURT}/azimuth/beacon.js`)).status, 200);

@@ -66,7 +66,8 @@ test("a configuration gets its defaults and packed names, and its text is read a
   const lastGood = await read();
   assert.deepEqual([lastGood.state.zones, lastGood.digest], [state.zones, ""]);
   assert.deepEqual([lastGood.node.overload, lastGood.node.signing], [node.overload, node.signing]);
-  assert.equal(lastGood.node.apiAccess.withoutToken, "nothing");
+  const { loopbackRole, withoutToken } = lastGood.node.apiAccess;
+  assert.deepEqual([loopbackRole, withoutToken], ["none", "select"]);
 });
 
 test("an edit is applied to its base, in the same file or in its own", async (t) => {

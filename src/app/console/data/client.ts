@@ -5,6 +5,7 @@
  */
 import { type ApiCall, readNextCursor } from "../../../base/common/api.ts";
 import type { FieldError, Problem } from "../../../runtime/http/problem.ts";
+import { fetchWithSession } from "./link-session.ts";
 
 /** Reads time out, so that a frozen server does not look like one without news. */
 const READ_TIMEOUT_MS = 15_000;
@@ -81,7 +82,7 @@ export async function request<T>(
   let reply: Response;
   let text: string;
   try {
-    reply = await fetch(apiPathToUrl(path), {
+    reply = await fetchWithSession(apiPathToUrl(path), {
       method,
       headers: requestHeaders,
       body: body === undefined ? null : JSON.stringify(body),

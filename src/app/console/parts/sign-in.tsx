@@ -25,6 +25,9 @@ export function SignIn({ asAdmin = false }: { asAdmin?: boolean }) {
         <code>azimuth token add NAME --role admin</code>
       </p>
       <p>Your browser asks for it next. Give any user name, and the token as the password.</p>
+      <p>
+        Or run <code>azimuth console</code> on {server}, and open its link.
+      </p>
       <div class="buttons">
         <button
           type="button"
@@ -48,22 +51,25 @@ export function SignIn({ asAdmin = false }: { asAdmin?: boolean }) {
 }
 
 /** The sign-in page, shown in place of the console while the user is not authenticated. */
-export function Entrance({ url, hasEnded }: { url: string; hasEnded: boolean }) {
+export function Entrance({ url, alert }: { url: string | undefined; alert: string }) {
   return (
     <main class="entrance">
       <div class="card">
         <h1>Sign in to Azimuth</h1>
-        {hasEnded && <p role="alert">Your session has ended.</p>}
-        <p>Use the account of your organisation. Its provider sends you back to this page.</p>
-        <p class="soft">
-          A token also works when your provider is down. Give any user name, and the token as the
-          password.
+        {alert !== "" && <p role="alert">{alert}</p>}
+        {url && (
+          <p>Use the account of your organisation. Its provider sends you back to this page.</p>
+        )}
+        <p class={url && "soft"}>
+          {url ? "Or run" : "Run"} <code>azimuth console</code> on the server, and open the link
+          that it prints.
         </p>
+        <p class="soft">A token also works. Give any user name, and the token as the password.</p>
         <div class="buttons">
           <button type="button" onClick={() => location.assign(`./sign-in${location.hash}`)}>
             Use a token
           </button>
-          <ProviderButton url={url} />
+          {url && <ProviderButton url={url} />}
         </div>
       </div>
     </main>

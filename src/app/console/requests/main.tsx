@@ -7,6 +7,7 @@ import { render } from "preact";
 import { useState } from "preact/hooks";
 import { type ApiCall, apiCall, OPENAPI_PATH } from "../../../base/common/api.ts";
 import { useDocument } from "../data/documents.ts";
+import { Download } from "../parts/download.tsx";
 import { Search } from "../parts/form.tsx";
 import { Card, Empty, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
@@ -43,7 +44,9 @@ function Requests() {
   const actions = (
     <>
       <a href="./">Console</a>
-      <a href={`.${OPENAPI_PATH}`}>OpenAPI description</a>
+      <Download path={OPENAPI_PATH} file="openapi.json">
+        OpenAPI description
+      </Download>
       <Search label="Find a request" value={find} onSearch={setFind} />
     </>
   );

@@ -5,6 +5,7 @@
  */
 import { useState } from "preact/hooks";
 import { apiPathToUrl } from "../data/client.ts";
+import { fetchWithSession } from "../data/link-session.ts";
 import { Field, Form, type Values } from "../parts/form.tsx";
 import { Badge, Marked } from "../parts/values.tsx";
 
@@ -143,7 +144,7 @@ async function sendRequest(
   }
 
   const url = query.size === 0 ? target : `${target}?${query}`;
-  const reply = await fetch(apiPathToUrl(url), { method, headers, body });
+  const reply = await fetchWithSession(apiPathToUrl(url), { method, headers, body });
   const headerLines = ["etag", "link"].flatMap((name) => {
     const value = reply.headers.get(name);
     return value === null ? [] : [`${name}: ${value}`];

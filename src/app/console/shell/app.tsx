@@ -23,14 +23,13 @@ import { type ViewRow, views } from "./views.tsx";
 
 const CALLER_CALL = apiCall("getCaller");
 
-export function App() {
+export function App({ linkFailure }: { linkFailure: string }) {
   const caller = useDocument(CALLER_CALL);
 
-  // A refusal with `signInUrl` means that the user must sign in. The last `data` is kept, and shows
-  // whether there was a session before.
-  const signInUrl = caller.error?.signInUrl;
-  if (signInUrl !== undefined) {
-    return <Entrance url={signInUrl} hasEnded={caller.data?.session !== undefined} />;
+  if (caller.error?.status === 401) {
+    // The last `data` is kept, and shows whether there was a session before.
+    const alert = caller.data?.session === undefined ? linkFailure : "Your session has ended.";
+    return <Entrance url={caller.error.signInUrl} alert={alert} />;
   }
   if (caller.data === undefined) return <Await of={caller}>{() => null}</Await>;
 

@@ -20,7 +20,7 @@ export function SessionButtons() {
   const { session, signInUrl } = useCaller();
   const isAdmin = useMay()("listTokens");
   const { run, error } = useAction();
-  if (signInUrl === undefined || (session === undefined && !isAdmin)) return null;
+  if (session === undefined && (signInUrl === undefined || !isAdmin)) return null;
 
   const open = () => openDialog({ title: "Sessions", isWide: true, content: () => <Sessions /> });
   return (

@@ -5,8 +5,8 @@ import type { ComponentType } from "preact";
 import { apiCall } from "../../../base/common/api.ts";
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
 import { href } from "../data/address.ts";
-import { apiPathToUrl } from "../data/client.ts";
 import { useZone } from "../data/zone.ts";
+import { Download } from "../parts/download.tsx";
 import { Empty, Tabs, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { Ago, Badge } from "../parts/values.tsx";
@@ -83,13 +83,9 @@ function RecordsTab({ zone }: { zone: ZoneStatus }) {
 function Export({ zone }: { zone: string }) {
   const file = `${zone === "." ? "root." : zone}zone`;
   return (
-    <a
-      class="button"
-      href={apiPathToUrl(apiCall("getZoneFile", { params: { zone } }).path)}
-      download={file}
-    >
+    <Download path={apiCall("getZoneFile", { params: { zone } }).path} file={file}>
       Export
-    </a>
+    </Download>
   );
 }
 

@@ -22,12 +22,14 @@ export interface ApiAccess {
   readonly clients: readonly (Permission & { readonly name: string })[];
   readonly tokens: readonly ApiToken[];
   readonly requestsPerSecond: number;
-  /** What other machines may read without a token. */
+  /** What anybody may read. */
   readonly withoutToken: OpenToAll;
   /** The role of local requests without a token. */
   readonly loopbackRole: LoopbackRole;
   /** Scheme, host and port of `publicUrl`; missing or "" for none. */
   readonly publicOrigin?: string;
+  /** With a final slash. */
+  readonly publicUrl?: string;
   /** Absent if sign-in by OpenID Connect is off. */
   readonly oidc?: OidcConfig;
 }
@@ -61,7 +63,7 @@ export interface ApiToken extends Permission {
   readonly file: string;
 }
 
-/** The defaults of `node.apiAccess`. */
+/** Gives nobody access. */
 export const NO_ACCESS: ApiAccess = {
   files: null,
   clientCa: "",
@@ -69,7 +71,7 @@ export const NO_ACCESS: ApiAccess = {
   tokens: [],
   requestsPerSecond: 100,
   withoutToken: "nothing",
-  loopbackRole: "operate",
+  loopbackRole: "none",
 };
 
 /**
@@ -108,10 +110,10 @@ export function decodeApiAccess(
   const tokens = decodeTokens(fields, absolute, placeAt, faults);
 
   const listen = decodeApi(api);
-  // Whether any program on this machine may make changes without a token.
-  const isOpenToLocalRequests =
-    listen !== null && isLoopback(listen) && fields.loopbackRole === "operate";
-  if (listen !== null) checkRights({ tokens, clients }, isOpenToLocalRequests, placeAt, faults);
+  const isLocal = listen !== null && isLoopback(listen);
+  const isOpenToLocalRequests = isLocal && fields.loopbackRole === "operate";
+  if (isOpenToLocalRequests) checkRights({ tokens, clients }, placeAt, faults);
+  const publicUrl = URL.parse(fields.publicUrl ?? "");
 
   const oidc = decodeOidc(fields, absolute, placeAt, faults);
   if (oidc !== null && isOpenToLocalRequests) {
@@ -130,9 +132,11 @@ export function decodeApiAccess(
     clients,
     tokens,
     requestsPerSecond: fields.requestsPerSecond,
-    withoutToken: fields.withoutToken,
+    // A proxy makes a loopback address public.
+    withoutToken: fields.withoutToken ?? (isLocal && publicUrl === null ? "select" : "nothing"),
     loopbackRole: fields.loopbackRole,
-    publicOrigin: URL.parse(fields.publicUrl ?? "")?.origin ?? "",
+    publicOrigin: publicUrl?.origin ?? "",
+    ...(publicUrl && { publicUrl: withFinalSlash(publicUrl) }),
     ...(oidc && { oidc }),
   };
 }
@@ -178,10 +182,9 @@ function decodeTokens(
   });
 }
 
-/** Reports tokens and clients that can do more than their permission suggests. */
+/** Reports rights that a client can escape by leaving its token out. */
 function checkRights(
   { tokens, clients }: Pick<ApiAccess, "tokens" | "clients">,
-  isOpenToLocalRequests: boolean,
   placeAt: PlaceAt,
   faults: Fault[],
 ): void {
@@ -190,17 +193,9 @@ function checkRights(
     ...clients.map((client) => ({ ...client, path: ["clients", client.name] })),
   ];
   const restricted = holders.find(({ rights }) => rights !== undefined);
-  if (isOpenToLocalRequests && restricted) {
+  if (restricted) {
     const detail = `the rights of ${restricted.path[1]} can be bypassed, because local requests without a token may change everything: set loopbackRole to none or read`;
     faults.push(fault("CONFIG_API_RIGHTS_OPEN", placeAt(...restricted.path), detail));
-  }
-
-  // As long as nobody has the role `report`, the role `read` may report latencies too. The last
-  // part of `path` is the holder's name.
-  const reader = holders.find(({ role, rights }) => role === "read" && rights === undefined);
-  if (reader !== undefined && !hasReporter({ tokens, clients })) {
-    const detail = `${reader.path[1]} has only the role read, but may report latencies, which change where clients are sent. To prevent that, add a token with the role report`;
-    faults.push(fault("CONFIG_API_READ_REPORTS", placeAt(...reader.path), detail));
   }
 }
 
@@ -241,9 +236,12 @@ function decodeOidc(
     secretFile: absolute(oidc.secretFile),
     ca: absolute(oidc.ca),
     groups: listPermissions(oidc.groups),
-    consoleUrl: consoleUrl.origin + consoleUrl.pathname.replace(/\/?$/, "/"),
+    consoleUrl: withFinalSlash(consoleUrl),
   };
 }
+
+const withFinalSlash = ({ origin, pathname }: URL): string =>
+  origin + pathname.replace(/\/?$/, "/");
 
 /** Whether requests to the URL are safe from eavesdropping: it uses HTTPS or loopback. */
 function isConfidential({ protocol, hostname }: URL): boolean {
@@ -255,9 +253,4 @@ function listPermissions(rows: Readonly<Record<string, Role | Permission>>) {
   return Object.entries(rows).map(([name, row]): Permission & { readonly name: string } => {
     return typeof row === "string" ? { name, role: row } : { name, ...row };
   });
-}
-
-/** Whether a token or a client has the role `report`. */
-export function hasReporter({ tokens, clients }: Pick<ApiAccess, "tokens" | "clients">): boolean {
-  return [...tokens, ...clients].some(({ role }) => role === "report");
 }

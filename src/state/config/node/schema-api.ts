@@ -23,7 +23,7 @@ import { roles } from "../../documents/roles.ts";
 import { oidcFields } from "./schema-oidc.ts";
 
 /** What may be read without a token. Each level includes those before it. */
-const openToAll = ["nothing", "health", "metrics"] as const;
+export const openToAll = ["nothing", "health", "metrics", "select"] as const;
 export type OpenToAll = (typeof openToAll)[number];
 
 const loopbackRoles = ["operate", "read", "none"] as const;
@@ -107,8 +107,8 @@ export const apiAccessFields = deferStrictObject(() => ({
     }),
   loopbackRole: oneOf(
     loopbackRoles,
-    "Role of requests without a token if `api` is a loopback address. With `none` they need a token or a certificate.",
-  ).default("operate"),
+    "Role of requests without a token if `api` is a loopback address. Every local user has it, and every client of a local proxy.",
+  ).default("none"),
   publicUrl: publicUrlField.optional(),
   requestsPerSecond: integer({
     min: 1,
@@ -117,8 +117,8 @@ export const apiAccessFields = deferStrictObject(() => ({
   }).default(100),
   withoutToken: oneOf(
     openToAll,
-    "What other machines, such as load balancers, may read without a token: `nothing`, `health` (`/healthz` and `/readyz`, without details), or `metrics` (also `/metrics`).",
-  ).default("nothing"),
+    "What anybody may read: `nothing`, `health` (`/healthz` and `/readyz`, without details), `metrics` (also `/metrics`), or `select` (also the routes that choose an endpoint). Private zones stay hidden. The default is `select` on a loopback address without `publicUrl`, otherwise `nothing`.",
+  ).optional(),
   tokens: z.record(idField, tokenFields).default({}).meta({
     description:
       "Tokens (`Authorization: Bearer …` or `X-API-Key`), by the name that the audit log shows.",

@@ -20,7 +20,7 @@ const by = (authorization: string | undefined, isLocal = false, tls: object | nu
   identifyCaller(
     { authorization, tls: tls as TLSSocket | null },
     credentials,
-    isLocal ? DEFAULT_RULES : null,
+    isLocal ? { ...DEFAULT_RULES, loopbackRole: "operate" } : null,
   );
 
 const certificate = (changes: object = {}) => ({

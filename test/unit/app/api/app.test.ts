@@ -7,6 +7,7 @@ import { createApp } from "../../../../src/app/api/app.ts";
 import { openApiDocument } from "../../../../src/app/api/openapi.ts";
 import { OPENAPI_PATH } from "../../../../src/base/common/api.ts";
 import { Breach } from "../../../../src/base/common/assert.ts";
+import { OPEN_ACCESS } from "./open-access.ts";
 import { ask, challenge, logOf, view } from "./sample.ts";
 
 const log = logOf();
@@ -15,6 +16,7 @@ let reloads = 0;
 const app = createApp({
   log,
   address: "127.0.0.1",
+  access: OPEN_ACCESS,
   onBreach: (breach) => void breaches.push(breach),
   view: view({
     metrics: () => {

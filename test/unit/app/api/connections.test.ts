@@ -6,11 +6,18 @@ import { connect, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { CONNECTIONS_MAX } from "../../../../src/app/api/app-options.ts";
 import { startApi } from "../../../../src/app/api/server.ts";
+import { OPEN_ACCESS } from "./open-access.ts";
 import { ask, logOf, view } from "./sample.ts";
 
 async function crowd(t: TestContext, first: string, view_ = view()) {
   const listen = { host: "127.0.0.1", port: 0 };
-  const api = await startApi({ view: view_, log: logOf(), listen, socketPath: null });
+  const api = await startApi({
+    view: view_,
+    access: OPEN_ACCESS,
+    log: logOf(),
+    listen,
+    socketPath: null,
+  });
   t.after(() => api.close());
   const port = Number(new URL(api.addresses[0]!).port);
   const open = async (text: string): Promise<Socket> => {

@@ -16,7 +16,7 @@ const gateAt = (address: string, requestsPerSecond = 1000, rules: Partial<Access
     socketPath: null,
     credentials,
     requestsPerSecond: () => requestsPerSecond,
-    rules: () => ({ ...DEFAULT_RULES, ...rules }),
+    rules: () => ({ ...DEFAULT_RULES, loopbackRole: "operate", ...rules }),
   });
 const knock = (changes: Partial<GateRequest> = {}): GateRequest => ({
   method: "GET",
@@ -95,7 +95,7 @@ test("excess requests, cross-origin requests and bodies are refused before the t
   assert.equal(outcome(gate(knock())), "rate 429");
 });
 
-test("local requests need no password and have no rate limit, but their Host is checked", () => {
+test("local requests get the role for loopback and have no rate limit, but their Host is checked", () => {
   const gate = gateAt("127.0.0.1", 1);
   const local = {
     authorization: undefined,
@@ -129,10 +129,8 @@ test("on a loopback address a token has only its role, and tokens can be require
   assert.equal(outcome(reading({ ...anybody, role: "report" })), "role 403");
 });
 
-test("the role read may send reports only while no caller has the role report", () => {
-  const report = knock({ role: "report" });
-  assert.equal(outcome(gateAt("0.0.0.0")(report)), "read");
-  assert.equal(outcome(gateAt("0.0.0.0", 1000, { hasReporter: true })(report)), "role 403");
+test("the role read may not send reports", () => {
+  assert.equal(outcome(gateAt("0.0.0.0")(knock({ role: "report" }))), "role 403");
 });
 
 test("the console behind the operator's proxy may make changes, with or without its Host", () => {
@@ -159,7 +157,7 @@ const gateOfAcme = (address: string) =>
     credentials: { ...credentials, ofToken: (token) => (token === "acme" ? acme : null) },
     requestsPerSecond: () => 1000,
     isOpen: (what) => what === "health",
-    rules: () => ({ ...DEFAULT_RULES, hasTokens: true }),
+    rules: () => ({ ...DEFAULT_RULES, loopbackRole: "operate", hasTokens: true }),
   });
 
 test("T2: a caller with restricted rights reaches only routes that check them, also on loopback", () => {

@@ -10,13 +10,14 @@ import { after, test } from "node:test";
 import { startApi } from "../../../../src/app/api/server.ts";
 import { CONTROL_SOCKET_NAME } from "../../../../src/runtime/http/socket.ts";
 import { createLog } from "../../../../src/runtime/telemetry/log.ts";
+import { OPEN_ACCESS } from "./open-access.ts";
 import { ask, logOf, view } from "./sample.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "azimuth-api-"));
 after(() => rmSync(folder, { recursive: true }));
 /** The log that the control thread really has. */
 const log = createLog({ thread: "control", destination: { write: () => {} } });
-const base = { view: view(), log };
+const base = { view: view(), log, access: OPEN_ACCESS };
 const loopback = { host: "127.0.0.1", port: 0 };
 
 test("the same routes are served over HTTP and over the socket", async () => {
@@ -64,7 +65,7 @@ test("a non-loopback address is refused", async () => {
   for (const host of ["0.0.0.0", "::", "192.0.2.1", "localhost"]) {
     const listen = { host, port: 0 };
     await assert.rejects(
-      startApi({ ...base, listen, socketPath: null }),
+      startApi({ ...base, access: null, listen, socketPath: null }),
       /without certificates and tokens/,
     );
   }
@@ -109,7 +110,13 @@ test("keep-alive connections and unfinished requests do not delay shutdown", asy
       return new Promise(() => {});
     },
   });
-  const api = await startApi({ view: slow, log: logOf(), listen: loopback, socketPath: null });
+  const api = await startApi({
+    view: slow,
+    access: OPEN_ACCESS,
+    log: logOf(),
+    listen: loopback,
+    socketPath: null,
+  });
   const port = Number(new URL(api.addresses[0]!).port);
 
   const agent = new Agent({ keepAlive: true });

@@ -205,7 +205,7 @@ test("the same commands work with a remote server over its API", async (t) => {
   assert.match(busy.err, /revision 9 is being rolled out.*promote --to 100/);
   assert.match((await there("rollout abort --reason slow")).out, /withdrawn.*ci\): slow/);
   assert.match((await there("fleet remove ns2")).out, /^ns2 does not belong/);
-  assert.match((await there("fleet remove ns1", null)).err, /needs the role admin/);
+  assert.match((await there("fleet remove ns1", null)).err, /needs a token/);
 
   // Somebody else is quicker.
   const late = await fetch(`${url}/api/v1/revisions`, {

@@ -5,6 +5,7 @@ import { after, before, test } from "node:test";
 import { createApp } from "../../../../src/app/api/app.ts";
 import { shapes } from "../../../../src/runtime/http/schemas.ts";
 import type { DatabaseOffer, DatabaseReply } from "../../../../src/state/documents/databases.ts";
+import { OPEN_ACCESS } from "../../app/api/open-access.ts";
 import { ask, logOf, view } from "../../app/api/sample.ts";
 
 const sha256 = "0a".repeat(32);
@@ -13,6 +14,7 @@ let reply: DatabaseReply = { result: "busy" };
 const app = createApp({
   log: logOf(),
   address: "127.0.0.1",
+  access: OPEN_ACCESS,
   view: view({
     async putDatabase({ content, ...offer }) {
       const parts: Uint8Array[] = [];

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { startApi } from "../../../../src/app/api/server.ts";
 import type { DatabaseRequest } from "../../../../src/features/databases/install.ts";
 import type { DatabaseReply, DatabaseStatus } from "../../../../src/state/documents/databases.ts";
+import { OPEN_ACCESS } from "../../app/api/open-access.ts";
 import { logOf, view } from "../../app/api/sample.ts";
 import { run } from "../../app/cli/fake.ts";
 
@@ -93,6 +94,7 @@ test("a server on another machine is sent the file, and shows what moves", async
   };
   const api = await startApi({
     log: logOf(),
+    access: OPEN_ACCESS,
     listen: { host: "127.0.0.1", port: 0 },
     socketPath: null,
     view: view({ putDatabase: answer, changeDatabase: answer }),

@@ -2,10 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createApp } from "../../../../src/app/api/app.ts";
+import { OPEN_ACCESS } from "../../app/api/open-access.ts";
 import { logOf, view } from "../../app/api/sample.ts";
 
 test("the API returns POPs, destinations and rates", async (t) => {
-  const app = createApp({ view: view(), log: logOf(), address: "127.0.0.1" });
+  const app = createApp({ view: view(), log: logOf(), address: "127.0.0.1", access: OPEN_ACCESS });
   t.after(() => app.close());
   const ask = async (path: string) => {
     const { statusCode, body } = await app.inject({ url: path, headers: { host: "127.0.0.1" } });

@@ -20,11 +20,10 @@ test("a node without options is a node with defaults", () => {
     api: "127.0.0.1:8443",
     apiAccess: {
       clients: {},
-      loopbackRole: "operate",
+      loopbackRole: "none",
       names: [],
       requestsPerSecond: 100,
       tokens: {},
-      withoutToken: "nothing",
     },
     databases: {},
     controls: [],

@@ -42,7 +42,9 @@ test("sign-in needs a public address, TLS, and a loopback address that allows no
   access(`${closed}, oidc: ${oidc()}`);
   access(`loopbackRole: read, publicUrl: 'http://[::1]:1', oidc: ${oidc("'http://localhost'")}`);
   access(`loopbackRole: none, oidc: <CONFIG_KEY_MISSING>${oidc()}`);
-  access(`publicUrl: 'https://ns1.example', oidc: <CONFIG_KEYS_EXCLUSIVE>${oidc()}`);
+  access(
+    `loopbackRole: operate, publicUrl: 'https://ns1.example', oidc: <CONFIG_KEYS_EXCLUSIVE>${oidc()}`,
+  );
   access(`loopbackRole: none, publicUrl: <CONFIG_VALUE>'http://ns1.example', oidc: ${oidc()}`);
   for (const issuer of ["id.example", "http://127.example", "https://id.example/.well-known/x"])
     access(`${closed}, oidc: ${oidc(`<CONFIG_VALUE>'${issuer}'`)}`);
@@ -60,10 +62,16 @@ test("an API needs no users in the configuration, since the store may have token
   );
 });
 
-test("a token that may read and report is warned of until another one has the role report", () => {
-  const reader = `{ role: read, sha256: ${hash} }`;
-  expectMarked(`node: { apiAccess: { tokens: { a: <CONFIG_API_READ_REPORTS>${reader} } } }`);
-  expectMarked(`node: { apiAccess: { tokens: { a: ${reader}, b: { role: report, file: b } } } }`);
+test("by default only a loopback address without a proxy opens anything", () => {
+  const decode = (node: string) => {
+    const { loopbackRole, withoutToken } = loadText(`zones: {}\nnode: { ${node} }`).value!.node
+      .apiAccess!;
+    return `${loopbackRole} ${withoutToken}`;
+  };
+  assert.equal(decode(""), "none select");
+  assert.equal(decode("api: 0.0.0.0:8443"), "none nothing");
+  assert.equal(decode("apiAccess: { publicUrl: 'https://ops.example' }"), "none nothing");
+  assert.equal(decode("apiAccess: { withoutToken: health }"), "none health");
 });
 
 test("a proxy is known by its origin", () => {
@@ -78,11 +86,11 @@ test("clients have rights as tokens do, and an open loopback address is reported
   const client = "{ role: operate, rights: [{ zones: [example.org] }] }";
   const text = (row: string, more = "") =>
     `zones: {}\nnode: { apiAccess: { clientCa: ca, clients: { a: ${row} }, ${more} } }`;
-  const { value, faults } = loadText(text(client, "loopbackRole: read"));
+  const { value, faults } = loadText(text(client));
   assert.deepEqual(value!.node.apiAccess!.clients[0]!.rights, [{ zones: ["example.org"] }]);
   const isOpen = ({ key }: { readonly key: string }): boolean => key === "CONFIG_API_RIGHTS_OPEN";
   assert.deepEqual(
-    [faults.some(isOpen), loadText(text(client)).faults.some(isOpen)],
+    [faults.some(isOpen), loadText(text(client, "loopbackRole: operate")).faults.some(isOpen)],
     [false, true],
   );
 });
