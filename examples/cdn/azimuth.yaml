@@ -4,8 +4,6 @@ node:
   name: cdn
   listen: ["127.0.0.1:5310", "[::1]:5310"]
   workers: 2
-  # A change that takes answers away needs --force.
-  requireForce: true
   state: ./state
   api: 127.0.0.1:8310
   log: { level: warn }

@@ -45,7 +45,6 @@ function writeConfigurations(): void {
   name: ${name}
   listen: ["127.0.0.1:533${i + 1}"]
   workers: 1
-  requireForce: true
   api: off
   log: { level: warn }
   cluster:

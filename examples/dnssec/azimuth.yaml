@@ -2,8 +2,6 @@
 node:
   listen: ["127.0.0.1:5300"]
   workers: 1
-  # A change that takes answers away needs --force.
-  requireForce: true
   api: off
 
 pops:

@@ -3,8 +3,6 @@ node:
   name: load
   listen: ["127.0.0.1:5320"]
   workers: 1
-  # A change that takes answers away needs --force.
-  requireForce: true
   state: ./state
   api: 127.0.0.1:8320
   log: { level: warn }

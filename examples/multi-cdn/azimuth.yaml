@@ -3,8 +3,6 @@ node:
   name: multi-cdn
   listen: ["127.0.0.1:5350"]
   workers: 1
-  # A change that takes answers away needs --force.
-  requireForce: true
   state: ./state
   api: 127.0.0.1:8350
   resolvers: ["127.0.0.1:5351"]

@@ -3,8 +3,6 @@ node:
   name: quickstart
   listen: ["127.0.0.1:5300", "[::1]:5300"]
   workers: 2
-  # A change that takes answers away needs --force.
-  requireForce: true
   state: ./state
   api: 127.0.0.1:8053
   # Without this line the log has every change of state.

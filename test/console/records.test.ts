@@ -31,7 +31,7 @@ const ACME = [{ zones: ["example.org"], names: ["_acme-challenge.**"], types: ["
 function sections(primaryPort: number) {
   const tokens = { ...tokensOf({ acme: ACME }), ...tokensOf({ reader: undefined }, "read") };
   return {
-    node: { resolvers: ["127.0.0.1:9"], apiAccess: { tokens } },
+    node: { resolvers: ["127.0.0.1:9"], apiAccess: { tokens }, requireForce: true },
     pops: { fra: { latitude: 50.11, longitude: 8.68 } },
     pools: { web: { endpoints: { one: { pop: "fra", v4: "192.0.2.80", v6: "2001:db8::80" } } } },
     maps: { world: { default: "EU" } },

@@ -287,6 +287,7 @@ export function nodeSection(world: World, server: Server): string {
     proxy: { listen: [`${host.v4}:${STREAM_PORTS.proxy}`], allow: ["0.0.0.0/0"] },
     resolvers: shape.outside && [OUTSIDE],
     state: server.state,
+    requireForce: false,
     api: `${host.v4}:8443`,
     apiAccess: {
       ...identity,

@@ -19,8 +19,8 @@ export async function applyFromGit(week: Week): Promise<void> {
   if (/^node:/m.test(readFileSync(file, "utf8"))) week.object("a checkout has no node", file);
 
   await previewGreedyRequest(week, file);
-  await run(deciders(world), `apply ${file} --markdown --keep-addresses`);
-  const applied = await run(deciders(world), `apply ${file} --yes --keep-addresses`);
+  await run(deciders(world), `apply ${file} --markdown`);
+  const applied = await run(deciders(world), `apply ${file} --yes`);
   // The other steps edit files of their own, which lack what the API has changed.
   if (applied !== null) await week.change({}, `rollback ${revision} --yes`);
 }

@@ -111,7 +111,6 @@ test("a revision is rolled out in stages, promoted and withdrawn", { skip: skipT
     /warning: after|cannot tell|could not be checked|not known/,
   );
   steer({ c });
-  assert.match(await apply(1, 6, "--keep-addresses"), noA);
   assert.match(await apply(1, 6, "--staged"), noA);
   await apply(0, 6, "--staged", "--stages", "10", "--force");
   await az(0, "rollout", "abort");

@@ -282,7 +282,7 @@ test("the first example fits two small nodes, and becomes a POP", { skip }, asyn
       run(`kubectl exec azimuth-0 -- azimuth record ${verb} example.org added A 192.0.2.99`);
     await record("add");
     await run(findBlock("azimuth backup"));
-    await record("remove");
+    await record("remove --force");
     for (const step of ["restore=true", "restore=false"]) await run(findBlock(step));
     const address = await get("pod azimuth-0", "{.status.podIP}");
     assert.equal(await dig(address, "added.example.org"), "192.0.2.99");

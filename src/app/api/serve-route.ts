@@ -47,7 +47,6 @@ export function addRoute(
       user: headers[USER_HEADER]?.toString(),
       ifMatch: headers["if-match"],
       ifNoneMatch: headers["if-none-match"],
-      prefer: headers["prefer"]?.toString(),
       isGone: () => request.raw.socket.destroyed,
       ...document,
       ...(upload === undefined ? {} : { upload: openUpload(request, reply) }),

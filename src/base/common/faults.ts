@@ -54,6 +54,11 @@ export const faults = {
     severity: "error",
     text: "a configuration must have zones or zoneFolders; to serve no zones on purpose, write `zones: {}`",
   },
+  CONFIG_ENDS_TRANSFERS: {
+    severity: "error",
+    text: "the first steered name of a zone would end the transfers to its secondaries; set `transferSteered: flatten`, or empty `allowTransfer`",
+    see: "docs/transfers.md",
+  },
   CONFIG_ZONES_REMOVED: {
     severity: "error",
     text: "a change that removes most of the zones is not applied automatically; use `azimuth reload` to apply it",

@@ -43,13 +43,9 @@ const reason: OptionRow = {
   doc: "Reason, which `history` shows.",
 };
 const dryRun: OptionRow = { flags: "--dry-run", doc: "Only show what would change." };
-const keepAddresses: OptionRow = {
-  flags: "--keep-addresses",
-  doc: "Refuse the change if a steered name would lose its IPv4 or IPv6 addresses.",
-};
 const force: OptionRow = {
   flags: "--force",
-  doc: "Proceed even if names lose addresses, or resources made by API would break.",
+  doc: "Proceed even if the review finds a harm, or fails.",
 };
 
 const numberCheck = must(
@@ -87,7 +83,7 @@ interface ClusterOptions extends ChangeOptions {
 type ClusterCall = Call<ClusterOptions, ClusterActions>;
 
 const reasonsForRefusal =
-  "the configuration has an error, names would lose addresses (with --keep-addresses or --staged), resources of the API would break, someone else changed it first, or no majority of the servers can be reached";
+  "the configuration has an error, the review finds a harm, someone else changed it first, or no majority of the servers can be reached";
 
 /**
  * A verb is one command. Its `negative` says when it exits with 1. `ofServer` are the options that
@@ -114,7 +110,6 @@ const verbs: readonly Verb<ClusterActions>[] = [
         doc: "As --dry-run, but print Markdown for a pull request: 60,000 bytes at most.",
       },
       base,
-      keepAddresses,
       force,
       {
         flags: "--staged",
@@ -160,7 +155,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
         doc: "Number of the revision. 0: the files that this server had before its first one.",
       },
     ],
-    options: [yes, reason, dryRun, base, keepAddresses, force, ...ofServer],
+    options: [yes, reason, dryRun, base, force, ...ofServer],
     negative: reasonsForRefusal,
     examples: [{ line: "azimuth rollback 11", doc: "return to revision 11" }],
     run: (call: ClusterCall) =>

@@ -61,7 +61,7 @@ const rollbackBody = deferStrictObject(() => ({
     .min(1)
     .optional()
     .describe("The revision that is being rolled out. It is withdrawn first."),
-  force: z.boolean().optional().describe("Proceed even if the files break changes by API."),
+  force: z.boolean().optional().describe("Proceed even if the review finds a harm."),
 }));
 
 export const historyRoutes: readonly RouteRow[] = [

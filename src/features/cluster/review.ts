@@ -2,10 +2,8 @@
 /**
  * Shows the server's review of the files before `apply` and `rollback`.
  *
- * Removing a name is an ordinary change, and scripts do it with `--yes`. So a loss of addresses
- * stops the command only with `--keep-addresses` or `--staged`. Anything in the review's list
- * `broken`, such as a resource of the API that the files would break, stops it unless `--force` is
- * given.
+ * Anything in the review's list `broken` stops the command unless `--force` is given. So does a
+ * review that cannot be had, and with `--staged` a loss of addresses.
  */
 
 import { apiCall } from "../../base/common/api.ts";
@@ -20,7 +18,6 @@ import { diffTrees } from "../../state/revision/revision.ts";
 import { type ClusterContext, tryAskCluster } from "./run-context.ts";
 
 export interface ReviewOptions {
-  readonly keepAddresses?: true;
   readonly staged?: true;
   readonly force?: true;
   /** The command could not check some files, such as secrets. It is then an error if the server lacks them. */
@@ -108,7 +105,7 @@ function printFindings(
 function decideOnChange(
   context: ClusterContext,
   preview: Preview,
-  { force, keepAddresses, staged, isCheckPartial }: ReviewOptions,
+  { force, staged, isCheckPartial }: ReviewOptions,
 ): Decision {
   const refuse = (why: string): null => {
     warn(context, `nothing was changed${why}`);
@@ -118,19 +115,18 @@ function decideOnChange(
   const review = hasFailed ? null : preview;
   const { broken = [], losses = [] } = review ?? {};
 
-  if (hasFailed && keepAddresses) return refuse(", because --keep-addresses cannot be checked");
-
   // With --force the change is always made. But `force` is sent to the server only if it needs it,
   // because it would also cover harm that arises after this review.
   if (force) return broken.length > 0 || hasFailed ? { force } : {};
 
+  if (hasFailed) return refuse(". To proceed without a review, use --force");
   // `unusable` lists the errors for which the server would refuse the files.
   if (isCheckPartial && review?.unusable?.length) {
     return refuse(
       ", because the server lacks a secret, database or option that the files need. Add it there, or use --force",
     );
   }
-  if (losses.length > 0 && (keepAddresses || staged))
+  if (losses.length > 0 && staged)
     return refuse(", because names would lose addresses. If this is intended, use --force");
   if (broken.length > 0)
     return refuse(", because of the warnings above. To proceed anyway, use --force");

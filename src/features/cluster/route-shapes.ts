@@ -69,7 +69,7 @@ export const revisionBody = deferStrictObject(() => ({
       `must have ${SHARED_CONFIG_NAME}`,
     )
     .describe("All files of the revision, `azimuth.yaml` among them."),
-  force: z.boolean().optional().describe("Proceed even if the files break changes by API."),
+  force: z.boolean().optional().describe("Proceed even if the review finds a harm."),
 }));
 
 export const previewBody = deferStrictObject(() => ({

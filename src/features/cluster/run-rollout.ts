@@ -2,8 +2,9 @@
 /** The handlers of `azimuth rollout`. Changes of the configuration are in run.ts. */
 
 import { apiCall } from "../../base/common/api.ts";
-import { type ChangeFlags, confirmWarnings } from "../../runtime/terminal/confirm.ts";
+import { type ChangeFlags, confirmHarms, mayAsk } from "../../runtime/terminal/confirm.ts";
 import { printDocument } from "../../runtime/terminal/context.ts";
+import { request } from "../../runtime/terminal/request.ts";
 import { printable } from "../../runtime/terminal/table.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import type { MoveRequest } from "../../state/revision/documents.ts";
@@ -36,11 +37,13 @@ export function runRolloutMove(
     const { next, revision } = await askClusterOrExit(context, { kind: "rollout" });
     const targetPercent = percent ?? next?.percent ?? null;
 
-    // Before all clients get the revision, the operator must accept the warnings of a new review.
-    const review = apiCall("previewPromotion");
-    const acceptedWarnings =
-      (targetPercent ?? 100) === 100 ? await confirmWarnings(context, flags, review) : [];
-    if (acceptedWarnings === null) return exitCodes.NEGATIVE;
+    // Before all clients get the revision, the operator must accept the harms of a new review.
+    const isAsked = (targetPercent ?? 100) === 100 && mayAsk(context, flags);
+    const review = isAsked ? await request(context, apiCall("previewPromotion")) : null;
+    // If the review is refused, the move reports that.
+    const acceptedWarnings = review?.kind === "document" ? review.document.refusals : [];
+    if (acceptedWarnings.length > 0 && !(await confirmHarms(context, acceptedWarnings)))
+      return exitCodes.NEGATIVE;
 
     const options = { ...flags, ...(acceptedWarnings.length > 0 && { force: true, revision }) };
     const moved = await askClusterOrExit(context, {

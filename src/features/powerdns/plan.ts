@@ -11,6 +11,7 @@ import { nameToText } from "../../dns/protocol/names.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import { resourceService } from "../../reconciler/resources/service.ts";
 import type { ChangeOptions } from "../../reconciler/resources/types.ts";
+import { endsTransfers, SECONDARIES_REFUSED } from "../../reconciler/review/zone-settings.ts";
 import { refuseWrite } from "../../runtime/http/rights.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import { Refusal } from "../../runtime/powerdns/fields.ts";
@@ -18,6 +19,7 @@ import { type Edit, LUA } from "../../runtime/powerdns/rrsets.ts";
 import { VALUE_SIZE_MAX } from "../../runtime/telemetry/audit-entry.ts";
 import type { Range, Write } from "../../state/store/transaction.ts";
 import { ownerKeys, zoneScope } from "../../state/store/zone-rows.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { findSteeredRows } from "../../steering/resource/steered-names.ts";
 import type { SteeredNames } from "../../steering/resource/types.ts";
 import { type Call, requireRight } from "./call.ts";
@@ -52,7 +54,7 @@ export interface Plan {
  * transaction creates the zone.
  */
 export async function planEdits(
-  { host, request }: Call,
+  { host, zones, request }: Call,
   apex: string,
   edits: readonly Edit[],
   isNew: boolean,
@@ -90,6 +92,12 @@ export async function planEdits(
   if (steering.changes.length === 0) {
     return { sets, also: { base, reads: [], writes }, steered: null };
   }
+
+  // These clients cannot send `force`, so what they order is forced. They do not order this.
+  const zone = findZoneByApex(host.loop.core.desired, apex);
+  const steered = steering.steered ?? steeredBefore;
+  if (zone && zones.refusesHarm(false) && endsTransfers(zone, { ...zone, steered }))
+    throw new Refusal(`Nothing has changed. With this dynamic record, ${SECONDARIES_REFUSED}`);
 
   const options = {
     force: true,

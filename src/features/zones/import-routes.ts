@@ -103,7 +103,7 @@ async function importIntoZone(
         `The zone has the serial ${serial}, but the request expects ${requiredSerial}.`,
       );
 
-    const refusesHarm = zones.refusesHarm(query.force === "true", request.prefer);
+    const refusesHarm = zones.refusesHarm(query.force === "true");
     const change = {
       sets,
       serial,

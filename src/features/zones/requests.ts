@@ -22,9 +22,7 @@ export const changeQuery = deferStrictObject(() => ({
   force: z
     .enum(["true", "false"])
     .default("false")
-    .describe(
-      "Make the change even if it is harmful. Needed only with `node.requireForce` or the header `Prefer: harm=refuse`.",
-    ),
+    .describe("Make the change even if it is harmful."),
 }));
 
 export const textFields = {

@@ -15,7 +15,7 @@ export const apex: ArgumentRow = {
 export const dryRun: OptionRow = { flags: "--dry-run", doc: "Only check the change, and show it." };
 export const force: OptionRow = {
   flags: "--force",
-  doc: "Make a harmful change even if `node.requireForce` is set.",
+  doc: "Make the change even if it takes something away from clients.",
 };
 
 const FILE = "Zone file or export of a provider, or `-` for standard input.";
@@ -131,20 +131,20 @@ export const resourceVerbs: readonly Verb<ZoneActions>[] = [
   {
     name: "zone remove",
     summary: "delete a zone that was added",
-    doc: "Deletes its records too. To remove a zone that the configuration defines, edit the configuration.",
+    doc: "Deletes its records too. `azimuth undo` brings it back. To remove a zone that the configuration defines, edit the configuration.",
     arguments: [apex],
     options: [
       {
         flags: "--prune",
         doc: "Also delete the policies, pools, probes and POPs that only this zone uses.",
       },
-      { flags: "-y, --yes", doc: "Do not ask for confirmation." },
+      { flags: "-y, --yes", doc: "Never ask. It does not replace --force." },
       dryRun,
       force,
       ...ofServer,
     ],
-    negative: "there is no such zone, or it is defined in the configuration",
-    examples: [{ line: "azimuth zone remove example.net", doc: "stop serving the zone" }],
+    negative: "there is no such zone, it is defined in the configuration, or --force is missing",
+    examples: [{ line: "azimuth zone remove example.net --force", doc: "stop serving the zone" }],
     run: lazy(async () => (await handlers()).runZoneRemove),
   },
 ];

@@ -209,7 +209,7 @@ function buildZoneOptions(
   return {
     holder,
     dryRun: dryRun === "true",
-    refusesHarm: zones.refusesHarm(force === "true", holder.prefer),
+    refusesHarm: zones.refusesHarm(force === "true"),
   };
 }
 

@@ -87,8 +87,8 @@ export interface ZoneService extends Service {
     options?: ZoneOptions,
   ): Promise<ZoneOutcome>;
   deleteZone(zone: string, options?: ZoneOptions): Promise<ZoneOutcome>;
-  /** Whether a harmful change is refused. `prefer` is the header Prefer, in which the console asks for that. */
-  refusesHarm(force: boolean, prefer?: string): boolean;
+  /** Whether a harmful change is refused. */
+  refusesHarm(force: boolean): boolean;
   /** Resolves when a reload is done, or another action has begun. Null if there is no such zone. */
   zoneAction(zone: string, action: ZoneAction): Promise<Condition | null>;
 
@@ -115,8 +115,6 @@ export interface ZoneService extends Service {
   /** The served zone as a master file, in pieces that are made as they are read; null if it has no data. */
   zoneFile(zone: string): Iterable<string> | null;
 }
-
-const PREFERS_REFUSAL = /(?:^|,)\s*harm\s*=\s*"?refuse\b/i;
 
 const loadZoneChanges = () => import("./resource-changes.ts");
 
@@ -222,9 +220,7 @@ export const service = defineService("zones", (host): ZoneService => {
     changeZone: async (...args) => (await loadZoneChanges()).changeZone(host, ...args),
     deleteZone: async (...args) => (await loadZoneChanges()).deleteZone(host, ...args),
     readImport: async (...args) => (await import("./import-plan.ts")).readImport(host, ...args),
-    refusesHarm: (force, prefer = "") =>
-      !force &&
-      (configuration.state.loaded.node.requireForce === true || PREFERS_REFUSAL.test(prefer)),
+    refusesHarm: (force) => !force && configuration.state.loaded.node.requireForce,
     zoneAction: actions.order,
 
     ...createRecordReaders(host),

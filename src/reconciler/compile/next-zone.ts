@@ -176,6 +176,7 @@ function createFileTypeLookup(
       target: findRdatas(records.find(isPointer))[0] ?? null,
       dname: findRdatas(Type.DNAME)[0] ?? null,
       ds: findRdatas(Type.DS),
+      txt: findRdatas(Type.TXT),
       isDelegated: isDelegated(owner, zone.value.apex, (name) => typesAt(zone, name)),
       hasNamesBelow() {
         parents ??= collectParents(zone, job);

@@ -1,23 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Refuses a configuration that has no errors, but would remove most zones or exceed the resources
- * of the server.
+ * Refuses a configuration that has no errors, but would remove most zones, cut off secondaries or
+ * exceed the resources of the server.
  */
 
 import { type Fault, fault } from "../../base/common/faults.ts";
+import { listText } from "../../base/common/list-text.ts";
 import { estimateZones } from "../../base/system/budget/estimates.ts";
 import { explainShortage } from "../../base/system/budget/room.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
 import { checkSignatureBudget, computeSignatureBudget } from "../../serving/sign/budget.ts";
+import { apexOf, diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import { refuseRemoval } from "../core/removals.ts";
 import { explainSteeringShortage } from "../desired/steering-budget.ts";
+import { endsTransfers, NAMED_MAX } from "../review/zone-settings.ts";
 import { type ConfigurationOptions, findPlaces } from "./config-state.ts";
 
 /**
  * Returns the fault for which a configuration without errors is refused, or null. The checks
- * include what catalogs and the API add to it. In this order: it removes most zones unasked, its
- * plans or its new zones do not fit into memory, or its steered answers need too many signatures.
+ * include what catalogs and the API add to it. In this order: it removes most zones unasked, it ends
+ * transfers as a side effect, its plans or its new zones do not fit into memory, or its steered answers need too many signatures.
  */
 export function findRefusal(
   { composer, data }: ConfigurationOptions,
@@ -28,8 +31,11 @@ export function findRefusal(
   const [before, after] = [desired(), composer.extend(next.state)];
   // The members of catalogs count too: removing a catalog removes them, and their saved data.
   const removal = asked ? null : refuseRemoval(before, after, data.configFile);
+  // `apply` has reviewed a revision, and its operator may have forced it.
+  const isUnreviewed = next.node.requireForce && !next.node.cluster;
   const refusal =
     removal ??
+    (isUnreviewed ? refuseEndOfTransfers(before, after, data.configFile) : null) ??
     refuseSteeringGrowth(before, after, data.configFile) ??
     refuseZoneGrowth(before, after, data.configFile);
   // The check of the files has covered their own signature budget.
@@ -44,6 +50,17 @@ export function findRefusal(
   return computeSignatureBudget(after).signatures > computeSignatureBudget(before).signatures
     ? excess
     : null;
+}
+
+function refuseEndOfTransfers(before: DesiredState, after: DesiredState, file: string) {
+  const cutOff = diffZones(before, after).put.filter((zone) => {
+    const old = findZoneByApex(before, zone.apex);
+    return old !== undefined && endsTransfers(old, zone);
+  });
+  if (cutOff.length === 0) return null;
+
+  const apexes = listText(cutOff.map(apexOf), NAMED_MAX);
+  return fault("CONFIG_ENDS_TRANSFERS", { file, line: 0, column: 0 }, apexes);
 }
 
 export function refuseSteeringGrowth(

@@ -73,7 +73,7 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
     const current = present();
     if (current === null) return refused(503, `Nothing can be changed: ${NOT_COMBINED}.`);
 
-    const refusesHarm = host.configuration.state.loaded.node.requireForce === true;
+    const refusesHarm = host.configuration.state.loaded.node.requireForce;
     const checked = prepareWithOrphans({ ...current, expand: host.composer.preview }, changes, {
       ...options,
       refusesHarm,

@@ -18,9 +18,10 @@ import { findNode, readNames, readRRset } from "../../serving/table/shard-nodes.
 import { ownerShard, type ZonePlace } from "../../serving/table/zone-records.ts";
 import type { NameRecords } from "./pointers.ts";
 
-/** What the review reads of a name: its types and target, and the RDATA of its DS records. */
+/** What the review reads of a name: its types and target, and the RDATA of its DS and TXT records. */
 export interface NameTypes extends NameRecords {
   readonly ds: readonly Uint8Array[];
+  readonly txt: readonly Uint8Array[];
 }
 
 export interface Shard {
@@ -43,6 +44,7 @@ const NO_NAME: NameTypes = {
   target: null,
   dname: null,
   ds: [],
+  txt: [],
   isDelegated: false,
   hasNamesBelow: () => false,
 };
@@ -69,7 +71,7 @@ export function readTypes(
 
   const records: number[] = [];
   const steered: number[] = [];
-  let { target, dname, ds } = NO_NAME;
+  let { target, dname, ds, txt } = NO_NAME;
   // The node is followed by one entry of fixed size for each RRset. The shifts turn octet offsets
   // into indexes of `u16` and `u32`.
   for (let i = 0; i < views.u8[node + layout.NODE_RRSET_COUNT]!; i += 1) {
@@ -87,6 +89,8 @@ export function readTypes(
     else if (type === Type.DNAME && !isSteered)
       dname = readRRset(views, shard + data, owner, apex).rdatas[0]!;
     else if (type === Type.DS) ds = readRRset(views, shard + data, owner, apex).rdatas;
+    else if (type === Type.TXT && !isSteered)
+      txt = readRRset(views, shard + data, owner, apex).rdatas;
 
     if (alias) records.push(Type.ALIAS);
     else if (isSteered) steered.push(type);
@@ -100,6 +104,7 @@ export function readTypes(
     target,
     dname,
     ds,
+    txt,
     // A node without types exists only for the names below it.
     hasNamesBelow: () => records.length + steered.length === 0,
     isDelegated: (flags & (NODE_FLAG_CUT | NODE_FLAG_OCCLUDED)) !== 0,

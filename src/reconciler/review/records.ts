@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the harms of a change of records: names that disappear, address families that are lost, and
- * DNSSEC chains of trust that break. Each harm is a line of warning for the operator.
+ * Finds the harms of a change of records: names that disappear, address families, services and
+ * protections that are lost, and DNSSEC chains of trust that break. Each harm is a line of warning for the operator.
  * `RecordReview` has the rules. `reviewRecords` applies them to a change by API or UPDATE, and
  * versions.ts to an edited file.
  */
@@ -64,6 +64,28 @@ const addName = (tally: NameTally | undefined, owner: Uint8Array) => ({
  * all the time, so their removal is no harm.
  */
 const isServiceName = (owner: Uint8Array): boolean => owner[1] === UNDERSCORE;
+
+/** The service names and types that are meant to stay. */
+const isLastingService = (owner: Uint8Array, type: number): boolean =>
+  HARM_BY_TYPE.has(type) || /^_(dmarc|mta-sts)\./.test(nameToText(owner));
+
+/** What is lost with the last record of a type. `describeRemoval` has the addresses. */
+const HARM_BY_TYPE: ReadonlyMap<number, string> = new Map([
+  [Type.MX, "mail no longer reaches its servers without an MX"],
+  [Type.SRV, "clients no longer find the service without an SRV"],
+  [Type.NAPTR, "clients no longer find the service without a NAPTR"],
+  [Type.PTR, "the address has no name without a PTR"],
+  [Type.NS, "the delegation ends without its NS"],
+  [Type.DNAME, "the names below it are no longer redirected without its DNAME"],
+  [Type.CAA, "its CAA no longer limits who may issue certificates"],
+  [Type.TLSA, "clients can no longer check the certificate without a TLSA"],
+  [Type.DS, "the zone stops validating without its DS"],
+  [Type.DNSKEY, "validators reject the zone while its parent has a DS"],
+]);
+
+/** Whether one of these TXT records begins with the version of SPF (RFC 7208 §4.5). */
+export const hasSpf = (rdatas: readonly Uint8Array[] = []): boolean =>
+  rdatas.some((rdata) => /^v=spf1$/i.test(String.fromCharCode(...rdata.subarray(1, 7))));
 
 /**
  * Collects the harms in one zone. The caller reports how each name has changed. Names that a child
@@ -128,11 +150,21 @@ export class RecordReview {
     if (removed.includes(Type.ALIAS)) this.#aliases.targets.set(nameToText(owner), null);
     if (removed.some(givesAddress) && this.#hasNoAddress(owner, remaining))
       this.#aliases.ended.add(nameToText(owner));
-    // The removal of a service name is no harm, unless it loses a DS.
-    if (isServiceName(owner) && !removed.includes(Type.DS)) return;
+    if (isServiceName(owner) && !removed.some((type) => isLastingService(owner, type))) return;
 
     for (const harm of new Set(removed.flatMap((type) => describeRemoval(type, remaining) ?? [])))
       this.#addHarm(owner, harm);
+  }
+
+  /** Notes a harm if the name stays, and its TXT records lose the SPF policy. */
+  compareTexts(
+    owner: Uint8Array,
+    before: readonly Uint8Array[] | undefined,
+    after: readonly Uint8Array[] | undefined,
+  ): void {
+    const losesSpf = hasSpf(before) && !hasSpf(after);
+    if (losesSpf && !this.#children.has(owner) && this.#typesAfter(owner).length > 0)
+      this.#addHarm(owner, "receivers can no longer check its mail without the SPF record");
   }
 
   /** Notes that a name which had an address has become a CNAME or ALIAS with a new target. */
@@ -289,13 +321,16 @@ export function reviewRecords(
   const review = new RecordReview(zone);
 
   // A changed RRset is in both lists of the difference.
-  const addedKeys = new Set(added.map(rrsetKey));
-  const deleted = removed.filter((rrset) => !addedKeys.has(rrsetKey(rrset)));
+  const newRdatas = new Map(added.map((rrset) => [rrsetKey(rrset), rrset.rdatas]));
+  const deleted = removed.filter((rrset) => !newRdatas.has(rrsetKey(rrset)));
   for (const rrsets of Map.groupBy(deleted, ({ owner }) => nameToText(owner)).values()) {
     const { owner } = rrsets[0]!;
     const types = rrsets.map(({ type }) => type);
     review.noteRemovedTypes(owner, types, typesAfter(owner));
   }
+
+  for (const rrset of removed.filter(({ type }) => type === Type.TXT))
+    review.compareTexts(rrset.owner, rrset.rdatas, newRdatas.get(rrsetKey(rrset)));
 
   for (const { owner, type, rdatas } of added) {
     if (isPointer(type) && listTypes(readBefore(owner)).some(givesAddress))
@@ -360,8 +395,7 @@ const describeLostFamily = (family: number): string =>
 function describeRemoval(removed: number, remaining: readonly number[]): string | null {
   if (remaining.length === 0) return "no records are left";
   if (remaining.includes(removed)) return null;
-  if (removed === Type.DS) return "the zone stops validating without its DS";
-  if (removed === Type.DNSKEY) return "validators reject the zone while its parent has a DS";
+  if (HARM_BY_TYPE.has(removed)) return HARM_BY_TYPE.get(removed)!;
 
   // `follow` reviews the target of a CNAME or ALIAS that replaces it.
   if (remaining.some(isPointer)) return null;
@@ -370,6 +404,6 @@ function describeRemoval(removed: number, remaining: readonly number[]): string 
   return isPointer(removed) && !hasAddress ? "all clients get no address" : null;
 }
 
-/** The text with which a harmful change is refused under `node.requireForce`. */
+/** The text with which a harmful change is refused. */
 export const NEEDS_FORCE =
   "The change would remove or break something that is served now. If this is intended, use --force (API: force=true)";

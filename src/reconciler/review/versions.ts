@@ -2,7 +2,7 @@
 /**
  * Finds the harms of a new version of a whole zone, such as an edited file: names that disappear or
  * lose addresses, and broken DS records. It compares the compiled shards (the parts into which a
- * zone's names are hashed) with the rules of records.ts. Only types, DS records and the targets of
+ * zone's names are hashed) with the rules of records.ts. Only types, DS and TXT records and the targets of
  * aliases are compared. addresses.ts reviews the answers of policies.
  */
 import { compareOctets } from "../../base/common/octets.ts";
@@ -83,6 +83,7 @@ function compareName(
   if (removedTypes.length > 0 && !isNewlySteered)
     review.noteRemovedTypes(owner, removedTypes, listTypes(after));
   if (after.ds.length > 0) review.compareDs(owner, before.ds, after.ds);
+  if (!after.steered.includes(Type.TXT)) review.compareTexts(owner, before.txt, after.txt);
 
   const isNewlyDelegated = after.isDelegated && !before.isDelegated;
   if (isNewlyDelegated && listTypes(before).some(isAnswer) && listTypes(after).some(isAnswer))

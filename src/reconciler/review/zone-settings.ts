@@ -16,7 +16,7 @@ import type { ServedNames } from "./served-names.ts";
 /** The most zones or names that one line lists. */
 export const NAMED_MAX = 5;
 
-const SECONDARIES_REFUSED =
+export const SECONDARIES_REFUSED =
   "secondaries are refused, because a zone with steered names is transferred only with `transferSteered: flatten`";
 
 const BECOMES_PRIVATE = "the zone becomes private, so clients outside allowQuery are refused";
@@ -88,6 +88,12 @@ function groupFindings(
 /** By default, a zone with steered names refuses all transfers, regardless of `allowTransfer`. */
 export const refusesTransfers = ({ steered, transfer }: Zone): boolean =>
   steered.length > 0 && transfer.steered === "refuse";
+
+/** Whether the zone's first steered name ends the transfers to its secondaries. */
+export const endsTransfers = (old: Zone, zone: Zone): boolean =>
+  old.steered.length === 0 &&
+  refusesTransfers(zone) &&
+  [old, zone].every(({ transfer }) => transfer.allowTransfer.length > 0);
 
 /** A zone without `allowQuery` is public, and one with it is private. */
 function findQueryHarms(old: Zone | undefined, zone: Zone): string[] {

@@ -53,8 +53,8 @@ export interface NodeConfig {
   readonly streamWorkers: number;
   /** Absent if false. */
   readonly keepPriorities?: true;
-  /** Changes that remove or hide something need `--force`. Absent if false. */
-  readonly requireForce?: true;
+  /** Changes that remove or hide something need `--force`. */
+  readonly requireForce: boolean;
   /** Absolute path. */
   readonly stateFolder: string;
   /** Null if the API is off. */
@@ -183,7 +183,7 @@ export function decodeNode(
     udp: fields.udp,
     streamWorkers: fields.streamWorkers,
     ...(fields.keepPriorities && { keepPriorities: true }),
-    ...(fields.requireForce && { requireForce: true }),
+    requireForce: fields.requireForce,
     stateFolder: resolvePath(fields.state),
     api: decodeApi(fields.api),
     apiAccess: decodeApiAccess(fields, resolvePath, placeOf, faults),

@@ -251,8 +251,8 @@ export const nodeFields = deferStrictObject(() => ({
     doc: "Number of threads for TCP, TLS and HTTPS.",
   }).default(1),
   requireForce: flag(
-    "Refuse changes by API and command that remove zones, names or addresses, hide names, cut off secondaries or stop signing, unless they use `--force` or `force=true`.",
-  ).default(false),
+    "Refuse a change that removes zones, names or addresses, hides names, cuts off secondaries or stops signing, unless it has `--force` or `force=true`. With `false` it is made, with a warning.",
+  ).default(true),
   keepPriorities: flag(
     "Do not lower the priority of the threads that compile, transfer and control. For a machine that other programs keep busy.",
   ).default(false),

@@ -268,7 +268,7 @@ async function tryPullRequest(world: Guarded): Promise<void> {
   const zone = parse(config).zones["shop.example"].file;
 
   const tryCommands = async (): Promise<void> => {
-    for (const line of ["check", "apply --markdown --keep-addresses", "apply --yes"]) {
+    for (const line of ["check", "apply --markdown", "apply --yes"]) {
       const { code, out, err } = await verb(checkout, line, environment);
       assert.equal(code, 1, line);
       assert.match(out + err, /a token file|outside the checkout/);

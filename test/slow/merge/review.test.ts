@@ -350,7 +350,6 @@ longTest(
       const isLoss = /^(cdn|img)\./.test(harm.finding) && !harm.more;
       names(await on("apply azimuth.yaml --dry-run"), harm.finding, "apply");
       names(await on("apply azimuth.yaml --dry-run --staged", +isLoss), harm.finding, "rollout");
-      await on("apply azimuth.yaml --dry-run --keep-addresses", +isLoss);
       const rows = Object.entries(files).map(([path, text]) => ({
         path,
         text,

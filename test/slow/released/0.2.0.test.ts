@@ -58,7 +58,7 @@ testSample("0.2.0: a cluster keeps its revisions and its shared drain", async ()
   await untilPasses("the cluster has a leader", () => server.run("fleet"));
   const history = await server.run("history");
   for (const n of [1, 2, 3]) assert.match(history, RegExp(`stored revision ${n}`));
-  assert.match(await server.run("rollback 1 --yes"), /revision 4/i);
+  assert.match(await server.run("rollback 1 --yes --force"), /revision 4/i);
   await assertAnswers(server, describeRevision(1));
 
   assert.match(await server.run("undrain fra"), /all servers/);

@@ -85,7 +85,7 @@ testSample("0.3.0: a cluster keeps its store, also after a rollback", async () =
   );
   await assertSignedZone(server);
 
-  assert.match(await server.run("rollback 1 --yes"), /revision 3/i);
+  assert.match(await server.run("rollback 1 --yes --force"), /revision 3/i);
   await assertAnswers(server, STORED, LATE, 'rev.example.org TXT = NOERROR * TXT "revision 1"');
 });
 

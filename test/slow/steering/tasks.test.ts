@@ -32,8 +32,7 @@ const MAPS = { world: { country: "country.mmdb", default: "EU" } };
 const CONFIRMS = { ask: async () => "y" };
 
 test("the commands of the routine tasks page run as written", { skip: noDig }, async (t) => {
-  // `azimuth init` sets `requireForce`.
-  const site = createSite(t, { node: { requireForce: true }, maps: MAPS, zones: {} });
+  const site = createSite(t, { node: { requireForce: undefined }, maps: MAPS, zones: {} });
   site.write("country.mmdb", countryMmdb({ "85.214.0.0/16": "DE", "202.166.0.0/16": "SG" }));
   const server = await startTestDaemon(site);
   let port: number | undefined;

@@ -116,7 +116,6 @@ function runMethod(options: GrpcOptions, method: ProtoMethod, call: Call, octets
     user: undefined,
     ifMatch: metadata.get("if-match")[0]?.toString(),
     ifNoneMatch: metadata.get("if-none-match")[0]?.toString(),
-    prefer: metadata.get("prefer").join(),
   };
 
   passOnOrCarryOut(

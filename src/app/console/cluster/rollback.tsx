@@ -95,8 +95,12 @@ function Effects({ plan }: { plan: RollbackDocument }) {
       )}
       <Findings tone="bad" title="Names that would lose addresses" lines={plan.losses} />
       <Findings tone="bad" title="What zones would lose" lines={plan.harms ?? []} />
-      <Findings tone="bad" title="Changes by API that would stop working" lines={broken} />
-      {broken.length > 0 && <Check name="force" label="Roll back although they stop working" />}
+      <Findings
+        tone="bad"
+        title="What would be lost or stop working"
+        lines={broken.filter((line) => !plan.losses.includes(line))}
+      />
+      {broken.length > 0 && <Check name="force" label="Roll back anyway" />}
       <Findings
         tone="warn"
         title="Changes made at run time that the files override"

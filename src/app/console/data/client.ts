@@ -75,8 +75,6 @@ export async function request<T>(
   if (body !== undefined) requestHeaders.set("content-type", "application/json");
   if (ifMatch !== "") requestHeaders.set("if-match", ifMatch);
   const isRead = method === "GET";
-  // Asks the server to refuse a change that it would otherwise accept with a warning.
-  if (!isRead) requestHeaders.set("prefer", "harm=refuse");
 
   const timeout = AbortSignal.timeout(isRead && !isCostly ? READ_TIMEOUT_MS : CHANGE_TIMEOUT_MS);
   let reply: Response;

@@ -62,8 +62,7 @@ function Remove({ first, close }: { first: ZoneStatus; close: () => void }) {
       <p>
         The records of {countText(owners, "name")} are deleted
         {steeredCount > 0 && `, with ${countText(steeredCount, "steered name")}`}. You can undo this
-        under Activity for a while, unless the zone is very large. Export it first if you may need
-        it again.
+        under Activity for 90 days.
       </p>
       {dryRunResult?.warnings?.map((line) => (
         <Notice key={line} tone="warn">

@@ -79,14 +79,10 @@ export async function previewRevisionChanges(
     host.store.poll();
     return { kind: "answer", value: await reviewRevision(host, changes, stagedRevision) };
   } catch (error) {
-    const detail = reasonOf(error);
-    if (!host.configuration.state.loaded.node.requireForce) return { kind: "refused", detail };
-
-    // A revision that could not be reviewed may do any harm, so it needs `force` too.
-    return {
-      kind: "answer",
-      value: { ...NO_FINDINGS, broken: createFailedReview(detail).warnings },
-    };
+    // A revision that could not be reviewed may do any harm.
+    const { warnings } = createFailedReview(reasonOf(error));
+    const list = host.configuration.state.loaded.node.requireForce ? "broken" : "harms";
+    return { kind: "answer", value: { ...NO_FINDINGS, [list]: warnings } };
   }
 }
 

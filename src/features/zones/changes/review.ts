@@ -13,6 +13,7 @@ import { type RecordsAt, withZone } from "../../../reconciler/review/pointers.ts
 import {
   type ChangedZone,
   givesAddress,
+  hasSpf,
   isDelegated,
   isPointer,
   listTypes,
@@ -118,7 +119,8 @@ export function listNewFindings(
 function onlyReplacesValues({ removed, added }: ZoneDiff): boolean {
   const isReplaced = (set: RRset, i: number): boolean =>
     [Type.A, Type.AAAA, Type.TXT].some((type) => type === set.type) &&
-    rrsetKey(set) === rrsetKey(removed[i]!);
+    rrsetKey(set) === rrsetKey(removed[i]!) &&
+    !(set.type === Type.TXT && hasSpf(removed[i]!.rdatas));
   return removed.length === added.length && added.every(isReplaced);
 }
 

@@ -95,7 +95,7 @@ export function applyChanges(
       by: nameAuthor(request),
       rights: request.rights,
       dryRun,
-      refusesHarm: zones.refusesHarm(query.force === "true", request.prefer),
+      refusesHarm: zones.refusesHarm(query.force === "true"),
     });
     if (result === null) return problemReply(404, `There is no zone ${request.params["zone"]}.`);
 

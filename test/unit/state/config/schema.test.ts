@@ -13,7 +13,7 @@ test("a node without options is a node with defaults", () => {
     pump: "auto",
     streamWorkers: 1,
     keepPriorities: false,
-    requireForce: false,
+    requireForce: true,
     resolvers: [],
     signing: { variantsMax: 1_000_000 },
     state: "./state",
