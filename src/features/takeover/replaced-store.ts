@@ -34,6 +34,7 @@ import { LOOKUP_SCOPE } from "../../state/store/lookup-rows.ts";
 import { INVITATIONS_SCOPE, MEMBERS_SCOPE } from "../../state/store/member-rows.ts";
 import { OWN_DS_SCOPE } from "../../state/store/own-ds-rows.ts";
 import { type LiveRow, openStoreReader, type StoreReader } from "../../state/store/reader.ts";
+import { REMOVALS_SCOPE, REPLACED_SCOPE } from "../../state/store/removal-rows.ts";
 import { SIGN_OUT_SCOPE } from "../../state/store/sign-out-rows.ts";
 import { readOverrides, STEERING_SCOPE } from "../../state/store/steering-rows.ts";
 import {
@@ -73,6 +74,8 @@ const HANDLED_SCOPES: readonly string[] = [
   DATABASE_SCOPE,
   HISTORY_SCOPE,
   PIECES_SCOPE,
+  REMOVALS_SCOPE,
+  REPLACED_SCOPE,
   SIGN_OUT_SCOPE,
   MEMBERS_SCOPE,
   INVITATIONS_SCOPE,

@@ -11,12 +11,13 @@ import {
   type FormerSet,
   type FormerZone,
   type PastChange,
-  readHistory,
+  readHistoryAndRemovals,
   rrsetFromFormerSet,
 } from "../../state/store/history-rows.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import { nameOfKey } from "../../state/store/zone-rows.ts";
 import { resourceText } from "../../steering/resource/overlay/keys.ts";
+import { hasPrimaries } from "../../steering/resource/zone-settings.ts";
 import type { PastChangeDocument } from "./schemas.ts";
 
 export interface ListedChange extends PastChange {
@@ -29,7 +30,7 @@ const [NAMED_MAX, LINES_MAX, WIDTH_MAX] = [3, 20, 300];
 /** Lists the changes, the latest first. An undo that was itself undone does not count. */
 export function* listChanges(reader: StoreReader): Generator<ListedChange> {
   const undone = new Map<string, string>();
-  for (const change of readHistory(reader)) {
+  for (const change of readHistoryAndRemovals(reader)) {
     const undoneBy = undone.get(change.id);
     if (change.undoes !== undefined && undoneBy === undefined) undone.set(change.undoes, change.id);
     yield { ...change, undoneBy };
@@ -47,14 +48,13 @@ export function concernsZone({ apex, resources = [] }: PastChange, zone: string)
 }
 
 export function changeToDocument(change: ListedChange): PastChangeDocument {
-  const { id, atMs, by, undoes, undoneBy, isTooLarge } = change;
-  const restores = isTooLarge ? [] : describeUndo(change);
+  const { id, atMs, by, undoes, undoneBy } = change;
   return {
     id,
     at: new Date(atMs).toISOString(),
     by,
     summary: summarizeChange(change),
-    restores,
+    restores: describeUndo(change),
     undoes,
     undoneBy,
   };
@@ -86,9 +86,11 @@ function describeUndo({
   sets = [],
   resources = [],
   notes = [],
+  removal,
 }: PastChange): string[] {
   const zoneLines = [
     ...(zone ? [describeZoneUndo(apex, zone)] : []),
+    ...(removal && !hasPrimaries(zone!.properties!.settings) ? ["restore all its records"] : []),
     ...(notes.length > 0 ? [`restore the comments of ${apex}`] : []),
   ];
   const lines = [

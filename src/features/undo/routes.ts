@@ -12,6 +12,7 @@ import {
   type RouteRow,
   routeOf,
 } from "../../runtime/http/route.ts";
+import { readWholeChange } from "../../state/store/history-rows.ts";
 import { parseApex } from "../zones/requests.ts";
 import { changeToDocument, concernsZone, isInEffect, listChanges } from "./history.ts";
 import { pastChangeShape } from "./schemas.ts";
@@ -93,13 +94,18 @@ async function answerUndo(
   if (lookup.kind === "unavailable")
     return problemReply(503, `Nothing can be undone now: ${lookup.reason}.`);
 
-  const change = lookup.kind === "declined" ? lookup.value : undefined;
-  if (change === undefined)
+  const listed = lookup.kind === "declined" ? lookup.value : undefined;
+  if (listed === undefined)
     return problemReply(
       404,
       id === "latest" ? "There is nothing to undo." : `The history has no change ${id}.`,
     );
 
+  const whole = readWholeChange(host.store.reader, listed);
+  if (whole === null)
+    return problemReply(422, `The history does not have what change ${listed.id} has replaced.`);
+
+  const change = { ...whole, undoneBy: listed.undoneBy };
   const [force, dryRun] = [query.force === "true", query.dryRun === "true"];
   if (change.undoneBy !== undefined && !force)
     return problemReply(409, `Change ${change.id} was undone by change ${change.undoneBy}.`);

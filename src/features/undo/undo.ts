@@ -61,9 +61,7 @@ const TRIES_MAX = 20;
  * the zone's records, or, if it has `zone`, the zone itself.
  */
 export async function undo(job: UndoJob): Promise<UndoResult> {
-  const { isTooLarge, zone, apex } = job.change;
-  if (isTooLarge)
-    return { status: 422, reasons: ["the change was too large to be kept in the history"] };
+  const { zone, apex } = job.change;
   // Notes are the comments and disabled records of a zone.
   if (!job.force && hasLaterNotes(job.host.store.reader, job.change))
     return { status: 409, reasons: ["comments or disabled records have changed since"] };
@@ -140,7 +138,12 @@ async function undoRecords(job: UndoJob, apex: string): Promise<UndoResult> {
 async function undoZone(job: UndoJob, apex: string): Promise<ZoneOutcome> {
   const { host, change, request, force, dryRun } = job;
   const zones = host.services.get(zoneService);
-  const options: ZoneOptions = { holder: request, undoes: change.id, dryRun };
+  const options: ZoneOptions = {
+    holder: request,
+    undoes: change.id,
+    restores: change.removal,
+    dryRun,
+  };
   // `properties` are those before the change, and `tag` is the ETag after it.
   const { properties, tag } = change.zone!;
   const wasCreated = properties === null;

@@ -29,7 +29,7 @@ import { makeZoneRefusal, type NewZone, type ZoneFailure } from "./resource.ts";
 /**
  * A zone with these types is refused, because its signatures would not survive the first change.
  */
-const SIGNING_TYPES: ReadonlySet<number> = new Set([Type.RRSIG, Type.NSEC, Type.NSEC3]);
+export const SIGNING_TYPES: ReadonlySet<number> = new Set([Type.RRSIG, Type.NSEC, Type.NSEC3]);
 export const SIGNER_TYPES: ReadonlySet<number> = new Set([
   ...SIGNING_TYPES,
   Type.NSEC3PARAM,

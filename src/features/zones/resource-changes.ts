@@ -19,14 +19,18 @@ import { orderChange, withWork } from "../../base/system/budget/work.ts";
 import { putStoredZone } from "../../reconciler/desired/stored-zone-rows.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { recordZoneDeletion } from "../../state/merge/settings/home.ts";
+import { restoreNotes } from "../../state/store/removal-rows.ts";
 import { readZoneHead, zoneScope } from "../../state/store/zone-rows.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { hasPrimaries } from "../../steering/resource/zone-settings.ts";
 import { measureGivenRecords } from "./given-records.ts";
 import { prepareOrphanDeletion } from "./prune.ts";
+import { copyFileRecords, describeFileVersion, type FileCopy, planRemoval } from "./removal.ts";
 import {
   describeZone,
   makeZoneRefusal,
   type NewZone,
+  type ZoneFailure,
   type ZoneOptions,
   type ZoneOutcome,
   type ZoneProperties,
@@ -44,6 +48,7 @@ import {
   planAttributeChange,
   planExportedZoneChange,
   planPrimary,
+  planRestoredPrimary,
   planSecondary,
   removeRecords,
   removeSteeredNames,
@@ -71,12 +76,19 @@ function commitNewZone(host: Host, apex: string, request: NewZone, options: Zone
     const { settings = {}, attributes = {}, ...records } = request;
     const checked = checkProperties(host, apex, { settings, attributes });
     if ("outcome" in checked) return checked;
-    if (!hasPrimaries(settings)) return planPrimary(host, checked, records);
+    const { restores } = options;
+    if (!hasPrimaries(settings))
+      return restores
+        ? planRestoredPrimary(host, checked, restores)
+        : planPrimary(host, checked, records);
 
     const recordsField = (["sets", "text", "nameservers"] as const).find(
       (key) => records[key]?.length,
     );
-    if (recordsField === undefined) return planSecondary(host, checked);
+    if (recordsField === undefined) {
+      const plan = planSecondary(host, checked);
+      return restores ? { ...plan, writes: [...plan.writes, restoreNotes(apex, restores)] } : plan;
+    }
 
     const detail = "cannot be combined with primaries, from which a secondary gets its records";
     return makeZoneRefusal(INVALID_SETTINGS, [
@@ -117,17 +129,46 @@ export function changeZone(
   });
 }
 
+/** How often the records of a file are copied, if they change meanwhile. */
+const COPIES_MAX = 3;
+const NOT_COPIED: ZoneFailure = {
+  outcome: "unavailable",
+  reason: "The zone kept changing while its records were saved for an undo: try again",
+};
+
+/** The records of a file are copied only when nothing else refuses the deletion. */
 export async function deleteZone(
   host: Host,
   apex: string,
   options: Omit<ZoneOptions, "also"> = {},
 ): Promise<ZoneOutcome> {
+  let outcome = await commitDeletion(host, apex, options);
+  for (let i = 0; i < COPIES_MAX && outcome === NOT_COPIED; i += 1) {
+    const zone = findZoneByApex(host.configuration.desired(), apex);
+    if (zone === undefined) return refuseMissing(apex);
+
+    const copy = await copyFileRecords(host, zone);
+    if ("outcome" in copy) return copy;
+    outcome = await commitDeletion(host, apex, options, copy);
+  }
+  return outcome;
+}
+
+async function commitDeletion(
+  host: Host,
+  apex: string,
+  options: ZoneOptions,
+  fileCopy?: FileCopy,
+): Promise<ZoneOutcome> {
+  let lacksCopy = false;
   // The titles of the resources that are deleted with the zone. Each attempt of the commit sets
   // them anew.
   let pruned: readonly string[] = [];
   // The rows that other services delete with the zone and, with `prunes`, the orphans: the steering
   // that only this zone uses.
   const prepareOtherRows = async () => {
+    if (lacksCopy && !options.dryRun) return NOT_COPIED;
+
     const rows = await host.services.rowsOfDeletion(apex);
     if (!options.prunes) return rows;
 
@@ -164,9 +205,12 @@ export async function deleteZone(
     const deletion = recordZoneDeletion(host.configuration.state.loaded.state, oldRow);
     const row = putStoredZone(apex, { settings: null, attributes: {}, ...deletion });
     const steering = removeSteeredNames(host, apex);
+    const fileVersion = describeFileVersion(host, zone);
+    lacksCopy = fileVersion !== null && fileVersion !== fileCopy?.version;
     return {
       zone: undefined,
       resource: { ...current, serial },
+      removal: planRemoval(host, zone, fileVersion === null ? undefined : fileCopy),
       writes: [row, ...removeRecords(host, apex), ...steering.writes],
       reads: [serialRow(apex), steering.range],
     };

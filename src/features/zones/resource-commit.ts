@@ -12,7 +12,7 @@ import { ZONES_SCOPE } from "../../reconciler/desired/stored-zone-rows.ts";
 import { type AliasTargets, listAliasTargets } from "../../reconciler/review/aliases.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { createReadTest } from "../../runtime/http/rights.ts";
-import { canKeep, type HistoryEntry, withHistory } from "../../state/store/history-rows.ts";
+import { type HistoryEntry, withHistory } from "../../state/store/history-rows.ts";
 import { describeDsOnRemoval } from "../../state/store/own-ds-rows.ts";
 import { type Range, type Write } from "../../state/store/transaction.ts";
 import { zoneScope } from "../../state/store/zone-rows.ts";
@@ -22,6 +22,7 @@ import type { Zone } from "../../steering/resource/types.ts";
 import { limitWarnings } from "./changes/findings.ts";
 import { collectSigningWarnings, listSecretWarnings } from "./lacks.ts";
 import { summarizeZoneContents } from "./new-records.ts";
+import type { Removal } from "./removal.ts";
 import {
   makeZoneRefusal,
   type ZoneFailure,
@@ -34,8 +35,6 @@ import { findFailingAliases, watchSigningWarnings } from "./served-findings.ts";
 import { settingsScope } from "./settings-lags.ts";
 import { findZoneShortage } from "./table-room.ts";
 
-const CANNOT_BE_UNDONE = "the zone is too large for the history, so this cannot be undone";
-
 /** A change that is checked, but not stored yet. */
 export interface Plan {
   /** The zone after the change; undefined if it is deleted. */
@@ -45,6 +44,8 @@ export interface Plan {
   readonly writes: readonly Write[];
   /** The rows that the plan depends on, in addition to the row of the zone. */
   readonly reads?: readonly Range[];
+  /** Keeps what the writes delete of the zone. */
+  readonly removal?: Removal;
   readonly warnings?: readonly string[];
   /** The records of a new primary. */
   readonly sets?: readonly RRset[];
@@ -106,9 +107,9 @@ export async function commitPlan(
     if ("outcome" in otherRows) return { declined: otherRows };
 
     aliasTargets = listAliasTargets(sets ?? []);
-    const writes = [...plan.writes, ...otherRows.writes];
-    const entry = makeHistoryEntry(host, change, options, writes);
-    const warnings = listPlanWarnings(host, apex, options, { plan, harms: review, entry });
+    const writes = [...(plan.removal?.writes ?? []), ...plan.writes, ...otherRows.writes];
+    const entry = makeHistoryEntry(host, change, options, writes, plan.removal?.id);
+    const warnings = listPlanWarnings(host, apex, options, plan, review);
     done = makeDone(plan, warnings, options);
     if (dryRun) return { declined: done };
     // An undo is stored even without writes, for its entry in the history.
@@ -146,10 +147,10 @@ function listPlanWarnings(
   host: Host,
   apex: string,
   { holder }: ZoneOptions,
-  { plan, harms, entry }: { plan: Plan; harms: readonly string[]; entry: HistoryEntry },
+  plan: Plan,
+  harms: readonly string[],
 ): string[] {
   const warnings = [...(plan.warnings ?? []), ...harms];
-  if (!canKeep(entry)) warnings.push(CANNOT_BE_UNDONE);
   // A deleted zone may leave its DS record in the parent.
   if (plan.zone === undefined && isParentShown(host, apex, holder))
     warnings.push(...describeDsOnRemoval(host.store.reader, apex));
@@ -171,7 +172,12 @@ function makeTransaction(
   revision: number | undefined,
 ) {
   const allWrites = withHistory(store.reader, `${data.node.name} zones`, writes, [entry]);
-  return { reads, writes: allWrites, ...(data.node.cluster ? { revision: revision ?? 0 } : {}) };
+  return {
+    reads,
+    writes: allWrites,
+    ...(entry.removal && { isIndivisible: true as const }),
+    ...(data.node.cluster ? { revision: revision ?? 0 } : {}),
+  };
 }
 
 /** A request that changes nothing may repeat one that is not served everywhere yet, so it waits for that one. */

@@ -4,19 +4,15 @@
  * zones, and the entry in the history from which `azimuth undo` restores the zone.
  */
 
-import { NEW_RECORDS_MAX } from "../../base/common/new-zone.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { Type } from "../../dns/protocol/iana.ts";
-import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
-import { isSteeredAway } from "../../dns/zone/exclusion.ts";
+import { lowerName, nameToText } from "../../dns/protocol/names.ts";
 import type { RRset } from "../../dns/zone/records.ts";
-import { soaWithSerial } from "../../dns/zone/serial.ts";
 import {
   reviewAliasesOfZones,
   reviewCnamesOfRemoval,
 } from "../../reconciler/live-review/aliases.ts";
 import type { Hidden } from "../../reconciler/live-review/rollout.ts";
-import { listSteeredTypesAt } from "../../reconciler/review/addresses.ts";
 import { createHiddenNames } from "../../reconciler/review/hidden-names.ts";
 import { NEEDS_FORCE } from "../../reconciler/review/records.ts";
 import { readServedNames } from "../../reconciler/review/served-names.ts";
@@ -30,22 +26,18 @@ import {
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { createReadTest, type Holder, mayRead, refuseWrite } from "../../runtime/http/rights.ts";
 import { nameAuthor } from "../../runtime/http/route.ts";
-import { currentRoot } from "../../serving/table/publish.ts";
-import { readZoneRRsets, sourceZone } from "../../serving/table/zone-records.ts";
 import {
   collectFormerNotes,
   type FormerResource,
   type HistoryEntry,
-  listFormerSets,
 } from "../../state/store/history-rows.ts";
 import { applySteeringRows, STEERING_SCOPE } from "../../state/store/steering-rows.ts";
 import type { Write } from "../../state/store/transaction.ts";
-import { readRRsetRows, zoneScope } from "../../state/store/zone-rows.ts";
 import { findEnclosingZone, findZoneByApex, parentOf } from "../../steering/resource/changes.ts";
 import { keyText, NO_OVERRIDES } from "../../steering/resource/overlay/keys.ts";
 import { writtenName } from "../../steering/resource/overlay/view.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
-import { countNames, iterateSteeredNames } from "../../steering/resource/steered-names.ts";
+import { iterateSteeredNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import {
   describeZone,
@@ -116,10 +108,11 @@ interface ZoneReview {
 function listHarms(
   { loop, catalogs }: Host,
   { before, after, records, staged }: PlannedZoneChange,
-  { sets }: ZoneOptions,
+  { sets, restores }: ZoneOptions,
   { apex, old, changes, served, isShown }: ZoneReview,
 ): string[] {
   const isPromoted = before && after && !isPrimary(before) && isPrimary(after);
+  const isDemoted = before && after && isPrimary(before) && !isPrimary(after);
 
   const harms = reviewZones(old, changes, served);
   if (before === undefined && records)
@@ -129,9 +122,13 @@ function listHarms(
   harms.push(
     ...warnOfRemovedCatalogs(old, changes, (name) => catalogs.statusOf(name)?.members ?? 0),
   );
-  if (isPromoted && sets === undefined && !loop.core.zones.get(apex)?.inForce)
+  if (isPromoted && (sets ?? restores) === undefined && !loop.core.zones.get(apex)?.inForce)
     harms.push(
       `${apex}: all names get NXDOMAIN, because no records were received from its primaries`,
+    );
+  if (isDemoted)
+    harms.push(
+      `${apex}: its records will be replaced by those of its primaries, or will expire if no transfer succeeds`,
     );
   return harms;
 }
@@ -145,7 +142,6 @@ function listWarnings(
 ): string[] {
   const { memory, loop, configuration } = host;
   const isNewPrimary = before === undefined && after !== undefined && isPrimary(after);
-  const isDemoted = before && after && isPrimary(before) && !isPrimary(after);
 
   const hasKeys = records?.some(({ type }) => type === Type.DNSKEY) === true;
   const warnings =
@@ -154,10 +150,6 @@ function listWarnings(
       : [];
   if (typeof staged === "string") warnings.push(staged);
   warnings.push(...warnOfIneffectiveSettings(old, changes.put, served));
-  if (isDemoted)
-    warnings.push(
-      `${apex}: its records will be replaced by those of its primaries, or will expire if no transfer succeeds`,
-    );
   // A zone that stays may lose this change to a rollout. A deleted one may be the target of ALIAS
   // and CNAME records.
   if (after) warnings.push(...host.storedZones.lostToRollout({ before, after, writes }));
@@ -237,15 +229,13 @@ function reviewHiddenRecords(
   return hidden.harms();
 }
 
-/**
- * Collects what an undo has to restore: the former properties, and the records and steered names
- * that are removed.
- */
+/** Collects what an undo has to restore, beside the records and notes that `removal` keeps. */
 export function makeHistoryEntry(
   host: Host,
   { before, after, resource: { zone: apex, tag, serial } }: PlannedZoneChange,
   { holder, undoes }: ZoneOptions,
   writes: readonly Write[],
+  removal: string | undefined,
 ): HistoryEntry {
   const old = before && describeZone(host, before);
   const properties = old ? { settings: old.settings, attributes: old.attributes } : null;
@@ -258,44 +248,11 @@ export function makeHistoryEntry(
   const entry = { by, undoes, exportNumber, exportPoint, apex, zone };
   if (before === undefined) return entry;
 
-  const willBePrimary = after !== undefined && isPrimary(after);
-  const losesRecords = isPrimary(before) && !willBePrimary;
-  const removed = losesRecords ? readFormerRecords(host, before, old!.serial) : [];
-  const recordCount = removed.reduce((sum, { rdatas }) => sum + rdatas.length, 0);
-  const steeredCount = after ? 0 : countNames(before.steered);
-  if (recordCount + steeredCount > NEW_RECORDS_MAX) return { ...entry, isTooLarge: true };
-
   return {
     ...entry,
-    ...collectFormerNotes(host.store.reader, apex, writes),
-    sets: listFormerSets({ removed, added: [] }),
+    ...(removal ? { removal } : collectFormerNotes(host.store.reader, apex, writes)),
     resources: after ? [] : listFormerSteeredNames(host, before),
   };
-}
-
-/**
- * Reads the records of a zone, up to one RRset more than the history can keep. A zone without a file is read
- * from the store, because the table may lack its latest rows.
- */
-function readFormerRecords(
-  { store, memory }: Host,
-  { apex, isFromStore, steered }: Zone,
-  serial: number,
-): RRset[] {
-  const header = sourceZone(memory.table, currentRoot(memory.control), nameFromText(apex)!);
-  const allSets: Iterable<RRset> =
-    isFromStore || header === null
-      ? readRRsetRows(store.reader, zoneScope(apex))
-      : readZoneRRsets(memory.table, header);
-
-  const withSerial = (set: RRset): RRset =>
-    set.type === Type.SOA ? { ...set, rdatas: [soaWithSerial(set.rdatas[0]!, serial)] } : set;
-  const isAnsweredByPolicy = ({ owner, type }: RRset): boolean =>
-    isSteeredAway(listSteeredTypesAt({ steered }, nameToText(owner)), type);
-  const sets = Iterator.from(allSets).filter(
-    (set) => set.rdatas.length > 0 && !isAnsweredByPolicy(set),
-  );
-  return Array.from(sets.take(NEW_RECORDS_MAX + 1), withSerial);
 }
 
 /** The names come from the zone and not from the store, because an exported zone has them in the files. */

@@ -16,11 +16,24 @@ import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import { hasSameRole, recordSettingsEdit } from "../../state/merge/settings/field-changes.ts";
 import { withFields } from "../../state/merge/settings/fields.ts";
 import { changedFields, inheritZoneDeletion } from "../../state/merge/settings/home.ts";
+import {
+  hasKeptSoa,
+  REMOVALS_SCOPE,
+  readKeptRRsets,
+  restoreNotes,
+  restoreRecords,
+} from "../../state/store/removal-rows.ts";
 import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
-import { decodeCounter, encodeCounter, type Write } from "../../state/store/transaction.ts";
+import {
+  decodeCounter,
+  encodeCounter,
+  nextCount,
+  type Write,
+} from "../../state/store/transaction.ts";
 import {
   LAST_SERIALS_SCOPE,
   readZoneHead,
+  writesOfEmptyZone,
   writesOfNewZone,
   writesOfRemovedZone,
   zoneScope,
@@ -30,6 +43,7 @@ import { keyText } from "../../steering/resource/overlay/keys.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { hasPrimaries } from "../../steering/resource/zone-settings.ts";
 import { buildNewRecords, buildNewRecordsInSteps, DEFAULT_TEMPLATE } from "./new-records.ts";
+import { planRemoval } from "./removal.ts";
 import {
   describeZone,
   type NewZone,
@@ -71,7 +85,8 @@ export function planApiZoneChange(
     const becomesStrict = checked.zone.strict && !zone.strict;
     return becomesStrict ? checkStrict(host, checked.zone, plan) : plan;
   }
-  if (willBeSecondary) return planSecondary(host, checked);
+  if (willBeSecondary) return { ...planSecondary(host, checked), removal: planRemoval(host, zone) };
+  if (options.restores) return planRestoredPrimary(host, checked, options.restores);
 
   // A secondary that becomes a primary keeps its records.
   const sets = options.sets ?? readServedRecords(host, zone.apex);
@@ -159,6 +174,33 @@ export async function planPrimary(
     warnings,
     sets,
     notes,
+  };
+}
+
+/** Plans a primary zone with the records and notes that a removal has kept. They were served, so they need no check. */
+export async function planRestoredPrimary(
+  host: Host,
+  checked: CheckedProperties,
+  removal: string,
+): Promise<Plan | ZoneFailure> {
+  const { apex } = checked.zone;
+  const { reader } = host.store;
+  const notes = restoreNotes(apex, removal);
+
+  // A zone whose file could not be loaded has left only its changes by API.
+  if (!hasKeptSoa(reader, apex, removal)) {
+    const sets = [...readKeptRRsets(reader, removal)];
+    const plan = await planPrimary(host, checked, { sets, wereServed: true, mayLackNs: true });
+    return "outcome" in plan ? plan : { ...plan, writes: [...plan.writes, notes] };
+  }
+
+  const serial = nextCount(findLastSerial(host, apex) ?? 0);
+  const { resource, writes } = planRow(host, checked);
+  return {
+    zone: checked.zone,
+    resource: { ...resource, serial },
+    writes: [...writes, ...writesOfEmptyZone(apex, serial), restoreRecords(apex, removal), notes],
+    reads: [serialRow(apex), { scope: REMOVALS_SCOPE, key: removal }],
   };
 }
 

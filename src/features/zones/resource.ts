@@ -109,6 +109,8 @@ export interface ZoneOptions {
   readonly holder?: Holder;
   /** The id of the change that this one undoes. */
   readonly undoes?: string;
+  /** The id of a removal, whose records and notes the zone gets. */
+  readonly restores?: string | undefined;
   /** For a secondary that becomes a primary: its records, in the place of the served ones. */
   readonly sets?: readonly RRset[] | undefined;
   /** A harmful change is refused. Otherwise its harms are warnings. */

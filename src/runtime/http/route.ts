@@ -38,8 +38,6 @@ export interface RouteRequest {
   readonly ifMatch?: string | undefined;
   /** The header If-None-Match, or metadata of that name. */
   readonly ifNoneMatch?: string | undefined;
-  /** The header Prefer, or metadata of that name. */
-  readonly prefer?: string | undefined;
   /** Whether the client has closed the connection, so that a long reading can end early. */
   readonly isGone?: () => boolean;
   /** The parsed JSON body; left out without a body. */

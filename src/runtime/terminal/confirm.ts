@@ -5,8 +5,7 @@
  * looks like a person.
  */
 import type { ApiCall } from "../../base/common/api.ts";
-import { printDocument } from "./context.ts";
-import { ask, type Output, printRefusal, request, type ServerContext } from "./request.ts";
+import { ask, type Output, printOutput, printRefusal, request, type ServerContext } from "./request.ts";
 import { printable } from "./table.ts";
 import { isConfirmed } from "./terminal.ts";
 import { exitCodes } from "./verb-rows.ts";
@@ -24,13 +23,10 @@ export async function askForChange<T>(
   server: ServerContext,
   flags: ChangeFlags,
   buildCall: (flags: ChangeFlags) => ApiCall<T>,
-  output: Pick<Output<NoInfer<T>>, "print">,
+  output: Output<NoInfer<T>>,
 ): Promise<number> {
   const reply = await request(server, buildCall(flags));
-  if (reply.kind === "document") {
-    printDocument(server, reply.document, output.print);
-    return exitCodes.GOOD;
-  }
+  if (reply.kind === "document") return printOutput(server, reply.document, output);
 
   const harms = (reply.kind === "problem" ? reply.reasons : [])
     .filter((reason) => reason.startsWith(HARM_PREFIX))
@@ -40,10 +36,15 @@ export async function askForChange<T>(
   return ask(server, buildCall({ force: true }), output);
 }
 
-export const mayAsk = ({ terminal, json }: ServerContext, { dryRun, force }: ChangeFlags): boolean =>
-  terminal.ask !== undefined && terminal.errIsTerminal && !json && !dryRun && !force;
+export const mayAsk = (
+  { terminal, json }: ServerContext,
+  { dryRun, force }: ChangeFlags,
+): boolean => terminal.ask !== undefined && terminal.errIsTerminal && !json && !dryRun && !force;
 
-export function confirmHarms({ terminal }: ServerContext, harms: readonly string[]): Promise<boolean> {
+export function confirmHarms(
+  { terminal }: ServerContext,
+  harms: readonly string[],
+): Promise<boolean> {
   for (const line of harms) terminal.err(`azimuth: warning: ${printable(line)}\n`);
   return isConfirmed(terminal, "Make the change anyway?");
 }

@@ -36,13 +36,16 @@ export interface Output<T> {
 export async function ask<T>(
   context: ServerContext,
   call: ApiCall<T>,
-  { print, code }: Output<NoInfer<T>>,
+  output: Output<NoInfer<T>>,
 ): Promise<number> {
   const reply = await fetchDocument(context, call);
-  if ("code" in reply) return reply.code;
+  return "code" in reply ? reply.code : printOutput(context, reply.document, output);
+}
 
-  printDocument(context, reply.document, print);
-  return code?.(reply.document) ?? exitCodes.GOOD;
+/** Returns the exit code. */
+export function printOutput<T>(context: VerbContext, document: T, output: Output<T>): number {
+  printDocument(context, document, output.print);
+  return output.code?.(document) ?? exitCodes.GOOD;
 }
 
 /** Returns the server's document, or prints the refusal and returns the exit code. */

@@ -7,14 +7,18 @@
  *   same-transaction   An entry is written with its change, so all servers have both or neither.
  *   own-rings          Each writing thread of each server overwrites its oldest row. So writers do not conflict,
  *                      nothing has to be purged, and a flood of UPDATEs does not push out a deleted zone.
+ *   nothing-too-large  An entry that is too large for its ring is kept whole beside it. So is that of a removed
+ *                      zone, which also outlasts the ring (removal-rows.ts).
  */
 import { hash } from "node:crypto";
+import { requireRoom } from "../../base/system/budget/room.ts";
 import type { ZoneDiff } from "../../dns/zone/diff.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import { keyText, type ResourceKey } from "../../steering/resource/overlay/keys.ts";
 import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
 import type { StoreReader } from "./reader.ts";
-import type { Write } from "./transaction.ts";
+import { REMOVALS_SCOPE, REPLACED_SCOPE } from "./removal-rows.ts";
+import type { Row, Write } from "./transaction.ts";
 import { baseOf, nameOfKey, notesScope, rowKey } from "./zone-rows.ts";
 
 export const HISTORY_SCOPE = "history";
@@ -24,6 +28,8 @@ export const HISTORY_SCOPE = "history";
  */
 export const PIECES_SCOPE = "history-pieces";
 const PIECE_SIZE = 4096;
+/** An estimate of the memory for a piece: its octets twice, its text, and the objects of that JSON. */
+const DECODED_PIECE_SIZE = 8 * PIECE_SIZE;
 
 export interface Author {
   readonly by: string;
@@ -73,7 +79,9 @@ export interface HistoryEntry extends Author {
   /** Rows of `notesScope`, before and after, in base 64; null for none. */
   readonly notes?: readonly (readonly [key: string, before: string | null, after: string | null])[];
   readonly resources?: readonly FormerResource[];
-  /** The replaced data was too large to be kept. */
+  /** The id under which the records and notes of a removed zone are kept. Without it, `sets` and `notes` have them. */
+  readonly removal?: string | undefined;
+  /** The entry lacks the replaced data, which `readWholeChange` finds. */
   readonly isTooLarge?: true;
 }
 
@@ -81,6 +89,8 @@ export interface PastChange extends HistoryEntry {
   readonly id: string;
   /** UNIX time. */
   readonly atMs: number;
+  /** The key of its row. */
+  readonly key: string;
 }
 
 /**
@@ -100,10 +110,6 @@ const encode = (entries: readonly HistoryEntry[]): Uint8Array =>
 
 const decode = (value: Uint8Array): { atMs: number; entries: HistoryEntry[] } =>
   JSON.parse(new TextDecoder().decode(value));
-
-/** Whether the entry fits into the large ring with its replaced data. */
-export const canKeep = (entry: HistoryEntry): boolean =>
-  !entry.isTooLarge && encode([entry]).length <= RINGS[1].sizeMax;
 
 const withoutReplacedData = ({ sets, notes, resources, ...rest }: HistoryEntry): HistoryEntry => {
   return { ...rest, isTooLarge: true };
@@ -133,24 +139,38 @@ export function withHistory(
   const allEntries = [...ownEntries, ...pending];
   if (allEntries.length === 0) return writes;
 
-  const encoded = encode(allEntries);
-  const value =
-    encoded.length > RINGS[1].sizeMax ? encode(allEntries.map(withoutReplacedData)) : encoded;
-  const key = takeNextRingKey(reader, writer, RINGS[value.length > RINGS[0].sizeMax ? 1 : 0]);
+  const whole = encode(allEntries);
+  const outline = () => encode(allEntries.map(withoutReplacedData));
+  const isTooLarge = whole.length > RINGS[1].sizeMax;
+  const isLarge = whole.length > RINGS[0].sizeMax;
+  const value = isTooLarge ? outline() : whole;
+  const key = takeNextRingKey(reader, writer, RINGS[isLarge ? 1 : 0]);
+  const removal = allEntries.find((entry) => entry.removal)?.removal;
 
   // The ring's row has the first piece. The pieces of the entry that it overwrites are cleared.
-  // Offsets are padded, so that the keys sort in order.
   const allWrites = writes.filter(({ scope }) => scope !== HISTORY_SCOPE);
   allWrites.push({ kind: "put", scope: HISTORY_SCOPE, key, value: value.slice(0, PIECE_SIZE) });
   allWrites.push({ kind: "clear", scope: PIECES_SCOPE, prefix: `${key} ` });
-  for (let offset = PIECE_SIZE; offset < value.length; offset += PIECE_SIZE) {
-    const piece = {
-      key: `${key} ${String(offset).padStart(7, "0")}`,
-      value: value.slice(offset, offset + PIECE_SIZE),
-    };
-    allWrites.push({ kind: "put", scope: PIECES_SCOPE, ...piece });
-  }
+  putPieces(allWrites, PIECES_SCOPE, `${key} `, value.subarray(PIECE_SIZE));
+
+  if (isLarge) allWrites.push({ kind: "clear", scope: REPLACED_SCOPE, prefix: wholeKeys({ key }) });
+  if (removal)
+    allWrites.push({ kind: "put", scope: REMOVALS_SCOPE, key: removal, value: outline() });
+  if (removal || isTooLarge)
+    putPieces(allWrites, REPLACED_SCOPE, wholeKeys({ key, removal }), whole);
   return allWrites;
+}
+
+/** The prefix of the pieces of a whole entry. `large` sorts after the days with which removals begin. */
+const wholeKeys = ({ key, removal }: Pick<PastChange, "key" | "removal">): string =>
+  `${removal ?? `large ${key}`} entry `;
+
+/** The numbers of the pieces are padded, so that the keys sort in order. */
+function putPieces(writes: Write[], scope: string, prefix: string, octets: Uint8Array): void {
+  for (let i = 0; i * PIECE_SIZE < octets.length; i += 1) {
+    const value = octets.slice(i * PIECE_SIZE, (i + 1) * PIECE_SIZE);
+    writes.push({ kind: "put", scope, key: prefix + String(i).padStart(7, "0"), value });
+  }
 }
 
 /**
@@ -174,22 +194,61 @@ function takeNextRingKey(
 }
 
 /** Yields the changes after a version, latest first. Each is read only when it is needed. */
-export function* readHistory(reader: StoreReader, afterVersion = 0): Generator<PastChange> {
-  for (const { scope, key, version } of reader.newest(HISTORY_SCOPE, "")) {
-    if (version <= afterVersion) return;
+export function readHistory(reader: StoreReader, afterVersion = 0): Generator<PastChange> {
+  const rows = reader.newest(HISTORY_SCOPE, "").filter(({ version }) => version > afterVersion);
+  return readRows(reader, rows);
+}
+
+/** Like `readHistory`, with the removals that the rings no longer have. */
+export function readHistoryAndRemovals(reader: StoreReader): Generator<PastChange> {
+  // A transaction has one entry, so the row of a ring replaces that of its removal.
+  const rows = [REMOVALS_SCOPE, HISTORY_SCOPE].flatMap((scope) => reader.newest(scope, ""));
+  const byVersion = new Map(rows.map((row) => [row.version, row]));
+  return readRows(
+    reader,
+    [...byVersion.values()].sort((a, b) => b.version - a.version),
+  );
+}
+
+function* readRows(
+  reader: StoreReader,
+  listed: readonly Omit<Row, "value">[],
+): Generator<PastChange> {
+  for (const { scope, key, version } of listed) {
     const rows = reader.consistently(() => [
       reader.get({ scope, key }),
       ...reader.list(PIECES_SCOPE, `${key} `),
     ]);
     // The row may have been overwritten since it was listed.
-    if (rows[0]?.version !== version) continue;
-
-    const { atMs, entries } = decode(Buffer.concat(rows.map((row) => row!.value!)));
-    // A row may have several changes, told apart by `part`. The entries of one part are joined. The
-    // id is `version` or `version.part`.
-    for (const [part, partEntries] of [...Map.groupBy(entries, ({ part }) => part)].reverse())
-      yield { ...partEntries.reduce(joinEntries), atMs, id: `${version}${part ? `.${part}` : ""}` };
+    if (rows[0]?.version === version) yield* decodeChanges(rows as Row[]);
   }
+}
+
+/** Returns the change with all that it has replaced; null if that is not kept. */
+export function readWholeChange(reader: StoreReader, change: PastChange): PastChange | null {
+  if (!change.isTooLarge && !change.removal) return change;
+
+  const prefix = wholeKeys(change);
+  requireRoom(DECODED_PIECE_SIZE * reader.keysBetween(REPLACED_SCOPE, prefix, 0).length);
+  const pieces = reader.list(REPLACED_SCOPE, prefix);
+  const whole = pieces.length > 0 && decodeChanges(pieces).find(({ id }) => id === change.id);
+  return whole ? { ...whole, key: change.key } : null;
+}
+
+/**
+ * A row may have several changes, told apart by `part`. The entries of one part are joined. The id is
+ * `version` or `version.part`.
+ */
+function decodeChanges(pieces: readonly Row[]): PastChange[] {
+  const { key, version } = pieces[0]!;
+  const { atMs, entries } = decode(Buffer.concat(pieces.map(({ value }) => value!)));
+  return Array.from(
+    Map.groupBy(entries, ({ part }) => part),
+    ([part, partEntries]) => {
+      const id = `${version}${part ? `.${part}` : ""}`;
+      return { ...partEntries.reduce(joinEntries), atMs, key, id };
+    },
+  ).reverse();
 }
 
 /**

@@ -25,13 +25,20 @@ export interface Row extends Key {
   readonly version: number;
 }
 
-/** One row, or all rows of a scope whose keys begin with `prefix`. */
-export type Range = Key | { readonly scope: string; readonly prefix: string };
+/** All rows of a scope whose keys begin with `prefix`. */
+export interface KeyPrefix {
+  readonly scope: string;
+  readonly prefix: string;
+}
+
+export type Range = Key | KeyPrefix;
 
 export type Write =
   | ({ readonly kind: "put"; readonly value: Uint8Array | null } & Key)
   /** Adds one to a counter, whatever its value is by then. A missing counter is a conflict. */
   | ({ readonly kind: "increment" } & Key)
+  /** Copies the rows of `from`, whatever they are by then, into another scope. `prefix` replaces theirs. */
+  | ({ readonly kind: "copy"; readonly from: KeyPrefix } & KeyPrefix)
   /** Deletes all rows of a scope, or those whose keys begin with `prefix`, whatever they are by then. */
   | { readonly kind: "clear"; readonly scope: string; readonly prefix?: string };
 

@@ -59,6 +59,9 @@ export interface Copy {
 const DIGEST_SIZE = 6;
 const DIGEST_RANGE = 2 ** (8 * DIGEST_SIZE);
 
+/** The rows that a copy holds in memory. An RRset can have 64 KiB. */
+const COPIED_ROWS_MAX = 100;
+
 /** The head while it is changed. */
 type Draft = { -readonly [K in keyof LocalHead]: LocalHead[K] };
 
@@ -127,6 +130,10 @@ function applyTransaction(connection: Connection, head: Draft, transaction: Tran
   for (const [i, write] of writes.entries()) {
     if (write.kind === "clear") {
       head.digest = clearRows(connection, head.digest, write, version);
+      continue;
+    }
+    if (write.kind === "copy") {
+      head.digest = copyRows(connection, head.digest, write, version);
       continue;
     }
 
@@ -228,6 +235,30 @@ function clearRows(
   if (count > 0)
     sql(`UPDATE rows SET value = NULL, hash = 0, version = ? ${where}`).run(version, ...range);
   return newDigest;
+}
+
+/** Returns the new digest. The rows are read in pages, since SQLite leaves open what a running query sees of writes. */
+function copyRows(
+  connection: Connection,
+  digest: number,
+  { from, scope, prefix }: Extract<Write, { readonly kind: "copy" }>,
+  version: number,
+): number {
+  const query = connection.sql(`SELECT key, value FROM rows
+    WHERE scope = ? AND key BETWEEN ? AND ? AND key IS NOT ? AND value IS NOT NULL
+    ORDER BY key LIMIT ${COPIED_ROWS_MAX}`);
+  const end = prefixUpperBound(from.prefix);
+
+  let newDigest = digest;
+  for (let last: string | null = null; ; ) {
+    const page: unknown[] = query.all(from.scope, last ?? from.prefix, end, last);
+    for (const { key, value } of page as Row[]) {
+      const row = { scope, key: prefix + key.slice(from.prefix.length), value, version };
+      newDigest = putRow(connection, "rows", newDigest, row);
+      last = key;
+    }
+    if (page.length < COPIED_ROWS_MAX) return newDigest;
+  }
 }
 
 /** A deleted row has the hash 0, so it does not count in the digest. */

@@ -272,11 +272,19 @@ export function writesOfNewZone(apex: string, rrsets: readonly RRset[]): Write[]
   const scope = zoneScope(apex);
   const serial = soaSerial(rrsets.find(({ type }) => type === Type.SOA)!.rdatas[0]!);
   return [
+    ...writesOfEmptyZone(apex, serial),
+    ...rrsets.map((rrset) => putRRset(scope, { ...rrset, base: "" })),
+  ];
+}
+
+/** Returns the writes that create a zone without a file, whose RRsets the same transaction must add. */
+export function writesOfEmptyZone(apex: string, serial: number): Write[] {
+  const scope = zoneScope(apex);
+  return [
     // A zone of this name may have had a file, and rows on top of it.
     ...writesOfRemovedZone(apex),
     putFile(scope, { digest: NO_FILE, serial }),
     putSerial(scope, serial),
-    ...rrsets.map((rrset) => putRRset(scope, { ...rrset, base: "" })),
   ];
 }
 

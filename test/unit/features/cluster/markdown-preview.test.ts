@@ -51,14 +51,14 @@ test("bounded: a huge change keeps its refusal, and says what is left out", () =
 
 test("apply --markdown changes nothing, and reports a refusal too", async () => {
   const { actions, texts } = clusterOf(["a\n"], "b\n");
-  const passed = await run("apply --socket s --yes --markdown", actions);
+  const passed = await run("apply --force --socket s --yes --markdown", actions);
   assert.match(passed.out, /^### DNS preview: passed\n.*\n-a\n\+b\n```\n$/s);
   assert.deepEqual([passed.code, texts.length], [0, 1]);
 
-  const failed = await run("apply --socket s --markdown --base 7", actions);
+  const failed = await run("apply --force --socket s --markdown --base 7", actions);
   assert.match(failed.out, /^### DNS preview: failed\n.*revision 1 is in force, not 7/s);
   assert.equal(failed.code, 1);
-  assert.equal((await run("apply --socket s --markdown --json", actions)).code, 2);
+  assert.equal((await run("apply --force --socket s --markdown --json", actions)).code, 2);
 });
 
 test("apply --markdown prints the reason if it cannot reach the server", async () => {
@@ -80,7 +80,7 @@ test("a secret that no revision has is named, and nothing is applied", async () 
     ["zones: {}\n"],
     "keys: { a: { secret: kept-on-servers } }\n",
   );
-  const { code, err } = await run("apply --socket s --yes", actions);
+  const { code, err } = await run("apply --force --socket s --yes", actions);
   assert.match(err, /key a has `secret: kept-on-servers`, but the revision in force has no secret/);
   assert.deepEqual([code, texts.length], [1, 1]);
 });
@@ -89,7 +89,7 @@ test("before the first revision a secret comes from the file of the server", asy
   const own = "keys: { a: { secret: YWJj } }\n";
   const config = createFolder(t).write("azimuth.yaml", own);
   const { actions, asked } = clusterOf([], own.replace("YWJj", "kept-on-servers"));
-  assert.match((await run("apply --socket s --yes", actions)).err, /has no revision yet/);
+  assert.match((await run("apply --force --socket s --yes", actions)).err, /has no revision yet/);
 
   await run(`apply new.yaml -c ${config} --yes`, { ...actions, controlSocket: async () => "/s" });
   const change = asked.find((question) => question.kind === "change");

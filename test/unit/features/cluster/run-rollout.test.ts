@@ -9,12 +9,16 @@ import { clusterOf, NO_REVIEW, revisionOf } from "../../app/cli/fake-cluster.ts"
 test("a change goes to some clients first, and is promoted or withdrawn", async () => {
   const cluster = clusterOf(["a"], "b");
   const { actions } = cluster;
-  const misuse = await run("apply --yes --stages 5,100 --socket s", actions);
+  const misuse = await run("apply --yes --stages 5,100 --force --socket s", actions);
   assert.deepEqual([misuse.code, /need --staged/.test(misuse.err)], [2, true]);
   for (const words of ["--stages 30,5", "--stages 100", "--stages x", "--stage-time 1y"]) {
-    assert.equal((await run(`apply --yes --staged ${words} --socket s`, actions)).code, 2, words);
+    assert.equal(
+      (await run(`apply --yes --staged ${words} --force --socket s`, actions)).code,
+      2,
+      words,
+    );
   }
-  const words = "apply --yes --staged --stages 10,50% --stage-time 2m --socket s";
+  const words = "apply --yes --staged --stages 10,50% --stage-time 2m --force --socket s";
   const staged = await run(words, actions);
   assert.match(staged.out, /Revision 9 is agreed on\.\n10 % of the clients get it now/);
   const change = cluster.asked.findLast(({ kind }) => kind === "change");
@@ -23,7 +27,7 @@ test("a change goes to some clients first, and is promoted or withdrawn", async 
     stageSecs: 120,
   });
 
-  const other = await run("apply --yes --socket s", actions);
+  const other = await run("apply --yes --force --socket s", actions);
   assert.equal(other.code, 1);
   assert.match(other.err, /revision 9 is being rolled out.*promote --to 100.*rollout abort/);
   const shown = await run("rollout --socket s", actions);
@@ -56,7 +60,7 @@ test("a staged change is followed until the servers serve it, or refuse it", asy
     });
   };
   const at = (percent: number) => ({ servers: [{ name: "ns1", percent, guards: [] }] });
-  const words = "apply --yes --staged --socket s";
+  const words = "apply --yes --staged --force --socket s";
   const good = await followed(words, at(0), at(5));
   assert.deepEqual([good.code, /5 % of the clients get it now/.test(good.out)], [0, true]);
   assert.doesNotMatch(good.out, /no steering/);
@@ -74,8 +78,8 @@ test("a staged change is followed until the servers serve it, or refuse it", asy
 test("rollback ends a rollout first", async () => {
   const cluster = clusterOf(["a", "b"], "c");
   const { actions } = cluster;
-  await run("apply --yes --staged --socket s", actions);
-  const refused = await run("rollback 9 --yes --socket s", {
+  await run("apply --yes --staged --force --socket s", actions);
+  const refused = await run("rollback 9 --yes --force --socket s", {
     ...actions,
     askCluster: async (socket, question) =>
       question.kind === "files" && question.revision === 9
@@ -83,10 +87,10 @@ test("rollback ends a rollout first", async () => {
         : actions.askCluster!(socket, question),
   });
   assert.deepEqual([refused.code, /promote --to 100/.test(refused.err)], [1, true]);
-  const dry = await run("rollback 2 --dry-run --socket s", actions);
+  const dry = await run("rollback 2 --dry-run --force --socket s", actions);
   assert.equal(dry.out, "Revision 9, which 5 % of the clients have, is withdrawn.\n");
   assert.equal(cluster.asked.filter(({ kind }) => kind === "move").length, 0);
-  const same = await run("rollback 2 --yes --socket s", actions);
+  const same = await run("rollback 2 --yes --force --socket s", actions);
   assert.match(
     same.out,
     /is withdrawn\.\nRevision 2 is in force for all clients\.\nIt is in force on/,

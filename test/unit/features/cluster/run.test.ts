@@ -20,7 +20,7 @@ test("apply shows the change, asks, and prints where it is in force", async () =
     questions.push(question);
     return reply;
   };
-  const words = "apply new.yaml --socket s --reason weights";
+  const words = "apply new.yaml --force --socket s --reason weights";
   const no = await run(words, cluster.actions, { ask: ask("") });
   assert.deepEqual([no.code, cluster.texts.length, questions.length], [1, 1, 1]);
   assert.equal(no.out, "azimuth.yaml\n a\n-b\n+c\n");
@@ -36,19 +36,19 @@ test("apply counts the changes of a geofeed, and diff shows them", async () => {
   const feed = (from: number) =>
     Array.from({ length: 100 }, (_, i) => `44.0.${from + i}.0/24,DE\n`).join("");
   const { actions } = clusterOf([feed(0)], feed(30));
-  const { out } = await run("apply --socket s --yes", actions);
+  const { out } = await run("apply --force --socket s --yes", actions);
   assert.match(out, /^azimuth.yaml\n@geofeed: 30 lines added, 30 removed\nRevision 2/);
   assert.match((await run("diff 1 2 --socket s", actions)).out, /^\+44\.0\.129\.0/m);
 });
 
 test("a non-interactive apply needs --yes, and --dry-run changes nothing", async () => {
   const cluster = clusterOf(["a"], "b");
-  const { code, err } = await run("apply --socket s", cluster.actions);
+  const { code, err } = await run("apply --force --socket s", cluster.actions);
   assert.deepEqual(
     [code, err],
     [1, `${NO_REVIEW}azimuth: there is no terminal to ask for confirmation; use --yes\n`],
   );
-  assert.equal((await run("apply --socket s --dry-run", cluster.actions)).code, 0);
+  assert.equal((await run("apply --force --socket s --dry-run", cluster.actions)).code, 0);
   assert.equal(cluster.texts.length, 1);
 });
 
@@ -58,20 +58,24 @@ test("apply is refused after a concurrent change, and explains how to view that 
     cluster.texts.push("c");
     return "yes";
   };
-  const { code, err } = await run("apply --socket s", cluster.actions, { ask });
+  const { code, err } = await run("apply --force --socket s", cluster.actions, { ask });
   assert.equal(code, 1);
   assert.match(err, /revision 2 was made meanwhile\. `azimuth diff 1 2` shows it/);
 });
 
 test("--base refuses an old checkout, but not a command that is repeated", async () => {
   const cluster = clusterOf(["a", "b"], "c");
-  const apply = (base: string) => run(`apply --socket s --yes --base ${base}`, cluster.actions);
+  const apply = (base: string) =>
+    run(`apply --force --socket s --yes --base ${base}`, cluster.actions);
   const old = await apply("1");
   assert.deepEqual([old.code, old.out, cluster.texts.length], [1, "", 2]);
   assert.match(old.err, /revision 2 is in force, not 1\..*`azimuth diff 1 2`/);
   assert.equal((await apply("0")).code, 1);
   assert.equal((await apply("x")).code, 2);
-  assert.equal((await run("rollback 1 --base 1 --yes --socket s", cluster.actions)).code, 1);
+  assert.equal(
+    (await run("rollback 1 --base 1 --yes --force --socket s", cluster.actions)).code,
+    1,
+  );
   assert.deepEqual([(await apply("2")).code, cluster.texts.length], [0, 3]);
   assert.deepEqual([(await apply("2")).code, cluster.texts.length], [0, 3]);
 });
@@ -120,7 +124,7 @@ test("apply asks again if the review has changed while the question was open", a
 
 test("rollback, diff, history and fleet print their results", async () => {
   const cluster = clusterOf(["a", "b"], "a");
-  const back = await run("rollback 1 --yes --socket s", cluster.actions);
+  const back = await run("rollback 1 --yes --force --socket s", cluster.actions);
   assert.match(back.out, /-b\n\+a\nRevision 3 is agreed on/);
   assert.equal((await run("diff 1 --socket s", cluster.actions)).out, "azimuth.yaml\n+a\n");
   assert.equal((await run("diff 2 1 --socket s", cluster.actions)).out, "azimuth.yaml\n-b\n+a\n");
@@ -245,7 +249,7 @@ test("apply waits for followers, and fails if one refuses a part, also when it i
   };
   const actions = { ...cluster.actions, askCluster };
   for (const _ of ["first", "again"]) {
-    const { code, out, err } = await run("apply --yes --socket s", actions);
+    const { code, out, err } = await run("apply --yes --force --socket s", actions);
     assert.equal(code, 1);
     assert.match(out, /It is in force on 0 of 1 connected servers that follow/);
     assert.match(err, /^azimuth: edge1: no secret\nazimuth: edge2: cannot be reached/m);
@@ -275,6 +279,6 @@ test("apply waits for a follower that switches to another server meanwhile", asy
     const value = cluster.answer(question);
     return { kind: "answer", value: look ? { ...(value as object), ...look } : value };
   };
-  const { out } = await run("apply --yes --socket s", { ...cluster.actions, askCluster });
+  const { out } = await run("apply --yes --force --socket s", { ...cluster.actions, askCluster });
   assert.match(out, /It is in force on 1 of 1 connected servers that follow/);
 });
