@@ -52,6 +52,13 @@ test("a non-interactive apply needs --yes, and --dry-run changes nothing", async
   assert.equal(cluster.texts.length, 1);
 });
 
+test("apply needs --force if the server gives no review", async () => {
+  const cluster = clusterOf(["a"], "b");
+  const { code, err } = await run("apply --socket s --yes", cluster.actions);
+  assert.deepEqual([code, cluster.texts.length], [1, 1]);
+  assert.match(err, /without a review, use --force/);
+});
+
 test("apply is refused after a concurrent change, and explains how to view that change", async () => {
   const cluster = clusterOf(["a"], "b");
   const ask = async () => {
