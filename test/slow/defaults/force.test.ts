@@ -171,9 +171,9 @@ longTest("in a cluster, apply needs force, and any voter brings a large zone bac
   const { site, cluster, verb, apply } = await createRecordCluster(t, { names, more }, []);
   for (const name of names) cluster.start(name);
   await cluster.until("one", isWhole);
-  await apply("one", 1, ...RECORDS);
+  await apply("one", 1, "@ MX 10 mail.invalid.");
 
-  site.write("zone", zoneText(2, ...RECORDS.slice(1)));
+  site.write("zone", zoneText(2));
   const refused = await verb("one", "apply", "azimuth.yaml", "--yes");
   assert.match(`${refused.code} ${refused.err}`, /^1 .*without an MX/s);
 
