@@ -5,7 +5,14 @@
  * looks like a person.
  */
 import type { ApiCall } from "../../base/common/api.ts";
-import { ask, type Output, printOutput, printRefusal, request, type ServerContext } from "./request.ts";
+import {
+  ask,
+  type Output,
+  printOutput,
+  printRefusal,
+  request,
+  type ServerContext,
+} from "./request.ts";
 import { printable } from "./table.ts";
 import { isConfirmed } from "./terminal.ts";
 import { exitCodes } from "./verb-rows.ts";

@@ -9,8 +9,17 @@ import { createSite, type Site, startTestDaemon, until, zoneText } from "../../s
 import { ask } from "../../support/daemon-client.ts";
 import { longTest } from "../../support/long.ts";
 import { lacksCgroups } from "../../support/memory/cgroup.ts";
-import { assertUnharmed, keepAsking, startLimitedServer } from "../../support/memory/limited-server.ts";
-import { dynamicContent, poolOf, remove, replace } from "../../support/migration/powerdns-client.ts";
+import {
+  assertUnharmed,
+  keepAsking,
+  startLimitedServer,
+} from "../../support/memory/limited-server.ts";
+import {
+  dynamicContent,
+  poolOf,
+  remove,
+  replace,
+} from "../../support/migration/powerdns-client.ts";
 import { runVerb, runVerbAt } from "../../support/verbs.ts";
 import { dynamicZone, UPDATE_SECRET } from "../../support/zones/dynamic-zone.ts";
 
@@ -65,7 +74,10 @@ test("nothing is lost without an order", async (t) => {
   const run = runnerAt(site);
   const dig = async (name: string, type = "A") => (await ask(server.v4, name, type)).join();
   const readRecords = async (zone: string) =>
-    (await run(`zone dump ${zone}`)).split("\n").filter((line) => !/\sSOA\s/.test(line)).sort();
+    (await run(`zone dump ${zone}`))
+      .split("\n")
+      .filter((line) => !/\sSOA\s/.test(line))
+      .sort();
 
   await t.test("the end of a service or a protection needs force", async () => {
     for (const [words, harm] of [
@@ -160,7 +172,7 @@ test("nothing is lost without an order", async (t) => {
     await run("zone remove large.example --force");
     await run("undo --yes");
     assert.equal(await until("it is signed", () => dig("large.example.", "DNSKEY")), keys);
-    assert.match((await run("record get large.example t599 TXT")), /xxx/);
+    assert.match(await run("record get large.example t599 TXT"), /xxx/);
     assert.equal(await dig("www.large.example."), "192.0.2.1");
   });
 });
@@ -190,7 +202,9 @@ longTest("a zone of 300,000 names returns within 512 MiB", { skip: lacksCgroups(
   const run = runnerAt(server.site);
   const countLost = await keepAsking(server);
   await run("zone add large.example --nameservers ns.invalid");
-  const lines = [..."abcde"].map((letter) => `$GENERATE 1-60000 ${letter}$.large.example. 60 A 192.0.2.1`);
+  const lines = [..."abcde"].map(
+    (letter) => `$GENERATE 1-60000 ${letter}$.large.example. 60 A 192.0.2.1`,
+  );
   await moveIntoFiles(server.site, "large.example", ...lines);
 
   // The records come from the file at first, and then from the store.

@@ -91,7 +91,10 @@ test("before the first revision a secret comes from the file of the server", asy
   const { actions, asked } = clusterOf([], own.replace("YWJj", "kept-on-servers"));
   assert.match((await run("apply --force --socket s --yes", actions)).err, /has no revision yet/);
 
-  await run(`apply new.yaml -c ${config} --yes --force`, { ...actions, controlSocket: async () => "/s" });
+  await run(`apply new.yaml -c ${config} --yes --force`, {
+    ...actions,
+    controlSocket: async () => "/s",
+  });
   const change = asked.find((question) => question.kind === "change");
   assert.equal(Buffer.from(change.contents[0]).toString(), own);
 });

@@ -1,7 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readHistory, readHistoryAndRemovals, readWholeChange, withHistory } from "../../../../src/state/store/history-rows.ts";
+import {
+  readHistory,
+  readHistoryAndRemovals,
+  readWholeChange,
+  withHistory,
+} from "../../../../src/state/store/history-rows.ts";
 import { openStoreReader } from "../../../../src/state/store/reader.ts";
 import { createRemovalId, forgetOldRemovals } from "../../../../src/state/store/removal-rows.ts";
 import { openStoreWriter } from "../../../../src/state/store/writer.ts";
@@ -49,6 +54,9 @@ test("nothing-too-large: a removal outlasts its ring, and is forgotten after 90 
   assert.deepEqual(forgetOldRemovals(reader, 90 * DAY_MS), []);
   const [, oldest] = findRemovals();
   commit(forgetOldRemovals(reader, 91 * DAY_MS));
-  assert.deepEqual(findRemovals().map(({ by }) => by), ["day 1"]);
+  assert.deepEqual(
+    findRemovals().map(({ by }) => by),
+    ["day 1"],
+  );
   assert.equal(readWholeChange(reader, oldest), null);
 });
