@@ -194,7 +194,6 @@ async function importFiles(hands: Hands) {
   await send({ "Or paste its text": text, Name: "other.test" }, "Preview");
   await send({ "Name servers": "ns1.example.org" }, "Preview");
   await sees(dialog, /it has no record of other\.test/);
-  await click("Back");
   await send({ "Or paste its text": "sub 60 NS ns.example.net." }, "Preview");
   await sees(dialog, /other\.test will be served with 3 records/);
   await click("Close");
