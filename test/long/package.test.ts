@@ -21,7 +21,7 @@ import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
-import { PLATFORM_PACKAGE } from "../../src/runtime/dataplane/native.ts";
+import { PLATFORM_PACKAGE } from "../../src/base/system/addon-file.ts";
 import { nativeForTests } from "../support/native.ts";
 import { PATH, serveOnce, siteToServe } from "../support/packages/installed.ts";
 import { installedIn, packed, serveRegistry } from "../support/packages/registry.ts";

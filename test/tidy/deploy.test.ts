@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { parse } from "yaml";
 import { ignoredIn } from "../../scripts/docker/build.ts";
 import { readCommand, readCopy, readStages } from "../../scripts/docker/dockerfile.ts";
-import { PLATFORM_PACKAGE } from "../../src/runtime/dataplane/native.ts";
+import { PLATFORM_PACKAGE } from "../../src/base/system/addon-file.ts";
 import { createFolder } from "../support/control.ts";
 import { codeOf, exists, filesIn, ROOT, read } from "./tree.ts";
 

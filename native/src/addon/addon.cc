@@ -4,8 +4,8 @@
 // wrappers only convert arguments and results. Arguments are checked in
 // src/runtime/dataplane, which can explain a wrong one, and are trusted here.
 //
-// There is no process-wide state. Every worker thread loads the addon separately, and its objects
-// are destroyed with the thread's environment.
+// Only writers.cc has process-wide state. Every worker thread loads the addon separately, and its
+// objects are destroyed with the thread's environment.
 #include <napi.h>
 
 #include <string>
@@ -28,6 +28,7 @@
 #include "src/addon/spawn.hh"
 #include "src/addon/stream_handle.hh"
 #include "src/kernel/transfer.hh"
+#include "src/addon/writers.hh"
 #include "src/addon/xdp_handle.hh"
 #include "src/addon/zone_handle.hh"
 
@@ -143,6 +144,8 @@ static Napi::Object init_azimuth(Napi::Env env, Napi::Object exports) {
   export_function<SendNotice>(exports, "sendNotice");
   export_function<CreateMemoryFile>(exports, "createMemoryFile");
   export_function<stamp_files>(exports, "stampFiles");
+  export_function<has_writer_call>(exports, "hasWriter");
+  export_function<watch_writers_call>(exports, "watchWriters");
   export_function<read_records_call>(exports, "readRecords");
   export_function<sync_files>(exports, "syncFiles");
   export_function<sign_ecdsa>(exports, "signEcdsa");

@@ -262,7 +262,7 @@ export const faults = {
   },
   ZONEMD_NOT_MADE: {
     severity: "warning",
-    text: "`zonemd: generate` has no effect on a zone with steering, ALIAS records, automatic hints or another signer",
+    text: "no ZONEMD can be made for a zone with steering, ALIAS records, automatic hints or another signer",
     see: "docs/transfers.md",
   },
   DNSSEC_ZONEMD: {
@@ -554,9 +554,9 @@ export const faults = {
   },
 
   // Zone files and their records
-  ZONE_SERIAL: {
-    severity: "warning",
-    text: "the serial of a zone should increase whenever its records change",
+  ZONE_SIGNED_SERIAL: {
+    severity: "error",
+    text: "a zone that is signed elsewhere and has secondaries needs a higher serial with each change",
     see: "RFC 1982 §3.2, RFC 1912 §2.2",
   },
   ZONE_PARENTHESES: {

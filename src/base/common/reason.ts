@@ -27,6 +27,7 @@ const REASONS: Readonly<Record<string, string>> = {
   ENOTDIR: "not a folder",
   ENOTEMPTY: "the folder is not empty",
   ENXIO: "the other end is closed",
+  ETXTBSY: "a program still has it open for writing",
   EDQUOT: "the disk quota is exceeded",
   EFBIG: "the file would exceed the maximum size",
   EROFS: "the file system is read-only",
@@ -60,12 +61,17 @@ export function explainListenFailure(error: unknown, port: number): string {
 
 /** The delay between a transient failure and the next attempt. */
 export const TRANSIENT_RETRY_MS = 2000;
-const TRANSIENT_CODES: ReadonlySet<unknown> = new Set(["EMFILE", "ENFILE", "ENOMEM", "EIO"]);
+/** The code of a file that may be half written. */
+export const BEING_WRITTEN = "ETXTBSY";
+const TRANSIENT_CODES = ["EMFILE", "ENFILE", "ENOMEM", "EIO", BEING_WRITTEN];
 /** The texts of transient failures. Libraries report the code, and this program its own words. */
-const TRANSIENT_TEXTS = ["EMFILE", "ENFILE", "ENOMEM", REASONS["EMFILE"]!, REASONS["EIO"]!];
+const TRANSIENT_TEXTS = [
+  ...["EMFILE", "ENFILE", "ENOMEM"],
+  ...TRANSIENT_CODES.flatMap((code) => REASONS[code] ?? []),
+];
 
 /** Whether a failure with this system code may go away without any change of the file. */
-export const isTransientCode = (code: unknown): boolean => TRANSIENT_CODES.has(code);
+export const isTransientCode = (code: unknown): boolean => TRANSIENT_CODES.includes(String(code));
 
 /** The same for the detail of a finding, which keeps the words of `reasonOf`, but not the code. */
 export function isTransient(reason: string): boolean {

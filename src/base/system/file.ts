@@ -4,7 +4,7 @@
  *
  * Why not `readFileSync`: a path may lead to a pipe without a writer, or to a device that never
  * ends, and either would block the thread for good. So a file is opened without blocking, its type
- * is checked, and it is read up to a size limit.
+ * is checked, and it is read up to a size limit. One that is still being written counts as unreadable.
  */
 
 import {
@@ -19,6 +19,7 @@ import {
 import { reasonOf } from "../common/reason.ts";
 import { requireRoom } from "./budget/room.ts";
 import { locateCredential } from "./credentials.ts";
+import { requireWhole } from "./writers.ts";
 
 /**
  * The most octets of one file, and of a zone with all its includes. More than 2 GiB of text cannot
@@ -45,28 +46,33 @@ export function readRegular(...request: Parameters<typeof tryReadRegular>): Uint
   return "reason" in read ? read.reason : read;
 }
 
-/**
- * Reads a regular file, or returns why it cannot. `refuse` is called with each part of a large file
- * and its offset, and can end the reading by returning a reason. `onOpen` gets the file's status
- * before it is read.
- */
+export interface ReadOptions {
+  /** Gets each part of a large file and its offset, and can end the reading by returning a reason. */
+  readonly refuse?: (part: Uint8Array, at: number) => string | null;
+  /** Gets the file's status before it is read. */
+  readonly onOpen?: ((stats: BigIntStats) => void) | undefined;
+  /** A server writes the file itself, and may keep it open. */
+  readonly isOwn?: boolean | undefined;
+}
+
+/** Reads a regular file, or returns why it cannot. */
 export function tryReadRegular(
   file: string,
   sizeMax: number = FILE_SIZE_MAX,
-  refuse: (part: Uint8Array, at: number) => string | null = () => null,
-  onOpen: (stats: BigIntStats) => void = () => {},
+  { refuse = () => null, onOpen, isOwn }: ReadOptions = {},
 ): Uint8Array | ReadFailure {
   let fd: number;
-  let size = 0;
+  let opened!: BigIntStats;
   try {
     fd = openRegular(file, (stats) => {
-      size = Number(stats.size);
-      onOpen(stats);
+      opened = stats;
+      onOpen?.(stats);
     });
   } catch (error) {
     return describeFailure(error);
   }
 
+  const size = Number(opened.size);
   try {
     if (size > sizeMax) return { reason: `it has ${size} bytes, but the maximum is ${sizeMax}` };
     requireRoom(size);
@@ -78,7 +84,7 @@ export function tryReadRegular(
     for (;;) {
       const room = Math.min(CHUNK_SIZE, octets.length - offset);
       const readSize = readSync(fd, octets, offset, room, null);
-      if (readSize === 0) return octets.subarray(0, offset);
+      if (readSize === 0) break;
 
       // `refuse` is skipped if one call has read the whole file.
       const refusal =
@@ -88,7 +94,7 @@ export function tryReadRegular(
       offset += readSize;
       if (offset > sizeMax) return { reason: `it has more than ${sizeMax} bytes` };
       // A short read at the expected size is the end of the file, which saves another call.
-      if (offset === size && readSize < room) return octets.subarray(0, offset);
+      if (offset === size && readSize < room) break;
       if (offset < octets.length) continue;
 
       // The file has grown, or has reported no size.
@@ -96,6 +102,9 @@ export function tryReadRegular(
       larger.set(octets);
       octets = larger;
     }
+
+    if (!isOwn) requireWhole(fd, opened);
+    return octets.subarray(0, offset);
   } catch (error) {
     return describeFailure(error);
   } finally {

@@ -6,6 +6,7 @@
  */
 import { type FSWatcher, watch } from "node:fs";
 import { basename } from "node:path";
+import { watchWriters } from "./writers.ts";
 
 interface FolderWatch {
   add(folders: Iterable<string>): void;
@@ -31,7 +32,10 @@ export function createFolderWatch(
   };
 
   const add = (folder: string): void => {
-    if (!active || watchers.has(folder)) return;
+    if (watchers.has(folder)) return;
+    watchWriters(folder);
+    if (!active) return;
+
     try {
       const watcher = watch(folder, { persistent: false }, (event, name) => {
         // The folder itself may have been removed, and a watch does not carry over to a new folder
@@ -40,6 +44,7 @@ export function createFolderWatch(
           drop(folder);
           add(folder);
         }
+        watchWriters(folder);
         onEvent(folder, event, name);
       });
       watcher.on("error", () => drop(folder));

@@ -1,255 +1,277 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Raises the serial of an unsigned zone when its transfers would contain other addresses although
- * no record was edited, so that secondaries fetch it again. Transfers contain ALIAS records and
- * steered names flattened into fixed addresses. Those change with the lookups of ALIAS targets and
- * host names, with sources of endpoints, and with drains and schedules. For a signed zone the
- * signer raises the serial (src/serving/sign/windows.ts).
+ * Raises the serial of an unsigned zone when its transfers change although no record was edited
+ * (transfer-digests.ts), so that secondaries fetch it again. For a signed zone the signer raises the
+ * serial (src/serving/sign/windows.ts).
  *
- * The serial is raised in the store, so it is the same on all servers. A row beside it has a digest
- * of the addresses that belong to this serial, so no change is missed across a restart or a change
- * of the leader.
+ * The serial is raised in the store, so it is the same on all servers. A row beside it has the digest
+ * that belongs to this serial, so no change is missed across a restart or a change of the leader. A
+ * zone without a row has the digest with which this server first saw it.
  */
 
-import { indexById } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { createFilter } from "../../base/common/sorted-list.ts";
-import { listTransferredAliases } from "../../reconciler/desired/wanted-transfers.ts";
+import { getCluster } from "../../cluster/access.ts";
 import type { Aliases } from "../../reconciler/jobs/aliases.ts";
 import type { Host, OtherRows } from "../../reconciler/service-host/service.ts";
-import { textDigest } from "../../serving/sign/offers.ts";
+import type { ClusterDocument } from "../../state/revision/documents.ts";
+import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
+import type { Put } from "../../state/store/transaction.ts";
 import { servingConfiguration } from "../../steering/planning/state.ts";
-import { collectPolicyReach } from "../../steering/resource/chain.ts";
-import { apexOf } from "../../steering/resource/changes.ts";
-import { isPrimary } from "../../steering/resource/roles.ts";
-import { iterateSteeredNames } from "../../steering/resource/steered-names.ts";
-import type { DesiredState, Pool, Zone } from "../../steering/resource/types.ts";
-import { createFlattenedChoice, isFlattened } from "../../steering/rules/flatten.ts";
-import { listOrders, NO_ORDERS, type Orders } from "../../steering/rules/orders.ts";
-
-export interface Serials {
-  tick(): void;
-  /**
-   * Returns the write that deletes the digest of a zone, for the transaction that deletes the zone.
-   */
-  rowsOfDeletion(apex: string): OtherRows;
-}
+import { apexOf, findZoneByApex } from "../../steering/resource/changes.ts";
+import { generatesZonemd, isPrimary } from "../../steering/resource/roles.ts";
+import type { DesiredState, Zone } from "../../steering/resource/types.ts";
+import { isFlattened } from "../../steering/rules/flatten.ts";
+import { listOrders, NO_ORDERS } from "../../steering/rules/orders.ts";
+import { createDigester, type Digester, EMPTY_DIGEST } from "./transfer-digests.ts";
 
 const SCOPE = "alias-serials";
 /** The most serials being raised at once. */
 const RUNNING_MAX = 64;
-/**
- * The pause between two walks over the zones, and before a failed change is repeated. Milliseconds.
- */
+/** The most first digests in one transaction. */
+const FIRST_ROWS_MAX = 1000;
+/** The pause between two walks over the zones, and before a failed change is repeated. Milliseconds. */
 const WALK_MS = 1000;
-/**
- * The digest of a zone without ALIAS records, looked-up addresses and drained endpoints. It needs
- * no row.
- */
-const EMPTY_DIGEST = "";
+/** The longest wait for a server that lacks the revision in force. Milliseconds. */
+const BEHIND_MS_MAX = 60_000;
 
-/**
- * `isWriter` says whether this server raises the serials now. A walk compares the digest of each
- * zone with the stored one.
- */
-export function createSerials(host: Host, aliases: Aliases, isWriter: () => boolean): Serials {
-  const { core, signing, last } = host.loop;
-  /** The digest that each zone's row is known to have, by apex. */
-  const storedDigests = new Map<string, string>();
-  // The new digests that wait to be stored, by apex.
-  const queue = new Map<string, string>();
-  // `walkedPublication` is the number of publications at the last walk; −1 forces another walk.
-  // `walkAt` is the earliest time of the next walk, and `running` counts the running calls of
-  // `drainQueue`.
-  let [walkedPublication, walkAt, running] = [-1, 0, 0];
+export class Serials {
+  readonly #host: Host;
+  readonly #aliases: Aliases;
+  readonly #isWriter: () => boolean;
+  readonly #digester: Digester;
+  readonly #filterGenerated = createFilter(
+    apexOf,
+    (zone: Zone) => isFlattened(zone) || generatesZonemd(zone),
+  );
+  /** By apex: the digest that counts without a row. It has every zone that may need a row. */
+  readonly #firstDigests = new Map<string, string>();
+  /** By apex: the digests that the rows are known to have. */
+  readonly #storedDigests = new Map<string, string>();
+  #orders = NO_ORDERS;
+  #configuredState: DesiredState | null = null;
   /** The configuration of the last walk. A drain in it changes transfers without a publication. */
-  let walkedState: DesiredState | null = null;
+  #walkedState: DesiredState | null = null;
+  /** The number of publications at the last walk; −1 forces another walk. */
+  #walkedPublication = -1;
+  #walkAt = 0;
+  #behindSince: number | null = null;
+  /** Walks run one after the other. */
+  #walking: Promise<unknown> | null = null;
 
-  // Several calls run at once, and each takes the next zone from the shared queue.
-  const drainQueue = async (): Promise<void> => {
-    running += 1;
-    for (const [apex, digest] of queue) {
-      queue.delete(apex);
-      if (await raiseSerial(host, apex, digest).catch(() => false)) storedDigests.set(apex, digest);
-      else walkedPublication = -1;
-    }
-    running -= 1;
-  };
-
-  // Selects the zones whose steered names are transferred as fixed records.
-  const flattened = createFilter(apexOf, isFlattened);
-
-  const listApexes = (): Set<string> =>
-    new Set([
-      ...aliases.zones.keys(),
-      ...flattened(servingConfiguration(core).desired.zones).keys(),
-    ]);
-
-  let orders = NO_ORDERS;
-  // Follows the orders: the drains and other forced states that take endpoints out of transfers.
-  const followOrders = (): void => {
-    const next = listOrders(core.desired.pops, host.loop.followedStates());
-    const isSame = next === orders || sameValue([...next], [...orders]);
-    orders = next;
-    if (isSame) return;
-
-    // Give the transfer thread and the signer the new orders.
-    host.transfer.configured();
-    signing.changed(
-      listApexes()
-        .values()
-        .filter((apex) => signing.factsOf(apex) !== null),
-    );
-    // The other servers get this time to follow, so that none sends the old records with the new serial.
-    [walkedPublication, walkAt] = [-1, host.now() + WALK_MS];
-  };
-
-  // Queues each primary zone that allows transfers, and whose digest differs from the stored one.
-  const walkZones = (): void => {
-    const computeDigest = createZoneDigester(servingConfiguration(core).desired, orders, aliases);
-    const apexes = listApexes();
-    for (const apex of storedDigests.keys()) if (!apexes.has(apex)) storedDigests.delete(apex);
-
-    for (const apex of apexes) {
-      const record = core.zones.get(apex);
-      if (!record?.inForce || record.zone.transfer.allowTransfer.length === 0) continue;
-      if (!isPrimary(record.zone)) continue;
-
-      // A zone with a version that waits for publication is left for a later walk.
-      const digest = record.waiting === null ? computeDigest(record.zone) : null;
-      if (digest === null || digest === storedDigests.get(apex)) continue;
-      // A zone with signing windows is signed, and the signer raises its serial.
-      if (signing.factsOf(apex)?.windows.length) continue;
-      queue.set(apex, digest);
-    }
-  };
-
-  return {
-    tick() {
-      const isIdle =
-        aliases.zones.size + flattened(servingConfiguration(core).desired.zones).size === 0;
-      if (!isIdle) followOrders();
-      if (isIdle || !isWriter()) {
-        walkedPublication = -1;
-        walkedState = null;
-        storedDigests.clear();
-        return queue.clear();
-      }
-
-      const now = host.now();
-      const { desired } = servingConfiguration(core);
-      const isUnchanged = walkedPublication === last.publications && walkedState === desired;
-      if (running > 0 || now < walkAt || isUnchanged || core.policies.size === 0) return;
-
-      [walkedPublication, walkedState, walkAt] = [last.publications, desired, now + WALK_MS];
-      walkZones();
-      while (running < RUNNING_MAX && queue.size > 0) void drainQueue();
-    },
-    rowsOfDeletion(apex) {
-      const key = { scope: SCOPE, key: apex };
-      const hasRow = Boolean(host.store.reader.get(key)?.value);
-      return { reads: [], writes: hasRow ? [{ kind: "put", ...key, value: null }] : [] };
-    },
-  };
-}
-
-/** Whether the pool gets addresses from a source of endpoints or from the lookup of host names. */
-function hasDiscoveredAddresses({ discover, endpoints }: Pool): boolean {
-  return discover !== undefined || endpoints.some(({ host }) => host !== undefined);
-}
-
-const zonePolicies = new WeakMap<Zone, readonly string[]>();
-
-function listFlattenedPolicies(zone: Zone): readonly string[] {
-  if (!zonePolicies.has(zone)) {
-    const names = isFlattened(zone)
-      ? iterateSteeredNames(zone.steered).map(({ policy }) => policy)
-      : [];
-    zonePolicies.set(zone, [...new Set(names)].sort());
+  /** `isWriter` returns whether this server raises the serials by itself. */
+  constructor(host: Host, aliases: Aliases, isWriter: () => boolean) {
+    this.#host = host;
+    this.#aliases = aliases;
+    this.#isWriter = isWriter;
+    this.#digester = createDigester(aliases);
   }
-  return zonePolicies.get(zone)!;
-}
 
-/**
- * Returns a function that computes the digest of a zone's changing addresses. That function returns
- * null while the zone waits for the first lookup of an ALIAS.
- */
-function createZoneDigester(state: DesiredState, orders: Orders, aliases: Aliases) {
-  const records = listTransferredAliases(state, orders);
-  const digestDiscovered = createDiscoveryDigester(state);
-  // Lists the endpoints of a policy that the orders keep out of transfers.
-  const listWithheld = (id: string): readonly string[] =>
-    createFlattenedChoice(
-      { pools: state.pools, orders },
-      indexById(state.policies),
-      id,
-    ).listWithheld();
-
-  // Zones with the same ALIAS records and policies share their digest.
-  const cache = new Map<string, string | null>();
-  return (zone: Zone): string | null => {
-    const [ids, policies] = [aliases.zones.get(zone.apex) ?? [], listFlattenedPolicies(zone)];
-    const key = [...ids, ...policies].join(" ");
-    if (!cache.has(key)) {
-      const isWaiting = ids.some((id) => aliases.resolved().get(id)?.state === "waiting");
-      const parts = [
-        ...ids.toSorted().map((id) => records.get(id) ?? null),
-        ...policies.flatMap(digestDiscovered),
-        ...policies.flatMap(listWithheld),
-      ];
-      const digest = parts.length === 0 ? EMPTY_DIGEST : textDigest(parts);
-      cache.set(key, isWaiting ? null : digest);
+  tick(): void {
+    const { loop, now } = this.#host;
+    if (this.#listApexes().size > 0) this.#followOrders();
+    if (this.#firstDigests.size + this.#aliases.zones.size === 0) return;
+    if (!this.#isWriter()) {
+      this.#walkedPublication = -1;
+      this.#storedDigests.clear();
+      return;
     }
-    return cache.get(key)!;
-  };
+
+    const { publications } = loop.last;
+    const { desired } = servingConfiguration(loop.core);
+    const isUnchanged = this.#walkedPublication === publications && this.#walkedState === desired;
+    const isDue = loop.core.hasStarted && !isUnchanged && now() >= this.#walkAt;
+    if (!isDue || this.#walking !== null) return;
+
+    [this.#walkedPublication, this.#walkedState] = [publications, desired];
+    this.#walkAt = now() + WALK_MS;
+    void this.#inTurn(async () => {
+      const apexes = new Set([...this.#firstDigests.keys(), ...this.#aliases.zones.keys()]);
+      const outdated = [...this.#listOutdated(apexes).keys()];
+      if (outdated.length === 0) return;
+      const isDone = (await this.#awaitOtherServers()) && (await this.#store(outdated)).size === 0;
+      if (!isDone) this.#walkedPublication = -1;
+    }).catch(() => (this.#walkedPublication = -1));
+  }
+
+  /**
+   * Raises the serials at once, after a change that all servers serve. Returns why one could not be
+   * raised yet, by apex.
+   */
+  raise(apexes: readonly string[]): Promise<ReadonlyMap<string, string>> {
+    return this.#inTurn(() => this.#store(apexes));
+  }
+
+  /** Returns the write that deletes the digest of a zone, for the transaction that deletes the zone. */
+  rowsOfDeletion(apex: string): OtherRows {
+    const hasRow = this.#readDigest(apex) !== null;
+    return { reads: [], writes: hasRow ? [putDigest(apex, EMPTY_DIGEST)] : [] };
+  }
+
+  /** Updates the first digests. */
+  configured(desired: DesiredState): void {
+    const { store } = this.#host;
+    const [before, first] = [this.#configuredState, this.#firstDigests];
+    this.#configuredState = desired;
+
+    // A zone may have lost its steering while the server was stopped.
+    const readsRows = before === null && store.head().version > 0 && store.trouble() === "";
+    const rows = readsRows ? store.reader.list(SCOPE, "") : [];
+    const generated = this.#filterGenerated(desired.zones);
+    for (const apex of [...first.keys(), ...rows.map(({ key }) => key)]) {
+      if (!isTransferred(findZoneByApex(desired, apex))) first.delete(apex);
+      else if (!generated.has(apex)) first.set(apex, EMPTY_DIGEST);
+    }
+    for (const apex of this.#storedDigests.keys())
+      if (!findZoneByApex(desired, apex)) this.#storedDigests.delete(apex);
+
+    const added = [...generated.values()].filter(
+      (zone) => isTransferred(zone) && !first.has(zone.apex),
+    );
+    for (const [apex, digest] of this.#digester(desired, this.#orders, added)) {
+      const wasPlain = before !== null && isTransferred(findZoneByApex(before, apex));
+      first.set(apex, wasPlain ? EMPTY_DIGEST : (digest ?? EMPTY_DIGEST));
+    }
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = Promise.allSettled([this.#walking]).then(work);
+    const walking = Promise.allSettled([result]).then(() => {
+      if (this.#walking === walking) this.#walking = null;
+    });
+    this.#walking = walking;
+    return result;
+  }
+
+  #listApexes(): Set<string> {
+    const zones = this.#configuredState?.zones ?? [];
+    return new Set([...this.#aliases.zones.keys(), ...this.#filterGenerated(zones).keys()]);
+  }
+
+  /** Follows the drains and other forced states that take endpoints out of transfers. */
+  #followOrders(): void {
+    const { loop, transfer, now } = this.#host;
+    const next = listOrders(loop.core.desired.pops, loop.followedStates());
+    if (next === this.#orders || sameValue([...next], [...this.#orders])) return;
+
+    this.#orders = next;
+    transfer.configured();
+    loop.signing.changed([...this.#listApexes()].filter((apex) => loop.signing.factsOf(apex)));
+    // The other servers get this time to follow, so that none sends the old records with the new serial.
+    [this.#walkedPublication, this.#walkAt] = [-1, now() + WALK_MS];
+  }
+
+  /** Returns the present digests of those zones whose row is not known to have it. */
+  #listOutdated(apexes: Iterable<string>): Map<string, string> {
+    const { core, signing } = this.#host.loop;
+    const { desired } = servingConfiguration(core);
+    const zones = [...apexes].flatMap((apex) => {
+      const [record, zone] = [core.zones.get(apex), findZoneByApex(desired, apex)];
+      return record?.inForce && isTransferred(zone) ? zone : [];
+    });
+
+    const outdated = new Map<string, string>();
+    for (const [apex, digest] of this.#digester(desired, this.#orders, zones)) {
+      if (digest === null || digest === this.#storedDigests.get(apex)) continue;
+      // The publication of a waiting version causes another walk.
+      if (core.zones.get(apex)!.waiting !== null) continue;
+      if (!signing.factsOf(apex)?.windows.length) outdated.set(apex, digest);
+    }
+    return outdated;
+  }
+
+  /**
+   * Returns whether the other servers have the steering of this one. A secondary that got their old
+   * records with the new serial would keep them.
+   */
+  async #awaitOtherServers(): Promise<boolean> {
+    const { configuration, services, store, now } = this.#host;
+    const { revision } = configuration.state.loaded;
+    if (revision === undefined) return true;
+
+    const reply = await getCluster(services).ask({ kind: "fleet" });
+    if (reply.kind !== "answer") return false;
+    const { members, subscribers = [] } = reply.value as ClusterDocument;
+    const isBehind = [...members.filter(({ role }) => role !== "unreachable"), ...subscribers].some(
+      (server) => server.revision < revision && !server.refused,
+    );
+    this.#behindSince = isBehind ? (this.#behindSince ?? now()) : null;
+    if (this.#behindSince !== null && now() - this.#behindSince < BEHIND_MS_MAX) return false;
+
+    const { version } = store.head();
+    if (version > 0) await store.commit(() => ({ repeats: { version, scopes: [STEERING_SCOPE] } }));
+    return true;
+  }
+
+  /** Stores the outdated digests of these zones. Returns the reasons of failures, by apex. */
+  async #store(apexes: readonly string[]): Promise<Map<string, string>> {
+    const failures = new Map<string, string>();
+    const note = ([apex, digest]: Entry, failure: string): void => {
+      if (failure === "") this.#storedDigests.set(apex, digest);
+      else failures.set(apex, failure);
+    };
+
+    const outdated = [...this.#listOutdated(apexes)];
+    const isFirst = ([apex, digest]: Entry): boolean =>
+      digest !== EMPTY_DIGEST &&
+      digest === this.#firstDigests.get(apex) &&
+      this.#readDigest(apex) === null;
+    const { first = [], changed = [] } = Object.groupBy(outdated, (entry) =>
+      isFirst(entry) ? "first" : "changed",
+    );
+
+    while (first.length > 0) {
+      const entries = first.splice(0, FIRST_ROWS_MAX);
+      const failure = await this.#storeFirst(entries);
+      for (const entry of entries) note(entry, failure);
+    }
+    while (changed.length > 0) {
+      const raise = async (entry: Entry) => note(entry, await this.#raiseSerial(entry));
+      await Promise.all(changed.splice(0, RUNNING_MAX).map(raise));
+    }
+    return failures;
+  }
+
+  /** Stores digests that belong to the present serials. Returns why that failed, or "". */
+  async #storeFirst(entries: readonly Entry[]): Promise<string> {
+    const result = await this.#host.store.commit(() => {
+      const hasRow = entries.some(([apex]) => this.#readDigest(apex) !== null);
+      if (hasRow) return { declined: null };
+      return { transaction: { reads: [], writes: entries.map((entry) => putDigest(...entry)) } };
+    });
+    if (result.kind === "done") return "";
+    return result.kind === "unavailable" ? result.reason : "another server was first";
+  }
+
+  /** Stores a digest, and raises the serial in the same transaction. Returns why that failed, or "". */
+  async #raiseSerial([apex, digest]: Entry): Promise<string> {
+    const { store, loop, transfer } = this.#host;
+    const base = store.reader.head().version;
+    const stored = this.#readDigest(apex) ?? this.#firstDigests.get(apex) ?? EMPTY_DIGEST;
+    const serialAbove = loop.signing.sourceSerial(apex);
+    if (stored === digest || serialAbove === null) return "";
+
+    const also = { base, reads: [{ scope: SCOPE, key: apex }], writes: [putDigest(apex, digest)] };
+    const change = { serial: null, sets: [], records: [], by: "steering", serialAbove, also };
+    // `isSaved` means stored, but not served yet.
+    const { outcome, isSaved, reason } = await transfer.change(apex, change);
+    // Another server may have stored the same.
+    return outcome === "done" || isSaved || this.#readDigest(apex) === digest ? "" : reason;
+  }
+
+  #readDigest(apex: string): string | null {
+    const value = this.#host.store.reader.get({ scope: SCOPE, key: apex })?.value;
+    return value ? new TextDecoder().decode(value) : null;
+  }
 }
 
-/**
- * Returns a function that computes the digest of the addresses and records in a policy's pools with
- * discovered addresses. Its result is a list of that one digest, or empty if the policy has no such
- * pool.
- */
-function createDiscoveryDigester(state: DesiredState): (policy: string) => readonly string[] {
-  const pools = state.pools.filter(hasDiscoveredAddresses);
-  const byId = new Map(state.policies.map((policy) => [policy.id, policy]));
-  const cache = new Map<string, readonly string[]>();
+type Entry = readonly [apex: string, digest: string];
 
-  const computeDigest = (id: string): readonly string[] => {
-    const policy = byId.get(id);
-    const reached = policy && collectPolicyReach(policy, byId).pools;
-    const policyPools = pools.filter((pool) => reached?.has(pool.id));
-    const values = policyPools
-      .flatMap(({ endpoints }) => endpoints)
-      .flatMap(({ v4, v6, records = [] }) =>
-        [v4 ?? [], v6 ?? [], ...records.map((record) => record.data)].flat(),
-      );
-    return policyPools.length === 0 ? [] : [textDigest([...new Set(values)].sort())];
-  };
-
-  return (id) => {
-    if (!cache.has(id)) cache.set(id, computeDigest(id));
-    return cache.get(id)!;
-  };
-}
-
-/**
- * Stores a new digest, and raises the zone's serial in the same transaction. Returns false if that
- * must be tried again.
- */
-async function raiseSerial({ store, loop, transfer }: Host, apex: string, digest: string) {
-  const key = { scope: SCOPE, key: apex };
-  const base = store.reader.head().version;
-  const stored = store.reader.get(key)?.value;
-  if ((stored ? new TextDecoder().decode(stored) : EMPTY_DIGEST) === digest) return true;
-
+function putDigest(apex: string, digest: string): Put {
   const value = digest === EMPTY_DIGEST ? null : new TextEncoder().encode(digest);
-  const serialAbove = loop.signing.sourceSerial(apex);
-  if (serialAbove === null) return true;
+  return { kind: "put", scope: SCOPE, key: apex, value };
+}
 
-  // The change has no records. `serialAbove` raises the serial, and `also` writes the digest.
-  // `isSaved` means stored, but not served yet.
-  const also = { base, reads: [key], writes: [{ kind: "put", ...key, value } as const] };
-  const change = { serial: null, sets: [], records: [], by: "lookups", serialAbove, also };
-  const { outcome, isSaved = false } = await transfer.change(apex, change);
-  return outcome === "done" || isSaved;
+function isTransferred(zone: Zone | undefined): zone is Zone {
+  return zone !== undefined && isPrimary(zone) && zone.transfer.allowTransfer.length > 0;
 }

@@ -11,7 +11,7 @@ import { zoneScope } from "../../state/store/zone-rows.ts";
 import type { Lookup } from "../../steering/discovery/types.ts";
 import { service as discoveryService } from "../discovery/service.ts";
 import { createReport, type Report } from "./report.ts";
-import { createSerials } from "./serials.ts";
+import { Serials } from "./serials.ts";
 
 export const service = defineService("alias", (host: Host): Service & Pick<Report, "targets"> => {
   const { loop, configuration } = host;
@@ -19,7 +19,7 @@ export const service = defineService("alias", (host: Host): Service & Pick<Repor
   const discovery = host.services.get(discoveryService);
   const aliases = createAliases(core, () => loop.publisher.image);
   const report = createReport(host, aliases);
-  const serials = createSerials(host, aliases, discovery.isWriter);
+  const serials = new Serials(host, aliases, discovery.isWriter);
   /**
    * The policies were outdated when the desired state was last built, and that state has not been
    * applied to the core yet.
@@ -71,8 +71,9 @@ export const service = defineService("alias", (host: Host): Service & Pick<Repor
   }, aliases.admit);
 
   return {
-    configured() {
+    configured(_, state) {
       isUnapplied = false;
+      serials.configured(state);
     },
     // New steering waits for signatures and plans, so it may be published after the zone of the target.
     storeLags() {
@@ -91,6 +92,7 @@ export const service = defineService("alias", (host: Host): Service & Pick<Repor
     zonePart: report.zonePart,
     aliasTargets: () => aliases.byTarget,
     zoneTrouble: report.zoneTrouble,
+    raiseSerials: (apexes) => serials.raise(apexes),
     rowsOfDeletion: async (apex) => serials.rowsOfDeletion(apex),
   };
 });

@@ -9,9 +9,9 @@
 
 import { createReadStream, existsSync, mkdtempSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
-import { reasonOf } from "../../base/common/reason.ts";
+import { isTransient, reasonOf } from "../../base/common/reason.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
-import { readRegular } from "../../base/system/file.ts";
+import { FILE_SIZE_MAX, readRegular } from "../../base/system/file.ts";
 import { version } from "../../base/system/version.ts";
 import { readRevisionFiles } from "../../cluster/saved-revisions.ts";
 import { estimateDirectiveOutput } from "../../dns/zone/ahead.ts";
@@ -200,14 +200,17 @@ function createCollector(
     markOptional: (file: string) => void contents.optional.push(memberName(chooseArea(file))),
     /**
      * Adds a file, and returns its content. Null if it is in the backup already, or does not exist.
-     * `isAppendedTo`: the file is a log, and may grow while it is read.
+     * `isAppendedTo`: the file is a log, and may grow while it is read. `isOwn`: the server writes it.
      */
-    async copy(file: string, isAppendedTo = false): Promise<Uint8Array | null> {
+    async copy(
+      file: string,
+      { isAppendedTo = false, isOwn = false } = {},
+    ): Promise<Uint8Array | null> {
       if (taken.has(file)) return null;
       const before = statSync(file, { throwIfNoEntry: false });
       if (before === undefined) return null;
 
-      const octets = readRegular(file);
+      const octets = readRegular(file, FILE_SIZE_MAX, { isOwn });
       const after = statSync(file, { throwIfNoEntry: false });
       // A file that was replaced by a rename was still read whole. Only an edit in place can tear
       // it.
@@ -215,7 +218,8 @@ function createCollector(
       if (!after || (isEdited && !isAppendedTo)) throw new FileChanged(`${file} keeps changing`);
 
       // A string is the reason why the file cannot be read.
-      if (typeof octets === "string") throw new Error(`${file}: ${octets}`);
+      if (typeof octets === "string")
+        throw new (isTransient(octets) ? FileChanged : Error)(`${file}: ${octets}`);
       await put(file, octets.length, [octets]);
       return octets;
     },
@@ -239,7 +243,8 @@ async function addState(folder: string, scratch: string, { copy, put }: Collecto
   }
 
   for (const name of listFolderNames(folder).filter(isCopied)) {
-    for (const file of listFilesAt(join(folder, name))) await copy(file, isAuditLog(name));
+    for (const file of listFilesAt(join(folder, name)))
+      await copy(file, { isAppendedTo: isAuditLog(name), isOwn: true });
   }
 
   // Keys exist before the rows that name them, so the copy above has them. But one may have been

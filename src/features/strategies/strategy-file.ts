@@ -17,7 +17,7 @@ import { hash } from "node:crypto";
 import { basename } from "node:path";
 import type { Worker } from "node:worker_threads";
 import { computeBackoff } from "../../base/common/backoff.ts";
-import { reasonOf } from "../../base/common/reason.ts";
+import { isTransient, reasonOf } from "../../base/common/reason.ts";
 import { readRegular } from "../../base/system/file.ts";
 import { type StrategyReport, startStrategyThread } from "../../runtime/threads/strategy-thread.ts";
 import type { StrategyQuestion } from "../../steering/planning/strategies.ts";
@@ -129,7 +129,11 @@ export async function closeFile(file: StrategyFile): Promise<void> {
 }
 
 function startRunner(file: StrategyFile): void {
-  const digest = hash("sha256", readRegular(file.path));
+  const content = readRegular(file.path);
+  // The next round tries again.
+  if (typeof content === "string" && isTransient(content)) return;
+
+  const digest = hash("sha256", content);
   const worker = startStrategyThread(file.host.entry, [file.path]);
   const runner: Runner = { worker, digest, name: null, asked: null, timer: null };
   file.next = runner;

@@ -232,8 +232,9 @@ function extendJournal(state: State, apex: string, old: ZoneHeader, current: Zon
 
   // Other records under the same serial make that serial ambiguous. The step from it to the next
   // serial is left out too (V4).
-  if (current.serial === old.serial && canContinue && !haveSameRecords(table, old, current))
-    state.ambiguous.add(apex);
+  const mayDiffer = () =>
+    canContinue ? !haveSameRecords(table, old, current) : !isWholeInTable(old);
+  if (current.serial === old.serial && mayDiffer()) state.ambiguous.add(apex);
   const wasAmbiguous = current.serial !== old.serial && state.ambiguous.delete(apex);
   const hasStep = canContinue && !wasAmbiguous && serialNewer(current.serial, old.serial);
   const step = hasStep ? computeZoneDifference(table, old, current) : null;

@@ -11,13 +11,14 @@
  *   P2  A zone that has an error, includes other files, or may take long is not packed. The caller
  *       compiles it by itself, and gets the reason then.
  *   P3  A zone with ALIAS records has policies, which only the table can number. It is returned in
- *       `more` instead of the buffer.
+ *       `more` instead of the buffer. So is one with a ZONEMD, which may have to be made anew.
  */
 
 import { SEGMENT_SIZE, ZONE_DENIALS, ZONE_SHARDS } from "../../base/layout/gen/table.ts";
 import { SEGMENT_ALIGN } from "../../base/layout/limits.ts";
 import { sha256 } from "../../base/system/digest.ts";
 import { sizeOf } from "../../base/system/file.ts";
+import { hasZonemd } from "../../serving/sign/source.ts";
 import { buildZoneHeader } from "../../serving/table/build/build-directory.ts";
 import { type BuiltZone, shardOctets } from "../../serving/table/build/build-zone.ts";
 import {
@@ -70,7 +71,7 @@ export interface PackedZones {
 }
 
 interface ZoneExtras extends Pick<ZoneResult, "faults" | "basis" | "overridden"> {
-  /** A zone with ALIAS records, which cannot be put into the buffer (P3). */
+  /** A zone that is not put into the buffer (P3). */
   readonly built?: BuiltZone;
 }
 
@@ -184,8 +185,9 @@ function packWithTypeScript(packing: Packing, i: number, hasRows: boolean): void
   const result = compileSmall(hasRows ? packing.job : { ...packing.job, store: undefined }, i);
   if (!result?.built) return;
 
-  const unpacked = result.built.policies.length > 0 ? { built: result.built } : null;
-  if (unpacked === null && !putZone(packing.w, result.built)) return;
+  const { built } = result;
+  const unpacked = built.policies.length > 0 || hasZonemd(built, () => null) ? { built } : null;
+  if (unpacked === null && !putZone(packing.w, built)) return;
 
   const { faults, basis, overridden = NONE, files } = result;
   packing.stamps[i] = files[0]?.stamp ?? "";

@@ -101,8 +101,6 @@ export interface RevisionZones {
   /** For each requested name: where its chain of CNAMEs and similar pointers ends. */
   readonly ends: Map<string, ChainEnd>;
   readonly repointed: Repointed[];
-  /** The zones that get other records. */
-  readonly edited: Set<string>;
   /**
    * Files that the operator's command has to send first. If there are any, nothing was reviewed.
    */
@@ -119,7 +117,6 @@ export const createEmptyRevisionZones = (): RevisionZones => {
     types: new Map(),
     ends: new Map(),
     repointed: [],
-    edited: new Set(),
     missing: [],
   };
 };
@@ -236,7 +233,6 @@ function addReview(result: RevisionZones, zone: NextZone, review: NextZoneReview
 
   result.harms.push(...review.harms);
   mergeAliasEffects(result.aliases, review.aliases);
-  result.edited.add(apex);
   for (const [owner, types] of review.types) result.types.set(owner, types);
   append(result.repointed, review.repointed);
   if (result.faults.length < FAULTS_MAX) append(result.faults, review.faults);

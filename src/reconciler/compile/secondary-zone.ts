@@ -71,6 +71,6 @@ function compileWithAddon(apex: string, file: string, tableOctets: number) {
   writer.octets.fill(0, 0, writer.at);
   writer.at = 0;
   skip(writer, SEGMENT_ALIGN);
-  const fileFacts = native.putFile(writer, apex, file);
+  const fileFacts = native.putFile(writer, apex, file, true);
   return fileFacts && { ...fileFacts, octets: writer.octets.subarray(0, writer.at) };
 }

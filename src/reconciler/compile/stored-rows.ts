@@ -130,7 +130,7 @@ export function overlayRows(
     const counter = head.file === null ? null : head.serial;
     const basis = { file: file.digest, version, resets, counter, serial };
     const rebase: Rebase = { fileSerial, ...writes };
-    const needsWrite = isFileChanged || (counter ?? serial) !== serial;
+    const needsWrite = isFileChanged || (counter ?? fileSerial) !== serial;
     return { value, index, overridden, warnings, basis: needsWrite ? { ...basis, rebase } : basis };
   });
 }
@@ -171,11 +171,14 @@ export function createUnexportedTest(steered: Steered): (row: RRset) => boolean 
  */
 function chooseSerial(head: ZoneHead, digest: string, inFile: number, { floor }: StoreJob): number {
   const serial = computeServedSerial(head, { digest, serial: inFile });
-  if (floor === undefined || head.file === null) return serial;
+  if (floor === undefined) return serial;
 
   // The records are those of the floor if the file is the same, and either the rows belong to that
   // file already, or the store's serial has not moved since.
-  const hasSameRows = head.file.digest === digest || floor.counter === head.serial;
+  const hasSameRows =
+    head.file === null
+      ? floor.counter === null
+      : head.file.digest === digest || floor.counter === head.serial;
   const hasSameRecords = floor.file === digest && hasSameRows;
   return laterSerial(serial, hasSameRecords ? floor.serial : nextCount(floor.serial));
 }

@@ -26,6 +26,7 @@ interface Job {
 }
 
 export interface Changes {
+  /** The zone has rows, or gets its first ones for a raised serial. */
   readonly hasRows: boolean;
   /**
    * The version of the store that last changed the zone (0 for none), and how often that store was
@@ -43,12 +44,8 @@ export function findChanges({ apex, store, updatable }: Job, onSlow: () => void)
   if (head !== undefined && isFault(head)) return head;
 
   const { version = 0, resets = 0, file = null } = head ?? {};
-  return {
-    hasRows: file !== null,
-    version,
-    resets,
-    needsDigest: version > 0 || updatable === true,
-  };
+  const hasRows = file !== null || store?.floor !== undefined;
+  return { hasRows, version, resets, needsDigest: hasRows || version > 0 || updatable === true };
 }
 
 export function applyChanges(

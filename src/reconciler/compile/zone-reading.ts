@@ -74,8 +74,10 @@ export function openReading(
   const digests: Uint8Array[] = [];
   // FILE_SIZE_MAX bounds a zone together with all files that it includes.
   let sizeLeft = FILE_SIZE_MAX;
+  const isOwn = job.isSecondary === true;
   const read = (file: string, onOpen?: (stats: BigIntStats) => void): Uint8Array | Fault => {
-    const octets = readRegular(findCopy(job, file), sizeLeft, findZoneFileRefusal, onOpen);
+    const options = { refuse: findZoneFileRefusal, onOpen, isOwn };
+    const octets = readRegular(findCopy(job, file), sizeLeft, options);
     if (typeof octets === "string") return unreadable(file, octets);
     sizeLeft -= octets.length;
     if (needsDigests) digests.push(sha256(octets));
@@ -118,7 +120,7 @@ export function openReading(
   const size = sizeOf(path);
   if (size <= FILE_SIZE_MAX) requireRoom(estimateScan(size));
 
-  const sharedText = link === null || job.octets !== undefined ? null : readShared(path);
+  const sharedText = link === null || job.octets !== undefined ? null : readShared(path, isOwn);
   if (sharedText !== null) {
     noteLineEnd(files, path, sharedText);
     if (needsDigests) digests.push(sha256(sharedText));
@@ -191,12 +193,12 @@ function estimateDirectives(
 }
 
 /** Reads a large text into memory that another thread can read. Null if it is small, or cannot be read. */
-function readShared(file: string): Uint8Array | null {
+function readShared(file: string, isOwn: boolean): Uint8Array | null {
   try {
     const { size } = statSync(file);
     if (size < HELPER_SIZE_MIN || size > FILE_SIZE_MAX) return null;
     // One spare octet lets `readInto` see that the file has not grown.
-    return readInto(new Uint8Array(new SharedArrayBuffer(size + 1)), file);
+    return readInto(new Uint8Array(new SharedArrayBuffer(size + 1)), file, isOwn);
   } catch {
     // The normal reader reports the error.
     return null;

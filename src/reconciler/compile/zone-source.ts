@@ -115,7 +115,7 @@ export interface Sources {
    * publishes may call this, because the table must not be reclaimed meanwhile.
    */
   edit(
-    zone: { apex: string; file: string; text?: string; steered: SteeredNames },
+    zone: { apex: string; file: string; text?: string; steered: SteeredNames; isOwn?: boolean },
     inForce: () => ZoneInForce | null,
   ): SourceEdit | null;
 }
@@ -134,13 +134,13 @@ export function createSources(): Sources {
     retain(isWanted) {
       for (const apex of [...sources.keys()]) if (!isWanted(apex)) sources.delete(apex);
     },
-    edit({ apex, file, text: temporaryFile, steered }, inForce) {
+    edit({ apex, file, text: temporaryFile, steered, isOwn }, inForce) {
       const source = sources.get(apex);
       if (source === undefined || source.text.file !== file) return null;
 
       const zone = inForce();
       if (zone === null || !isInForce(source, zone)) return null;
-      const octets = readInto(spareBuffer, temporaryFile ?? file);
+      const octets = readInto(spareBuffer, temporaryFile ?? file, isOwn);
       if (octets === null) return null;
 
       // The buffer is in use now. After the edit, the text that is not kept, old or new, becomes

@@ -7,6 +7,7 @@
 import { closeSync, fstatSync, readSync } from "node:fs";
 import { requireRoom } from "../../base/system/budget/room.ts";
 import { openRegular } from "../../base/system/file.ts";
+import { requireWhole } from "../../base/system/writers.ts";
 import { APPENDABLE_SIZE_MIN, DIFFERENCE_MARK } from "../../dns/zone/appended.ts";
 import { decodeMasterFile, findZoneFileRefusal } from "../../dns/zone/encoding.ts";
 
@@ -23,10 +24,10 @@ const SLACK_SIZE = 64 * 1024;
 
 /**
  * Reads a file, into `memory` if it fits, and otherwise into a new buffer. Returns null if the file
- * cannot be read, grows meanwhile, is not plain text (zone/encoding.ts), or needs a new buffer of
- * more than SOURCE_SIZE_MAX.
+ * cannot be read, is being written, is not plain text (zone/encoding.ts), or needs a new buffer of
+ * more than SOURCE_SIZE_MAX. `isOwn`: the server writes it itself, and may keep it open.
  */
-export function readInto(memory: Uint8Array, file: string): Uint8Array | null {
+export function readInto(memory: Uint8Array, file: string, isOwn = false): Uint8Array | null {
   let fd: number;
   try {
     fd = openRegular(file);
@@ -35,7 +36,8 @@ export function readInto(memory: Uint8Array, file: string): Uint8Array | null {
   }
 
   try {
-    const { size } = fstatSync(fd);
+    const opened = fstatSync(fd, { bigint: true });
+    const size = Number(opened.size);
     // `memory` must have an octet to spare, so that a growing file is noticed.
     const fitsMemory = memory.length > size;
     if (!fitsMemory && size > SOURCE_SIZE_MAX) return null;
@@ -52,6 +54,7 @@ export function readInto(memory: Uint8Array, file: string): Uint8Array | null {
         null,
       );
       if (readSize === 0) {
+        if (!isOwn) requireWhole(fd, opened);
         const octets = buffer.subarray(0, offset);
         return decodeMasterFile(octets) === octets ? octets : null;
       }

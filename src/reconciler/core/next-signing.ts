@@ -16,17 +16,18 @@ import type { Fault } from "../../base/common/faults.ts";
 import { sameOctets } from "../../base/common/octets.ts";
 import { listFlattenedVersions } from "../../serving/sign/flatten.ts";
 import { type PoolsAndPolicies } from "../../serving/sign/offers.ts";
+import { hasZonemd } from "../../serving/sign/source.ts";
 import type { PrivateKeys, SigningSpec } from "../../serving/sign/types.ts";
 import { computePolicyVersion } from "../../serving/sign/variants.ts";
 import { computeNextRenewal, DIGEST_ONLY_SPEC, isSigningDue } from "../../serving/sign/windows.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import type { ZoneInTable } from "../../serving/table/kept-zone.ts";
-import { unpackZone } from "../../serving/table/packed-zone.ts";
+import { PackedZone, unpackZone } from "../../serving/table/packed-zone.ts";
 import type { SignedFacts } from "../../serving/table/signed-facts.ts";
 import { sourceOf } from "../../serving/table/table-image.ts";
 import { type ForcedState } from "../../steering/health/verdict.ts";
 import { servingConfiguration } from "../../steering/planning/state.ts";
-import { generatesZonemd } from "../../steering/resource/roles.ts";
+import { generatesZonemd, isPrimary, verifiesZonemd } from "../../steering/resource/roles.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import { sendsFlattened } from "../../steering/rules/flatten.ts";
 import { listOrders, type Orders } from "../../steering/rules/orders.ts";
@@ -121,8 +122,10 @@ export function chooseNextSigningStep(
   requestedOrder: SigningOrder,
   facts: SigningFacts,
 ): SigningJob {
-  const signingOrder =
-    requestedOrder.kind === "plain" && generatesZonemd(record.zone) ? DIGEST_ONLY : requestedOrder;
+  const needsDigest =
+    requestedOrder.kind === "plain" &&
+    (generatesZonemd(record.zone) || hasDoubtfulZonemd(work, record.zone, facts));
+  const signingOrder = needsDigest ? DIGEST_ONLY : requestedOrder;
   if (signingOrder.kind === "plain") return { kind: "pass" };
   if (signingOrder.kind !== "sign") return signingOrder;
 
@@ -148,6 +151,20 @@ export function chooseNextSigningStep(
   if (awaitsPublication && step.kind !== "confirm")
     return { kind: "defer", to: "publication", renewAfterSecs };
   return { ...step, renewAfterSecs };
+}
+
+/**
+ * Whether the draft has a ZONEMD that may be that of other records, so that it is made anew. It is
+ * kept only in a zone that is served as it was verified, received or signed elsewhere.
+ */
+function hasDoubtfulZonemd({ apex, draft }: ZoneWork, zone: Zone, facts: SigningFacts): boolean {
+  // No zone with a ZONEMD is packed (src/reconciler/compile/pack-zones.ts).
+  if (draft === null || draft.built instanceof PackedZone) return false;
+
+  const { built, hasRows } = draft;
+  const isChanged = built.policies.length > 0 || (isPrimary(zone) && (hasRows || built.hinted));
+  const isVouchedFor = built.signed || (!isChanged && (!isPrimary(zone) || verifiesZonemd(zone)));
+  return !isVouchedFor && hasZonemd(built, () => facts.zoneOf(apex));
 }
 
 interface SigningSituation {
@@ -176,7 +193,7 @@ function reviewSignatures(core: ControlCore, work: ZoneWork, situation: SigningS
     const { policies } = source ?? served!;
     const isFlattened = sendsFlattened(record.zone, policies);
     const states = listStatesToSignFor(core, work, policies);
-    const wantsZonemd = generatesZonemd(record.zone);
+    const wantsZonemd = generatesZonemd(record.zone) || signingOrder === DIGEST_ONLY;
     return {
       ...signingOrder,
       of,

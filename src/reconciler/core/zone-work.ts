@@ -21,7 +21,7 @@ export interface ZoneWork {
   /** Zone texts received by transfer that wait to be checked. */
   checks: readonly unknown[];
   /** A new version that is not signed yet. Each version is a draft at first, also of an unsigned zone. */
-  draft: { readonly built: ReadyZone } | null;
+  draft: { readonly built: ReadyZone; readonly hasRows?: boolean } | null;
   /** A review is due: the zone's signatures are to be compared with keys, policies and time. */
   needsReview: boolean;
   /**

@@ -63,7 +63,7 @@ function listAbsentKeys(state: DesiredState, keys: readonly WantedKey[]) {
 
 const NOT_FLATTENED: WantedZone["flattened"] = [];
 
-function describeZones(
+export function describeZones(
   state: DesiredState,
   orders: Orders,
   zones: Iterable<Zone>,
@@ -203,34 +203,13 @@ export function listReflattenedZones(before: DesiredState, after: DesiredState):
   );
 }
 
-/**
- * The zones whose secondaries need new flattened records, but whose serial does not rise for that
- * change.
- */
+/** The secondary zones whose own secondaries need new flattened records. Only their primary sets the serial. */
 export function listZonesToResend(before: DesiredState, after: DesiredState): string[] {
-  const allowsTransfers = (state: DesiredState, apex: string): boolean =>
-    (findZoneByApex(state, apex)?.transfer.allowTransfer.length ?? 0) > 0;
-  const apexes = listReflattenedZones(before, after).filter(
-    (apex) => allowsTransfers(before, apex) && allowsTransfers(after, apex),
+  const isPassedOn = (zone: Zone | undefined): boolean =>
+    zone !== undefined && !isPrimary(zone) && zone.transfer.allowTransfer.length > 0;
+  return listReflattenedZones(before, after).filter((apex) =>
+    [before, after].every((state) => isPassedOn(findZoneByApex(state, apex))),
   );
-  if (apexes.length === 0) return [];
-
-  // A drain raises the serial of a primary zone by itself (src/features/alias/serials.ts). So a
-  // primary is listed only if it also differs without the drains.
-  const changedApartFromDrains = new Set(
-    listReflattenedZones(withoutDrains(before), withoutDrains(after)),
-  );
-  return apexes.filter(
-    (apex) => changedApartFromDrains.has(apex) || !isPrimary(findZoneByApex(after, apex)!),
-  );
-}
-
-function withoutDrains(state: DesiredState): DesiredState {
-  const undrain = <T extends object>(resource: T): T => ({ ...resource, drain: false });
-  const pools = state.pools.map((pool) =>
-    undrain({ ...pool, endpoints: pool.endpoints.map(undrain) }),
-  );
-  return { ...state, pools, pops: state.pops.map(undrain) };
 }
 
 /** For each steered name: the plain RRsets that a transfer sends in its place. */

@@ -5,16 +5,16 @@
  * outstanding work of one zone (queue.ts).
  */
 
-import type { Fault } from "../../base/common/faults.ts";
+import { type Fault, fault, hasError } from "../../base/common/faults.ts";
 import { isTransient, TRANSIENT_RETRY_MS } from "../../base/common/reason.ts";
 import { lacksMemory } from "../../base/system/budget/room.ts";
 import { TICK_MS } from "../../runtime/failover/runner.ts";
 import { PackedZone, type ReadyZone, unpackZone } from "../../serving/table/packed-zone.ts";
 import { sourceOf } from "../../serving/table/table-image.ts";
-import { isPrimary } from "../../steering/resource/roles.ts";
+import { hasOwnFile, isPrimary } from "../../steering/resource/roles.ts";
 import type { CompiledZone } from "../compile/batches.ts";
 import { type ZoneToCompile } from "../compile/batches.ts";
-import { sameFiles, warnOfUnraisedSerial } from "../compile/serials.ts";
+import { lacksNewSerial, sameFiles } from "../compile/serials.ts";
 import { isPlaceholder, isSourceOf } from "../core/next-signing.ts";
 import { isAwaitingFirstTransfer } from "../core/state.ts";
 import { findZoneLack } from "../core/zone-lack.ts";
@@ -77,8 +77,49 @@ export function takeBuildResult(
 
   if (built === null || refusal !== null)
     return void deliver(null, refusal === null ? [] : [refusal]);
+
+  const usedSerial = findSerialToExceed(parts, zone, result, built);
+  if (usedSerial !== null && unpackZone(built).signed) {
+    const detail = `the records have changed, but serial ${built.serial} is not newer than ${usedSerial}`;
+    const place = { file: zone.file, line: 0, column: 0 };
+    return void deliver(null, [fault("ZONE_SIGNED_SERIAL", place, detail)]);
+  }
+  if (usedSerial !== null && parts.bases.floors.exceed(apex, usedSerial)) {
+    work.isEditRefused = true;
+    parts.queue.outdate([apex]);
+    return;
+  }
+
   if (isPrimary(zone)) reportEdit(parts, result, built);
-  putDraft(work, { built, deliver });
+  putDraft(work, { built, deliver, hasRows: typeof result.basis?.counter === "number" });
+}
+
+/**
+ * Returns the serial that secondaries have for other records, if the files of a zone have changed
+ * without a newer one. The zone is then built again with the next serial, which the store keeps. A
+ * cluster stores the serial before each revision instead (src/features/cluster/control/serials.ts).
+ */
+function findSerialToExceed(
+  parts: RowParts,
+  zone: ZoneToCompile,
+  { apex, files, basis }: CompiledZone,
+  built: ReadyZone,
+): number | null {
+  const { allowTransfer, isProduced } = zone.transfer;
+  if (allowTransfer.length === 0 || !hasOwnFile(zone) || isProduced) return null;
+  if (parts.revision?.() !== undefined) return null;
+
+  // With the same files only steering has changed, which src/features/alias/serials.ts follows.
+  // After a failed build, such as one during which a writer had a file open, they may be new.
+  const readBefore = parts.filesRead.zones.get(apex);
+  const hasFailed = hasError(parts.core.zones.get(apex)?.faults ?? []);
+  if (readBefore !== undefined && sameFiles(readBefore, files) && !hasFailed) return null;
+
+  const before = findPreviousVersion(parts.publisher.image, parts.core, apex);
+  if (before === null || !lacksNewSerial(before, built)) return null;
+  // The store has a lower serial only after a restore, which chooses it.
+  const isRestored = typeof basis?.counter === "number" && built.serial !== before.serial;
+  return isRestored && !unpackZone(built).signed ? null : before.serial;
 }
 
 /**
@@ -160,13 +201,7 @@ function noteResult(
   parts.last.compilations += 1;
 
   const readBefore = parts.filesRead.zones.get(apex);
-  const previousVersion =
-    readBefore && built ? findPreviousVersion(parts.publisher.image, core, apex) : null;
-  const faults = [
-    ...lateFaults,
-    ...result.faults,
-    ...warnOfUnraisedSerial(previousVersion, readBefore, result),
-  ];
+  const faults = [...lateFaults, ...result.faults];
   parts.filesRead.zones.set(apex, files);
   parts.onFiles(files, readBefore ?? []);
 

@@ -14,7 +14,7 @@ import { Breach } from "../../base/common/assert.ts";
 import { sha256 } from "../../base/system/digest.ts";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
-import { verifiesZonemd } from "../../steering/resource/roles.ts";
+import { hasOwnFile, verifiesZonemd } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { CompiledZone } from "../compile/batches.ts";
 import { getZoneTextOrFile, type ZoneToCompile } from "../compile/batches.ts";
@@ -103,7 +103,7 @@ function editByFiles(
   if (mayHaveRows(parts, zone)) return steering.edit(zone, inForce, settledBasis(parts));
 
   const files = [{ file, stamp: readFileStamp(text) }];
-  const edit = sources.edit({ ...zone, text }, inForce);
+  const edit = sources.edit({ ...zone, text, isOwn: !hasOwnFile(zone) }, inForce);
   if (edit === null) return null;
   const result = { apex, ...edit, faults: [], files, recordCount: edit.source.recordCount };
   if (makeStoreJob(parts, zone).updatable !== true) return result;
@@ -207,6 +207,7 @@ function putEdited(
   parts.last.compilations += 1;
   putDraft(work, {
     built: edited,
+    hasRows: work.rows !== null,
     deliver(built, faults) {
       // `updated` tells the core that the file was not read, so the file's earlier faults still
       // apply.

@@ -57,6 +57,8 @@ export interface ChangedRows extends WantedRows {
 
 export interface Draft {
   readonly built: ReadyZone;
+  /** It has rows of the store on top of its file. */
+  readonly hasRows?: boolean;
   /** Passes the result to the core. `built` is null if it cannot be signed. `faults` are the findings of signing. */
   readonly deliver: (built: ReadyZone | null, faults: readonly Fault[]) => void;
 }

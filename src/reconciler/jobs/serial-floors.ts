@@ -7,6 +7,7 @@
 
 import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import { defineStateFile, parseRows } from "../../state/files/state-file.ts";
+import { UNKNOWN_FILE } from "../../state/store/zone-rows.ts";
 import type { SerialFloor } from "../compile/stored-rows.ts";
 
 const floorsFile = defineStateFile("serials.json", {
@@ -23,6 +24,8 @@ export interface SerialFloors {
   get(apex: string): SerialFloor | undefined;
   /** Records the serial of a version that is about to be published. */
   note(apex: string, basis: ZoneBasis): void;
+  /** Makes the next build of the zone take a serial above this one. False if the last did so. */
+  exceed(apex: string, serial: number): boolean;
   /** Drops the floor, because the store has the served serial. */
   drop(apex: string): void;
   /** Writes the floors to disk synchronously, if they have changed. A failure is ignored. */
@@ -39,6 +42,12 @@ export function openSerialFloors(stateFolder: string): SerialFloors {
     note(apex, { file, counter, serial }) {
       loadFloors().set(apex, { file, counter, serial });
       isChanged = true;
+    },
+    exceed(apex, serial) {
+      const floor = loadFloors().get(apex);
+      if (floor?.file === UNKNOWN_FILE && floor.serial === serial) return false;
+      loadFloors().set(apex, { file: UNKNOWN_FILE, counter: null, serial });
+      return true;
     },
     drop(apex) {
       // A floor that the store has reached does no harm, so the file is rewritten only when none is

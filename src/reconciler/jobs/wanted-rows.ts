@@ -249,12 +249,12 @@ export function classifyFileOfRows(parts: RowParts, apex: string): "own" | "late
 export function makeStoreJob(parts: RowParts, zone: Zone): Pick<ZoneJob, "store" | "updatable"> {
   if (!isPrimary(zone)) return {};
   const updatable = zone.transfer.allowUpdate.length > 0 || isTracked(parts, zone.apex);
-  if (isStoreEmpty(parts) && zone.isFromStore !== true) return { updatable };
-
   const revision = parts.revision?.();
   // The floor is a serial that was served before the store had it, and that other records must not
   // get. A cluster has none, because its serials must not depend on what one server has seen.
   const floor = revision === undefined ? parts.bases.floors.get(zone.apex) : undefined;
+  if (isStoreEmpty(parts) && zone.isFromStore !== true && floor === undefined) return { updatable };
+
   return { updatable, store: { stateFolder: parts.stateFolder ?? "", floor, revision } };
 }
 

@@ -29,6 +29,7 @@ import { diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import { placeNowhere } from "../../steering/resource/place.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { StoredZones } from "../desired/stored-zones.ts";
+import { listZonesToResend } from "../desired/wanted-transfers.ts";
 import { logFaults } from "../jobs/log-faults.ts";
 import type { Loop } from "../jobs/loop.ts";
 import type { EditedZone } from "../jobs/parts.ts";
@@ -39,14 +40,9 @@ import { readTypesInTable } from "../review/name-types.ts";
 import { readServedNames } from "../review/served-names.ts";
 import { reviewAddedZones, reviewBuilt } from "../review/versions.ts";
 import { warnOfIneffectiveSettings } from "../review/zone-settings.ts";
-import { reviewZones } from "../review/zones.ts";
+import { reviewZones, warnOfStaleSecondaries } from "../review/zones.ts";
 import { readStateBeforeStart, type StartHost } from "./before-start.ts";
-import {
-  type ConfigEdit,
-  prepareAddressReview,
-  ResteeredZones,
-  readFormerNames,
-} from "./edited-addresses.ts";
+import { type ConfigEdit, prepareAddressReview, readFormerNames } from "./edited-addresses.ts";
 import { type AliasHost, EditedAliases } from "./edited-aliases.ts";
 import { EditReport } from "./report.ts";
 import { warnOfSteeredAwayRows } from "./rows.ts";
@@ -72,11 +68,6 @@ export interface EditReview {
   beginReport(): FinishReport;
   /** The harms of replacing the server's own files by those of its cluster. */
   ofJoining(): readonly string[];
-  /**
-   * Lists the zones whose secondaries lack an edit of steering, because the serial has not risen
-   * since.
-   */
-  listStaleZones(): readonly string[];
 }
 
 type Host = AliasHost & StartHost & { readonly log: Log };
@@ -95,7 +86,6 @@ export function createEditReview(
     tick: () => reviewer.tick(),
     beginReport: shareReport(() => reviewer.takeReport()),
     ofJoining: () => reviewer.report.joiningHarms,
-    listStaleZones: () => reviewer.resteered.listStale(),
   };
 }
 
@@ -106,8 +96,6 @@ class EditReviewer {
   readonly #reader: () => StoreReader;
   readonly #storedZones: ZoneRows;
   readonly #aliases: EditedAliases;
-  /** The zones whose secondaries need a new serial to get an edit of steering. */
-  readonly resteered: ResteeredZones;
   readonly #signing: ReturnType<typeof createSigningReview>;
 
   /**
@@ -142,14 +130,13 @@ class EditReviewer {
     this.#storedZones = storedZones;
     this.report = new EditReport(host.log, () => this.#hasRevision());
     this.#aliases = new EditedAliases(host, loop, this.report);
-    this.resteered = new ResteeredZones(host.memory, loop);
     this.#signing = createSigningReview(loop);
   }
 
   /**
    * There are three cases. At the start there is no `previous`, and the files are compared with the
    * state before the start. After an edit of the server's own files, or when the first revision
-   * replaces them, the comparison is with the desired state. A later revision is only tracked.
+   * replaces them, the comparison is with the desired state. `azimuth apply` reviews later revisions.
    */
   reviewConfiguration(loaded: LastGood, state: DesiredState, faults: readonly Fault[]): void {
     const previous = this.#loaded;
@@ -158,11 +145,7 @@ class EditReviewer {
     this.#loaded = loaded;
     this.#loadedFaults = faults;
 
-    if (previous === loaded) return;
-    if (previous?.revision !== undefined) {
-      this.#trackRevision(core.desired, state);
-      return;
-    }
+    if (previous === loaded || previous?.revision !== undefined) return;
 
     const isOwnFiles = loaded.revision === undefined;
     if (previous && isOwnFiles) this.report.addNewWarnings(previousFaults, faults);
@@ -204,20 +187,6 @@ class EditReviewer {
   }
 
   /**
-   * Tracks a later revision of the cluster. `azimuth apply` has already reviewed it and warned of
-   * stale secondaries, so they count as reported. `listStaleZones` still names them until the
-   * serial rises.
-   */
-  #trackRevision(before: DesiredState, after: DesiredState): void {
-    try {
-      this.resteered.add({ before, after });
-      this.resteered.markReported();
-    } catch (error) {
-      this.report.logFailure(error);
-    }
-  }
-
-  /**
    * Reports the harms that the two states show at once, and prepares the reviews that need the new
    * table.
    */
@@ -229,12 +198,12 @@ class EditReviewer {
     report.addHarms([
       ...reviewZones(before, changes, served),
       ...warnOfIneffectiveSettings(before, changes.put, served),
+      ...warnOfStaleSecondaries(listZonesToResend(before, after), served),
     ]);
     report.addHarms(warnOfForcedStates([before, after], this.#loop().core.forced));
 
     const formerNames = readFormerNames(edit, served);
     this.#snapshot ??= takeSnapshot(this.#loop(), before);
-    this.resteered.add(edit);
     this.#findAddressHarms = prepareAddressReview(this.#host, this.#loop, edit, formerNames);
 
     report.addHarms([
@@ -324,12 +293,8 @@ class EditReviewer {
     this.#aliases.reportBrokenTargets();
     this.#finishSteering();
 
-    const lines = [
-      ...this.report.listLines().filter((line) => !isNoLongerHidden(line, this.#isZone)),
-      ...this.resteered.listHarms(),
-    ];
+    const lines = this.report.listLines().filter((line) => !isNoLongerHidden(line, this.#isZone));
     const { omittedCount } = this.report;
-    this.resteered.markReported();
     this.#clearReport();
     return omittedCount === 0 ? lines : [...lines, `and ${omittedCount} more: see the log`];
   }
@@ -337,10 +302,6 @@ class EditReviewer {
   #finishAddresses(): void {
     try {
       this.report.addHarms(this.#findAddressHarms?.() ?? []);
-      // The warnings of stale secondaries are only logged, because the operator may still raise the
-      // serial before the next reload.
-      if (this.#findAddressHarms !== null)
-        for (const harm of this.resteered.listHarms()) this.report.logHarm(harm);
     } catch (error) {
       this.report.logFailure(error);
     }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Watches files and folders, and reports each change once the file is completely written. Events of
+ * Watches files and folders, and reports each change once the file has come to rest. Events of
  * the operating system trigger a check, which compares stamps (modification time, size, change time
  * and inode) with the known ones. A missing file has the stamp "". A "careful" check holds back
  * files that may be half written. A "full" check covers all files, and a "sweep" is its first pass
@@ -15,9 +15,9 @@
  *   W1  A file that was renamed into place (another inode, no write seen) is complete. It is
  *       reported when its folder has not changed for QUIET_RENAME_MS, so that changes that belong
  *       together arrive together.
- *   W2  A file that is written in place is complete only when its writer has finished, which no
- *       event shows, and half a zone is often a valid, shorter zone. So it is reported when its
- *       modification time and size have not changed for QUIET_MS.
+ *   W2  A file that is written in place is reported when its modification time and size have not
+ *       changed for QUIET_MS, since several programs may append to it in turn. If a writer only
+ *       pauses, the reading fails and is repeated (src/base/system/writers.ts).
  *   W3  A text with an incomplete last line is held back until it changes again, or for CUT_MS.
  *   W4  `check` reports everything that differs, without waiting.
  *   W5  A file that is in use and was renamed into place does not wait for W1, if there was no
@@ -41,6 +41,7 @@
 import { dirname, sep } from "node:path";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { createFolderWatch } from "../../base/system/folder-watch.ts";
+import { CLOCK_LAG_MS } from "../../base/system/writers.ts";
 import type { FileStamp } from "../compile/stamps.ts";
 import { createFolderEvents } from "./folder-events.ts";
 import { checkLateStamps, checkOnRequest, checkOnTimer } from "./watch-checks.ts";
@@ -84,9 +85,6 @@ const POLL_SHARE_MAX = 1 / 100;
 
 /** What the poll is assumed to take for each file until it was measured. Milliseconds. */
 const STAMP_MS = 0.003;
-
-/** The times of files come from a clock that moves in steps. Milliseconds. */
-const CLOCK_LAG_MS = 20;
 
 /**
  * Calls `onChange` with the files whose stamps have changed. A folder counts as changed when

@@ -8,7 +8,9 @@ import { withHistory } from "../../state/store/history-rows.ts";
 import type { Unserved } from "../../state/store/progress.ts";
 import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
 import type { Row } from "../../state/store/transaction.ts";
-import { listReflattenedZones } from "../desired/wanted-transfers.ts";
+import { listReflattenedZones, listZonesToResend } from "../desired/wanted-transfers.ts";
+import { readServedNames } from "../review/served-names.ts";
+import { warnOfStaleSecondaries } from "../review/zones.ts";
 import type { Host } from "../service-host/service.ts";
 import type { Checked, Present } from "./present.ts";
 import { listFailures } from "./row-verdict.ts";
@@ -99,22 +101,16 @@ function listUnservedForRepeat(
  * has taken the change sends the old records with the new serial.
  */
 export async function raiseSerials(
-  { loop, transfer }: Host,
+  { services, memory }: Host,
   states: Checked["states"],
   result: Changed,
 ): Promise<Changed> {
-  const raise = async (apex: string): Promise<readonly string[]> => {
-    const serialAbove = loop.signing.sourceSerial(apex);
-    if (serialAbove === null) return [];
-    // An empty change of the zone, which only raises its serial above the served one.
-    const change = { serial: null, sets: [], records: [], by: "API", serialAbove };
-    // `isSaved` means that the change is stored, even if it is not served everywhere yet.
-    const { outcome, isSaved, reason } = await transfer.change(apex, change);
-    if (outcome === "done" || isSaved) return [];
-    return [
-      `the serial of ${apex} could not be raised, so secondaries get this change only with its next serial: ${reason}`,
-    ];
-  };
-  const warnings = await Promise.all(listReflattenedZones(...states).map(raise));
-  return { ...result, warnings: [...result.warnings, ...warnings.flat()] };
+  const apexes = listReflattenedZones(...states);
+  if (apexes.length === 0) return result;
+
+  const late = [...(await services.raiseSerials(apexes))].map(
+    ([apex, reason]) => `the serial of ${apex} has not risen yet: ${reason}`,
+  );
+  const stale = warnOfStaleSecondaries(listZonesToResend(...states), readServedNames(memory));
+  return { ...result, warnings: [...result.warnings, ...late, ...stale] };
 }

@@ -86,7 +86,7 @@ function groupFindings(
 }
 
 /** By default, a zone with steered names refuses all transfers, regardless of `allowTransfer`. */
-export const refusesTransfers = ({ steered, transfer }: Zone): boolean =>
+const refusesTransfers = ({ steered, transfer }: Zone): boolean =>
   steered.length > 0 && transfer.steered === "refuse";
 
 /** Whether the zone's first steered name ends the transfers to its secondaries. */

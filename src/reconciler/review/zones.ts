@@ -74,13 +74,15 @@ export function warnOfBrokenTrust(
   return [`${apex}: validators reject it, ${cause}`];
 }
 
-/**
- * Words the warning for zones whose flattened records have changed without a new serial. An edit of
- * steering in the files raises the serial only of a signed zone.
- */
-export function warnOfStaleSecondaries(apexes: readonly string[]): string[] {
-  const harm = "secondaries keep the old records of steered names until the serial rises";
-  return apexes.length === 0 ? [] : [`${listText(apexes, NAMED_MAX)}: ${harm}`];
+/** For secondary zones whose flattened records change. The signer raises the serial of a signed one. */
+export function warnOfStaleSecondaries(
+  apexes: readonly string[],
+  { isSigned }: Pick<ServedNames, "isSigned">,
+): string[] {
+  const stale = apexes.filter((apex) => !isSigned(apex));
+  const harm =
+    "secondaries keep the old records of steered names until the primary raises the serial";
+  return stale.length === 0 ? [] : [`${listText(stale, NAMED_MAX)}: ${harm}`];
 }
 
 export function warnOfRemovedZones(apexes: readonly string[]): string[] {

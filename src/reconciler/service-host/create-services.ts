@@ -62,6 +62,8 @@ export function createServices(): Services {
     /** Only the first service with this hook is asked. */
     aliasTargets: () =>
       services.find((service) => service.aliasTargets)?.aliasTargets?.() ?? new Map(),
+    raiseSerials: async (apexes) =>
+      services.find((service) => service.raiseSerials)?.raiseSerials?.(apexes) ?? new Map(),
     surveyPart(question) {
       for (const service of services) {
         const part = service.surveyPart?.(question) ?? null;

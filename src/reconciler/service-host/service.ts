@@ -138,6 +138,8 @@ export interface RowOwner extends StoreUser {
   previewRevision?(next: NextRevision): RevisionEffects | Promise<RevisionEffects>;
   /** The reads and writes to add to the transaction that deletes a zone. */
   rowsOfDeletion?(apex: string): Promise<OtherRows>;
+  /** Raises the serials of those zones whose transfers have changed. Returns the failures, by apex. */
+  raiseSerials?(apexes: readonly string[]): Promise<ReadonlyMap<string, string>>;
 }
 
 /**

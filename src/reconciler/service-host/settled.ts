@@ -23,7 +23,6 @@ import {
   STILL_COMPILING,
 } from "../desired/unserved-text.ts";
 import type { Loop } from "../jobs/loop.ts";
-import { listUnraisedSerials } from "../jobs/unraised-serials.ts";
 import type { EditReview } from "../live-review/edits.ts";
 import type { ChangedFiles } from "../reload/changed-files.ts";
 import { type Configuration, NEEDS_RESTART, reloadAfterShortage } from "../reload/configuration.ts";
@@ -133,9 +132,6 @@ export async function reloadAll({
     ...(keysForRestart.length === 0 ? [] : [`${keysForRestart.join(", ")}: ${NEEDS_RESTART}`]),
     ...warnOfEmptySecondaries(core),
     ...warnOfOldSignatures(core),
-    ...listUnraisedSerials(loop)
-      .slice(0, NAMED_MAX)
-      .map(({ apex, detail }) => `the secondaries of ${apex} miss an edit: ${detail}`),
     ...(await finishReport(takeOverridden(loop))),
     ...describeRevision(loaded.revision, faults),
   ];

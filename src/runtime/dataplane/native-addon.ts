@@ -138,6 +138,7 @@ interface NativeZoneCompiler {
     file: string,
     octets: Uint8Array,
     place: Uint32Array,
+    isOwn: boolean,
   ): string | undefined;
 }
 

@@ -17,20 +17,10 @@
  */
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
-import { dirname, join, resolve } from "node:path";
+import { join } from "node:path";
 import { FINGERPRINT } from "../../base/layout/gen/enums.ts";
+import { ADDON_PATHS, locateAddon, PLATFORM_PACKAGE } from "../../base/system/addon-file.ts";
 import type { NativeAddon } from "./native-addon.ts";
-
-/**
- * Paths of a built addon, relative to the package root: in a checkout, then in a container image.
- */
-const ADDON_PATHS = ["native/build/azimuth.node", "native/prebuilt/azimuth.node"];
-
-/**
- * The package with the prebuilt addon, which npm installs next to this one
- * (docs/internals/packaging.md). It exists only for glibc.
- */
-export const PLATFORM_PACKAGE = `@azimuth-dns/native-${process.platform}-${process.arch}-gnu`;
 
 /** The loaded addon, or the reason why there is none. */
 export type LoadedNative =
@@ -46,7 +36,7 @@ export type LoadedNative =
 export function loadNative(choice = process.env["AZIMUTH_NATIVE"] ?? ""): LoadedNative {
   if (choice === "off") return { addon: null, reason: "AZIMUTH_NATIVE=off is set" };
 
-  const file = choice === "" ? findAddon(import.meta.dirname) : resolve(choice);
+  const file = locateAddon(choice);
   if (file === null) {
     return { addon: null, reason: explainMissingAddon(import.meta.dirname) };
   }
@@ -83,28 +73,6 @@ function explainMissingAddon(folder: string): string {
   }
   const builtAddon = `${ADDON_PATHS[0]} (created by npm run build:native)`;
   return `neither ${builtAddon} nor the package ${PLATFORM_PACKAGE} exists`;
-}
-
-/**
- * Returns the path of the addon for a module in the folder `from`, or null. It first searches the
- * parent folders up to the one with package.json, which works for sources and for compiled output.
- * So a locally built addon takes precedence over the installed platform package.
- */
-export function findAddon(from: string): string | null {
-  // Ends at the root of the package, or of the file system.
-  for (let folder = from; ; folder = dirname(folder)) {
-    const file = ADDON_PATHS.map((addonPath) => join(folder, addonPath)).find((path) =>
-      existsSync(path),
-    );
-    if (file !== undefined) return file;
-    if (existsSync(join(folder, "package.json")) || dirname(folder) === folder) break;
-  }
-
-  try {
-    return createRequire(join(from, "native.js")).resolve(PLATFORM_PACKAGE);
-  } catch {
-    return null;
-  }
 }
 
 /** Accepts a module only if it has every export and the memory layout of this version (A2). */

@@ -8,6 +8,7 @@
  */
 import { X509Certificate } from "node:crypto";
 import type { SecureContext } from "node:tls";
+import { isTransient } from "../../base/common/reason.ts";
 import { readRegular } from "../../base/system/file.ts";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { PEM_SIZE_MAX, tls } from "./tls-files.ts";
@@ -32,7 +33,8 @@ export function createTlsContextCache(): (
     const loaded = certificate === "" ? loadTrustContext(ca) : loadIdentity(ca, certificate, key);
     const keepsLastGood = typeof loaded === "string" && typeof cached?.context === "object";
     const context = keepsLastGood ? cached.context : loaded;
-    cache.set(cacheKey, { stamp, context });
+    const mayPass = typeof loaded === "string" && isTransient(loaded);
+    if (!mayPass) cache.set(cacheKey, { stamp, context });
     return context;
   };
 }

@@ -5,6 +5,7 @@
  */
 
 import type { SecretHeader } from "../../base/common/probe.ts";
+import { isTransient } from "../../base/common/reason.ts";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { readTextFile } from "../../base/system/text-file.ts";
 
@@ -27,14 +28,14 @@ export function createTokenCache(readFile = readToken): (file: string) => string
     const fresh = readFile(file);
     const token =
       typeof cached?.token === "string" && typeof fresh !== "string" ? cached.token : fresh;
-    cache.set(file, { stamp, token });
+    if (!mayPass(fresh)) cache.set(file, { stamp, token });
     return token;
   };
 }
 
 /**
- * Returns a caching reader of the secret headers of probes. It never falls back to an old value,
- * because endpoints that refuse that would all be taken out of service.
+ * Returns a caching reader of the secret headers of probes. An old value outlasts only a transient
+ * failure, because endpoints that refuse it would all be taken out of service.
  */
 export function createSecretHeaderCache(): (secret: SecretHeader) => string | Error {
   const cache = new Map<string, { readonly stamp: string; readonly value: string }>();
@@ -46,9 +47,12 @@ export function createSecretHeaderCache(): (secret: SecretHeader) => string | Er
 
     const value = readSecret(secret);
     if (typeof value === "string") cache.set(key, { stamp, value });
-    return value;
+    return mayPass(value) ? (cached?.value ?? value) : value;
   };
 }
+
+const mayPass = (read: string | Error): boolean =>
+  read instanceof Error && isTransient(read.message);
 
 export function readSecret({ header, file, isToken }: SecretHeader): string | Error {
   const failure = (why: string) => new Error(`no value for the header ${header}: ${why}`);

@@ -92,6 +92,15 @@ export function findSourceNode(source: Source, name: Uint8Array): ShardNode | nu
   return wholeNode(views, { apex, shardRefs, shardBits: 0, denialRefs: NO_REFS }, name);
 }
 
+/** `findPublished` is called only if the shard of the apex is unchanged. */
+export function hasZonemd(built: BuiltZone, findPublished: () => ZoneInTable | null): boolean {
+  const shard = shardOfName({ built, kept: null }, built.apex);
+  const isKept = shardOctets(built.shards, shard).length === 0;
+  const source = openSource(built, isKept ? findPublished() : null);
+  if (isKept && !isShardKept(source, shard)) return false;
+  return findSourceNode(source, built.apex)?.rrsets.has(Type.ZONEMD) === true;
+}
+
 /** Calls `visit` with the offset of each node of a shard. */
 export function forEachNode({ views: { u32 }, ref }: Place, visit: (node: number) => void): void {
   // A shard is a hash table. Each slot has the offset of a node within the shard, or 0 if it is

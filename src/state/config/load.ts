@@ -96,7 +96,7 @@ export function loadConfig(file: string, options: LoadOptions): Result<Loaded> {
 export function readConfigFile(file: string, spare?: Uint8Array): Result<Uint8Array> {
   let octets: Uint8Array;
   try {
-    octets = readConfig(resolve(file), spare);
+    octets = readConfig(resolve(file), { spare });
   } catch (error) {
     return bad([fault("FILE_UNREADABLE", { file, line: 0, column: 0 }, reasonOf(error))]);
   }

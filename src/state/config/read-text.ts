@@ -6,6 +6,7 @@
  * and importing the parsers would take longer than the rest of that start.
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { requireWhole } from "../../base/system/writers.ts";
 
 /**
  * The most bytes that the parser accepts. 65,535 endpoints take about 5 MiB, and are parsed in a
@@ -20,12 +21,17 @@ const GROWTH_SIZE = 16 * 1024;
 /**
  * Returns the whole file, or more than CONFIG_SIZE_MAX bytes of one that is too large. The reported
  * size is only a hint: a device has none, and may never end. `spare` is an earlier result that is
- * no longer needed, and whose memory may be reused.
+ * no longer needed, and whose memory may be reused. Throws while the file is being written, unless
+ * the caller `takesPart` of it.
  */
-export function readConfig(path: string, spare?: Uint8Array): Uint8Array {
+export function readConfig(
+  path: string,
+  { spare, takesPart }: { readonly spare?: Uint8Array | undefined; readonly takesPart?: true } = {},
+): Uint8Array {
   const fd = openSync(path, "r");
   try {
-    const { size } = fstatSync(fd);
+    const opened = fstatSync(fd, { bigint: true });
+    const size = Number(opened.size);
     const canReuseSpare = spare !== undefined && spare.buffer.byteLength > size;
     let octets = canReuseSpare
       ? new Uint8Array(spare.buffer)
@@ -35,13 +41,16 @@ export function readConfig(path: string, spare?: Uint8Array): Uint8Array {
     for (;;) {
       const bytesRead = readSync(fd, octets, filled, octets.length - filled, null);
       filled += bytesRead;
-      if (bytesRead === 0 || filled > CONFIG_SIZE_MAX) return octets.subarray(0, filled);
+      if (bytesRead === 0 || filled > CONFIG_SIZE_MAX) break;
       if (filled < octets.length) continue;
 
       const larger = new Uint8Array(Math.min(CONFIG_SIZE_MAX + 1, octets.length * 2 + 4096));
       larger.set(octets);
       octets = larger;
     }
+
+    if (opened.isFile() && !takesPart) requireWhole(fd, opened);
+    return octets.subarray(0, filled);
   } finally {
     closeSync(fd);
   }

@@ -249,12 +249,12 @@ const warning = {
     effect: "They answer with their last version until it expires, and then with SERVFAIL.",
     advice: "Set `transferSteered: flatten`, or remove the secondaries and their NS records.",
   },
-  "secondary-behind": {
+  "digest-missing": {
     of: "zone",
-    title: "The secondaries of {id} miss an edit",
-    many: "The secondaries of {n} zones miss an edit",
-    effect: "They answer with the records from before it.",
-    advice: "Raise the serial in the zone file above the one that they have.",
+    title: "The secondaries of {id} get no ZONEMD",
+    many: "The secondaries of {n} zones get no ZONEMD",
+    effect: "Those that verify it refuse the zone, and answer with their last version.",
+    advice: "Remove the cause, or end the verification there and remove the ZONEMD here.",
   },
   "serials-differ": {
     of: "zone",

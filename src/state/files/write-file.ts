@@ -58,6 +58,7 @@ export function beginFile(file: string, mode = 0o600, temporaryName = `${file}.n
   let buffer = Buffer.alloc(0);
   let bufferedSize = 0;
   let isOpen = true;
+  let isPending = true;
 
   const flush = (): void => {
     for (let from = 0; from < bufferedSize; )
@@ -68,14 +69,23 @@ export function beginFile(file: string, mode = 0o600, temporaryName = `${file}.n
   const close = (): void => {
     if (!isOpen) return;
     isOpen = false;
-    inUse.delete(temporary);
     closeSync(fd);
   };
 
+  // Readers refuse a file that is open for writing, so it is closed before any may come.
   const finish = (): string => {
+    if (!isOpen) return temporary;
     flush();
     fsyncSync(fd);
+    close();
     return temporary;
+  };
+
+  const rename = (): void => {
+    close();
+    renameSync(temporary, file);
+    isPending = false;
+    inUse.delete(temporary);
   };
 
   return {
@@ -104,20 +114,20 @@ export function beginFile(file: string, mode = 0o600, temporaryName = `${file}.n
     takeRights: (rights) => setRights(fd, rights),
     commit() {
       finish();
-      renameSync(temporary, file);
-      close();
+      rename();
       syncToDisk(dirname(file));
     },
     commitUnsynced() {
       flush();
-      renameSync(temporary, file);
-      close();
+      rename();
     },
     discard() {
-      const isUncommitted = isOpen;
+      if (!isPending) return;
+      isPending = false;
+      inUse.delete(temporary);
       try {
         close();
-        if (isUncommitted) rmSync(temporary, { force: true });
+        rmSync(temporary, { force: true });
       } catch {
         // The next version overwrites what is left.
       }

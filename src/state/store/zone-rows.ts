@@ -163,6 +163,8 @@ export interface FileRow {
 }
 
 export const NO_FILE = "";
+/** A digest that no file has. */
+export const UNKNOWN_FILE = "unknown";
 
 export function putFile(scope: string, file: FileRow): Write {
   const value = new TextEncoder().encode(JSON.stringify(file));
@@ -294,7 +296,7 @@ export function writesOfEmptyZone(apex: string, serial: number): Write[] {
  */
 export function writesOfSerialAbove(apex: string, serial: number): Write[] {
   const scope = zoneScope(apex);
-  return [putFile(scope, { digest: "unknown", serial }), putSerial(scope, serial)];
+  return [putFile(scope, { digest: UNKNOWN_FILE, serial }), putSerial(scope, serial)];
 }
 
 export function writesOfRemovedZone(apex: string): Write[] {

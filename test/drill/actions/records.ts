@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Actions that change records at run time, on any server and beside edits of the zone's file. */
 import { readFileSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { apply, nextConfig, reload } from "../change.ts";
 import type { Dice } from "../dice.ts";
@@ -45,7 +46,17 @@ async function editFile(world: World, server: Server): Promise<string | null> {
   const file = join(server.folder, "dynamic.zone");
   const text = readFileSync(file, "utf8");
   const edition = `edition${text.length}`;
-  replaceFile(file, `${text.replace(/^edited\b/gm, ";$&")}edited 60 TXT "${edition}"\n`);
+  const next = `${text.replace(/^edited\b/gm, ";$&")}edited 60 TXT "${edition}"\n`;
+  if (text.length % 2 === 0) replaceFile(file, next);
+  else {
+    // A slow writer pauses where the file is a valid zone that lacks most records.
+    const halfEnd = next.indexOf("\n", next.search(/\sNS\s/)) + 1;
+    const handle = await open(file, "w");
+    await handle.write(next.slice(0, halfEnd));
+    await reload(world, server);
+    await handle.write(next.slice(halfEnd));
+    await handle.close();
+  }
   return (await reload(world, server)).code === 0 ? edition : null;
 }
 

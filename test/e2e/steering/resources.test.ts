@@ -27,7 +27,14 @@ const files = (v4: string, hasSpare = true) => ({
     ...(hasSpare && { spare: { endpoints: { one: { pop: "fra", v4: "192.0.2.50" } } } }),
   },
   policies: { web: { pool: "edge" } },
-  zones: { "example.org": { file: "org", steer: { www: "web" }, transferSteered: "flatten" } },
+  zones: {
+    "example.org": {
+      file: "org",
+      steer: { www: "web" },
+      transferSteered: "flatten",
+      allowTransfer: ["127.0.0.1"],
+    },
+  },
 });
 
 test("steering resources can be changed over REST, gRPC and the command line", async (t) => {

@@ -208,13 +208,6 @@ function filesOf(
   };
 }
 
-/** Another address, and the zone file as it is. */
-function moved(node?: object) {
-  const edit = (all) => (all.pools.web.endpoints.f1.v4 = "198.51.100.2");
-  return { "azimuth.yaml": filesOf({ edit }, node)["azimuth.yaml"] };
-}
-const STALE = "a.example.: secondaries keep the old records of steered names";
-
 function open(t) {
   const site = createSite(t, {});
   return {
@@ -280,10 +273,8 @@ test("on one server, commands, UPDATE, the PowerDNS API, file edits and restore 
     write(filesOf({}, node));
     await run("reload");
   }
-  write(moved(node));
-  names(await run("reload"), STALE, "reload");
   write(filesOf({}, node));
-  assert.ok(!(await run("reload")).includes(STALE));
+  await run("reload");
   await run("backup same.tar");
   await run("record set api.example late A 192.0.2.9");
   await run("stop");
@@ -338,10 +329,6 @@ longTest(
 
     write(filesOf({}));
     await on("apply azimuth.yaml --yes");
-    write(moved());
-    names(await on("apply azimuth.yaml --dry-run"), STALE, "apply");
-    write({ ...filesOf({}), ...moved() });
-    assert.ok(!(await on("apply azimuth.yaml --dry-run")).includes(STALE));
 
     // The test of one server has them all.
     for (const harm of HARMS) {

@@ -41,7 +41,10 @@ test("init enables XDP for the service, `xdp off` disables it, and `xdp on` enab
     dpkg --install /srv/azimuth.deb`);
 
   assert.match(await run("azimuth init --xdp"), /as the service azimuth.*XDP is attached to eth0/s);
-  assert.equal(await run(GRANTED), "cap_net_bind_service cap_net_admin cap_perfmon cap_bpf");
+  assert.equal(
+    await run(GRANTED),
+    "cap_net_bind_service cap_net_admin cap_lease cap_perfmon cap_bpf",
+  );
   await write("zone", zoneText(1));
   await run("azimuth zone add example.org --file zone");
   assert.match(
@@ -50,7 +53,7 @@ test("init enables XDP for the service, `xdp off` disables it, and `xdp on` enab
   );
 
   await run("azimuth xdp off; systemctl restart azimuth");
-  assert.equal(await run(GRANTED), "cap_net_bind_service");
+  assert.equal(await run(GRANTED), "cap_net_bind_service cap_lease");
   assert.equal(await run(DIG), "127.0.0.1");
 
   await run("azimuth xdp on");

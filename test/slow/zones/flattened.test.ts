@@ -5,7 +5,6 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { makeSubscriber } from "../../support/cluster/follow.ts";
 import { createRecordCluster } from "../../support/cluster/record-cluster.ts";
@@ -123,7 +122,7 @@ test("a drain names the secondary zones whose serial it cannot raise", { skip },
   assert.doesNotMatch(office.out + office.err, /secondaries/);
 });
 
-test("a secondary that is refused or misses an edit raises a trouble until it is fixed", {
+test("a secondary that is refused raises a trouble until it is fixed", {
   skip,
 }, async (t) => {
   const zone = { file: "zone", steer: { www: "www" }, allowTransfer: ["127.0.0.1"] };
@@ -151,30 +150,6 @@ test("a secondary that is refused or misses an edit raises a trouble until it is
   site.configure(sections({ transferSteered: "flatten" }));
   await runVerb(site, "reload");
   await seesTroubles("");
-
-  site.write("zone", zoneText(5, "new A 192.0.2.9"));
-  assert.match(
-    (await runVerb(site, "reload")).out,
-    /secondaries of a\.test\. miss an edit: .* still 5/,
-  );
-  await seesTroubles("secondary-behind");
-  site.write("zone", zoneText(6, "new A 192.0.2.9"));
-  await runVerb(site, "reload");
-  await seesTroubles("");
-
-  const editEndpoint = async (fields: object) => {
-    site.configure({ ...sections({ transferSteered: "flatten" }), ...createSteering(fields) });
-    return (await runVerb(site, "reload")).out;
-  };
-  assert.match(await editEndpoint({ v4: "192.0.2.22" }), /secondaries keep the old records/);
-  await seesTroubles("secondary-behind");
-  assert.doesNotMatch(await editEndpoint({}), /secondaries/);
-  await seesTroubles("");
-
-  await editEndpoint({ v4: "192.0.2.22" });
-  await seesTroubles("secondary-behind");
-  assert.doesNotMatch(await editEndpoint({ v4: "192.0.2.22", drain: true }), /secondaries/);
-  await seesTroubles("");
 });
 
 test("a drain in the file raises the serial, although the table stays the same", {
@@ -187,8 +162,6 @@ test("a drain in the file raises the serial, although the table stays the same",
   site.write("zone", zoneText(5));
   const { v4 } = await startTestDaemon(site);
 
-  // The check of serials that follows the start would find the drain by chance.
-  await sleep(3000);
   site.configure({ ...sections, ...createSteering({ drain: true }) });
   await runVerb(site, "reload");
 
@@ -199,7 +172,7 @@ test("a drain in the file raises the serial, although the table stays the same",
 });
 
 longTest(
-  "voters and followers send a drain under one new serial, and later edits still raise it",
+  "voters and followers send a drain, an edit of the zone and one of steering under one new serial each",
   {
     skip,
   },
@@ -240,14 +213,11 @@ longTest(
     await world.apply("ns1", 2, "new A 192.0.2.9");
     await allSend(4, "192.0.2.1 192.0.2.2");
 
-    const isBehind = async () => /miss an edit/.test((await world.verb("ns2", "troubles")).out);
     world.site.write(
       "azimuth.yaml",
       readFileSync(world.site.configFile, "utf8").replace("192.0.2.2", "192.0.2.22"),
     );
     await world.apply("ns1", 2, "new A 192.0.2.9");
-    await until("the edit of steering is a trouble", isBehind);
-    await world.apply("ns1", 9, "new A 192.0.2.9");
-    await until("a higher serial ends it", async () => !(await isBehind()));
+    await allSend(5, "192.0.2.1 192.0.2.22");
   },
 );

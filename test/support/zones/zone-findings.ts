@@ -198,7 +198,7 @@ export const CASES: Record<
   ZONE_TOO_LARGE: "needs more than a request can carry",
   ZONE_RRSIG_EXPIRED: "depends on the clock; a server lists it among its troubles",
   ZONE_RRSIG_EARLY: "depends on the clock",
-  ZONE_SERIAL: "depends on the version before",
+  ZONE_SIGNED_SERIAL: "depends on the version before",
   ZONE_EXPORT_STALE: "depends on earlier changes",
   ZONE_STEERED_LEFT_OUT: "depends on earlier changes",
   ZONE_STEERED_OUTSIDE: "is refused in the configuration",

@@ -130,7 +130,9 @@ async function reviewRevision(
   // `next`, `stored` and `steering` are all null if the configuration was not read.
   const { preview: compose } = host.composer;
   const composed: States | null = steering && [compose(steering[0]), compose(steering[1])];
-  const staleSecondaries = composed ? findStaleSecondaries(host, composed, zones.edited) : [];
+  const staleSecondaries = composed
+    ? warnOfStaleSecondaries(listZonesToResend(...composed), readServedNames(host.memory))
+    : [];
   const zoneSettingsReview = next && (await reviewZoneList(host, next, stored!, steering![1]));
   const zoneHarms = [
     ...zones.rejected,
@@ -228,16 +230,6 @@ async function findRestored(host: Previewer, files: Tree): Promise<number | unde
   const revisions = history.kind === "answer" ? (history.value as readonly HistoryRow[]) : [];
 
   return findFirstRevisionWithFiles(revisions, treeDigest(files));
-}
-
-/**
- * Finds zones whose steered records change without a new serial, so that secondaries keep the old
- * ones. Signed zones are left out, and so are the `edited` ones, which get other records too.
- */
-function findStaleSecondaries(host: Host, steering: States, edited: ReadonlySet<string>): string[] {
-  const { isSigned } = readServedNames(host.memory);
-  const resent = listZonesToResend(...steering);
-  return warnOfStaleSecondaries(resent.filter((apex) => !edited.has(apex) && !isSigned(apex)));
 }
 
 const limitLines = (lines: readonly string[]): string[] => firstLines(lines, LINES_MAX);

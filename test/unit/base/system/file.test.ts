@@ -42,8 +42,8 @@ test("only the beginning of a large binary file is read", (t) => {
     seen.push(head.length);
     return "zeros";
   };
-  assert.equal(readRegular(file, FILE_SIZE_MAX, refuse), "zeros");
+  assert.equal(readRegular(file, FILE_SIZE_MAX, { refuse }), "zeros");
   assert.deepEqual(seen, [64 * 1024 * 1024]);
   const later = (_: Uint8Array, at: number): string | null => (at === 0 ? null : `${at}`);
-  assert.equal(readRegular(file, FILE_SIZE_MAX, later), `${64 * 1024 * 1024}`);
+  assert.equal(readRegular(file, FILE_SIZE_MAX, { refuse: later }), `${64 * 1024 * 1024}`);
 });

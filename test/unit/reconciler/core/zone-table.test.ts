@@ -46,7 +46,7 @@ test("exact-lists: after any changes the table agrees with a plain map of record
     phase: fc.constantFrom("loading", "loaded", "stale", "failed", "expired"),
     serial: fc.constantFrom(0, 7, 2 ** 32 - 1),
     owners: fc.nat(),
-    faults: fc.constantFrom([], [{ key: "ZONE_SERIAL" }]),
+    faults: fc.constantFrom([], [{ key: "ZONEMD_NOT_MADE" }]),
     waiting: fc.constantFrom(null, { serial: 1 }),
     compiling: fc.boolean(),
     isWithSteering: fc.boolean(),

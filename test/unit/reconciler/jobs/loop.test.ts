@@ -151,7 +151,11 @@ test("the log shows ten of many faults, errors first, and their total", () => {
   const destination = { write: (line: string) => void lines.push(JSON.parse(line)) };
   const log = createLog({ thread: "test", level: "info", destination });
   const faults = Array.from({ length: 1000 }, (_, i) =>
-    fault(i === 900 ? "ZONE_PARENTHESES" : "ZONE_SERIAL", { file: "x", line: i, column: 1 }, "d"),
+    fault(
+      i === 900 ? "ZONE_PARENTHESES" : "ZONEMD_NOT_MADE",
+      { file: "x", line: i, column: 1 },
+      "d",
+    ),
   );
   logFaults(log, "zone x.", faults);
   assert.equal(lines.length, 11);

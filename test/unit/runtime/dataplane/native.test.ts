@@ -17,12 +17,9 @@ import { FINGERPRINT } from "../../../../src/base/layout/gen/enums.ts";
 import { SETTINGS_SIZE } from "../../../../src/base/layout/gen/settings.ts";
 import * as slot from "../../../../src/base/layout/gen/slab.ts";
 import { BATCH_MAX, UDP_SIZE_MAX, WORKERS_MAX } from "../../../../src/base/layout/limits.ts";
+import { findAddon, PLATFORM_PACKAGE } from "../../../../src/base/system/addon-file.ts";
 import type { ListenAddress } from "../../../../src/base/system/address.ts";
-import {
-  findAddon,
-  loadNative,
-  PLATFORM_PACKAGE,
-} from "../../../../src/runtime/dataplane/native.ts";
+import { loadNative } from "../../../../src/runtime/dataplane/native.ts";
 import type { NativeAddon } from "../../../../src/runtime/dataplane/native-addon.ts";
 import {
   type NativePumpMemory,
