@@ -20,12 +20,17 @@ const HIDDEN_LABELS = [...NAMING_LABELS, "probe", "address"];
 /** Random, because a plain hash of a name can be guessed. */
 const PSEUDONYM_KEY = randomBytes(16);
 
-export function hidePrivateLabels(families: readonly Family[], state: State): readonly Family[] {
-  const names = collectPrivateNames(state);
-  if (names.size === 0) return families;
+/** `state` is null while only a saved table is served. All names are hidden then. */
+export function hidePrivateLabels(
+  families: readonly Family[],
+  state: State | null,
+): readonly Family[] {
+  const names = state && collectPrivateNames(state);
+  if (names?.size === 0) return families;
 
   // An endpoint is written `pool/id`, and the version of a rollout `pool~13`.
   const isPrivate = ({ labels }: Sample): boolean =>
+    names === null ||
     NAMING_LABELS.some((label) => names.has(String(labels[label] ?? "").split(/[/~]/, 1)[0]!));
   return families.map((family) => ({
     ...family,

@@ -137,7 +137,8 @@ export const service = defineService("status", (host): StatusService => {
     },
     metricsText(hidesPrivate) {
       const families = services.metrics();
-      return exposition(hidesPrivate ? hidePrivateLabels(families, loop.core.desired) : families);
+      const known = loop.core.isConfigured ? loop.core.desired : null;
+      return exposition(hidesPrivate ? hidePrivateLabels(families, known) : families);
     },
     live: () => checkLiveness(host),
     ready: () => checkReadiness(host, reported.threads, whyUnserved()),
