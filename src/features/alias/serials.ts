@@ -16,7 +16,7 @@ import type { Aliases } from "../../reconciler/jobs/aliases.ts";
 import type { Host, OtherRows } from "../../reconciler/service-host/service.ts";
 import type { ClusterDocument } from "../../state/revision/documents.ts";
 import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
-import type { Put } from "../../state/store/transaction.ts";
+import type { Put, Transaction } from "../../state/store/transaction.ts";
 import { servingConfiguration } from "../../steering/planning/state.ts";
 import { apexOf, findZoneByApex } from "../../steering/resource/changes.ts";
 import { generatesZonemd, isPrimary } from "../../steering/resource/roles.ts";
@@ -98,8 +98,18 @@ export class Serials {
    * Raises the serials at once, after a change that all servers serve. Returns why one could not be
    * raised yet, by apex.
    */
-  raise(apexes: readonly string[]): Promise<ReadonlyMap<string, string>> {
-    return this.#inTurn(() => this.#store(apexes));
+  async raise(apexes: readonly string[]): Promise<ReadonlyMap<string, string>> {
+    const failures = await this.#inTurn(() => this.#store(apexes));
+
+    // A signed zone has no row, but the serial of its source counts each change by API too.
+    const { core, signing } = this.#host.loop;
+    for (const apex of apexes) {
+      const isSigned = Boolean(signing.factsOf(apex)?.windows.length);
+      if (!isSigned || !isTransferred(core.zones.get(apex)?.zone)) continue;
+      const failure = await this.#commitRaise(apex, {});
+      if (failure !== "") failures.set(apex, failure);
+    }
+    return failures;
   }
 
   /** Returns the write that deletes the digest of a zone, for the transaction that deletes the zone. */
@@ -245,18 +255,25 @@ export class Serials {
 
   /** Stores a digest, and raises the serial in the same transaction. Returns why that failed, or "". */
   async #raiseSerial([apex, digest]: Entry): Promise<string> {
-    const { store, loop, transfer } = this.#host;
-    const base = store.reader.head().version;
+    const base = this.#host.store.reader.head().version;
     const stored = this.#readDigest(apex) ?? this.#firstDigests.get(apex) ?? EMPTY_DIGEST;
-    const serialAbove = loop.signing.sourceSerial(apex);
-    if (stored === digest || serialAbove === null) return "";
+    if (stored === digest) return "";
 
     const also = { base, reads: [{ scope: SCOPE, key: apex }], writes: [putDigest(apex, digest)] };
-    const change = { serial: null, sets: [], records: [], by: "steering", serialAbove, also };
+    const failure = await this.#commitRaise(apex, { also });
+    // Another server may have stored the same.
+    return this.#readDigest(apex) === digest ? "" : failure;
+  }
+
+  async #commitRaise(apex: string, rows: { readonly also?: Transaction }): Promise<string> {
+    const { loop, transfer } = this.#host;
+    const serialAbove = loop.signing.sourceSerial(apex);
+    if (serialAbove === null) return "";
+
+    const change = { serial: null, sets: [], records: [], by: "steering", serialAbove, ...rows };
     // `isSaved` means stored, but not served yet.
     const { outcome, isSaved, reason } = await transfer.change(apex, change);
-    // Another server may have stored the same.
-    return outcome === "done" || isSaved || this.#readDigest(apex) === digest ? "" : reason;
+    return outcome === "done" || isSaved ? "" : reason;
   }
 
   #readDigest(apex: string): string | null {

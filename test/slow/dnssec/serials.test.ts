@@ -43,17 +43,15 @@ async function start(t: TestContext) {
   return { site, server };
 }
 
-test("a record increments the serial of the source, and steering only the served one", async (t) => {
+test("API changes increment the serial of the source", async (t) => {
   const { server } = await start(t);
   const { etag } = (await server.api(ZONE)).headers;
   const set = { ttl: 60, data: ["192.0.2.9"] };
   const put = await server.api(`${ZONE}/records/a.file.test/A`, "PUT", set, etag);
   assert.deepEqual([put.status, put.body.serial], [200, 2]);
   const value = { pop: "fra", v4: "192.0.2.2" };
-  const before = await servedSerial(server);
   await server.api("/api/v1/resources/endpoints/web/a", "PUT", { value });
-  await until("the served serial rises", async () => (await servedSerial(server)) > before);
-  assert.equal((await server.api(`${ZONE}/records`)).headers.etag, '"2"');
+  assert.equal((await server.api(`${ZONE}/records`)).headers.etag, '"3"');
 });
 
 test("a serial that has left its schedule does not decrease on a start without the table", async (t) => {
