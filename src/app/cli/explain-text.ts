@@ -187,8 +187,11 @@ function sharedText({ by, pops }: NonNullable<Steering["shared"]>): string {
 const CANDIDATES_SHOWN = 16;
 
 function formatCandidateTable(steering: Steering, colour: boolean): string {
-  if (steering.candidates.length === 0)
-    return "The policy has no endpoint to choose from for this query.\n";
+  if (steering.candidates.length === 0) {
+    return steering.allDownRule
+      ? "The policy has no endpoint to choose from for this query.\n"
+      : "The pool that serves this client has no endpoint for this type. Later pools answer in its place only with `families: apart`.\n";
+  }
 
   // `picked` is in the answer. `kept` was available to be picked.
   const sortRank = (candidate: Candidate): number =>

@@ -1067,9 +1067,9 @@ export const faults = {
     see: "docs/caches.md",
   },
   STEER_FAMILY: {
-    severity: "warning",
-    text: "shares and the order of pools should apply to both address families",
-    see: "docs/failover.md",
+    severity: "error",
+    text: "the branches of shares must have the same address families, unless the policy has `families`",
+    see: "docs/policies.md",
   },
   STEER_ONE_POP: {
     severity: "warning",

@@ -108,11 +108,12 @@ function warnOfStillServing(
   decision: ForcedDecision,
   { action }: ForcedRequest,
 ): readonly string[] {
-  if (decision.subject?.scope !== "endpoint" || (action !== "drain" && action !== "down"))
-    return [];
+  // A pool is no hardware: its machines are meant to stay in other pools.
+  const { scope = "pool" } = decision.subject ?? {};
+  if (scope === "pool" || (action !== "drain" && action !== "down")) return [];
 
   const { desired, endpoints, drains } = servingConfiguration(core);
-  const ids = new Set(listSubjects(decision).map(({ id }) => id));
+  const ids = new Set(listEndpointsUnder(endpoints, decision).map(({ id }) => id));
   const verb = action === "drain" ? "drain" : "force down";
   const table = buildForcedTable(desired, states, drains);
   const isByAddress = decision.machine !== undefined;

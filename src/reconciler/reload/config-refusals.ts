@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Refuses a configuration that has no errors, but would remove most zones, cut off secondaries or
- * exceed the resources of the server.
+ * Refuses a configuration that can be read, but would remove most zones, cut off secondaries,
+ * exceed the resources of the server, or add shares with unequal address families.
  */
 
 import { type Fault, fault } from "../../base/common/faults.ts";
@@ -12,6 +12,7 @@ import type { LastGood } from "../../runtime/threads/messages.ts";
 import { checkSignatureBudget, computeSignatureBudget } from "../../serving/sign/budget.ts";
 import { apexOf, diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
+import { createFamilyFault, listNewUnequalShares } from "../../steering/rules/families.ts";
 import { refuseRemoval } from "../core/removals.ts";
 import { explainSteeringShortage } from "../desired/steering-budget.ts";
 import { endsTransfers, NAMED_MAX } from "../review/zone-settings.ts";
@@ -37,7 +38,8 @@ export function findRefusal(
     removal ??
     (isUnreviewed ? refuseEndOfTransfers(before, after, data.configFile) : null) ??
     refuseSteeringGrowth(before, after, data.configFile) ??
-    refuseZoneGrowth(before, after, data.configFile);
+    refuseZoneGrowth(before, after, data.configFile) ??
+    refuseUnequalShares(before, after, next, data.configFile);
   // The check of the files has covered their own signature budget.
   const hasOnlyFiles = after === next.state;
   if (refusal !== null || hasOnlyFiles) return refusal;
@@ -61,6 +63,17 @@ function refuseEndOfTransfers(before: DesiredState, after: DesiredState, file: s
 
   const apexes = listText(cutOff.map(apexOf), NAMED_MAX);
   return fault("CONFIG_ENDS_TRANSFERS", { file, line: 0, column: 0 }, apexes);
+}
+
+/** A cluster's revision is stored, and so is served as it is. */
+function refuseUnequalShares(
+  before: DesiredState,
+  after: DesiredState,
+  next: LastGood,
+  file: string,
+): Fault | null {
+  const [shares] = next.node.cluster ? [] : listNewUnequalShares(before, after);
+  return shares ? createFamilyFault(shares, findPlaces(next, file)) : null;
 }
 
 export function refuseSteeringGrowth(

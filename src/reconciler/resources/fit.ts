@@ -23,6 +23,7 @@ import { pathOfKey, type ResourceKey } from "../../steering/resource/overlay/key
 import { pathText, placeNowhere } from "../../steering/resource/place.ts";
 import { findSteeredRows } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, GeoMap, SteeredName } from "../../steering/resource/types.ts";
+import { listNewUnequalShares } from "../../steering/rules/families.ts";
 import { compileMap } from "../compile/map.ts";
 import { readZone } from "../compile/unbuilt-zone.ts";
 import type { CoreView } from "../core/state.ts";
@@ -172,6 +173,13 @@ export function findSignatureBudgetErrors(
   const detail = describeBudgetExcess(budget, variantsMax);
   if (detail === null || budget.signatures <= computeSignatureBudget(before).signatures) return [];
   return [{ field: pathText(["policies", budget.largest!.policy]), detail }];
+}
+
+export function findFamilyErrors(states: readonly [DesiredState, DesiredState]): FieldError[] {
+  return listNewUnequalShares(...states).map(({ id, detail }) => ({
+    field: pathText(["policies", id]),
+    detail,
+  }));
 }
 
 /**

@@ -23,7 +23,12 @@ import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import { warnOfForcedStates } from "../review/changed-endpoints.ts";
 import { readServedNames } from "../review/served-names.ts";
 import { editResources } from "./edit.ts";
-import { findMapAndPlanErrors, findSignatureBudgetErrors, findSteeredNameErrors } from "./fit.ts";
+import {
+  findFamilyErrors,
+  findMapAndPlanErrors,
+  findSignatureBudgetErrors,
+  findSteeredNameErrors,
+} from "./fit.ts";
 import { refuseFiles, refuseRequests } from "./guards.ts";
 import {
   listAddressLosses,
@@ -119,6 +124,7 @@ function refuseUncompilable(
     ),
     ...findMapAndPlanErrors(present.core, ...states),
     ...findSignatureBudgetErrors(states, present.variantsMax),
+    ...findFamilyErrors(states),
   ];
   if (errors.length > 0) return refused(422, NOT_VALID, errors);
 

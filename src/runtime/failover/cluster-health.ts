@@ -19,6 +19,7 @@ import { TrackChanges } from "../../steering/health/track-changes.ts";
 import type { TargetList, VantageReport } from "../../steering/health/types.ts";
 import type { SteeringEvent } from "../../steering/planning/event.ts";
 import { believedTracks } from "../../steering/planning/judge.ts";
+import { encodeMachineMarks } from "../../steering/planning/newcomers.ts";
 import { listProbeLatencies } from "../../steering/planning/probe-latencies.ts";
 import type { SteeringCore } from "../../steering/planning/state.ts";
 import type { BeliefsReport, ClusterReport } from "../threads/cluster-messages.ts";
@@ -85,7 +86,9 @@ export function createHealthReporter(
 
     const { probes: latencies } = core.measured;
     const vantage = describeVantage(findTargetList(core.probed), core.tracks);
-    const report = { ...vantage, ...(latencies ? { latencies } : {}), ...pickSpeaksFor(node) };
+    const machines = encodeMachineMarks(core);
+    const optional = { ...(latencies && { latencies }), ...(machines && { machines }) };
+    const report = { ...vantage, ...optional, ...pickSpeaksFor(node) };
     if (!sameValue(report, lastReport)) post({ kind: "vantage", report });
     lastReport = report;
   };
@@ -129,6 +132,7 @@ export function createBeliefReporter(
     const regions = vantages === null ? undefined : encodeRegionBeliefs(list, core.places, agreed);
     // A follower gets latencies from the other servers, and reports none.
     const latencies = following === null ? packLatencies(listProbeLatencies(core)) : undefined;
+    const machines = encodeMachineMarks(core);
     const { digest } = list;
 
     ticks += 1;
@@ -137,6 +141,7 @@ export function createBeliefReporter(
       lastReport.beliefs.statuses === statuses &&
       sameValue(lastReport.beliefs.regions, regions) &&
       sameValue(lastReport.beliefs.latencies, latencies) &&
+      sameValue(lastReport.beliefs.machines, machines) &&
       lastReport.revision === revision &&
       lastReport.doubted === doubted;
     // Reports if anything but the loads has changed. Otherwise it reports only on every fourth
@@ -147,7 +152,11 @@ export function createBeliefReporter(
     const loads = following === null ? packLoads(plan.endpoints.keys(), facts, draining) : null;
     if (isSame && loads === null && lastReport?.beliefs.loads === null) return;
 
-    const measured = { ...(regions && { regions }), ...(latencies && { latencies }) };
+    const measured = {
+      ...(regions && { regions }),
+      ...(latencies && { latencies }),
+      ...(machines && { machines }),
+    };
     lastReport = { revision, doubted, beliefs: { digest, statuses, loads, ...measured } };
     post({ kind: "beliefs", ...lastReport });
   };

@@ -9,6 +9,9 @@
  * that has some: its other public endpoints, its staged twin (the version that some clients get
  * during a rollout), the published steering. An endpoint is "public" unless only `net/` and `asn/`
  * rules lead to it.
+ *
+ * A and AAAA count as one type here, or a standby or canary would get all clients of the family that
+ * only it has. The chain does not list the family that is not sent.
  */
 
 import { typeText } from "../../dns/protocol/iana.ts";
@@ -55,23 +58,27 @@ function makeFlattening(states: readonly PoolsAndPolicies[]): Flattening {
       const twin = getPolicyIndex(state).get(policyId)?.staged?.policy;
       return [policyId, twin].flatMap((id) => (id === undefined ? [] : getFlatPolicy(state, id)));
     });
+  const findVersion = (policyId: string, type: string): FlatPolicy | undefined =>
+    listByPreference(policyId).find(({ digests }) =>
+      withOtherFamily(type).some((t) => digests.has(t)),
+    );
   return {
     versionOf(policyId) {
-      // Each type gets the digest of the most preferred version that has it. In a Map the last of
-      // equal keys wins, so the list is reversed.
-      const byType = new Map(
-        listByPreference(policyId)
-          .toReversed()
-          .flatMap(({ digests }) => [...digests]),
+      const types = new Set(
+        listByPreference(policyId).flatMap(({ digests }) => [...digests.keys()]),
       );
-      return textDigest([...byType].map((pair) => pair.join()).sort());
+      const pairs = [...types].flatMap((type) => {
+        const digest = findVersion(policyId, type)!.digests.get(type);
+        return digest === undefined ? [] : `${type},${digest}`;
+      });
+      return textDigest(pairs.sort());
     },
     recordsOf(policyId, typeCode) {
       const type = typeText(typeCode);
       const key = `${policyId} ${type}`;
       if (!records.has(key)) {
-        const flat = listByPreference(policyId).find(({ digests }) => digests.has(type));
-        records.set(key, flat === undefined ? null : buildFlatRecords(flat, typeCode));
+        const flat = findVersion(policyId, type);
+        records.set(key, flat?.digests.has(type) ? buildFlatRecords(flat, typeCode) : null);
       }
       return records.get(key)!;
     },
@@ -83,9 +90,12 @@ function makeFlattening(states: readonly PoolsAndPolicies[]): Flattening {
  * sends none.
  */
 function listEndpointsForType(choice: Choice, type: string): readonly Endpoint[] {
-  const sent = choice.listSent(type);
-  return sent.length > 0 ? sent : choice.listPublic();
+  const sendsAny = withOtherFamily(type).some((sent) => choice.listSent(sent).length > 0);
+  return sendsAny ? choice.listSent(type) : choice.listPublic();
 }
+
+const withOtherFamily = (type: string): readonly string[] =>
+  type === "A" || type === "AAAA" ? ["A", "AAAA"] : [type];
 
 function buildFlatRecords(choice: Choice, type: number): FlatRecords {
   const mnemonic = typeText(type);

@@ -162,9 +162,14 @@ export function findSignedRecords(node: ShardNode | null, type: number): SignedR
  * policy whose endpoints are looked up (ALIAS, discovery, host names) may get records at any time,
  * so its types are listed even without a variant. That exception does not hold for CNAME, nor if
  * secondaries get the zone: they would have no records of the type, and need the chain to deny it.
+ * For that reason, an address family that they do not get is not listed either.
  */
-function isListed({ source, states, flattened }: Basis, { type, policy }: SteeredType): boolean {
+function isListed(basis: Basis, steered: SteeredType): boolean {
+  const { source, states, flattened } = basis;
+  const { type, policy } = steered;
   const id = source.built.policies[policy]!;
+  const isSent = (sent: number): boolean => flattenSteeredType(basis, policy, sent) !== null;
+  if (isAddress(steered) && !isSent(type) && (isSent(Type.A) || isSent(Type.AAAA))) return false;
   if (getPolicyVariants(states, id, type).ends.length > 0) return true;
   // `flattened` is set if secondaries get static RRsets in the place of steered ones.
   if (flattened !== undefined || type === Type.CNAME) return false;

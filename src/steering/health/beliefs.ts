@@ -16,7 +16,7 @@ import { type AgreedTrack, listTargets } from "./agree.ts";
 import type { LoadFact } from "./load.ts";
 import type { PlaceStatuses } from "./speakers.ts";
 import type { Track } from "./track.ts";
-import type { PlacedLatencies, TargetList } from "./types.ts";
+import type { MachineMarks, PlacedLatencies, TargetList } from "./types.ts";
 
 export interface Beliefs {
   /** The digest of the list of targets (L1). */
@@ -32,6 +32,7 @@ export interface Beliefs {
    * has a location.
    */
   readonly latencies?: readonly PlacedLatencies[];
+  readonly machines?: MachineMarks;
 }
 
 /** What differs in single regions (speakers.ts). */

@@ -259,8 +259,17 @@ export interface VantageReport {
    * regions.
    */
   readonly speaksFor?: readonly string[];
+  readonly machines?: MachineMarks;
   /** The reporting server. Added by the receiver. */
   readonly name?: string;
+}
+
+/** Which machines count for `minUpRatio` (src/steering/planning/newcomers.ts). */
+export interface MachineMarks {
+  /** The digest of the sorted list of machines. */
+  readonly digest: string;
+  /** For each machine: `p` it has been in service, `n` it is new, `-` not known. */
+  readonly marks: string;
 }
 
 /** The round trips that the probes of one server measure. */

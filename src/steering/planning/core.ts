@@ -83,6 +83,7 @@ export function createSteeringCore(): SteeringCore {
     returns: new Map(),
     starts: new Map(),
     newcomers: new Set(),
+    proven: new Set(),
     delays: new Map(),
     ends: new Map(),
     serving: null,

@@ -21,7 +21,7 @@ import { agreeWithFollowed } from "./following.ts";
 import { buildForcedTable } from "./forced.ts";
 import { forceVerdicts } from "./forced-verdicts.ts";
 import { lingerUntilReplaced } from "./handover.ts";
-import { markNewcomers } from "./newcomers.ts";
+import { markNewcomers, mergeMachineMarks } from "./newcomers.ts";
 import { judgePlaces } from "./places.ts";
 import { judgeByProbes } from "./probe-verdicts.ts";
 import { judgeStarts } from "./starts.ts";
@@ -147,6 +147,7 @@ function judgeConfiguration(
     configuration,
     lingerUntilReplaced(configuration, forceVerdicts(configuration, core.forced, clock)),
   );
+  if (configuration === core) mergeMachineMarks(core, after);
   configuration.verdicts = markNewcomers(configuration.endpoints, core.newcomers, after);
   return noteTransitions(configuration, before, core.loadTable);
 }

@@ -44,11 +44,15 @@ export function warnOfOtherEndpoints(
     visible.filter(({ id }) => ids.has(id)).flatMap(({ endpoint }) => listAddresses(endpoint)),
   );
 
+  const uses = visible
+    .filter(({ id }) => !ids.has(id))
+    .filter((other) => (findForcedState(table, other)?.state ?? "up") === "up")
+    .flatMap(({ id, endpoint }) => listAddresses(endpoint).map((address) => ({ id, address })));
+  const servingByAddress = Map.groupBy(uses, ({ address }) => address);
+
   const lines = [...addresses].flatMap((address) => {
-    const serving = visible
-      .filter(({ endpoint }) => endpoint.v4 === address || endpoint.v6 === address)
-      .filter((other) => (findForcedState(table, other)?.state ?? "up") === "up");
-    if (serving.length === 0) return [];
+    const serving = servingByAddress.get(address);
+    if (serving === undefined) return [];
 
     const names = listText([...new Set(serving.map(({ id }) => plainId(id)))], NAMED_MAX);
     return `${address} is still in service as ${names}; to take it out of service in all pools, run \`azimuth ${verb} ${address}\``;

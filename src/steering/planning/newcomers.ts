@@ -9,7 +9,12 @@
  *   new-until-up  A newcomer stays one until it is in service for the first time, also over a restart.
  *   new-needs-company  A change that keeps less than half of a pool's machines has no newcomers. Otherwise
  *       the first one of ten new machines would get the clients of all ten.
+ *   new-for-all  Servers exchange what they know of the machines of pools with `minUpRatio`, since one that
+ *       joins later has not seen the change. A machine that any of them has seen in service is new for none.
  */
+import { remembered } from "../../base/common/remembered.ts";
+import { listTargets } from "../health/agree.ts";
+import type { MachineMarks } from "../health/types.ts";
 import type { EndpointVerdict } from "../health/verdict.ts";
 import { findResource } from "../resource/changes.ts";
 import type { DesiredState, Endpoint, Pool } from "../resource/types.ts";
@@ -45,6 +50,8 @@ function listWrittenMachines({ id, endpoints }: Pool): Set<string> {
 /** Adds the newcomers of the wanted configuration, and forgets those that it does not have. */
 export function noteNewcomers(core: SteeringCore, before: Pools): void {
   const { newcomers, desired } = core;
+  const counted = findCountedMachines(core.endpoints).indices;
+  for (const machine of core.proven) if (!counted.has(machine)) core.proven.delete(machine);
   if (newcomers.size > 0) {
     const wanted = new Set(desired.pools.flatMap((pool) => [...listWrittenMachines(pool)]));
     for (const machine of newcomers) if (!wanted.has(machine)) newcomers.delete(machine);
@@ -62,7 +69,49 @@ export function markNewcomers(
 
   return verdicts.map((verdict, i) => {
     const machine = describeMachine(endpoints[i]!.pool, endpoints[i]!.endpoint);
-    if (verdict.status === "up" || verdict.status === "degraded") newcomers.delete(machine);
+    if (isInService(verdict)) newcomers.delete(machine);
     return newcomers.has(machine) ? { ...verdict, isNew: true } : verdict;
   });
+}
+
+const isInService = ({ status }: EndpointVerdict): boolean =>
+  status === "up" || status === "degraded";
+
+/** The written machines of pools with `minUpRatio`: their sorted list, and the endpoint index of each. */
+const findCountedMachines = remembered(({ endpoints, pools }: EndpointIndex) => {
+  const indices = new Map<string, number>();
+  for (const [i, { pool, endpoint }] of endpoints.entries()) {
+    if (pools.get(pool)!.minUpRatio > 0 && endpoint.from === undefined)
+      indices.set(describeMachine(pool, endpoint), i);
+  }
+  return { ...listTargets(indices.keys()), indices };
+});
+
+/** Takes over the marks of the other servers (new-for-all). `verdicts` are those of the wanted configuration. */
+export function mergeMachineMarks(core: SteeringCore, verdicts: readonly EndpointVerdict[]): void {
+  const { newcomers, proven, vantages, following } = core;
+  const { keys, digest, indices } = findCountedMachines(core.endpoints);
+  const reports = [...(vantages?.reports ?? []), following?.latest?.beliefs];
+  const allMarks = reports.flatMap((report) =>
+    report?.machines?.digest === digest ? report.machines.marks : [],
+  );
+
+  keys.forEach((machine, i) => {
+    const isMarked = (mark: string): boolean => allMarks.some((marks) => marks[i] === mark);
+    if (isInService(verdicts[indices.get(machine)!]!) || isMarked("p")) proven.add(machine);
+    if (proven.has(machine)) newcomers.delete(machine);
+    else if (isMarked("n")) newcomers.add(machine);
+  });
+}
+
+/** What this server tells the others. Undefined if no pool has `minUpRatio`. */
+export function encodeMachineMarks({
+  endpoints,
+  newcomers,
+  proven,
+}: SteeringCore): MachineMarks | undefined {
+  const { keys, digest } = findCountedMachines(endpoints);
+  if (keys.length === 0) return undefined;
+  const marks = keys.map((key) => (proven.has(key) ? "p" : newcomers.has(key) ? "n" : "-"));
+  return { digest, marks: marks.join("") };
 }

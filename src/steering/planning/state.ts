@@ -184,6 +184,8 @@ export interface SteeringCore extends Judged {
   starts: Map<string, number>;
   /** Machines that were added to a pool and have never been up (newcomers.ts). */
   newcomers: Set<string>;
+  /** Machines of pools with `minUpRatio` that some server has seen in service. */
+  proven: Set<string>;
   /** What the browsers of single regions cannot reach. */
   unreached: readonly Unreached[];
   /** Since when the server gets more queries than it can answer. Null if it does not. */

@@ -351,8 +351,11 @@ export interface Policy {
   readonly learn?: "on" | "preview";
   /** How many POPs commands may take out of service at a time. Default: no limit. */
   readonly popsOutMax?: number;
-  /** `apart`: A and AAAA fail over independently. `together`: both point to the same POP. */
-  readonly families: "apart" | "together";
+  /**
+   * `apart`: a family that a pool lacks comes from the next one. `together`: A and AAAA point to the same POP.
+   * Absent: each goes to its best POP, but a serving pool keeps its clients in a family that it lacks.
+   */
+  readonly families?: "apart" | "together";
   /** Clients never get the pools of another rule, even if all their own endpoints are down. */
   readonly fence: boolean;
   /** The TTL in normal operation. */

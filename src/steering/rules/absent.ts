@@ -12,7 +12,8 @@
  *       region may have a second place, for the groups that its browsers cannot reach. That place
  *       applies only to the region itself and to the regions of its providers.
  *   A2  A region keeps every address family that it would otherwise have: if no other group serves
- *       a family, an absent group is better than no answer.
+ *       a family, an absent group is better than no answer. A family that the next pool closes
+ *       (plans.ts) is given up, as in any outage.
  *   A3  If a pool is shared by weight alone and one of its POPs is absent, the endpoints at its
  *       other POPs serve.
  *   A4  The absent groups of a region follow from the strengths and not from its plan: scores and
@@ -179,7 +180,7 @@ export function planWithoutAbsent(
     const lostFamilies =
       next.state === planStates.ALL_DOWN
         ? commonFamilies
-        : commonFamilies & ~findLiveFamilies(next);
+        : commonFamilies & ~findLiveFamilies(next) & ~(next.closed ?? 0);
     if (lostFamilies === 0) {
       const regionPlan = {
         ...next,

@@ -10,8 +10,13 @@
  *
  * An entry that names a policy is replaced by the pools of the rule that matches there, including
  * standbys. The last-resort pools of the inner policy are moved behind the whole list, so clients
- * go to the next entry before they go to pools that were meant for others. `fence`, which forbids a
- * last resort, applies only to the rules of its own policy.
+ * go to the next entry before they go to pools that were meant for others.
+ *
+ * `fence` forbids a last resort, also in the policies around and inside its own:
+ *   - A client whose rule leads to a fenced policy gets no last resort from the others.
+ *   - If only the default rule leads to one, that rule is the last resort. So a canary for one
+ *     country falls back into the fence.
+ *   - In a fenced policy, a referenced one falls back only to pools that serve the same outer rule.
  *
  * A line has two parts. `Line.own` has the pools of the matching rule, and then their standbys (the
  * endpoints of weight 0). `Line.others` is the last resort: the pools of the other rules.
@@ -164,7 +169,21 @@ function composeStructure(
 
   // The field `named` lists the policies that a structure refers to, directly or through others.
   const referenced = innerStructures.flatMap((part) => [part.policy, ...(part.named ?? [])]);
-  return { ...plain, lines, lineOf, named: [...new Set(referenced)] };
+  const fenced = plain.policy.fence ? keepWithinRules(lines) : lines;
+  return { ...plain, lines: fenced, lineOf, named: [...new Set(referenced)] };
+}
+
+/** Removes each pool from the last resort that no line of the same rule has as its own. */
+function keepWithinRules(lines: readonly Line[]): readonly Line[] {
+  const byRule = Map.groupBy(lines, ({ location }) => location);
+  const listOwnPools = remembered(
+    (ruleLines: readonly Line[]) =>
+      new Set(ruleLines.flatMap(({ own }) => own.map(({ pool }) => pool))),
+  );
+  return lines.map((line) => {
+    const pools = listOwnPools(byRule.get(line.location)!);
+    return { ...line, others: line.others.filter(({ pool }) => pools.has(pool)) };
+  });
 }
 
 /** Builds the line of one region, which matches rule number `rule` of the policy. */
@@ -182,15 +201,20 @@ function composeLine(
   // endpoints.
   const poolSections = (id: string, standby: boolean): readonly Section[] =>
     [getOrCreateSection(table, id, standby, slowStartMs) ?? []].flat();
+  const findInnerLine = (id: string): Line => {
+    const { lines, lineOf } = parts.get(id)!;
+    return lines[lineOf[region]!]!;
+  };
   // The chosen steps of a referenced policy's line for this region. A section that already has `by`
   // keeps it, so the innermost policy applies.
   const stepsFromPolicy = (
     id: string,
     selectSteps: (line: Line) => readonly Step[],
   ): readonly Step[] => {
-    const part = parts.get(id)!;
-    return mapSections(selectSteps(part.lines[part.lineOf[region]!]!), (section) => ({
-      by: part.policy,
+    const by = parts.get(id)!.policy;
+    return mapSections(selectSteps(findInnerLine(id)), (section) => ({
+      by,
+      ...(by.families && { familyRule: by.families }),
       ...section,
     }));
   };
@@ -219,13 +243,26 @@ function composeLine(
     ];
   });
 
-  // The last resort has three parts: that of the referenced policies, the entries of all rules that
+  const listInnerIds = (entries: readonly string[]) =>
+    entries.flatMap((entry) => policyIdFromEntry(entry) ?? []);
+  const isFenced = (id: string): boolean => findInnerLine(id).isFenced === true;
+  const innerIds = listInnerIds(pools);
+  const defaultPools = policy.match.find((row) => row.location === "default")!.pools;
+  const isRuleFenced = policy.fence || innerIds.some(isFenced);
+  const isDefaultFenced = listInnerIds(defaultPools).some(isFenced);
+
+  // The last resort has three parts: that of the referenced policies, the entries of the rules that
   // may serve any client (not those for one network or AS), and the standbys of those.
-  const forAnyone = policy.fence ? [] : listSharedPools(policy.match);
-  const innerIds = pools.flatMap((entry) => policyIdFromEntry(entry) ?? []);
+  const shared = isDefaultFenced ? defaultPools : listSharedPools(policy.match);
+  const forAnyone = isRuleFenced ? [] : shared;
+  // Beside a fenced policy, the others bring no last resort.
+  const hasFencedPart = listInnerIds(isRuleFenced ? pools : defaultPools).some(isFenced);
+  const othersOf = (line: Line) => (hasFencedPart && !line.isFenced ? [] : line.others);
   const lastResort = listSections([
-    ...innerIds.flatMap((id) => stepsFromPolicy(id, (line) => line.others)),
-    ...forAnyone.flatMap((entry) => stepsOfEntry(entry, (line) => [...line.own, ...line.others])),
+    ...innerIds.flatMap((id) => stepsFromPolicy(id, othersOf)),
+    ...forAnyone.flatMap((entry) =>
+      stepsOfEntry(entry, (line) => [...line.own, ...othersOf(line)]),
+    ),
     ...standbys(forAnyone),
   ]);
 
@@ -235,5 +272,6 @@ function composeLine(
     [...steps, ...standbys(pools)],
     (section) => markSkippingPolicy(policy, [section])[0]!,
   );
-  return buildLineFromSteps(location, own, markSkippingPolicy(policy, lastResort));
+  const line = buildLineFromSteps(location, own, markSkippingPolicy(policy, lastResort));
+  return isRuleFenced || isDefaultFenced ? { ...line, isFenced: true } : line;
 }

@@ -54,11 +54,15 @@ function describeMissingIpv6(structure: PolicyStructure, pools: Pools): string |
   const sections = structure.lines.flatMap(({ own }) => own);
   if (sections.every(hasIpv6) || !sections.some(hasIpv6)) return null;
 
-  // Unless the families stay together, the other branches answer AAAA for one that has no IPv6.
-  const isTogether = sections.some(({ by = structure.policy }) => by.families === "together");
-  const lines = (isTogether ? listWithBranches(structure) : [structure]).flatMap(listUsedLines);
-  const line = lines.find(({ own }) => own.length > 0 && !own.some(hasIpv6));
-  if (line === undefined) return null;
+  const isApart = ({ familyRule = structure.policy.families }: Section) => familyRule === "apart";
+  const isDenied = ({ own }: Line): boolean =>
+    !hasIpv6(own[0]!) && !(isApart(own[0]!) && own.some(hasIpv6));
+  // With `families: apart`, the other branches answer AAAA for one that has no IPv6.
+  const structures = sections.every(isApart) ? [structure] : listWithBranches(structure);
+  const lines = structures.flatMap(listUsedLines).filter(({ own }) => own.length > 0);
+  const line = lines.find(isDenied);
+  // A standby with IPv6 is no finding: while all is up, nobody gets AAAA.
+  if (line === undefined || lines.every(isDenied)) return null;
 
   return (
     `the clients of pool ${line.own[0]!.pool} get an empty answer for AAAA, and others get addresses. ` +

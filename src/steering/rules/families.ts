@@ -1,96 +1,124 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Warns of policies in which an address family defeats the configured order or shares, because only
- * some pools have it.
+ * Finds shares whose branches differ in their address families, in a policy without the option
+ * `families`. No default is right there: either a small branch gets all queries of one family, or some
+ * clients get empty answers.
  *
- * Each family fails over separately. So a backup with IPv6 behind a pool without it gets all AAAA
- * queries, and with them most dual-stack clients, since these prefer IPv6.
+ * This is no check of the configuration's reader, because stored policies must still be served. Plans then
+ * keep the shares (F4 of forks.ts), as they do if a host name or a source changes the families.
  */
 
+import { isHidden } from "../../base/common/alias-id.ts";
 import { type Fault, fault } from "../../base/common/faults.ts";
-import { collectPolicyReach, policyIdFromEntry } from "../resource/chain.ts";
-import type { PlaceOf } from "../resource/place.ts";
+import { indexById } from "../../base/common/remembered.ts";
+import { collectPolicyReach, findNamedPolicy } from "../resource/chain.ts";
+import { type PlaceOf } from "../resource/place.ts";
 import { sampleEndpoints } from "../resource/sample-endpoints.ts";
-import { listRuleSteps } from "../resource/shares.ts";
+import { listPoliciesWithShares, listRuleSteps } from "../resource/shares.ts";
 import { listSteeringRows } from "../resource/steered-names.ts";
 import type { DesiredState, GeoMatch, Policy, Pool } from "../resource/types.ts";
+
+type Steering = Pick<DesiredState, "pools" | "policies" | "zones">;
 
 const FAMILIES = [
   { key: "v6", name: "IPv6", type: "AAAA" },
   { key: "v4", name: "IPv4", type: "A" },
 ] as const;
-type Family = (typeof FAMILIES)[number];
 
-/** Warnings STEER_FAMILY, at most one for each policy. Pure. */
-export function findFamilyFaults(
-  state: Pick<DesiredState, "pools" | "policies" | "zones">,
+/** Errors STEER_FAMILY, at most one for each policy. */
+export function findFamilyFaults(state: Steering, placeOf: PlaceOf): readonly Fault[] {
+  return listUnequalShares(state).map((shares) => createFamilyFault(shares, placeOf));
+}
+
+export function createFamilyFault(
+  { id, location, detail }: UnequalShares,
   placeOf: PlaceOf,
-): readonly Fault[] {
-  const policies = new Map(state.policies.map((policy) => [policy.id, policy]));
-  const pools = new Map(state.pools.map((pool) => [pool.id, pool]));
-  const poolsOf = (entry: string): readonly Pool[] => {
-    const named = policies.get(policyIdFromEntry(entry) ?? "");
-    const ids = named === undefined ? [entry] : [...collectPolicyReach(named, policies).pools];
-    return ids.flatMap((id) => pools.get(id) ?? []);
+): Fault {
+  return fault("STEER_FAMILY", placeOf(["policies", id, "match", location], "key"), detail);
+}
+
+interface UnequalShares {
+  /** The id of the policy. */
+  readonly id: string;
+  readonly location: string;
+  readonly detail: string;
+}
+
+function listUnequalShares(state: Steering): readonly UnequalShares[] {
+  const undecided = listPoliciesWithShares(state.policies).filter(
+    ({ id, families }) => families === undefined && !isHidden(id),
+  );
+  if (undecided.length === 0) return [];
+
+  const [policies, pools] = [indexById(state.policies), indexById(state.pools)];
+  const reachOf = (entry: string) => {
+    const named = findNamedPolicy(entry, policies);
+    const reach = named ? collectPolicyReach(named, policies) : { policies: [], pools: [entry] };
+    return {
+      pools: [...reach.pools].flatMap((id) => pools.get(id) ?? []),
+      isDecided: [...reach.policies].some(({ families }) => families !== undefined),
+    };
   };
 
-  let dualStackPolicies: ReadonlySet<string> | undefined;
-  return state.policies.flatMap((policy) => {
-    // The option `families` of the policy that names the pool applies.
-    const isApart = (entry: string): boolean =>
-      (policies.get(policyIdFromEntry(entry) ?? "") ?? policy).families === "apart";
-    for (const row of policy.match) {
-      for (const family of FAMILIES) {
-        const diversion = findDiversion(row, family, poolsOf);
-        if (diversion === null || !isApart(diversion.lacking)) continue;
-        dualStackPolicies ??= listDualStackPolicies(state, policies);
-        if (!dualStackPolicies.has(policy.id)) return [];
-        const place = placeOf(["policies", policy.id, "match", row.location], "key");
-        return [fault("STEER_FAMILY", place, describeDiversion(policy, row, family, diversion))];
-      }
-    }
-    return [];
+  const found = undecided.flatMap(({ id, match }) =>
+    match
+      .flatMap((row) =>
+        describeUnequalShares(row, reachOf).map((text) => ({
+          id,
+          location: row.location,
+          detail: `policy ${id}, rule ${row.location}: ${text}`,
+        })),
+      )
+      .slice(0, 1),
+  );
+  if (found.length === 0) return [];
+  const dualStack = listDualStackPolicies(state, policies);
+  return found.filter(({ id }) => dualStack.has(id));
+}
+
+/** The unequal shares that a change brings. Those that are served already do not block it. */
+export function listNewUnequalShares(before: Steering, after: Steering): readonly UnequalShares[] {
+  const found = listUnequalShares(after);
+  if (found.length === 0) return found;
+  const known = new Set(listUnequalShares(before).map(({ id }) => id));
+  return found.filter(({ id }) => !known.has(id));
+}
+
+/** `isDecided`: the entry is a policy that has the option `families`. */
+type ReachOf = (entry: string) => { readonly pools: readonly Pool[]; readonly isDecided: boolean };
+
+function describeUnequalShares(row: GeoMatch, reachOf: ReachOf): readonly string[] {
+  return listRuleSteps(row).flatMap((step) => {
+    if (typeof step === "string") return [];
+
+    const branches = step
+      .filter(({ weight }) => weight > 0)
+      .map(({ entry }) => ({ entry, ...reachOf(entry) }));
+    return FAMILIES.flatMap(({ key, name, type }) => {
+      const hasFamily = (pool: Pool): boolean =>
+        sampleEndpoints(pool).some((endpoint) => endpoint[key] !== null && !endpoint.from);
+      const lacking = branches.find(
+        ({ pools, isDecided }) =>
+          !isDecided &&
+          pools.every(isWritten) &&
+          pools.some(hasEndpoints) &&
+          !pools.some(hasFamily),
+      );
+      const having = branches.find(({ pools }) => pools.some(hasFamily));
+      if (lacking === undefined || having === undefined) return [];
+      return (
+        `${having.entry} has ${name} addresses, and ${lacking.entry} has none. Add them, or write \`families: together\` ` +
+        `to keep the shares, or \`families: apart\` to answer all ${type} queries from ${having.entry}`
+      );
+    });
   });
 }
 
-interface Diversion {
-  /**
-   * `lacking` is the entry that should get the clients but lacks the family. `taking` gets them
-   * instead.
-   */
-  readonly lacking: string;
-  readonly taking: string;
-  /** `taking` has the family only if its `host` resolves to such addresses. */
-  readonly isHost: boolean;
-}
+/** The addresses of host names and sources are not known in advance. */
+const isWritten = (pool: Pool): boolean =>
+  !pool.discover && sampleEndpoints(pool).every(({ host }) => host === undefined);
 
-/** Finds an entry of the rule's first step that lacks a family which another entry has. */
-function findDiversion(
-  row: GeoMatch,
-  { key }: Family,
-  poolsOf: (entry: string) => readonly Pool[],
-): Diversion | null {
-  if (row.pools.length < 2) return null;
-
-  const [step = []] = listRuleSteps(row);
-  const first =
-    typeof step === "string"
-      ? [step]
-      : step.flatMap((share) => (share.weight > 0 ? share.entry : []));
-
-  const endpointsOf = (entry: string) => poolsOf(entry).flatMap(sampleEndpoints);
-  const hasFamily = (entry: string): boolean =>
-    endpointsOf(entry).some((endpoint) => endpoint[key] !== null);
-  const mayHave = (entry: string): boolean =>
-    hasFamily(entry) || endpointsOf(entry).some(({ host }) => host !== undefined);
-  // Nothing is known here of the addresses that a source will give.
-  const isWritten = (entry: string): boolean => poolsOf(entry).every((pool) => !pool.discover);
-
-  const lacking = first.find((entry) => isWritten(entry) && !mayHave(entry));
-  const taking = [...first, ...row.pools].find(mayHave);
-  if (lacking === undefined || taking === undefined) return null;
-  return { lacking, taking, isHost: !hasFamily(taking) };
-}
+const hasEndpoints = ({ endpoints }: Pool): boolean => endpoints.length > 0;
 
 /** Ids of the policies that answer A and AAAA of a name, and of those that they name. */
 function listDualStackPolicies(
@@ -107,19 +135,4 @@ function listDualStackPolicies(
     }
   }
   return ids;
-}
-
-function describeDiversion(
-  policy: Policy,
-  row: GeoMatch,
-  family: Family,
-  diversion: Diversion,
-): string {
-  const { lacking, taking, isHost } = diversion;
-  const condition = isHost ? `, if its host has ${family.name}` : "";
-  return (
-    `policy ${policy.id}, rule ${row.location}: ${lacking} has no ${family.name} address, so its clients get ` +
-    `${family.type} from ${taking}${condition}. Write \`families: together\` in policy ` +
-    `${policyIdFromEntry(lacking) ?? policy.id}, or give ${lacking} ${family.name} addresses`
-  );
 }

@@ -2,7 +2,8 @@
 /**
  * Flattens steered names into plain records for secondaries that cannot steer (`transferSteered:
  * flatten`). They get what the public gets while all endpoints are healthy. Health does not count,
- * because secondaries follow far too slowly.
+ * because secondaries follow far too slowly. They give all records to everybody, which would multiply
+ * a canary, so small shares and weights are left out.
  *
  * Example: `match: { net/office: [staging], EU: [eu, us], default: [us, sorry] }` gives the endpoints of `us` and `eu`.
  * While all of `us` is drained, it gives those of `sorry` and `eu`.
@@ -15,9 +16,13 @@ import { typeNumber } from "../../dns/protocol/iana.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
 import { rdatasFromText } from "../../dns/protocol/rdata-text.ts";
 import { collectPolicyReach, policyIdFromEntry } from "../resource/chain.ts";
+import { listRuleSteps } from "../resource/shares.ts";
 import type { DesiredState, Endpoint, GeoMatch, Policy, Pool, Zone } from "../resource/types.ts";
 import { isFixed } from "./bundles.ts";
 import { NO_ORDERS, type Orders } from "./orders.ts";
+
+/** A share or weight below this part of the largest beside it is not sent: 60 and 40 are, of 70 and 30 only 70. */
+const SENT_RATIO_MIN = 0.5;
 
 export function isFlattened({ transfer, steered }: Zone): boolean {
   return transfer.steered === "flatten" && steered.length > 0;
@@ -151,10 +156,11 @@ function chooseEndpoints(
   for (const state of ["up", "draining"] as const) {
     const chosen = locations.flatMap((location) => {
       const search = { ...sources, type, state, takesStandby: false };
-      const usual = chooseAt(search, policy, location);
+      const outer = { familyRule: undefined, isFirst: true };
+      const usual = chooseAt(search, policy, location, outer);
       return usual.length > 0
         ? usual
-        : chooseAt({ ...search, takesStandby: true }, policy, location);
+        : chooseAt({ ...search, takesStandby: true }, policy, location, outer);
     });
     if (chosen.length > 0)
       return [...new Set(chosen)].filter((endpoint) => hasType(endpoint, type));
@@ -162,46 +168,60 @@ function chooseEndpoints(
   return [];
 }
 
-/** The endpoints of the first step that has any. With `families: together` they may have only the other family. */
-function chooseAt(search: Search, policy: Policy, location: string): Endpoint[] {
+/**
+ * The endpoints of the first step that has any. A pool that closes the wanted family (plans.ts) gives those of
+ * the other family. `familyRule` is the option `families` of the policies around this one.
+ */
+function chooseAt(
+  search: Search,
+  policy: Policy,
+  location: string,
+  outer: { readonly familyRule: Policy["families"]; readonly isFirst: boolean },
+): readonly Endpoint[] {
   const { type, takesStandby } = search;
-  const isTogether = policy.families === "together" && (type === "A" || type === "AAAA");
-  const types = isTogether ? ["A", "AAAA"] : [type];
+  const familyRule = policy.families ?? outer.familyRule;
 
-  const chooseOfEntry = (entry: string): readonly Endpoint[] => {
+  const chooseOfEntry = (entry: string, isFirst: boolean): readonly Endpoint[] => {
     const named = search.policies.get(policyIdFromEntry(entry) ?? "");
-    if (named !== undefined) return chooseAt(search, named, location);
+    if (named !== undefined) return chooseAt(search, named, location, { familyRule, isFirst });
 
     const pool = findPool(search, entry);
-    return (pool?.endpoints ?? [])
-      .filter((endpoint) => takesStandby || endpoint.weight > 0)
-      .filter((endpoint) => types.some((wanted) => hasType(endpoint, wanted)))
+    const usable = pool?.endpoints.filter(({ weight }) => takesStandby || weight > 0) ?? [];
+    const mayClose = familyRule !== "apart" && (type === "AAAA" || (type === "A" && isFirst));
+    const isClosed = mayClose && !usable.some((endpoint) => hasType(endpoint, type));
+    const chosen = usable
+      .filter((endpoint) => hasType(endpoint, isClosed ? OTHER_FAMILY[type] : type))
       .filter((endpoint) => findState(search.orders, pool!, endpoint) === search.state);
+    return dropSmallWeights(policy, chosen);
   };
 
-  for (const step of listSteps(findRule(policy, location), takesStandby)) {
-    const chosen = step.flatMap(chooseOfEntry);
-    if (chosen.length > 0) return chosen;
+  for (const [i, step] of listRuleSteps(findRule(policy, location)).entries()) {
+    const serving = (typeof step === "string" ? [{ entry: step, weight: 1 }] : step)
+      .filter(({ weight }) => takesStandby || weight > 0)
+      .map(({ entry, weight }) => ({
+        weight,
+        chosen: chooseOfEntry(entry, outer.isFirst && i === 0),
+      }))
+      .filter(({ chosen }) => chosen.length > 0)
+      // The largest share gives the CNAME.
+      .sort((a, b) => b.weight - a.weight);
+    if (serving.length > 0) return keepLarge(serving).flatMap(({ chosen }) => chosen);
   }
   return [];
 }
 
-/**
- * The entries of a rule by steps of failover. In a step with shares, the largest share is the
- * first. `pools` is a flat list, and `shares` marks runs in it: `[a, b, c]` with `{ at: 0, weights:
- * [1, 9] }` gives `[[b, a], [c]]`.
- */
-function listSteps({ pools, shares = [] }: GeoMatch, takesStandby: boolean): string[][] {
-  const steps: string[][] = [];
-  for (let at = 0; at < pools.length; ) {
-    const weights = shares.find((step) => step.at === at)?.weights ?? [1];
-    const entries = weights.map((weight, i) => ({ weight, entry: pools[at + i]! }));
+const OTHER_FAMILY = { A: "AAAA", AAAA: "A" } as const;
 
-    const used = entries.filter(({ weight }) => takesStandby || weight > 0);
-    steps.push(used.sort((a, b) => b.weight - a.weight).map(({ entry }) => entry));
-    at += weights.length;
-  }
-  return steps;
+/** Weights count among the endpoints that share clients: those of a POP, or of the whole pool. */
+function dropSmallWeights({ picker, order, spread }: Policy, endpoints: readonly Endpoint[]) {
+  if (picker === "all") return endpoints;
+  if (order === "weight" || spread > 1) return keepLarge(endpoints);
+  return [...Map.groupBy(endpoints, ({ pop }) => pop).values()].flatMap(keepLarge);
+}
+
+function keepLarge<T extends { readonly weight: number }>(rivals: readonly T[]): readonly T[] {
+  const largest = rivals.reduce((most, { weight }) => Math.max(most, weight), 0);
+  return rivals.filter(({ weight }) => weight >= largest * SENT_RATIO_MIN);
 }
 
 /**

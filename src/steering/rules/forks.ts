@@ -13,6 +13,8 @@
  *   F2  A branch that serves nobody gives its part to the others in proportion to theirs.
  *   F3  A branch that has just recovered, or is being drained, gets the same fraction of its part
  *       as its endpoints get of their weight.
+ *   F4  A branch does not get the clients of another because only it has their address family, except
+ *       with `families: apart`.
  */
 
 import { remembered } from "../../base/common/remembered.ts";
@@ -22,6 +24,7 @@ import { endpointFlags } from "../../base/layout/table.ts";
 import { branchId } from "../resource/shares.ts";
 import type { Section } from "./groups.ts";
 import { type Fork, isFork, type Line, listSections, type PolicyStructure } from "./lines.ts";
+import { ADDRESSES, ALL_FAMILIES, uniteEntryFamilies } from "./overlay.ts";
 import type { RegionBranch, RegionPlan } from "./region-plan.ts";
 import type { Strength } from "./strength.ts";
 import { ways } from "./ways.ts";
@@ -38,8 +41,6 @@ type Planner = (region: number) => RegionPlan;
 const grades = { UP: 0, STANDBY: 1, LATER: 2, WEAK: 3, LAST: 4, DRAINING: 5, DOWN: 6, NONE: 7 };
 /** The flag of each family. An index into this list is called a `kind`. */
 const FLAGS = Array.from({ length: PLAN_FAMILIES }, (_, kind) => 1 << kind);
-const ALL_FAMILIES = 2 ** PLAN_FAMILIES - 1;
-const ADDRESSES = endpointFlags.V4 | endpointFlags.V6;
 
 /** A branch while it is compared. */
 interface Option {
@@ -106,9 +107,13 @@ function planFork(
   strengths: readonly Strength[],
 ): RegionPlan {
   const isAllDown = options.every(({ plan }) => plan.state === planStates.ALL_DOWN);
+  const offered = uniteEntryFamilies(options.flatMap(({ plan }) => plan.entries));
   // By option and kind of family: its grade.
   const graded = options.map((option) =>
-    FLAGS.map((flag) => {
+    FLAGS.map((wanted) => {
+      // A branch keeps its clients in a family that it has closed, so the other family's grade counts (F4).
+      const isClosed = (wanted & offered & (option.plan.closed ?? 0)) !== 0;
+      const flag = isClosed ? ADDRESSES & ~wanted : wanted;
       // As in plans.ts: a dead machine is no answer for AAAA while another one works for A.
       const usesDeadEndpoints =
         isAllDown || (flag === endpointFlags.V4 && policy.allDown === "all");
@@ -307,6 +312,8 @@ function combineBranchPlans(
   const state = serving.every(({ plan }) => isDown(plan)) ? planStates.ALL_DOWN : liveState;
   const failed = flagsOf((plan) => (isDown(plan) ? ALL_FAMILIES : plan.failed));
   const despite = flagsOf((plan) => plan.despite);
+  const closed =
+    serving.reduce((all, { plan }) => all | (plan.closed ?? 0), 0) & ~uniteEntryFamilies(entries);
 
   // Any change of a group in `considered` makes the plan stale; of one in `gates`, only a change of
   // the families that it serves. A pool without a member at full strength is considered, because
@@ -328,6 +335,7 @@ function combineBranchPlans(
     nextChangeAt: Math.min(...plans.map(({ nextChangeAt }) => nextChangeAt)),
     ...(state !== planStates.ALL_DOWN && failed !== 0 && { failed }),
     ...(despite !== 0 && { despite }),
+    ...(closed !== 0 && { closed }),
     ...(left && { left }),
   };
 }

@@ -42,6 +42,8 @@ export interface Section {
   readonly families: number;
   /** The policy that names the pool (compose.ts). By default that of the structure. */
   readonly by?: Policy;
+  /** The option `families` of the innermost referenced policy that leads to the pool and has it. */
+  readonly familyRule?: Policy["families"];
   /** The policies with `skip` that lead to the pool, and so leave out its best POPs (skips.ts). */
   readonly skipping?: readonly Policy[];
 }

@@ -39,6 +39,8 @@ export interface Line {
   readonly others: readonly Section[];
   /** endpointFlags that the row's own pools have. */
   readonly families: number;
+  /** A fence applies to these clients, so a policy that refers to this one adds no last resort. */
+  readonly isFenced?: boolean;
   /** `own` with its steps of shares still in place. Absent if there are none. */
   readonly steps?: readonly Step[];
   /**
@@ -140,7 +142,13 @@ export function buildPolicyStructure(
     const lastResort = shared.filter((pool) => !row.pools.includes(pool));
     const others = markSkippingPolicy(policy, sectionsOf(new Set(lastResort)));
     const families = own.reduce((all, section) => all | section.families, 0);
-    return { location: row.location, own, others, families };
+    return {
+      location: row.location,
+      own,
+      others,
+      families,
+      ...(policy.fence && { isFenced: true }),
+    };
   });
 
   const lineOf = matchRegions(policy, regions);

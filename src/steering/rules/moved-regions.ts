@@ -169,10 +169,9 @@ function findFamilySubstitutes(
   const strengths = findRowStrengths(input, rowInfo);
   const { policy, region, structure, by } = rowInfo;
   const { families } = structure.lines[structure.lineOf[region]!]!;
+  const { entries: plannedEntries, closed = 0 } = policies[policy]!.plans[region]!;
   const wantedFamilies =
-    by.families === "together"
-      ? uniteEntryFamilies(policies[policy]!.plans[region]!.entries)
-      : families;
+    by.families === "together" ? uniteEntryFamilies(plannedEntries) : families & ~closed;
   const groupOf = (site: number): number => rows.groupAt[policy]![site]!;
   const lacks = (group: number): number => wantedFamilies & ~strengths[group]!.serves[ways.up]!;
   if (shares.every(({ group: site }) => lacks(groupOf(site)) === 0)) return [];

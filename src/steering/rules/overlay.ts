@@ -6,12 +6,14 @@
  * example, equal shares for groups of weight 10 and 20 give the fractions 127 and 64.
  */
 import { PLAN_FAMILIES, PLAN_PART_ALL, SPREAD_MAX } from "../../base/layout/limits.ts";
+import { endpointFlags } from "../../base/layout/table.ts";
 import type { RegionEntry, RegionPlan } from "./region-plan.ts";
 import type { Share } from "./spill.ts";
 import type { Strength } from "./strength.ts";
 import { ways } from "./ways.ts";
 
 export const ALL_FAMILIES = 2 ** PLAN_FAMILIES - 1;
+export const ADDRESSES = endpointFlags.V4 | endpointFlags.V6;
 
 /** How the clients of a region are shared. */
 export interface Sharing {
@@ -96,7 +98,7 @@ export function overlayShares(
   strengths: readonly Strength[],
 ): RegionPlan {
   const { shares, missed, scored } = sharing;
-  const families = scored ? ALL_FAMILIES : plan.entries[0]!.families;
+  const families = scored ? ALL_FAMILIES & ~(plan.closed ?? 0) : plan.entries[0]!.families;
   const entries = sharesToEntries(shares, families, strengths);
 
   // Find the entries of the plan that stay. Without scores, an entry for other families stays

@@ -17,6 +17,7 @@ import type { Policy } from "../resource/types.ts";
 import { textHash } from "./endpoints.ts";
 import type { Section } from "./groups.ts";
 import { iterateRanks, newWalk, nextRank, type PolicyStructure } from "./lines.ts";
+import { ADDRESSES, uniteEntryFamilies } from "./overlay.ts";
 import type { RegionEntry } from "./region-plan.ts";
 import { type LeftOut, leaveOutRank, listOpenGroups } from "./skips.ts";
 import type { Strength } from "./strength.ts";
@@ -41,6 +42,9 @@ export interface Search {
   readonly gates: number[];
   /** The families (endpointFlags) that no group serves yet. */
   wanted: number;
+  /** `RegionPlan.closed`, and the section that has closed them. */
+  closed: number;
+  closer: Section | null;
   /** Whether to skip "thin" pools, of which too little is up (`Strength.thin`). */
   passThin: boolean;
   /** Whether a thin pool was skipped. */
@@ -83,8 +87,27 @@ export function serveFromSections(
       if (available === 0) continue;
       if (together) serveTogether(search, section, way, available);
       else serveApart(search, section, way, available);
+      if ((available & ~search.wanted & ADDRESSES) !== 0) closeLackingFamily(search, section);
     }
   }
+}
+
+/**
+ * Keeps later pools from serving an address family that this serving pool lacks: clients with both
+ * families would bypass it. Only the first pool closes IPv4, so that no outage takes that away.
+ */
+function closeLackingFamily(search: Search, section: Section): void {
+  const { policy, lines, lineOf } = search.structure;
+  if ((section.familyRule ?? policy.families) === "apart") return;
+
+  const isFirst = section === lines[lineOf[search.region]!]!.own[0];
+  const lacking = (isFirst ? ADDRESSES : endpointFlags.V6) & ~section.families;
+  const closed = lacking & ~uniteEntryFamilies(search.entries);
+  if (closed === 0) return;
+
+  search.closer ??= section;
+  search.closed |= closed;
+  search.wanted &= ~closed;
 }
 
 /**
@@ -217,9 +240,6 @@ function takeTogether(
     way === ways.up ? search.wanted & findServedFamilies(search, chosen, ways.unknown) : 0;
   if (unknownFamilies !== 0) takeRank(search, section, chosen, unknownFamilies, ways.unknown);
   serveApart(search, section, way, families & search.wanted);
-
-  // Clients prefer IPv6. If a later pool served it, they would bypass this pool, which has none.
-  if ((section.families & endpointFlags.V6) === 0) search.wanted &= ~endpointFlags.V6;
 }
 
 /**

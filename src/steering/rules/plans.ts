@@ -12,7 +12,8 @@
  * the policy's all-down rule decides.
  *
  * **Families.** Each is served by the best group that is live in it, so a problem with IPv6 moves
- * no IPv4 client. With `families: together` both are served by one rank: the nearest with all
+ * no IPv4 client. A serving pool that has no address of a family "closes" it: no later pool serves it, except
+ * with `families: apart`. With `families: together` both are served by one rank: the nearest with all
  * families that its pool has, or one of the next pool if its own has lost a family. A family that
  * this rank cannot give is served as if they were apart.
  *
@@ -36,8 +37,10 @@
 import { PLAN_FAMILIES } from "../../base/layout/limits.ts";
 import { planStates } from "../../base/layout/plan.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
+import type { Section } from "./groups.ts";
 import { computePlanLease, degradedTtl } from "./lease.ts";
 import type { Line, PolicyStructure } from "./lines.ts";
+import { ADDRESSES, uniteEntryFamilies } from "./overlay.ts";
 import { type Search, serveFromSections } from "./plan-search.ts";
 import type { RegionPlan } from "./region-plan.ts";
 import { countSkippedRanks, type LeftOut, leaveNone } from "./skips.ts";
@@ -67,6 +70,8 @@ export function planRegion(
     considered: [],
     gates: [],
     wanted: line.families,
+    closed: 0,
+    closer: null,
     passThin: true,
     passed: false,
     left,
@@ -86,13 +91,18 @@ export function planRegion(
   if (search.entries.length === 0) search.wanted = EVERY_FAMILY;
   serveFromSections(search, line.others, ways.up, ways.unknown);
 
-  // Then draining endpoints, and finally those that are down.
-  search.wanted &= line.families;
-  if (search.wanted !== 0) {
-    serveFromSections(search, [...line.own, ...line.others], ways.draining, ways.draining);
-  }
+  // Then draining endpoints, and finally those that are down. A closed family may still come from
+  // the pools before the one that has closed it.
+  const all = [...line.own, ...line.others];
+  const reopened = search.closed & line.families;
+  const open = reopened === 0 ? all : all.slice(0, all.indexOf(search.closer!));
+  search.wanted = (search.wanted | reopened) & line.families;
+  if (search.wanted !== 0) serveFromSections(search, open, ways.draining, ways.draining);
   if (search.entries.length === 0) return planAllDown(search, line);
-  const failed = structure.policy.allDown === "all" ? serveFailedFamily(search, line) : 0;
+  const failed =
+    structure.policy.allDown === "all"
+      ? serveFailedFamily(search, open.slice(0, line.own.length))
+      : 0;
 
   // `beside` has the pools of the sibling branches, if this policy is a branch. Clients of a branch
   // that has failed should return soon, so its trouble counts for the TTL here. A healthy one is
@@ -111,9 +121,9 @@ export function planRegion(
  * Applies the all-down rule to a family that is down while the other one is live. Returns the
  * families that it has served from endpoints that are down in them.
  */
-function serveFailedFamily(search: Search, { own }: Line): number {
+function serveFailedFamily(search: Search, own: readonly Section[]): number {
   const { strengths } = search;
-  const missing = search.wanted & (endpointFlags.V4 | endpointFlags.V6);
+  const missing = search.wanted & ADDRESSES;
   if (missing === 0) return 0;
 
   // First the endpoints that still work in the other family.
@@ -155,10 +165,12 @@ function collectSearchResult({
   first,
   asked,
   left,
+  closed: everClosed,
 }: Search) {
+  const closed = everClosed & ~uniteEntryFamilies(entries);
   const skip = first === null ? 0 : countSkippedRanks(first);
   const skipped = left.ranks.size === 0 ? {} : { skip, left: left.groups };
-  const result = { entries, considered, gates, ...skipped };
+  const result = { entries, considered, gates, ...skipped, ...(closed !== 0 && { closed }) };
   // Only a policy that refers to others records whose options apply.
   if (structure.named === undefined) return result;
   return { ...result, by: first?.by ?? structure.policy, asked: [...asked] };

@@ -45,6 +45,8 @@ export interface RegionPlan {
   readonly trials?: readonly RegionEntry[];
   /** endpointFlags that some of its clients are denied, while other clients get them (denials.ts). */
   readonly withheld?: number;
+  /** Address families that a serving pool lacks, and that later pools must not serve in its place. */
+  readonly closed?: number;
   /**
    * The groups that serve, or would if they were healthy. Any change of their strength makes the
    * plan stale.

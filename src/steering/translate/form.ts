@@ -43,11 +43,6 @@ export interface SteeredName {
    * records, end the row with a tier that has no checks.
    */
   readonly allDown?: "none" | "servfail";
-  /**
-   * A tier that is up keeps its clients even if it has no IPv6 address. AAAA queries then get no
-   * data.
-   */
-  readonly keepsWithoutIpv6?: boolean;
   /** Client subnets are ignored. */
   readonly byResolver?: boolean;
 }

@@ -46,6 +46,9 @@ export function findWrittenPop(sections: Sections, name: string): string | undef
  */
 export const NOWHERE = { latitude: 0, longitude: 0 } as const;
 
+/** The POP of endpoints without a site. */
+export const UNPLACED_POP = "anywhere";
+
 /**
  * Converts a continent's code to lower case, because an id such as `EU` would be read as a
  * location.

@@ -5,7 +5,7 @@
  */
 import { WEIGHT_MAX } from "../../base/layout/limits.ts";
 import type { Check, ImportedPop, Member, RecordSet } from "./form.ts";
-import { chooseFreeId, NOWHERE, omitDefaults, type PutRow, popName } from "./ids.ts";
+import { chooseFreeId, NOWHERE, omitDefaults, type PutRow, popName, UNPLACED_POP } from "./ids.ts";
 
 /** Returns the id of the pool. `wanted` has the preferred ids. */
 export function writePool(put: PutRow, wanted: readonly string[], set: RecordSet): string {
@@ -75,7 +75,7 @@ export function scaleWeights(weights: readonly number[]): readonly number[] {
   return weights.map((weight) => (weight === 0 ? 0 : Math.max(1, Math.round(weight * ratio))));
 }
 
-function writePop(put: PutRow, { name, ...place }: ImportedPop = { name: "anywhere" }): string {
+function writePop(put: PutRow, { name, ...place }: ImportedPop = { name: UNPLACED_POP }): string {
   return put("pops", [popName(name)], { ...NOWHERE, ...omitDefaults({ bias: 0 }, place) });
 }
 

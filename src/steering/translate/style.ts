@@ -7,6 +7,7 @@
 import { ANSWERS_MAX } from "../../base/layout/limits.ts";
 import {
   hasChecks,
+  listRecordSets,
   type Member,
   type RecordSet,
   type Route,
@@ -83,8 +84,10 @@ export function buildOptions(
   const { picker, ttlSecs } = style;
   const skip = route.skipsNearest ? 1 : undefined;
 
+  const apart = hasUnequalFamilies(route) ? "apart" : undefined;
+
   // Without a TTL the policy lists no pool, so the other options would have no effect.
-  if (ttlSecs === undefined) return { skip, picker };
+  if (ttlSecs === undefined) return { skip, picker, families: apart };
 
   const defaultDegradedSecs = Math.min(ttlSecs, TTL_DEGRADED_SECS);
   // If the old server has no TTL for failures, it keeps its normal one. Without checks nothing
@@ -94,7 +97,6 @@ export function buildOptions(
     name.ttlDegradedSecs ?? (canFail ? ttlSecs : defaultDegradedSecs),
   );
   const orderWithoutSites = picker === undefined ? undefined : "weight";
-  const staysWithOneSite = route.isTogether || name.keepsWithoutIpv6;
   return {
     order: style.order ?? orderWithoutSites,
     toleranceRatio: style.order === "nearest" ? ONLY_THE_NEAREST : undefined,
@@ -102,11 +104,20 @@ export function buildOptions(
     picker,
     machines: picker === "name" ? style.answers : undefined,
     answers: style.answers,
-    families: staysWithOneSite ? "together" : undefined,
+    families: route.isTogether ? "together" : apart,
     ttlSecs,
     ttlDegradedSecs: degradedSecs === defaultDegradedSecs ? undefined : degradedSecs,
     slowStartSecs: picker !== "all" && sets.some(hasChecks) ? (name.slowStartSecs ?? 0) : undefined,
   };
+}
+
+/** In the form, each family has its own failover, which Azimuth does across pools only if it is told to. */
+function hasUnequalFamilies(route: Route): boolean {
+  const kinds = simplifyTiers(listRecordSets(route))
+    .flatMap(listRecordSets)
+    .map(({ members }) => [members.some(({ v4 }) => v4), members.some(({ v6 }) => v6)])
+    .filter((families) => families.includes(true));
+  return new Set(kinds.map(String)).size > 1;
 }
 
 const PICKERS = {

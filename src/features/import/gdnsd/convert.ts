@@ -22,6 +22,7 @@ import {
 } from "../draft.ts";
 import { folderOf } from "../includes.ts";
 import { HARMLESS, type HeldNotes, holdNotes } from "./effects.ts";
+import { placeKnownMachines } from "./machines.ts";
 import { convertGdnsdMap, type GdnsdMap, type MapSource, type ReadDatabase } from "./maps.ts";
 import { fillOptions, type GdnsdOptions } from "./options.ts";
 import { convertResourceToSteering, placePops } from "./policies.ts";
@@ -97,6 +98,7 @@ function fillDraft(draft: Draft, file: string, read: ReadText, help: GdnsdHelp):
   });
 
   placePops(draft, maps.used());
+  placeKnownMachines(draft.steering);
   noteUnused(draft, plugins, context.used);
   maps.noteUnused(draft);
   watches.noteUnused(draft);

@@ -20,7 +20,6 @@ import {
   type Route,
   routeFromTiers,
   type SteeredName,
-  type Tier,
 } from "../../../steering/translate/form.ts";
 import { buildImport } from "../build-import.ts";
 import {
@@ -211,7 +210,6 @@ function convertSteeredName(zone: Zone, sets: Sets): SteeredName | null {
       types: [type],
       route,
       ttlSecs,
-      keepsWithoutIpv6: type === "AAAA" && canKeepWithoutIpv6(route, context.differs),
       geography: { networks: Object.fromEntries(networks) },
     };
   } catch (error) {
@@ -224,29 +222,6 @@ function convertSteeredName(zone: Zone, sets: Sets): SteeredName | null {
     });
     return null;
   }
-}
-
-/**
- * Whether the AAAA policy may keep clients with a target that has no IPv6, as Route 53 does. It
- * chooses a record by policy and health alone. If that is an alias to a target without IPv6, AAAA
- * has no data, and does not fall back on the standby. This matters only if the route has a host (an
- * alias to an outside name) and more than one set.
- */
-function canKeepWithoutIpv6(route: Route, differs: (text: string) => void): boolean {
-  const hasHost = (tier: Tier): boolean =>
-    listRecordSets(tier).some(({ members }) => members.some(({ host }) => host !== undefined));
-  if (!hasHost(route) || listRecordSets(route).length === 1) return false;
-
-  // The setting becomes `families: together`. With that, a host that has only IPv4 would take the
-  // share of a branch with plain AAAA records. So it is not used if a weighted split has both
-  // kinds.
-  const isMixed = (tier: Tier): boolean =>
-    "branches" in tier &&
-    hasHost(tier) &&
-    tier.branches.some(({ tiers }) => !tiers.flatMap(listRecordSets).every(hasHost));
-  if (![...collectTiers(route)].some(isMixed)) return true;
-  differs("if the target of an alias has no IPv6, its clients get the other AAAA records");
-  return false;
 }
 
 /** Whether more than one part of a route depends on the client's location. */

@@ -8,6 +8,7 @@
 import { collectPolicyReach } from "../chain.ts";
 import type { WrittenSteer } from "../decode/decode-steers.ts";
 import { sampleEndpoints } from "../sample-endpoints.ts";
+import { listRuleSteps } from "../shares.ts";
 import type { Endpoint, Pool } from "../types.ts";
 import { addFinding, type CheckContext, checkReference } from "./check-context.ts";
 
@@ -113,7 +114,7 @@ function checkFamilies(
   const row = missing.includes(wanted) ? undefined : findRowWithoutType(policy, wanted, context);
 
   if (row !== undefined) {
-    const detail = `${owner}: clients of rule ${row} get no answer for ${wanted}, because no endpoint of its pools has one`;
+    const detail = `${owner}: clients of rule ${row} get no answer for ${wanted}, because ${context.policies.get(policy)!.families === "apart" ? "its pools have" : "its first pool has"} none`;
     addFinding(context, "CONFIG_STEER_NO_ADDRESS", typesPath ?? policyPath, detail);
   }
 
@@ -123,8 +124,8 @@ function checkFamilies(
 }
 
 /**
- * Finds the first row of a policy whose own pools have no address of this type. Pools of other rows
- * do not count.
+ * Finds the first row of a policy whose first step has no address of this type. Its later steps count only
+ * with `families: apart`.
  */
 function findRowWithoutType(id: string, type: string, context: CheckContext): string | undefined {
   const key = `${id} ${type}`;
@@ -133,12 +134,15 @@ function findRowWithoutType(id: string, type: string, context: CheckContext): st
 
   const policy = context.policies.get(id)!;
   const lackingRow = policy.match.find((row) => {
-    const { pools } = collectPolicyReach({ ...policy, match: [row] }, context.policies);
-    return ![...pools].some((poolId) =>
-      listPossibleEndpoints(context.pools.get(poolId)).some((endpoint) =>
-        hasAnswer(endpoint, type),
-      ),
-    );
+    const steps = listRuleSteps(row).map((step) => {
+      const entries = typeof step === "string" ? [step] : step.map(({ entry }) => entry);
+      const match = [{ ...row, pools: entries }];
+      const { pools } = collectPolicyReach({ ...policy, match }, context.policies);
+      return [...pools].flatMap((poolId) => listPossibleEndpoints(context.pools.get(poolId)));
+    });
+    const serving =
+      policy.families === "apart" ? steps.flat() : steps.find(({ length }) => length > 0);
+    return !serving?.some((endpoint) => hasAnswer(endpoint, type));
   });
 
   context.rowsWithout.set(key, lackingRow?.location ?? null);

@@ -254,9 +254,9 @@ export const listPolicyOptions = () =>
     families: {
       field: oneOf(
         ["apart", "together"],
-        "`apart`: A and AAAA each return the best working endpoint. `together`: both return endpoints of the same POP, as long as one works in both.",
-      ).default("apart"),
-      scope: "pools",
+        "If not given, a serving pool without IPv6 or IPv4 gives no such address. `apart`: the next pool or another share gives it. `together`: A and AAAA also come from one POP, while one works in both.",
+      ).optional(),
+      scope: "list",
       affects: ["table"],
     },
     fence: {

@@ -19,16 +19,19 @@ const version = (...states: PoolsAndPolicies[]) =>
   listFlattenedVersions(true, states, ["policy"])![0];
 
 test("the wanted steering is flattened, and the active one only fills in missing types", () => {
-  const old = stateOf(numbered(1, () => ({ v6: "2001:db8::1" })));
+  const old = stateOf(numbered(1, () => ({ v6: "2001:db8::1", target: "old.example." })));
   const wanted = stateOf(
     numbered(2, (i) => ({ target: `T${1 - i}.example.` })),
     { ttlSecs: 9 },
   );
   assert.equal(flat([old, wanted], Type.A), "9 10.0.0.0,9 10.0.0.1");
   assert.equal(flat([old, wanted], Type.CNAME), "9 t1.example.");
-  assert.equal(flat([old, wanted], Type.AAAA), "300 2001:db8::1");
-  assert.equal(flat([wanted], Type.AAAA), undefined);
-  assert.notEqual(version(old, wanted), version(wanted));
+  assert.equal(flat([old, wanted], Type.AAAA), undefined, "both families come from one version");
+
+  const plain = stateOf(numbered(2));
+  assert.equal(flat([old, plain], Type.CNAME), "300 old.example.");
+  assert.equal(flat([plain], Type.CNAME), undefined);
+  assert.notEqual(version(old, plain), version(plain));
 });
 
 test("the version changes with the transferred data, and not when old variants are removed", () => {

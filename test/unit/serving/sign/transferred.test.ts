@@ -97,7 +97,7 @@ test("the serial moves if and only if a transfer changes, and the difference lea
     ],
     ["another steered name", { states: [three], source: sourceOf("api", "www") }, true],
     ["the last IPv6 address is to go", { states: [three, two] }, true],
-    ["it has gone", { states: [two] }, true],
+    ["it has gone", { states: [two] }, false],
     ["another TTL", { states: [stateOf(numbered(2), { ...TTLS, ttlSecs: 20 })] }, true],
     ["a renewal", { states: [two], nowSecs: NOW + 4 * DAY }, true],
   ];

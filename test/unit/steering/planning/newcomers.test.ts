@@ -4,6 +4,10 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { readHealth, writeHealth } from "../../../../src/features/probes/health-file.ts";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
+import {
+  createHealthReporter,
+  eventFromClusterHealth,
+} from "../../../../src/runtime/failover/cluster-health.ts";
 import { listTargetsToRemember } from "../../../../src/steering/planning/earlier.ts";
 import { HANDOVER_MS_MAX } from "../../../../src/steering/planning/handover.ts";
 import { listAnsweredEndpoints } from "../../../../src/steering/planning/in-service.ts";
@@ -52,7 +56,23 @@ function open(t: TestContext, { earlier = [], settings = "" } = {}) {
     writeHealth(folder, listTargetsToRemember(core, now), -now);
     return open(t, { earlier: readHealth(folder, 0, 0).targets, settings });
   };
-  return { configure, probe, restart };
+  /** Passes what the servers of a cluster exchange to another one, which is a voter or a follower. */
+  const tell = (other, follows = false): void => {
+    const node = {
+      name: "other",
+      cluster: { verdicts: "majority", ...(follows && { follow: [] }) },
+    };
+    createHealthReporter({ name: "own", cluster: { verdicts: "majority" } }, core, (sent) => {
+      if (sent.kind === "vantage")
+        other.take(node, { kind: "vantages", vantages: { servers: 2, reports: [sent.report] } });
+      else other.take(node, { ...sent, kind: "followed", unixMs: Date.now(), own: null });
+    })();
+  };
+  const take = (node, news): void => {
+    const event = eventFromClusterHealth(node, news, now);
+    if (event !== null) drive(core, event);
+  };
+  return { configure, probe, restart, tell, take };
 }
 
 const [TWO, THREE] = [
@@ -94,3 +114,22 @@ test("new-needs-company: machines count at once in a first configuration, or if 
   configure(THREE);
   assert.equal(configure({ a: 1, d: 4, e: 5 }, [4, 5]), "spare");
 });
+
+for (const follows of [false, true]) {
+  test(`new-for-all: a ${follows ? "follower" : "voter"} that joins later counts the same machines`, (t) => {
+    const [first, later] = [open(t), open(t)];
+    first.configure(TWO);
+    assert.equal(first.configure(THREE, [3]), "a b");
+    assert.equal(later.configure(THREE, [3]), "spare");
+    first.tell(later, follows);
+    assert.equal(later.probe([3], 1000), "a b");
+
+    // The other server misses the time in which the machine is up.
+    first.probe([]);
+    assert.equal(first.probe([3]), "spare");
+    later.tell(first);
+    assert.equal(first.probe([3], 1000), "spare");
+    first.tell(later, follows);
+    assert.equal(later.probe([3], 1000), "spare");
+  });
+}

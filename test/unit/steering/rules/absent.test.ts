@@ -131,7 +131,7 @@ test("A2: whatever is down for whom, a region keeps the address families that it
   );
   const fields = fc.record({
     order: fc.constantFrom("nearest", "weight"),
-    families: fc.constantFrom("apart", "together"),
+    families: fc.constantFrom("apart", "together", undefined),
     spread: fc.constantFrom(1, 2),
     skip: fc.constantFrom(0, 1),
   } as const);
@@ -141,7 +141,7 @@ test("A2: whatever is down for whom, a region keeps the address families that it
       const { plans, common, absent } = plansOf(by, of);
       plans.forEach((plan, i) => {
         const before = common[i]!;
-        assert.equal(flagsOf(before) & ~flagsOf(plan), 0);
+        assert.equal(flagsOf(before) & ~flagsOf(plan) & ~(plan.closed ?? 0), 0);
         assert.equal(plan.state === planStates.ALL_DOWN, before.state === planStates.ALL_DOWN);
         for (const { group, families: served } of plan.entries) {
           assert.equal((absent(i, plan)?.get(group) ?? 0) & served, 0, "what is down serves it");

@@ -140,14 +140,14 @@ test("a policy that names one other answers as that one does, whatever is down",
     order: fc.constantFrom("nearest", "weight"),
     spread: fc.integer({ min: 1, max: 3 }),
     skip: fc.integer({ min: 0, max: 2 }),
-    families: fc.constantFrom("apart", "together"),
+    families: fc.constantFrom("apart", "together", undefined),
     fence: fc.boolean(),
     ttlSecs: fc.integer({ min: 0, max: 600 }),
   });
   fc.assert(
     fc.property(options, fc.subarray(ids), fc.subarray(ids), (fields, down, draining) => {
       const inner = { ...fields, id: "inner", match: rows({ EU: "p", default: "q p" }) } as const;
-      const outer = { match: rows({ default: "policy:inner" }) };
+      const outer = { match: rows({ default: "policy:inner" }), families: undefined };
       const facts = {
         ...Object.fromEntries(draining.map((id) => [id, { status: "draining" } as const])),
         ...Object.fromEntries(down.map((id) => [id, DOWN])),

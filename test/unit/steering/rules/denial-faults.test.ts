@@ -33,9 +33,16 @@ function listFindings(t, policy, types = ["A", "AAAA"]) {
 test("a rule or a branch that denies AAAA to some clients is a finding", (t) => {
   assert.deepEqual(listFindings(t, RULES), ["STEER_IPV6_DENIAL"]);
   assert.deepEqual(listFindings(t, { ...SHARES, families: "together" }), ["STEER_IPV6_DENIAL"]);
+  const withStandby = { match: { EU: ["old", "dual"], default: ["dual"] } };
+  assert.deepEqual(listFindings(t, withStandby), ["STEER_IPV6_DENIAL"]);
 
   assert.deepEqual(listFindings(t, RULES, ["A"]), [], "the advice works");
-  assert.deepEqual(listFindings(t, SHARES), [], "the other branch answers");
+  assert.deepEqual(
+    listFindings(t, { ...SHARES, families: "apart" }),
+    [],
+    "the other branch answers",
+  );
+  assert.deepEqual(listFindings(t, { pools: ["old", "dual"] }), [], "a standby gets nobody");
   assert.deepEqual(listFindings(t, { pool: "old" }), [], "nobody gets IPv6");
 });
 

@@ -18,7 +18,7 @@ staging: { endpoints: { a: { pop: fra, v4: 10.20.0.99, v6: "fd00::99", target: s
 `);
 
 /** The function gives the values of a type that secondaries get for the policy `www`. */
-function flatten(t, policies: object) {
+function flatten(t, policies: object, written = POOLS) {
   const text = stringify({
     pops: { fra: { latitude: 50, longitude: 8 }, iad: { latitude: 39, longitude: -77 } },
     maps: {
@@ -28,7 +28,7 @@ function flatten(t, policies: object) {
         networks: { office: { prefixes: ["10.0.0.0/8"] } },
       },
     },
-    pools: POOLS,
+    pools: written,
     policies,
     zones: {},
   });
@@ -55,7 +55,7 @@ test("secondaries get the first pool of each public rule, without standby or off
   const sent = flatten(t, { www: { match } });
   assert.equal(sent("A"), "192.0.2.1 192.0.2.4");
   assert.equal(sent("CNAME"), "main.example.net.");
-  assert.equal(sent("AAAA"), "2001:db8::3", "the public gets the backup for this family");
+  assert.equal(sent("AAAA"), "", "the backup gets nobody in either family");
 });
 
 test("a type that only the office has is not sent", (t) => {
@@ -65,16 +65,30 @@ test("a type that only the office has is not sent", (t) => {
   );
 });
 
-test("with families together, a backup does not get all queries for IPv6", (t) => {
-  assert.equal(
-    flatten(t, { www: { pools: ["main", "backup"], families: "together" } })("AAAA"),
-    "",
-  );
+test("with families apart, a backup or a canary gives the family that only it has", (t) => {
+  for (const rule of [["main", "backup"], { main: 95, backup: 5 }]) {
+    const send = (families?) => flatten(t, { www: { match: { default: rule }, families } })("AAAA");
+    assert.deepEqual([send(), send("together"), send("apart")], ["", "", "2001:db8::3"]);
+  }
 });
 
-test("all shares are sent except those of 0, and the largest gives the CNAME", (t) => {
-  const sent = flatten(t, { www: { shares: { backup: 0, europe: 10, main: 90 } } });
+test("small shares are not sent, and the largest gives the CNAME", (t) => {
+  const sent = flatten(t, { www: { shares: { backup: 5, europe: 35, main: 60 } } });
   assert.deepEqual([sent("A"), sent("CNAME")], ["192.0.2.1 192.0.2.4", "main.example.net."]);
+  assert.equal(sent("A", { "pop:fra": "draining" }), "192.0.2.3");
+});
+
+test("small weights are not sent, among the endpoints that share clients", (t) => {
+  const endpoints = {
+    big: { pop: "fra", v4: "192.0.2.1", weight: 100 },
+    canary: { pop: "fra", v4: "192.0.2.2", weight: 5 },
+    alone: { pop: "iad", v4: "192.0.2.3", weight: 5 },
+  };
+  const send = (options) =>
+    flatten(t, { www: { pool: "p", ...options } }, { p: { endpoints } })("A");
+  assert.equal(send({}), "192.0.2.1 192.0.2.3");
+  assert.equal(send({ order: "weight" }), "192.0.2.1");
+  assert.equal(send({ picker: "all" }), "192.0.2.1 192.0.2.2 192.0.2.3");
 });
 
 test("a named policy is asked only for the clients that reach it", (t) => {
@@ -114,7 +128,7 @@ test("each address that secondaries get is one that some public client gets", (t
   );
 
   const outer = matches(fc.oneof(rules, fc.constant("policy:inner")));
-  const families = fc.constantFrom({}, { families: "together" });
+  const families = fc.constantFrom({}, { families: "together" }, { families: "apart" });
   const property = fc.property(outer, matches(rules), families, (match, inner, options) => {
     const text = stringify({
       pops: { fra: { latitude: 50, longitude: 8 }, iad: { latitude: 39, longitude: -77 } },

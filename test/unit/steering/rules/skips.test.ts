@@ -94,7 +94,7 @@ const options = fc.record(
   {
     slowStartSecs: fc.constantFrom(0, 160),
     moveMaxRatio: fc.constant(0.1),
-    families: fc.constantFrom("apart", "together"),
+    families: fc.constantFrom("apart", "together", undefined),
     fence: fc.boolean(),
   },
   { requiredKeys: ["slowStartSecs"] },

@@ -113,3 +113,15 @@ test("maps that place one datacenter differently are reported", (t) => {
     "config:3: another map has different coordinates for a; they are used for this map too",
   ]);
 });
+
+test("datacenters with unequal families keep failing over apart", (t) => {
+  const dcmap = "a => { plugin => multifo, addrs_v4 => [ 192.0.2.1 ] }, b => [ 2001:db8::2 ]";
+  assert.equal(geo(t, dcmap, "r DYNA geoip!r\n").made.policies.r.families, "apart");
+});
+
+test("an address without a datacenter gets the POP that it has in another resource", (t) => {
+  const multifo = "multifo => { all => [ 192.0.2.1, 192.0.2.9 ] }";
+  const { made } = geo(t, PLAIN, "r DYNA geoip!r\nall DYNA multifo!all\n", "", multifo);
+  const pops = Object.values(made.pools.all.endpoints).map(({ pop }) => pop);
+  assert.deepEqual([pops, made.policies.all.order], [["a", "anywhere"], "weight"]);
+});

@@ -118,9 +118,10 @@ test("a row whose pools have only IPv6 leaves its IPv4 clients without an answer
       }),
     );
   const [detail] = rows("{ EU: six, default: four }", "<CONFIG_STEER_NO_ADDRESS>www");
-  assert.match(detail!, /clients of rule EU get no answer for A, because no endpoint of its pools/);
+  assert.match(detail!, /clients of rule EU get no answer for A, because its first pool has none/);
   rows("{ EU: policy:inner, default: four }", "<CONFIG_STEER_NO_ADDRESS>www");
-  assert.deepEqual(rows("{ EU: [six, four], default: four }", "www"), []);
+  rows("{ EU: [six, four], default: four }", "<CONFIG_STEER_NO_ADDRESS>www");
+  assert.deepEqual(rows("{ EU: [six, four], default: four }, families: apart", "www"), []);
 });
 
 test("the TTL lies between its bounds", () => {

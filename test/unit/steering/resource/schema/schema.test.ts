@@ -25,7 +25,6 @@ test("a policy has the defaults of the founding paper", () => {
     picker: "rendezvous",
     answers: 1,
     allDown: "all",
-    families: "apart",
     fence: false,
     ttlSecs: 300,
     ttlDegradedSecs: 60,
