@@ -121,8 +121,8 @@ test("PowerDNS and its import are equivalent, whatever fails", { skip }, async (
   const { port, url } = await startPowerDns(site, webPort);
   const done = await runVerb(site, "import", "powerdns", "pdns.conf", "--accept-differences");
   assert.equal(done.code, 0, done.err);
-  assert.match(done.err, / 0 lost\. Names in them: 3 approximated, 0 lost/);
-  assert.equal(done.err.match(/its probe follows redirects only/g)!.length, 3);
+  assert.match(done.err, / 0 lost\. Names in them: 5 approximated, 0 lost/);
+  assert.equal(done.err.match(/its probe follows redirects only/g)!.length, 5);
   const { node: _, ...sections } = parse(done.out);
   site.configure(sections);
   const { v4 } = await startTestDaemon(site);
@@ -177,7 +177,7 @@ test("PowerDNS and its import are equivalent, whatever fails", { skip }, async (
       const byApi = await runVerb(site, "import", "powerdns", url, "--key-file=key", "--zones=api");
       assert.match(
         byApi.err,
-        /no TSIG keys are imported.* 0 lost\. Names in them: 3 approximated, 0 lost/s,
+        /no TSIG keys are imported.* 0 lost\. Names in them: 5 approximated, 0 lost/s,
       );
       const steered = (zones: Record<string, { steer: object }>) =>
         Object.values(zones).flatMap(({ steer }) => Object.keys(steer));
