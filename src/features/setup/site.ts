@@ -125,8 +125,6 @@ node:
   listen: ${JSON.stringify(addresses)}
   state: ${toYamlScalar(state === undefined ? defaultState : resolveArgumentPath(call, state))}
   api: ${JSON.stringify(api ?? "127.0.0.1:8443")}
-  # A change that takes answers away from clients needs --force.
-  requireForce: true
 
 zones: {}
 `;

@@ -18,6 +18,8 @@ export type ServerReply<T = unknown> =
       readonly kind: "problem";
       readonly detail: string;
       readonly reasons: readonly string[];
+      /** The harms for which a change needs `force`. */
+      readonly harms?: readonly string[];
       readonly status?: number;
     }
   /** No server answered. `reason` is a phrase for people. */
@@ -181,11 +183,13 @@ function readReply(status: number, text: string, isText: boolean): ServerReply {
   if (status >= 200 && status < 300) return { kind: "document", document };
 
   // The PowerDNS API has `error` in place of `detail`.
-  const { error, detail = error, reasons } = (document ?? {}) as Record<string, unknown>;
+  const { error, detail = error, reasons, errors } = (document ?? {}) as Record<string, unknown>;
+  const harms = (Array.isArray(errors) ? errors : []).filter((entry) => entry?.field === "force");
   return {
     kind: "problem",
     detail: typeof detail === "string" ? detail : `status ${status}`,
     reasons: Array.isArray(reasons) ? reasons.map(String) : [],
+    ...(harms.length > 0 && { harms: harms.map((harm) => String(harm.detail)) }),
   };
 }
 

@@ -22,9 +22,6 @@ export interface ChangeFlags {
   readonly force?: true | undefined;
 }
 
-/** A refusal lists each harm as an error of this field. */
-const HARM_PREFIX = "force: ";
-
 /** Sends a change and prints the reply. If the person accepts its harms, it is repeated with `force`. */
 export async function askForChange<T>(
   server: ServerContext,
@@ -35,10 +32,8 @@ export async function askForChange<T>(
   const reply = await request(server, buildCall(flags));
   if (reply.kind === "document") return printOutput(server, reply.document, output);
 
-  const harms = (reply.kind === "problem" ? reply.reasons : [])
-    .filter((reason) => reason.startsWith(HARM_PREFIX))
-    .map((reason) => reason.slice(HARM_PREFIX.length));
-  if (harms.length === 0 || !mayAsk(server, flags)) return printRefusal(server, reply);
+  const harms = reply.kind === "problem" ? reply.harms : undefined;
+  if (harms === undefined || !mayAsk(server, flags)) return printRefusal(server, reply);
   if (!(await confirmHarms(server, harms))) return exitCodes.NEGATIVE;
   return ask(server, buildCall({ force: true }), output);
 }

@@ -25,6 +25,7 @@ test("a change goes to some clients first, and is promoted or withdrawn", async 
   assert.deepEqual(change?.kind === "change" && change.staged, {
     stages: [10, 50],
     stageSecs: 120,
+    force: true,
   });
 
   const other = await run("apply --yes --force --socket s", actions);
