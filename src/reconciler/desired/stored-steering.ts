@@ -62,7 +62,7 @@ export interface StoredConfiguration {
   readonly deleted: readonly string[];
   /** One line for each zone setting of the API that these files override. */
   readonly overridden: readonly string[];
-  /** The highest number of any export, including one that was rolled back. */
+  /** No export has had a higher number, including one that was rolled back. */
   readonly lastExport: number;
 }
 
@@ -98,7 +98,8 @@ export function readStoredConfiguration(
     .reduce((last, exported) => Math.max(last, exported.exportNumber), zones.lastExport());
 
   const zoneFacts = {
-    lastExport: Math.max(lastExport, state.exportNumber ?? 0),
+    // An export that no row remembers has still made a revision, whose number is above its own.
+    lastExport: Math.max(lastExport, state.exportNumber ?? 0, (loaded.revision ?? 0) - 1),
     settingsOf,
     exportedOf: (apex: string) => zones.rowOf(apex)?.exported,
     deleted: loaded.state.zones

@@ -122,6 +122,10 @@ export function adjustWrittenRows(
 function findReplacedChanges(reader: StoreReader, state: DesiredState): Map<string, TakenChange> {
   const changes = findExportedChanges(reader, readLaterChanges(reader, state), state);
   // `state.written` has the resources as the files write them, if these are known.
+  // If the export had no change of a row, the row's open change is a later one, and must stay.
+  if (isRollback(state)) {
+    for (const [key, change] of changes) if (!isChange(change)) changes.delete(key);
+  }
   if (changes.size === 0 || state.written === undefined || isOwnExport(reader, state))
     return changes;
 

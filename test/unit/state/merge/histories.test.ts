@@ -87,6 +87,12 @@ for (const { name, create, pinned } of ENGINES) {
   });
 }
 
+test("steering: rolling back and forward between exports keeps the changes by API", async (t) => {
+  const { folder } = createFolder(t);
+  for (const seed of [909, 929])
+    assert.deepEqual((await play(folder, createSteeringEngine, seed)).faults, [], `seed ${seed}`);
+});
+
 // docs/changes.md says so.
 for (const [create, item, afterRollback] of [
   [createRecordEngine, "host1", 1],
