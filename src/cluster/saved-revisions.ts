@@ -51,10 +51,14 @@ export async function showRevision(stateFolder: string): Promise<void> {
 
 /** The number of the last revision in a state folder; 0 if none can be read. */
 export function readLastRevisionNumber(stateFolder: string): number {
+  return readRevisions(stateFolder).at(-1)?.number ?? 0;
+}
+
+/** Returns none if they cannot be read. */
+export function readRevisions(stateFolder: string): SavedCluster["revisions"] {
   try {
-    const { revisions } = decode(readFileSync(join(stateFolder, REVISIONS_FILE))) as SavedCluster;
-    return revisions.at(-1)?.number ?? 0;
+    return (decode(readFileSync(join(stateFolder, REVISIONS_FILE))) as SavedCluster).revisions;
   } catch {
-    return 0;
+    return [];
   }
 }

@@ -30,6 +30,7 @@ import {
 } from "../../src/reconciler/reload/configuration.ts";
 import { createKeyring } from "../../src/reconciler/reload/keyring.ts";
 import { createReloads } from "../../src/reconciler/reload/reloads.ts";
+import { listUnappliedEdits } from "../../src/reconciler/reload/unapplied.ts";
 import type { Host, Thread } from "../../src/reconciler/service-host/service.ts";
 import { reloadAll } from "../../src/reconciler/service-host/settled.ts";
 import { createTransferHandlers } from "../../src/reconciler/service-host/transfer-reports.ts";
@@ -197,5 +198,12 @@ async function reloadAndConfirm(host: ControlHost): Promise<ReloadResult> {
   host.catalogs.confirm();
   if (result.ok) host.services.confirmed();
   host.checkCatalogs();
-  return result;
+
+  const server = { configFile: host.data.configFile, stateFolder: host.stateFolder };
+  const edits = await listUnappliedEdits(server, host.configuration.state);
+  if (edits.length === 0) return result;
+  // SIGHUP gets no reply.
+  host.log.warn({ edits }, "the reload has not brought all edits into force");
+  const reasons = [...result.reasons, ...edits];
+  return { ...result, ok: false, reasons, ...(result.ok && { isPartial: true }) };
 }

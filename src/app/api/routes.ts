@@ -142,7 +142,7 @@ export const routes: readonly RouteRow[] = [
       one("Condition", "Everything is in force."),
       one(
         "Problem",
-        "Something was refused, see `reasons`. Its previous version stays in service.",
+        "Something was refused, or needs a restart or `apply`, see `reasons`. Its previous version stays in service.",
         422,
       ),
     ],
@@ -156,9 +156,12 @@ export const routes: readonly RouteRow[] = [
           result.reasons,
         );
 
-      const detail = result.inForce
-        ? "The configuration is in force, but some of its files cannot be used. Their previous versions, if any, stay in service."
-        : "The configuration was refused. The previous one stays in service.";
+      let detail = "The configuration was refused. The previous one stays in service.";
+      if (result.isPartial) detail = "These edits are not in force. All others are.";
+      else if (result.inForce) {
+        detail =
+          "The configuration is in force, but some of its files cannot be used. Their previous versions, if any, stay in service.";
+      }
       const warnings = (result.warnings ?? []).map((warning) => `warning: ${warning}`);
       return problemReply(422, detail, [...result.reasons, ...warnings]);
     },

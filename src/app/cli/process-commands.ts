@@ -106,7 +106,8 @@ const verbs: readonly Verb<ProcessActions>[] = [
     doc: "Waits until the new version is in force or has been refused, and prints errors.",
     arguments: [],
     options: ofServer,
-    negative: "the configuration or a zone was refused, and its previous version stays in service",
+    negative:
+      "an edit is not in force: it was refused, needs a restart, or in a cluster needs `apply`",
     examples: [{ line: "azimuth reload", doc: "load changed files" }],
     run: (call) => withServer(call, runReload),
   },

@@ -55,7 +55,7 @@ const numberCheck = must(
 const base: OptionRow = {
   flags: "--base <revision>",
   check: numberCheck,
-  doc: "Refuse the change if another revision is in force. `azimuth revision` prints the number.",
+  doc: "Refuse the change if another revision is in force. It overrides the revision that exported files record.",
 };
 
 const revisionCheck = must(
@@ -83,7 +83,7 @@ interface ClusterOptions extends ChangeOptions {
 type ClusterCall = Call<ClusterOptions, ClusterActions>;
 
 const reasonsForRefusal =
-  "the configuration has an error, the review finds a harm, someone else changed it first, or no majority of the servers can be reached";
+  "the configuration has an error, the review finds a harm, the files are outdated, or no majority of the servers can be reached";
 
 /**
  * A verb is one command. Its `negative` says when it exits with 1. `ofServer` are the options that
@@ -139,7 +139,6 @@ const verbs: readonly Verb<ClusterActions>[] = [
       },
       { line: "azimuth apply azimuth.yaml --yes", doc: "the same from a script" },
       { line: "azimuth apply azimuth.yaml --markdown", doc: "a preview for a pull request" },
-      { line: "azimuth apply new.yaml --base 12", doc: "only if revision 12 is still in force" },
     ],
     run: runApplyCommand,
   },
@@ -220,7 +219,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
   {
     name: "revision",
     summary: "print the number of the revision in force",
-    doc: "With a file, prints the latest revision that has exactly this configuration and its zone files. That is the number for `apply --base` after you have edited them.",
+    doc: "With a file, prints the latest revision that has exactly this configuration and its zone files.",
     arguments: [{ name: "file", required: false, doc: "Configuration of a checkout." }],
     options: ofServer,
     negative: "no revision has these files, or no majority of the servers can be reached",

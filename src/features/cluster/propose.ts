@@ -11,6 +11,7 @@ import type { Fault } from "../../base/common/faults.ts";
 import type { SharedFiles } from "../../cluster/client.ts";
 import { jsonText } from "../../runtime/terminal/context.ts";
 import type { RemoteOptions } from "../../runtime/terminal/remote.ts";
+import { printable } from "../../runtime/terminal/table.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import type {
   ChangeResult,
@@ -20,6 +21,7 @@ import type {
 } from "../../state/revision/documents.ts";
 import { type FileDigest, treeText } from "../../state/revision/revision.ts";
 import { describeBusyRollout } from "../../state/revision/rollout.ts";
+import type { Checkout } from "./checkout.ts";
 import { confirmReview, type ReviewOptions } from "./review.ts";
 import { askClusterOrExit, type ClusterContext } from "./run-context.ts";
 import { type Files, showChanges } from "./show-changes.ts";
@@ -29,7 +31,7 @@ export interface ChangeOptions extends ReviewOptions, RemoteOptions {
   readonly yes?: true;
   readonly reason?: string;
   readonly dryRun?: true;
-  /** The number of the revision that must be in force. */
+  /** The number of the revision that must be in force. It overrides what a checkout records. */
   readonly base?: string;
 }
 
@@ -49,6 +51,8 @@ interface Proposal {
   readonly ends: RolloutDocument | null;
   /** The findings of `check` that the operator has seen. */
   readonly printed?: readonly Fault[];
+  /** For `apply`: compares the folder of the files with the revision in force. */
+  readonly openCheckout?: (inForce: RevisionFiles) => Promise<Checkout | null>;
 }
 
 export async function propose(
@@ -62,7 +66,13 @@ export async function propose(
   const before = await askClusterOrExit(context, { kind: "files", revision: null });
   const base = before.revision?.number ?? 0;
   const { files, contents, staged, ends } = next;
-  if (refuseIfOutdated(context, before, files, requiredBase)) return exitCodes.NEGATIVE;
+  const checkout = (await next.openCheckout?.(before)) ?? null;
+  const outdated = requiredBase === undefined ? checkout?.outdated : checkBase(base, requiredBase);
+  // The files in force undo nothing, so a script can repeat a command that has succeeded.
+  if (outdated && treeText(new Map(files)) !== treeText(new Map(before.files))) {
+    terminal.err(`azimuth: ${printable(outdated)}\n`);
+    return exitCodes.NEGATIVE;
+  }
 
   // With `true`, long diffs of geofeeds are shortened.
   const isChange = await showChanges(context, before.files, files, contents, true);
@@ -72,6 +82,7 @@ export async function propose(
   }
   if (!isChange && ends === null) {
     printUnchanged(context, before, `Nothing changes: revision ${base} has the same files.`);
+    if (!dryRun) checkout?.record(base);
     // Wait anyway, so that a repeated `apply` still fails if a server has refused this revision.
     return dryRun ? exitCodes.GOOD : waitUntilRevisionServed(context, base);
   }
@@ -105,6 +116,7 @@ export async function propose(
   const request = { kind: "change", base, author, reason, files } as const;
   const result = await askClusterOrExit(context, {
     ...request,
+    reason: checkout?.completeReason(reason) ?? reason,
     contents: newContents,
     staged,
     ...decision,
@@ -116,6 +128,7 @@ export async function propose(
   }
 
   const { number } = result.revision;
+  checkout?.record(number);
   if (context.json) terminal.out(jsonText({ revision: result.revision, changed: true }));
   else terminal.out(`Revision ${number} is agreed on.\n`);
   return staged === undefined
@@ -145,27 +158,13 @@ function describeRefusedChange(
   return `nothing was changed, because revision ${result.current} was made meanwhile. \`azimuth diff ${base} ${result.current}\` shows it; then apply again`;
 }
 
-/**
- * Checks `--base`. If another revision is in force, it prints the error and returns true. If that
- * revision has the same files, the check passes, so that a script can repeat a command that has
- * succeeded.
- */
-function refuseIfOutdated(
-  { terminal }: ClusterContext,
-  inForce: RevisionFiles,
-  files: Files,
-  base: string | undefined,
-): boolean {
-  const number = inForce.revision?.number ?? 0;
-  if (base === undefined || Number(base) === number) return false;
-  if (treeText(new Map(files)) === treeText(new Map(inForce.files))) return false;
+/** Returns the error if `--base` is not the revision in force, or else null. */
+function checkBase(number: number, base: string): string | null {
+  if (Number(base) === number) return null;
 
   const hint =
     Number(base) > 0 && Number(base) < number
       ? ` \`azimuth diff ${base} ${number}\` shows what your files may lack`
       : "";
-  terminal.err(
-    `azimuth: revision ${number} is in force, not ${base}. Nothing was changed.${hint}\n`,
-  );
-  return true;
+  return `revision ${number} is in force, not ${base}. Nothing was changed.${hint}`;
 }

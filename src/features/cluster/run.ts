@@ -49,7 +49,14 @@ export function runApply(
     const shared = await readSharedFiles(context, config, distrust);
     if ("error" in shared) return refuse(context, { error: shared.error });
 
-    const proposal = { ...toProposal(shared), staged, ends: null, printed: faults };
+    const { describeIgnoredNode } = await import("./ignored-node.ts");
+    const ignored = describeIgnoredNode(config, context.serverConfig);
+    if (ignored !== null) context.terminal.err(`azimuth: ${printable(ignored)}\n`);
+
+    const { files, contents } = toProposal(shared);
+    const openCheckout = async (inForce: RevisionFiles) =>
+      (await import("./checkout.ts")).openCheckout(context, config, files, inForce);
+    const proposal = { files, contents, staged, ends: null, printed: faults, openCheckout };
     return propose(context, proposal, { ...options, isCheckPartial: leftToServers.length > 0 });
   });
 }

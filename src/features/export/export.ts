@@ -9,7 +9,7 @@
  *   X1  Everything is read before anything is written, so an error leaves the folder as it was.
  *   X2  No secret becomes readable by more users. A checkout has none. In a whole export the
  *       configuration keeps its file mode, and other files are linked.
- *   X3  Two exports have the same bytes unless something that they contain has changed.
+ *   X3  Two exports have the same bytes unless their revision or something that they contain has changed.
  */
 
 import { existsSync, realpathSync, statSync } from "node:fs";

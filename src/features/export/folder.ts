@@ -21,10 +21,12 @@ import {
 } from "node:fs";
 import { basename, dirname, isAbsolute, join, relative } from "node:path";
 import { makeFolder } from "../../base/system/folder.ts";
+import { hasRevisionInHistory } from "../../cluster/git.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { isUsedStateFolder } from "../../state/config/checkout.ts";
 import { type Loaded, loadConfig } from "../../state/config/load.ts";
 import { readStateFolder, readWrittenNode } from "../../state/config/node/written.ts";
+import { readRevisionLine, withRevisionLine } from "../../state/config/revision-line.ts";
 import { isSafeRelativePath } from "../../state/revision/revision.ts";
 
 export interface ExportContent {
@@ -36,6 +38,8 @@ export interface ExportContent {
    * back.
    */
   readonly removed: readonly string[];
+  /** That of the revision on which the export is based; "" if there is none. */
+  readonly reason: string;
 }
 
 export function refuseFullFolder(folder: string, force: boolean): Refusal | null {
@@ -79,11 +83,21 @@ export function writeCheckout(
   }
 
   for (const link of links) unlinkSync(link);
-  writeExport(config, content, 0o644);
+  writeExport(config, { ...content, text: keepRevisionLine(config, content) }, 0o644);
   for (const path of content.removed) rmSync(join(folder, path), { force: true });
 
   const removal = `the section \`node\` was removed from ${config}${links.length > 0 ? ", and so were the links to a server's files" : ""}`;
   return { warnings: hasNode ? [removal] : [] };
+}
+
+/**
+ * Returns the exported text. If the revision was applied from the history of this folder, it keeps
+ * the folder's revision line: a pipeline must not see a change after each of its own revisions.
+ */
+function keepRevisionLine(config: string, { text, reason }: ExportContent): string {
+  const recorded = existsSync(config) ? readRevisionLine(readFileSync(config, "utf8")) : null;
+  if (recorded === null || !hasRevisionInHistory(dirname(config), reason)) return text;
+  return withRevisionLine(text, { number: recorded.number });
 }
 
 /** The state folder of a configuration; null if there is no such file, or it has no section `node`. */

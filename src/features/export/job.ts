@@ -30,7 +30,7 @@ export async function buildExportReply(config: string): Promise<ExportReply> {
     };
   }
 
-  const { revision, resources, zones, warnings, removed } = content;
+  const { revision, resources, zones, warnings, removed, reason } = content;
   const text = JSON.stringify({
     revision,
     resources,
@@ -41,6 +41,7 @@ export async function buildExportReply(config: string): Promise<ExportReply> {
       path,
       data: Buffer.from(octets).toString("base64"),
     })),
+    reason,
   } satisfies ExportDocument);
 
   // The JSON is escaped to ASCII, so that no piece ends inside a character.

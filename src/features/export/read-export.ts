@@ -8,6 +8,7 @@ import { dirname, join, relative, resolve } from "node:path";
 import { requireText, textOf } from "../../base/common/text.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
 import { readRegular } from "../../base/system/file.ts";
+import { readRevisions } from "../../cluster/saved-revisions.ts";
 import {
   readStoredConfiguration,
   type StoredConfiguration,
@@ -21,6 +22,7 @@ import { withExportMark } from "../../state/config/export-mark.ts";
 import { withoutSecrets } from "../../state/config/inline-secrets.ts";
 import { type Loaded, loadConfig } from "../../state/config/load.ts";
 import { readConfig } from "../../state/config/read-text.ts";
+import { shortDigest, withRevisionLine } from "../../state/config/revision-line.ts";
 import { extractNodeText, readSharedStamp, withoutNode } from "../../state/config/shared.ts";
 import { parseYaml } from "../../state/config/yaml.ts";
 import { editYaml } from "../../state/config/yaml-edit.ts";
@@ -115,7 +117,10 @@ export function readExport(config: string, form: Form, needsMerged: boolean): Ex
   const { isMerging, ...rest } = content;
   const isUnsettled = isMerging || hasOtherRevision(loaded);
   if (needsMerged && isUnsettled && findServerPid(stateFolder) !== null) return MERGING;
-  return { ...rest, loaded, revision: loaded.revision ?? 0 };
+
+  const { revision = 0 } = loaded;
+  const reason = readRevisions(stateFolder).find(({ number }) => number === revision)?.reason ?? "";
+  return { ...rest, loaded, revision, reason };
 }
 
 /**
@@ -184,11 +189,14 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader, nodeFile
   const files = new Map([...zones.files, ...feeds]);
   const removed = listDeletedZoneFiles(loaded, stored, folder).filter((path) => !files.has(path));
 
+  const text = isCheckout ? withCheckoutLine(withoutSecrets(editedText)) : editedText;
+  const digest = isCheckout ? undefined : shortDigest(withoutNode(originalText));
+  const base = { number: loaded.revision ?? 0, digest };
+  // The whole export of a single server is not for `apply`.
+  const isForCluster = isCheckout || Boolean(loaded.node.cluster);
+
   return {
-    text: withExportMark(
-      isCheckout ? withCheckoutLine(withoutSecrets(editedText)) : editedText,
-      mark,
-    ),
+    text: withExportMark(isForCluster ? withRevisionLine(text, base) : text, mark),
     files,
     removed,
     resources,

@@ -5,13 +5,12 @@
  * needs them.
  */
 
-import { dirname, isAbsolute, join, relative } from "node:path";
+import { isAbsolute, join, relative } from "node:path";
 import { type Fault, severityOf } from "../../base/common/faults.ts";
 import { readRegular } from "../../base/system/file.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
-import { estimateDirectiveOutput } from "../../dns/zone/ahead.ts";
-import { generateMasterFile } from "../../dns/zone/master.ts";
+import { generateMasterFile, rrsetToLines } from "../../dns/zone/master.ts";
 import { iterateRRsets } from "../../dns/zone/owner-index.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import { readChangedZone } from "../../reconciler/compile/unbuilt-zone.ts";
@@ -36,6 +35,7 @@ import { placeNowhere } from "../../steering/resource/place.ts";
 import { listSteeringRows } from "../../steering/resource/steered-names.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { Written } from "../../steering/resource/written.ts";
+import { keepIncludes, readWithIncludes, type ZonePlace } from "./includes.ts";
 import type { Draft } from "./sections.ts";
 
 export interface ZoneSources {
@@ -103,7 +103,17 @@ export function buildExportedZoneFiles(
     if (copiedTexts !== null) continue;
 
     if (hasRowsOfOtherFile(sources.reader, zone, read)) isMerging = true;
-    files.set(exportPath, buildZoneText(sources, zone, read, survey));
+    const { folder } = sources;
+    const isZoneFile = (path: string): boolean => survey.zonesByFile.has(join(folder, path));
+    const place = { folder, path: relative(folder, zone.file), exportPath, isZoneFile };
+    const { text, includes } = buildZoneText(sources, zone, read, survey, place);
+    for (const [name, octets] of includes.texts) files.set(name, octets);
+    files.set(exportPath, text);
+    for (const name of includes.inlined) {
+      warnings.push(
+        `${exportPath} has the records of ${name} in place of its $INCLUDE, because they were changed at run time or that file cannot be exported: edits of it will not reach ${zone.apex}`,
+      );
+    }
   }
   return { files, changed: survey.changed.size, isMerging, warnings };
 }
@@ -180,7 +190,8 @@ function buildZoneText(
   zone: Zone,
   read: ReadZone,
   { dropChallenges }: Survey,
-): Uint8Array {
+  place: ZonePlace,
+) {
   const { basis, opaqueOwners = new Set<string>() } = read;
   const parsed = read.zone!;
   const soa = listFileRRsetsAt(parsed, parsed.value.apex).find(({ type }) => type === Type.SOA)!;
@@ -188,13 +199,17 @@ function buildZoneText(
     dropChallenges(zone.apex, rrset),
   );
   const rrsets = allSets.filter(({ rdatas }) => rdatas.length > 0);
-  const pieces = generateMasterFile(
+  const includes = keepIncludes(place, soa, rrsets);
+  const [first = "", ...pieces] = generateMasterFile(
     soa,
-    rrsets.map((rrset) => withOpaque(rrset, opaqueOwners)),
+    includes.rrsets.map((rrset) => withOpaque(rrset, opaqueOwners)),
   );
+  const soaLine = rrsetToLines(soa);
+  const head = soaLine + includes.directives + first.slice(soaLine.length);
 
   const exportLine = buildExportLine(sources, zone, basis?.file ?? undefined, dropChallenges);
-  return Buffer.concat([exportLine, ...pieces].map((piece) => Buffer.from(piece)));
+  const text = Buffer.concat([exportLine, head, ...pieces].map((piece) => Buffer.from(piece)));
+  return { text, includes };
 }
 
 /**
@@ -250,29 +265,4 @@ function keepLocalZoneFolders({ raw, folder }: ZoneSources, draft: Draft): Reado
   });
   if (kept.length < rows.length) draft.set("zoneFolders", kept.length === 0 ? undefined : kept);
   return new Set(expandFolders(kept, (path) => join(folder, path), placeNowhere("")).files);
-}
-
-/**
- * Reads a zone file and all files that it includes, by path. Returns null unless all of them can be
- * read below the folder.
- */
-function readWithIncludes(
-  folder: string,
-  firstPath: string,
-): ReadonlyMap<string, Uint8Array> | null {
-  const texts = new Map<string, Uint8Array>();
-  // The set grows during the loop by the included files.
-  const paths = new Set([firstPath]);
-  for (const path of paths) {
-    // A string stands for a path outside the folder, or a file that cannot be read.
-    const octets = isSafeRelativePath(path) ? readRegular(join(folder, path)) : "";
-    if (typeof octets === "string") return null;
-    texts.set(path, octets);
-    // The estimate is not used. Its callback is a way to get the path of each $INCLUDE.
-    estimateDirectiveOutput(octets, (included) => {
-      paths.add(isAbsolute(included) ? included : join(dirname(path), included));
-      return 0;
-    });
-  }
-  return texts;
 }

@@ -17,15 +17,16 @@ import { readRevisionFiles } from "../../cluster/saved-revisions.ts";
 import { estimateDirectiveOutput } from "../../dns/zone/ahead.ts";
 import { findLastGood } from "../../reconciler/reload/find-last-good.ts";
 import { markBackup } from "../../runtime/keys/backup-mark.ts";
-import { KEYS_FOLDER } from "../../runtime/keys/key-folder.ts";
+import { KEYS_FOLDER, readKey } from "../../runtime/keys/key-folder.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { loadConfig } from "../../state/config/load.ts";
+import { holdsPrivateKeys } from "../../state/config/node/cluster.ts";
 import { readStateFolder } from "../../state/config/node/written.ts";
 import { explainOtherFormat } from "../../state/files/format.ts";
 import { syncToDisk } from "../../state/files/write-file.ts";
 import { isSafeRelativePath } from "../../state/revision/revision.ts";
 import { openForReading, STORE_FILE } from "../../state/store/database.ts";
-import { KEY_SCOPES } from "../../state/store/key-rows.ts";
+import { KEY_SCOPES, readKeyRow } from "../../state/store/key-rows.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
 import { hasOwnFile } from "../../steering/resource/roles.ts";
 import { type AddMember, type Manifest, type Member, memberName, writeArchive } from "./archive.ts";
@@ -46,6 +47,8 @@ export interface BackupReport {
   /** Files that the server needs, and the backup does not have. */
   readonly lacking: readonly string[];
   readonly warnings: readonly string[];
+  /** Nothing is lacking, and the configuration has no errors: a server can start from the backup. */
+  readonly complete: boolean;
 }
 
 /** A file changed or vanished while it was read. The backup then starts again. */
@@ -68,12 +71,9 @@ export async function makeBackup(
     // If the configuration has errors, the last good one says which files are needed.
     const sources = value ?? findLastGood(config);
     if (sources === null) return { error: `${config} has errors`, faults };
-    const warnings = value
-      ? []
-      : [`${config} has errors: correct them before you start a server from this backup`];
 
     try {
-      return await writeBackup(config, file, sources, warnings);
+      return await writeBackup(config, file, sources, value === null);
     } catch (error) {
       if (error instanceof FileChanged && tries < TRIES_MAX) continue;
       return { error: `no backup was written: ${reasonOf(error)}` };
@@ -85,8 +85,11 @@ async function writeBackup(
   config: string,
   file: string,
   sources: Sources,
-  warnings: string[],
+  hasErrors: boolean,
 ): Promise<BackupReport> {
+  const warnings = hasErrors
+    ? [`${config} has errors: correct them before you start a server from this backup`]
+    : [];
   // The scratch folder is beside the result, because /tmp may be too small for the store.
   const scratch = mkdtempSync(`${file}.new-`);
   try {
@@ -103,18 +106,17 @@ async function writeBackup(
       await addConfiguration(config, sources, collector, warnings);
     });
 
-    if (lacksKeys(stateFolder, scratch)) warnings.push(NO_KEYS);
-    renameSync(archive, file);
+    checkKeys(sources, scratch, lacking, warnings);
+    const complete = lacking.size === 0 && !hasErrors;
+    // The earlier backup may be the only one with what this one lacks.
+    const target = !complete && existsSync(file) ? `${file}.incomplete` : file;
+    renameSync(archive, target);
     syncToDisk(dirname(file));
     // Records the time, so that `azimuth dnssec status` can name keys that are newer.
-    markBackup(stateFolder, new Date(about.madeAt));
-    return {
-      file,
-      files: taken.size,
-      octets: statSync(file).size,
-      lacking: [...lacking],
-      warnings,
-    };
+    if (complete) markBackup(stateFolder, new Date(about.madeAt));
+
+    const { size: octets } = statSync(target);
+    return { file: target, files: taken.size, octets, lacking: [...lacking], warnings, complete };
   } finally {
     rmSync(scratch, { recursive: true, force: true });
   }
@@ -123,14 +125,26 @@ async function writeBackup(
 const NO_KEYS =
   "zones are signed, but this server has no private keys: make a backup of a signer too";
 
-/**
- * Whether zones are signed, but this server has no key files. `scratch` has the copy of the store.
- */
-function lacksKeys(stateFolder: string, scratch: string): boolean {
-  if (existsSync(join(stateFolder, KEYS_FOLDER))) return false;
+/** Adds the private keys that a signer lacks or cannot use. `scratch` has the copy of the store. */
+function checkKeys({ node }: Sources, scratch: string, lacking: Set<string>, warnings: string[]) {
   const reader = openStoreReader(scratch);
   try {
-    return reader.scopes(KEY_SCOPES).length > 0;
+    const apexes = reader.scopes(KEY_SCOPES).map((scope) => scope.slice(KEY_SCOPES.length));
+    if (!holdsPrivateKeys(node.cluster, node.signing.secretFile)) {
+      if (apexes.length > 0) warnings.push(NO_KEYS);
+      return;
+    }
+
+    for (const apex of apexes) {
+      const state = readKeyRow(reader, apex)?.state;
+      const keys = state !== undefined && "keys" in state ? state.keys : [];
+      for (const { id } of keys.filter(({ isPublicOnly }) => !isPublicOnly)) {
+        const key = readKey(node.stateFolder, apex, id);
+        if (key instanceof Uint8Array) continue;
+        lacking.add(key.place.file);
+        warnings.push(key.detail);
+      }
+    }
   } finally {
     reader.close();
   }
@@ -314,5 +328,5 @@ async function addConfiguration(
 
   for (const file of optional) await addFile(file, true);
   for (const file of volatile)
-    leaveOut(file, "holds health results that would be outdated after a restore");
+    warnings.push(`${file} is left out: its health results would be outdated after a restore`);
 }

@@ -77,8 +77,14 @@ const verbs: readonly Verb[] = [
     arguments: [
       { name: "file", required: true, doc: "File to write. Only its owner can read it." },
     ],
-    options: [{ flags: "--force", doc: "Replace the file if it exists." }, config, json, color],
-    negative: "the file exists or cannot be written, or a file of the server cannot be read",
+    options: [
+      { flags: "--force", doc: "Replace the file if it exists, and the backup is complete." },
+      config,
+      json,
+      color,
+    ],
+    negative:
+      "the file exists or cannot be written, the backup lacks a file, or the configuration has errors",
     examples: [{ line: "azimuth backup ns1.tar.gz", doc: "back up this server" }],
     run: runBackupCommand,
   },
@@ -163,7 +169,7 @@ function runBackupCommand(call: Call<Options>): Promise<Outcome> {
     if ("error" in report) return refuse(call, report);
     printWarnings(call, report.warnings);
     printDocument(call, report, formatBackupReport);
-    return exitCodes.GOOD;
+    return report.complete ? exitCodes.GOOD : exitCodes.NEGATIVE;
   });
 }
 

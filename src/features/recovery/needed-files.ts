@@ -24,8 +24,8 @@ export interface NeededFiles {
   /** Certificates, secrets, databases, lists and strategies. */
   readonly required: readonly string[];
   /**
-   * Programs and other files that a package or a tool may own. A problem with one never makes a
-   * backup or a restore fail.
+   * Programs and other files that a package or a tool may own. A backup is written and
+   * restored also if one cannot be read or written.
    */
   readonly optional: readonly string[];
   /**

@@ -15,11 +15,12 @@ import { readBody, sendRequest } from "../../base/system/http-client.ts";
 import { type Call, resolveArgumentPath } from "../../runtime/terminal/command.ts";
 import { printable } from "../../runtime/terminal/table.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
+import { writeConfig } from "../../state/config/write-text.ts";
 import { readOptions } from "../../steering/agent/agent.ts";
 import { listListeners } from "../../steering/agent/latencies.ts";
 import type { AgentOptions } from "../../steering/agent/options.ts";
 import type { Report } from "../../steering/agent/report.ts";
-import { waitFor, writeConfig } from "./start.ts";
+import { waitFor } from "./start.ts";
 import { AGENT_CONFIG, canUseSystemd, findAgentKeyPath, startAgentService } from "./systemd.ts";
 
 export interface AgentSetupOptions {

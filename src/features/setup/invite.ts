@@ -23,6 +23,7 @@ import { jsonText } from "../../runtime/terminal/context.ts";
 import { printable } from "../../runtime/terminal/table.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import { listenText } from "../../state/config/listen.ts";
+import { withRevisionLine } from "../../state/config/revision-line.ts";
 import type { Member, Role } from "../../state/store/member-rows.ts";
 import { parseDuration } from "../../steering/planning/forced-durations.ts";
 import {
@@ -166,7 +167,8 @@ export async function foundCluster(
     members: membersToJson([member]),
     signingSecret: `${randomBytes(32).toString("base64")}\n`,
   });
-  return founder;
+  // With this line, `apply` refuses the file once a revision has come from elsewhere.
+  return { ...founder, text: withRevisionLine(founder.text, { number: 0 }) };
 }
 
 export function requireNoCluster(stateFolder: string): void {

@@ -15,6 +15,7 @@ import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import { isLoopback, listenText } from "../../state/config/listen.ts";
 import { findOwnAddress } from "../../state/config/node/cluster.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
+import { writeConfig } from "../../state/config/write-text.ts";
 import {
   canConnect,
   isOwnAddress,
@@ -40,14 +41,7 @@ import {
   saveIdentity,
   warn,
 } from "./site.ts";
-import {
-  controlSocketPath,
-  handOver,
-  isRunning,
-  readFleet,
-  waitFor,
-  writeConfig,
-} from "./start.ts";
+import { controlSocketPath, handOver, isRunning, readFleet, waitFor } from "./start.ts";
 
 type Print = (line: string) => void;
 

@@ -16,6 +16,7 @@ import {
   listenText,
   parseSingleAddress,
 } from "../../state/config/listen.ts";
+import { writeConfig } from "../../state/config/write-text.ts";
 import { contains, parseAddress, parsePrefix } from "../../steering/geo/prefix.ts";
 import {
   findDefaultAddress,
@@ -26,7 +27,6 @@ import {
 } from "./addresses.ts";
 import { NodeEditor, type Path } from "./node-editor.ts";
 import { actAsOwner, loadText } from "./site.ts";
-import { writeConfig } from "./start.ts";
 
 /**
  * Multicast, broadcast and link-local addresses. Linux lets a socket bind these, so they would pass

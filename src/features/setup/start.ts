@@ -24,7 +24,7 @@ import { LOG_NAME } from "../../runtime/telemetry/log-file.ts";
 import type { Call } from "../../runtime/terminal/command.ts";
 import { request } from "../../runtime/terminal/request.ts";
 import { findServerPid } from "../../runtime/threads/claim.ts";
-import { beginFile } from "../../state/files/write-file.ts";
+import { writeConfig } from "../../state/config/write-text.ts";
 import type { ClusterDocument } from "../../state/revision/documents.ts";
 import { requirePorts } from "./addresses.ts";
 import { type Installation, makeServerFolders } from "./site.ts";
@@ -106,24 +106,6 @@ export async function bringUpServer(call: Call, site: Installation): Promise<voi
 /** Puts a changed section `node` into force without losing a query. */
 export function handOver(call: Call, { file }: Installation): Promise<void> {
   return runVerb(call, "upgrade", "--wait", String(SLOW_MS / 1000), "--config", file);
-}
-
-/**
- * Writes the file atomically. An existing one keeps its owner and mode, and a link to it stays a
- * link.
- */
-export function writeConfig(file: string, octets: Uint8Array, exists: boolean): void {
-  const path = exists ? realpathSync(file) : file;
-  const writer = beginFile(path, 0o644);
-  try {
-    // The service must be able to read it, whatever the umask is.
-    writer.takeRights(exists ? statSync(path) : { ...statSync(dirname(path)), mode: 0o644 });
-    writer.write(octets);
-    writer.commit();
-  } finally {
-    // This does nothing after a commit.
-    writer.discard();
-  }
 }
 
 /**

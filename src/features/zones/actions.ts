@@ -5,8 +5,7 @@
  */
 
 import { realpathSync } from "node:fs";
-import { readFile, stat } from "node:fs/promises";
-import { dirname, join, relative } from "node:path";
+import { join, relative } from "node:path";
 import { forgetSetbacks } from "../../base/system/budget/setbacks.ts";
 import type { ControlTransfer } from "../../reconciler/desired/transfer.ts";
 import {
@@ -16,6 +15,7 @@ import {
 } from "../../reconciler/desired/unserved-text.ts";
 import type { Loop } from "../../reconciler/jobs/loop.ts";
 import type { EditReview } from "../../reconciler/live-review/edits.ts";
+import { findUnappliedEdit, NOT_APPLIED } from "../../reconciler/reload/unapplied.ts";
 import { ORDER_WAIT_MS, waitUntil } from "../../reconciler/service-host/settled.ts";
 import type { Condition, ZoneAction } from "../../state/documents/documents.ts";
 import { isSafeRelativePath, SHARED_FOLDER } from "../../state/revision/revision.ts";
@@ -56,7 +56,6 @@ export interface ZoneActionsOptions {
  */
 const NO_FLUSH_IN_CLUSTER =
   "The changes are in the store of the cluster, and the zone file is left as it is. `azimuth export` writes them as files.";
-const NOT_APPLIED = "has edits that a reload does not load in a cluster: run `azimuth apply`";
 const NO_FILE = "The zone has no file; all its records are in the store.";
 
 const refuse = (reason: string): Condition => ({ ok: false, reasons: [reason] });
@@ -107,7 +106,9 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
       if (action !== "flush" && action !== "notify") forgetSetbacks(apex);
 
       if (action === "reload") {
-        const editedPath = await findUnappliedEdit(options, zone);
+        // On a single server, the zone's file is not in the folder of a revision.
+        const path = relative(join(options.stateFolder, SHARED_FOLDER), zone.file);
+        const editedPath = isSafeRelativePath(path) ? await findUnappliedEdit(options, path) : null;
         return editedPath === null ? reload(apex) : refuse(`${editedPath} ${NOT_APPLIED}`);
       }
 
@@ -156,28 +157,5 @@ function realPath(path: string): string {
     return realpathSync.native(path);
   } catch {
     return path;
-  }
-}
-
-/**
- * In a cluster, a zone is loaded from a copy in the state folder, which comes with a revision.
- * Returns the path of the original beside the configuration file if it is newer than the copy and
- * differs from it, or else null. An older original is ignored, because the revision may have been
- * applied on another machine.
- */
-async function findUnappliedEdit(
-  { configFile, stateFolder }: ZoneActionsOptions,
-  { file }: Zone,
-): Promise<string | null> {
-  const path = relative(join(stateFolder, SHARED_FOLDER), file);
-  // The zone's file is not one of these copies, as on a single server.
-  if (!isSafeRelativePath(path)) return null;
-
-  const original = join(dirname(configFile), path);
-  try {
-    if ((await stat(original)).mtimeMs <= (await stat(file)).mtimeMs) return null;
-    return (await readFile(original)).equals(await readFile(file)) ? null : original;
-  } catch {
-    return null;
   }
 }

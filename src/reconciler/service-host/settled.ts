@@ -25,7 +25,7 @@ import {
 import type { Loop } from "../jobs/loop.ts";
 import type { EditReview } from "../live-review/edits.ts";
 import type { ChangedFiles } from "../reload/changed-files.ts";
-import { type Configuration, NEEDS_RESTART, reloadAfterShortage } from "../reload/configuration.ts";
+import { type Configuration, reloadAfterShortage } from "../reload/configuration.ts";
 import { findChangedMembers, hasLargeFolders } from "../reload/large-folders.ts";
 
 /** How long a command may take before the reply reports that it is still running. */
@@ -95,7 +95,7 @@ export async function reloadAll({
   if (!state.isConfigured) return { ok: false, inForce: false, reasons: [ONLY_SAVED] };
 
   // Another reload may replace these during the wait.
-  const { loaded, faults, credentialFaults, unapplied: keysForRestart } = state;
+  const { loaded, faults, credentialFaults } = state;
   const hasCluster = Boolean(loaded.node.cluster);
   const isSettled = (): boolean => {
     if (files.isChecking()) return false;
@@ -129,11 +129,10 @@ export async function reloadAll({
   ];
 
   const warnings = [
-    ...(keysForRestart.length === 0 ? [] : [`${keysForRestart.join(", ")}: ${NEEDS_RESTART}`]),
     ...warnOfEmptySecondaries(core),
     ...warnOfOldSignatures(core),
     ...(await finishReport(takeOverridden(loop))),
-    ...describeRevision(loaded.revision, faults),
+    ...describeRevision(loaded.revision),
   ];
   // Whether the new configuration is served, even if some zones have errors.
   const inForce = isConfigurationInForce(core, loop.serving);
@@ -213,12 +212,9 @@ function takeOverridden({ overridden }: Reloading["loop"]): string[] {
 }
 
 /** In a cluster a reload does not load edited zones or steering, which an operator may not expect. */
-function describeRevision(revision: number | undefined, faults: readonly Fault[]): string[] {
+function describeRevision(revision: number | undefined): string[] {
   if (revision === undefined) return [];
-  // This fault means that the local file's shared sections differ from those of the revision.
-  const differing = faults.find(({ key }) => key === "CONFIG_SHARED")?.place.file;
   return [
     `Zones and steering are those of revision ${revision}. To serve edits of them, run \`azimuth apply\`.`,
-    ...(differing === undefined ? [] : [`${differing} differs from that revision.`]),
   ];
 }

@@ -37,6 +37,7 @@ import {
 import { nodeSecretFault } from "./bounds.ts";
 import { withoutCheckoutLine } from "./checkout.ts";
 import { type ExportMark, readExportMark, withExportMark } from "./export-mark.ts";
+import { readRevisionLine, shortDigest, withoutRevisionLine } from "./revision-line.ts";
 import { type CutBlock, parseConfig } from "./steer-cut.ts";
 import { octetsDigest } from "./text-digest.ts";
 import { parseYaml } from "./yaml.ts";
@@ -147,11 +148,7 @@ export function extractSharedSections(
   const hasOtherSections = Object.entries(own.raw).some(
     ([key, section]) => key !== "node" && !isWrittenByInit(key, section),
   );
-  if (
-    stagedFolder === "" &&
-    hasOtherSections &&
-    withoutNode(textOf(own.octets)) !== textOf(octets)
-  ) {
+  if (stagedFolder === "" && hasOtherSections && hasUnappliedEdit(textOf(own.octets), octets)) {
     const detail =
       "the sections other than node differ from the cluster's configuration and are ignored: run `azimuth apply`, or remove them";
     faults.push(fault("CONFIG_SHARED", { file: own.file, line: 0, column: 0 }, detail));
@@ -181,6 +178,12 @@ export function extractSharedSections(
 
   if (stagedFolder !== "") return sections;
   return { ...sections, revision: { number: Number.parseInt(stamp, 10), stamp } };
+}
+
+/** A file that is still that of the revision which it records is only old. */
+function hasUnappliedEdit(ownText: string, inForce: Uint8Array): boolean {
+  const shared = withoutNode(ownText);
+  return shared !== textOf(inForce) && shortDigest(shared) !== readRevisionLine(ownText)?.digest;
 }
 
 /**
@@ -221,7 +224,7 @@ function sharedFile(stateFolder: string): string {
  * written anew.
  */
 export function withoutNode(text: string): string {
-  const lines = withoutCheckoutLine(text).replace(NODE_BLOCK, "");
+  const lines = withoutCheckoutLine(withoutRevisionLine(text)).replace(NODE_BLOCK, "");
   const shared = keepOrRewriteSections(text, lines, (key) => key !== "node");
   return withExportMark(shared, readExportMark(Buffer.from(text)));
 }

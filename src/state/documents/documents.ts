@@ -55,6 +55,8 @@ export interface ReloadResult extends Condition {
   readonly inForce?: boolean;
   /** The caller's wait ended before the reload was complete. */
   readonly isPending?: true;
+  /** No file was refused: `reasons` has only edits that no reload brings into force. */
+  readonly isPartial?: true;
 }
 
 export const zoneActions = ["reload", "refresh", "retransfer", "notify", "flush"] as const;

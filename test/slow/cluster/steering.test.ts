@@ -178,7 +178,8 @@ test("steering can be changed by API in a cluster", async (t) => {
       await succeed("ns1", "record set late.example.org www A 192.0.2.83");
       await succeed("ns3", `rollback ${before} --yes`);
       await succeed("ns1", "zone remove late.example.org");
-      await succeed("ns2", "apply fourth/azimuth.yaml --yes");
+      const base = Number.parseInt(await succeed("ns1", "revision"), 10);
+      await succeed("ns2", `apply fourth/azimuth.yaml --yes --base ${base}`);
       assert.equal(await answers("www.late"), "");
     },
   );

@@ -223,7 +223,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     const allow = (last: number) => `zone set shop.example.org --allow-transfer ${ip(last)}`;
     await run(addZone("shop"), allow(1), "export out", apply("out"), allow(2), "export bare");
     const text = readFileSync(site.path("bare/azimuth.yaml"), "utf8");
-    site.write("bare/azimuth.yaml", text.replace(/^# azimuth export.*\n/, ""));
+    site.write("bare/azimuth.yaml", text.replace(/^# azimuth export.*\n/m, ""));
     for (const [last, ...lines] of [[2], [3, rollback(2), allow(3)]]) {
       await run(apply("bare"), ...lines, rollback(1), rollback(2));
       assert.ok((await run("zone settings shop.example.org")).includes(ip(last)), `${last}`);

@@ -186,7 +186,9 @@ test("the workflow of the manual runs on another machine", { skip }, async (t) =
   });
 
   await t.test("an export into the folder of the server keeps its section node", async () => {
-    await onServer("azimuth export out --checkout && diff -r -x .git -x state out ~/dns");
+    await onServer(
+      "azimuth export out --checkout && diff -r -x .git -x state -I 'azimuth revision' out ~/dns",
+    );
     await onServer("azimuth export . --force");
     assert.match(server.read("azimuth.yaml"), /^node:/m);
   });

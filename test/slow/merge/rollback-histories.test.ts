@@ -188,7 +188,8 @@ for (const seed of SEEDS) {
         }
         const way = step === "roll" ? "roll" : pick(["apply", "stage"]);
         log.push(["", `${way} ${files.folder}`]);
-        const line = way === "roll" ? `rollback ${files.number}` : `apply ${round}/azimuth.yaml`;
+        const apply = `apply ${round}/azimuth.yaml --base ${await revision()}`;
+        const line = way === "roll" ? `rollback ${files.number}` : apply;
         const stages = way === "stage" ? " --staged --stages 50" : "";
         const { code, out, err } = await run(`${line}${stages} --yes --force`);
         assert.equal(code, 0, out + err);

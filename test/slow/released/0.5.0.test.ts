@@ -80,7 +80,8 @@ testSample(
     const checkout = new Server("checkout");
     cpSync(join(SAMPLES, "ff0fcb575/checkout"), checkout.folder, { recursive: true });
     await checkout.run("check");
-    await ns1.run(`apply ${checkout.path("azimuth.yaml")} --yes`);
+    const base = (await ns1.run("revision")).trim();
+    await ns1.run(`apply ${checkout.path("azimuth.yaml")} --yes --base ${base}`);
     for (const voter of voters) await assertStored(voter, "after the export");
 
     if (Date.now() < INVITATIONS_END) await assertInvitations(ns1);

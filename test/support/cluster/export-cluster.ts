@@ -37,7 +37,9 @@ export async function createWorld(
   const run = async (...lines: string[]): Promise<string> => {
     let text = "";
     for (const line of lines) {
-      const { code, out, err } = await world.verb(names.at(-1), ...line.split(" "));
+      // These tests are about the merge, so they also apply exports that are outdated.
+      const base = line.startsWith("apply ") ? ["--base", (await run("revision")).trim()] : [];
+      const { code, out, err } = await world.verb(names.at(-1), ...line.split(" "), ...base);
       text = out + err;
       assert.equal(code, 0, `${line}: ${text}`);
     }

@@ -90,7 +90,7 @@ export const protoFields: Readonly<Record<string, readonly string[]>> = {
   ExplanationSteeringSharedPops: "pop part fullRatio resource doubted".split(" "),
   ExplanationSteeringShares: "branch share partV4 partV6 partOther state why picked".split(" "),
   ExplanationSteeringSites: "pool pop rank distanceKm standby otherRow endpoints living status serves policy leftOut latencyMs latencyBy downHere unreached belowMinUpRatio".split(" "),
-  Export: "revision resources zones warnings removed files".split(" "),
+  Export: "revision resources zones warnings removed files reason".split(" "),
   ExportFiles: "path data".split(" "),
   FilePart: "size offset data".split(" "),
   FindSteeredNamesRequest: "policy find limit".split(" "),

@@ -252,3 +252,8 @@ function decodeEtcd(
     passwordFile: absolute(passwordFile),
   };
 }
+
+/** A single server does; a voter does if it has `node.signing.secretFile`; a follower never does. */
+export function holdsPrivateKeys(cluster: object | null | undefined, secretFile: string): boolean {
+  return !cluster || (!("follow" in cluster) && secretFile !== "");
+}

@@ -34,7 +34,7 @@ function createDownload(files: Readonly<Record<string, string>>, removed: readon
   const rows = Object.entries({ "azimuth.yaml": "zones: {}\n", ...files }).map(([path, text]) => {
     return { path, data: Buffer.from(text).toString("base64") };
   });
-  return { revision: 1, resources: 0, zones: 0, warnings: [], removed, files: rows };
+  return { revision: 1, resources: 0, zones: 0, warnings: [], removed, files: rows, reason: "" };
 }
 
 test("the checkout of a revision gives that revision again, with its geofeed", (t) => {
@@ -156,14 +156,14 @@ test("an export keeps the node section of a file that names the server's state f
 
   const copy = write("copy/azimuth.yaml", `${node}zones: {}\n`);
   assert.ok("config" in exportFiles(copy, join(folder, "live"), true));
-  assert.equal(readFileSync(live, "utf8"), text);
+  assert.ok(readFileSync(live, "utf8").endsWith(`revision.\n${text}`));
 
   const other = write("other/azimuth.yaml", `${NODE}zones: {}\n`);
   assert.match(
     exportFiles(other, join(folder, "live"), true, CHECKOUT).error,
     /a server on this machine/,
   );
-  assert.equal(readFileSync(live, "utf8"), text);
+  assert.ok(readFileSync(live, "utf8").endsWith(`revision.\n${text}`));
 });
 
 test("a checkout does not replace a server's file whose section node has a syntax error", (t) => {
@@ -210,7 +210,7 @@ test("an export on a server has the node section, secrets and links", (t) => {
 
   const report = exportFiles(write("azimuth.yaml", text), join(folder, "out"), false);
   assert.ok("config" in report, JSON.stringify(report));
-  assert.equal(readFileSync(report.config, "utf8"), text);
+  assert.equal(readFileSync(report.config, "utf8").replace(/^# azimuth revision 0 .*\n/, ""), text);
   assert.deepEqual(report.links, [join(folder, "out/k")]);
 });
 

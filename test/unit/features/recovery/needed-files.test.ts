@@ -73,10 +73,7 @@ clusters: [{ name: a, cluster: { server: "https://kube.invalid", certificate-aut
 
 test("programs and the files of sources are restored, and the last line lists the rest", async (t) => {
   const { made, program, fresh, restore } = await backUp(t);
-  assert.match(
-    formatBackupReport(made),
-    /\nIt lacks \S+gone\.pem, \S+verdicts, which the server needs\.\n$/,
-  );
+  assert.match(formatBackupReport(made), /\nIt lacks \S+gone\.pem, which the server needs\.\n$/);
   rmSync(program);
 
   const report = await restore(false);

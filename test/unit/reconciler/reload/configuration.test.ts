@@ -40,12 +40,12 @@ test("a reload reports why it is refused, or what takes effect", async (t) => {
   assert.match(config.body.reasons[0], /azimuth\.yaml/);
   assert.match(config.body.detail, /^The configuration was refused/);
   assert.equal((await server.metrics()).get("azimuth_configuration_refused"), 1);
-  // Section node needs a restart: it is taken note of, and the rest comes into force.
+  // Section node needs a restart: the reload fails, but the rest comes into force.
   site.configure({ ...sections, node: { watch: false, name: "other" } });
   site.write("example.org.zone", zoneText(2));
   const restart = await server.api("/api/v1/reload", "POST");
-  assert.equal(restart.status, 200);
-  assert.match(restart.body.warnings[0], /^node\.name: .* next start/);
+  assert.equal(restart.status, 422);
+  assert.match(restart.body.reasons[0], /^node\.name: .* next start/);
   const { body } = await server.api("/api/v1/status");
   assert.equal(body.name, "test");
   assert.equal((await server.api("/api/v1/zones/example.org")).body.serial, 2);

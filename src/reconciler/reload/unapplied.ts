@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds the edits that a reload does not bring into force: options that need a restart, and in a
+ * cluster all that only `azimuth apply` changes.
+ */
+import { readFile, stat } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { listText } from "../../base/common/list-text.ts";
+import { readSharedStamp } from "../../state/config/shared.ts";
+import {
+  parseStampTree,
+  SHARED_CONFIG_NAME,
+  SHARED_FOLDER,
+} from "../../state/revision/revision.ts";
+import type { ConfigurationState } from "./config-state.ts";
+import { NEEDS_RESTART } from "./configuration.ts";
+
+export const NOT_APPLIED =
+  "has edits that a reload does not load in a cluster: run `azimuth apply`";
+const NAMED_MAX = 20;
+
+interface Server {
+  readonly configFile: string;
+  readonly stateFolder: string;
+}
+
+export async function listUnappliedEdits(
+  server: Server,
+  { loaded, faults, unapplied }: ConfigurationState,
+): Promise<string[]> {
+  const stamp = loaded.revision === undefined ? "" : readSharedStamp(server.stateFolder);
+  const files: string[] = [];
+  for (const path of parseStampTree(stamp).keys()) {
+    const edited = path === SHARED_CONFIG_NAME ? null : await findUnappliedEdit(server, path);
+    if (edited !== null) files.push(edited);
+  }
+
+  return [
+    ...(unapplied.length === 0 ? [] : [`${unapplied.join(", ")}: ${NEEDS_RESTART}`]),
+    ...faults
+      .filter(({ key }) => key === "CONFIG_SHARED")
+      .map(({ place, detail }) => `${place.file}: ${detail}`),
+    ...(files.length === 0 ? [] : [`${listText(files, NAMED_MAX)} ${NOT_APPLIED}`]),
+  ];
+}
+
+/**
+ * In a cluster, a file is loaded from a copy in the state folder, which comes with a revision.
+ * Returns the path of the original beside the configuration file if it is newer than the copy and
+ * differs from it, or else null. An older original is ignored, because the revision may have been
+ * applied on another machine. `path` is that in the revision.
+ */
+export async function findUnappliedEdit(server: Server, path: string): Promise<string | null> {
+  const original = join(dirname(server.configFile), path);
+  const copy = join(server.stateFolder, SHARED_FOLDER, path);
+  try {
+    if ((await stat(original)).mtimeMs <= (await stat(copy)).mtimeMs) return null;
+    return (await readFile(original)).equals(await readFile(copy)) ? null : original;
+  } catch {
+    return null;
+  }
+}
