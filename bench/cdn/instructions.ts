@@ -14,7 +14,8 @@ import { promisify } from "node:util";
 import { serialize } from "node:v8";
 import { COUNTER_BLOCK_WORDS } from "../../src/base/layout/gen/counters.ts";
 import * as slot from "../../src/base/layout/gen/slab.ts";
-import { settingsOff, writeSettings } from "../../src/runtime/dataplane/settings.ts";
+import { LARGE_ANSWERS_PER_SECOND } from "../../src/base/layout/settings.ts";
+import { limitsOff, settingsOff, writeSettings } from "../../src/runtime/dataplane/settings.ts";
 import { LIMIT_MEMORY_WORDS } from "../../src/serving/answer/limit.ts";
 import { PLAN_ROW_WORDS } from "../../src/serving/table/plans.ts";
 import { currentRoot } from "../../src/serving/table/publish.ts";
@@ -69,7 +70,8 @@ function slabOf(questions: readonly QuestionSpec[]): Uint8Array {
 
 export async function countInstructions(): Promise<Counts> {
   const { table, plans, settings, control } = cdnWorld().memory;
-  writeSettings(settings, { ...settingsOff, cookieSecrets: [new Uint8Array(16).fill(1)] });
+  const limits = { ...limitsOff, largeAnswersPerSecond: LARGE_ANSWERS_PER_SECOND };
+  writeSettings(settings, { ...settingsOff, limits, cookieSecrets: [new Uint8Array(16).fill(1)] });
   const ranks = Array.from({ length: SMALL_CDN_NAMES }, (_, rank) => cdnOwner(rank));
   const kinds = Map.groupBy(cdnQuestions(QUESTIONS, SMALL_CDN_NAMES), ({ name, type }) => {
     const rank = ranks.findIndex((owner) => name.toLowerCase().startsWith(`${owner}.`));

@@ -475,7 +475,7 @@ static_assert(offsetof(PacketSlot, verdict) == 44);
 static_assert(offsetof(PacketSlot, flags) == 45);
 static_assert(offsetof(PacketSlot, spare) == 46);
 
-// A network that the rate limiter lets alone.
+// A network in a list of the settings.
 struct AllowRow {
   uint8_t address[16];  // Its first octets; the first 4 if IPv4.
   uint8_t family;  // 4 or 6.
@@ -509,6 +509,7 @@ struct Settings {
   uint32_t limit_key1;  // The same for the tags.
   uint32_t answer_interval_micros;  // Between two like answers to one address: 10^6 / rate.
   uint32_t answer_window_micros;  // How far ahead that may be: what is allowed at once.
+  uint32_t large_interval_micros;  // Between two large answers to a /24 or /48; 0 for no limit.
   uint32_t address_interval_micros;  // Between two requests of an address: 10^6 / rate.
   uint32_t network_interval_micros;  // Between two requests of a /24 or /48.
   uint32_t request_window_micros;  // How far ahead those may be.
@@ -520,10 +521,12 @@ struct Settings {
   uint8_t request_action;  // requestActions.
   uint8_t allow_count;  // Rows of `allow` in use.
   uint8_t stream_mode;  // limitModes, of the time that streams take.
-  uint8_t spare2[2];  // Fills the word.
-  uint8_t allow[640];  // AllowRows.
+  uint8_t resolver_count;  // Rows of `resolvers` in use.
+  uint8_t spare2;  // Fills the word.
+  uint8_t allow[640];  // AllowRows: exempt from the rate limits.
+  uint8_t resolvers[640];  // AllowRows: may send private client subnets.
 };
-static_assert(sizeof(Settings) == 1392);
+static_assert(sizeof(Settings) == 2036);
 static_assert(offsetof(Settings, sequence) == 0);
 static_assert(offsetof(Settings, flags) == 4);
 static_assert(offsetof(Settings, stale_since_secs) == 8);
@@ -543,19 +546,22 @@ static_assert(offsetof(Settings, limit_key0) == 708);
 static_assert(offsetof(Settings, limit_key1) == 712);
 static_assert(offsetof(Settings, answer_interval_micros) == 716);
 static_assert(offsetof(Settings, answer_window_micros) == 720);
-static_assert(offsetof(Settings, address_interval_micros) == 724);
-static_assert(offsetof(Settings, network_interval_micros) == 728);
-static_assert(offsetof(Settings, request_window_micros) == 732);
-static_assert(offsetof(Settings, stream_micros_per_second) == 736);
-static_assert(offsetof(Settings, stream_window_micros) == 740);
-static_assert(offsetof(Settings, answer_mode) == 744);
-static_assert(offsetof(Settings, slip) == 745);
-static_assert(offsetof(Settings, request_mode) == 746);
-static_assert(offsetof(Settings, request_action) == 747);
-static_assert(offsetof(Settings, allow_count) == 748);
-static_assert(offsetof(Settings, stream_mode) == 749);
-static_assert(offsetof(Settings, spare2) == 750);
-static_assert(offsetof(Settings, allow) == 752);
+static_assert(offsetof(Settings, large_interval_micros) == 724);
+static_assert(offsetof(Settings, address_interval_micros) == 728);
+static_assert(offsetof(Settings, network_interval_micros) == 732);
+static_assert(offsetof(Settings, request_window_micros) == 736);
+static_assert(offsetof(Settings, stream_micros_per_second) == 740);
+static_assert(offsetof(Settings, stream_window_micros) == 744);
+static_assert(offsetof(Settings, answer_mode) == 748);
+static_assert(offsetof(Settings, slip) == 749);
+static_assert(offsetof(Settings, request_mode) == 750);
+static_assert(offsetof(Settings, request_action) == 751);
+static_assert(offsetof(Settings, allow_count) == 752);
+static_assert(offsetof(Settings, stream_mode) == 753);
+static_assert(offsetof(Settings, resolver_count) == 754);
+static_assert(offsetof(Settings, spare2) == 755);
+static_assert(offsetof(Settings, allow) == 756);
+static_assert(offsetof(Settings, resolvers) == 1396);
 
 // The message that is being filled, and the record of a ZoneShard that comes next.
 struct PackPlace {
@@ -795,6 +801,7 @@ enum class SettingsFlag : uint32_t {
   ExtendedErrors = 2u,
   SlowExpire = 4u,
   Forward = 8u,
+  SlowPrivateSoa = 16u,
 };
 
 enum class IdentityMark : uint32_t {
@@ -839,7 +846,7 @@ enum class ForwardFlag : uint32_t {
   Rules = 4u,
 };
 
-constexpr uint32_t layout_fingerprint = 0xf4c44831u;
+constexpr uint32_t layout_fingerprint = 0x18564f81u;
 constexpr uint32_t table_fingerprint = 0xffdb3e38u;
 
 }  // namespace azimuth

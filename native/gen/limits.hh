@@ -161,8 +161,16 @@ constexpr uint32_t limit_ways = 8u;
 constexpr uint32_t limit_levels_max = 5u;
 // Longest time that a bucket may be ahead: a minute of the rate at once.
 constexpr uint32_t limit_window_micros_max = 60000000u;
-// Networks that the rate limiter lets alone.
+// Networks in a list of the settings.
 constexpr uint32_t limit_allow_max = 32u;
+// An answer is large if its IP packet has more than so many times the octets of the request's.
+constexpr uint32_t large_answer_factor = 4u;
+// Octets of the IPv4 and UDP headers of a datagram.
+constexpr uint32_t udp_headers_size = 28u;
+// Bits of the index of a bucket of large answers: 256 KiB.
+constexpr uint32_t large_bucket_bits = 16u;
+// A second's large answers may be sent at once.
+constexpr uint32_t large_window_micros = 1000000u;
 // Networks that may query a private zone: a full list of remotes, each with all its addresses.
 constexpr uint32_t access_rows_max = 4096u;
 // Words of the filter of regular resolvers.

@@ -43,6 +43,7 @@ constexpr uint32_t table_octets_max = 512u << 20;
 constexpr uint32_t plans_octets = 32u << 20;
 constexpr uint32_t cursors_octets = 2u << 20;
 constexpr uint32_t tallies_octets = tallies_max * 8;
+// The buckets of large answers follow.
 constexpr uint32_t limits_octets = limit_sets * 2 * limit_ways * 4;
 constexpr uint32_t overload_octets = 4u << 20;
 constexpr uint32_t page_size = 4096;

@@ -8,6 +8,7 @@
 #include <cstdio>
 
 #include "src/addon/xdp_program.hh"
+#include "src/large_answers.hh"
 
 int main() {
   using namespace azimuth;
@@ -20,7 +21,7 @@ int main() {
       .plans = make_map(xdp::plans_octets),
       .control = make_map(xdp::page_size),
       .settings = make_map(xdp::page_size),
-      .limits = make_map(xdp::limits_octets),
+      .limits = make_map(xdp::limits_octets + large_buckets * 4),
       .overload = make_map(xdp::overload_octets),
   };
 

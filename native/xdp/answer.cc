@@ -180,7 +180,7 @@ AZIMUTH_INLINE int conclude(xdp_md* context, Lane* lane) {
 
   const auto& settings = settings_now();
   // A mode is 0 if that rate limit is off.
-  if ((settings.answer_mode | settings.request_mode) != 0) {
+  if ((settings.answer_mode | settings.request_mode | is_large(lane)) != 0) {
     const uint32_t outcome = throttle(lane);
     // The answer has lost its records, so its header, OPT and size are made again.
     if (outcome == send_short) {

@@ -10,6 +10,8 @@
 // not charged twice. A query over the limit is dropped before it reaches a socket.
 #pragma once
 #include "src/codes.hh"
+#include "src/large_answers.hh"
+#include "src/private_address.hh"
 #include "xdp/pick.hh"
 
 namespace azimuth::xdp {
@@ -23,7 +25,7 @@ constexpr uint32_t skew_micros = 1'000'000;
 constexpr int32_t stale = 2 * static_cast<int32_t>(limit_window_micros_max);
 constexpr auto mode_on = static_cast<uint32_t>(LimitMode::On);
 
-// Classes of answers, and then those of requests. Each has its own buckets.
+// Classes of answers, of requests, and that of large answers. Each has its own buckets.
 constexpr uint32_t class_positive = 1;
 constexpr uint32_t class_wildcard = 2;
 constexpr uint32_t class_denial = 3;
@@ -31,6 +33,7 @@ constexpr uint32_t class_referral = 4;
 constexpr uint32_t class_error = 5;
 constexpr uint32_t class_address = 6;
 constexpr uint32_t class_network = 7;
+constexpr uint32_t class_large = 9;
 
 AZIMUTH_INLINE volatile uint32_t& bucket_word(uint32_t at) {
   return load<volatile uint32_t>(octets_at<MapNumber::limits, limits_octets>(uint64_t{at} * 4));
@@ -125,10 +128,13 @@ AZIMUTH_STEP fill_buckets(Lane* lane, uint32_t levels) {
   return 0;
 }
 
-// Whether the source address matches row `number` of the allow list.
+// Whether the source address matches row `number` of the allow list. The list of resolvers follows
+// it, so its rows have the numbers from limit_allow_max on.
 AZIMUTH_STEP is_in_row(Lane* lane, uint32_t number) {
   if (lane == nullptr) return 0;
-  const uint64_t at = below<limit_allow_max>(number) * sizeof(AllowRow);
+  static_assert(offsetof(Settings, resolvers) ==
+                offsetof(Settings, allow) + limit_allow_max * sizeof(AllowRow));
+  const uint64_t at = below<2 * limit_allow_max>(number) * sizeof(AllowRow);
   const auto* row = value_of<MapNumber::settings>() + offsetof(Settings, allow) + at;
   const uint32_t bits = row[offsetof(AllowRow, bits)];
   if (row[offsetof(AllowRow, family)] != lane->family) return 0;
@@ -142,25 +148,24 @@ AZIMUTH_STEP is_in_row(Lane* lane, uint32_t number) {
   return 1;
 }
 
-// Whether the source address is on the allow list. It is checked only for a client over a limit.
-AZIMUTH_STEP is_allowed(Lane* lane) {
+// Whether the source address matches one of `count` rows, from number `first` on.
+AZIMUTH_STEP is_listed(Lane* lane, uint32_t first, uint32_t count) {
   if (lane == nullptr) return 0;
-  const uint32_t count = settings_now().allow_count;
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < limit_allow_max; i += 1) {
     if (i >= count) break;
-    if (is_in_row(lane, i) != 0) return 1;
+    if (is_in_row(lane, first + i) != 0) return 1;
   }
   return 0;
 }
 
 // Counts an exceeded limit. Returns 1 to enforce it, or 0 for an allowed client or a dry run.
 AZIMUTH_STEP note_over(Lane* lane, uint32_t kind, uint32_t mode) {
-  if (lane == nullptr || is_allowed(lane) != 0) return 0;
+  if (lane == nullptr || is_listed(lane, 0, settings_now().allow_count) != 0) return 0;
   // The counters are in the order of the classes, so `first + kind` is that of the class `kind`.
   const uint32_t first = offsetof(Counters, limited_positive) / sizeof(double) - class_positive;
-  static_assert(offsetof(Counters, limited_network) - offsetof(Counters, limited_positive) ==
-                (class_network - class_positive) * sizeof(double));
+  static_assert(offsetof(Counters, limited_large) - offsetof(Counters, limited_positive) ==
+                (class_large - class_positive) * sizeof(double));
   lane->counters[below<counter_places>(first + kind)] += 1;
   if (mode == mode_on) return 1;
   lane->counters[offsetof(Counters, limited_dry) / sizeof(double)] += 1;
@@ -225,6 +230,39 @@ AZIMUTH_STEP limit_answer(Lane* lane, uint32_t kind, uint32_t subject) {
   return note_over(lane, kind, settings_now().answer_mode);
 }
 
+// Whether the client's network is over its limit of large answers.
+AZIMUTH_STEP limit_large(Lane* lane) {
+  if (lane == nullptr) return 0;
+  const auto& settings = settings_now();
+  const uint32_t number = find_large_bucket(lane->family, asker_word(lane, 0), asker_word(lane, 1),
+                                            settings.limit_key0);
+  auto& bucket = load<volatile uint32_t>(value_of<MapNumber::limits>() + limits_octets +
+                                         below<large_buckets>(number) * 4);
+
+  const WrappedMicros now = lane->now_micros;
+  const uint32_t interval = settings.large_interval_micros;
+  const uint32_t word = bucket;
+  const int32_t ahead = now.until(word);
+  if (ahead <= static_cast<int32_t>(large_window_micros)) {
+    bucket = now.word_after((ahead < 0 ? 0 : static_cast<uint32_t>(ahead)) + interval);
+    return 0;
+  }
+
+  const auto ahead_max = static_cast<int32_t>(large_window_micros + interval + skew_micros);
+  if (word == 0 || ahead > ahead_max || interval == 0) {
+    bucket = now.word_after(interval);
+    return 0;
+  }
+
+  if (is_loopback(lane->family, lane->asker_high, lane->asker_low)) return 0;
+  return note_over(lane, class_large, mode_on);
+}
+
+// 1 if the finished answer is large, else 0.
+AZIMUTH_INLINE uint64_t is_large(Lane* lane) {
+  return at_most(lane->at, small_answer_size_max(lane->size)) ^ 1;
+}
+
 // Results of `throttle`: send the answer, send it without records, or drop it.
 constexpr uint32_t send_whole = 0;
 constexpr uint32_t send_short = 1;
@@ -260,15 +298,11 @@ AZIMUTH_INLINE uint32_t class_of(Lane* lane) {
   return (lane->flags & flag_authoritative) == 0 ? class_referral : class_denial;
 }
 
-// Applies both limits to the finished answer. Returns a send_ constant.
-AZIMUTH_STEP throttle(Lane* lane) {
+// Applies the limits of requests and of identical answers. Returns a send_ constant.
+AZIMUTH_STEP throttle_by_mode(Lane* lane) {
   if (lane == nullptr) return send_none;
-  // A valid cookie has proved the client's address.
-  if (lane->is_proved != 0) return send_whole;
-
   const auto& settings = settings_now();
   uint32_t outcome = send_whole;
-  lane->now_micros = WrappedMs::from_ns(clock_ns()).to_micros();
   if (settings.request_mode != 0 && limit_request(lane) != 0) {
     lane->counters[offsetof(Counters, limited_slipped) / sizeof(double)] += 1;
     // The other kernels refuse such a request before the lookup. So undo its round-robin step and
@@ -301,6 +335,21 @@ AZIMUTH_STEP throttle(Lane* lane) {
   // A client that supports cookies is asked to retry with one (RFC 7873 §5.2.3).
   if (lane->cookie_size != 0) shorten(lane, 0, rcode_badcookie);
   else shorten(lane, flag_truncated, rcode_noerror);
+  return send_short;
+}
+
+// Applies all limits to the finished answer. Returns a send_ constant.
+AZIMUTH_STEP throttle(Lane* lane) {
+  if (lane == nullptr) return send_none;
+  // A valid cookie has proved the client's address.
+  if (lane->is_proved != 0) return send_whole;
+
+  lane->now_micros = WrappedMs::from_ns(clock_ns()).to_micros();
+  const uint32_t outcome = throttle_by_mode(lane);
+  if (outcome != send_whole || is_large(lane) == 0 || limit_large(lane) == 0) return outcome;
+
+  lane->counters[offsetof(Counters, limited_slipped) / sizeof(double)] += 1;
+  shorten(lane, flag_truncated, rcode_noerror);
   return send_short;
 }
 

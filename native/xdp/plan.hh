@@ -11,6 +11,7 @@
 // If all endpoints are down and the rule is SERVFAIL, the query is passed to the sockets. Twin of
 // src/serving/answer/pick.ts, whose invariants D1 to D8 are cited here.
 #pragma once
+#include "xdp/limit.hh"
 #include "xdp/locate.hh"
 #include "xdp/pick.hh"
 
@@ -70,6 +71,19 @@ AZIMUTH_INLINE void narrow_scope(Lane* lane, uint32_t bits) {
   if (bits > lane->scope) lane->scope = bits;
 }
 
+// Whether the resolver's address decides, although the client subnet has a leaf of `layer` Network
+// or higher. A private subnet counts only in a network of the operator, and only from a private or
+// listed resolver (D3).
+AZIMUTH_STEP ignores_subnet(Lane* lane, uint32_t layer) {
+  if (lane == nullptr || layer == static_cast<uint32_t>(LeafLayer::Private)) return 1;
+  if (layer != static_cast<uint32_t>(LeafLayer::Network)) return 0;
+  if (!is_private_address(lane->client_family, lane->client_high)) return 0;
+
+  if (is_private_address(lane->family, asker_word(lane, 0))) return 0;
+  if (is_loopback(lane->family, lane->asker_high, lane->asker_low)) return 0;
+  return is_listed(lane, limit_allow_max, settings_now().resolver_count) ^ 1;
+}
+
 // Returns the client's region, and sets the scope. `is_tailored` is set if the client subnet
 // decided.
 AZIMUTH_INLINE uint32_t find_region(Lane* lane, const Policy& policy) {
@@ -82,7 +96,8 @@ AZIMUTH_INLINE uint32_t find_region(Lane* lane, const Policy& policy) {
     // A leaf of the map is: region | prefix length << 16 | layer << 24. For a private subnet the
     // scope stays, but the resolver's address decides (D3).
     lane->scope = (leaf >> 16 & 0xff) + lane->scope_base;
-    if (leaf >> 24 != static_cast<uint32_t>(LeafLayer::Private)) return leaf & 0xffff;
+    const bool may_be_private = leaf >> 24 >= static_cast<uint32_t>(LeafLayer::Network);
+    if (!may_be_private || ignores_subnet(lane, leaf >> 24) == 0) return leaf & 0xffff;
   }
 
   lane->is_tailored = 0;

@@ -110,7 +110,9 @@ export function sharedSections(world: World, config: Config): string {
         }
       : undefined,
     zones: zones(world, config),
-    catalogs: world.shape.hasManyZones ? { [PRODUCED_CATALOG]: {} } : undefined,
+    catalogs: world.shape.hasManyZones
+      ? { [PRODUCED_CATALOG]: { allowTransfer: ["192.0.2.0/24"] } }
+      : undefined,
   };
   for (const [name, entries] of Object.entries(outsideSections(world, config))) {
     sections[name] = { ...sections[name], ...entries };
@@ -279,6 +281,7 @@ export function nodeSection(world: World, server: Server): string {
     name,
     listen: (shape.listensEverywhere ? ["*"] : addresses).map((address) => `${address}:53`),
     [server.hasTypo ? "wrokers" : "workers"]: 1,
+    privateSubnetsFrom: ["192.0.2.0/24", "2001:db8::/32"],
     tls: {
       ...identity,
       listen: [`${host.v4}:${STREAM_PORTS.tls}`],

@@ -186,6 +186,7 @@ function set(world: World, said: ScriptSettings): string[] {
   const text = (value = ""): Uint8Array => new TextEncoder().encode(value);
   writeSettings(world.memory.settings, {
     flags: (said.flags ?? []).reduce((all, flag) => all | settingsFlags[flag], 0),
+    privateSubnetsFrom: [],
     keepaliveUnits: said.keepaliveUnits ?? 0,
     cookieSecrets: (said.cookieSecrets ?? []).map((secret) =>
       Uint8Array.from(Buffer.from(secret, "hex")),

@@ -18,6 +18,7 @@ import { readHistory } from "../../src/features/overview/saved-history.ts";
 import { createKnownZones } from "../../src/reconciler/jobs/known-zones.ts";
 import { createLoop, type Loop } from "../../src/reconciler/jobs/loop.ts";
 import { createSaver } from "../../src/reconciler/jobs/saver.ts";
+import { createAccessKeeper } from "../../src/reconciler/reload/saved-access.ts";
 import { createServices } from "../../src/reconciler/service-host/create-services.ts";
 import { createExplainer, type Explainer } from "../../src/reconciler/service-host/explainer.ts";
 import { createRulesKeeper } from "../../src/reconciler/service-host/saved-steering.ts";
@@ -75,7 +76,7 @@ export function openHost(
     () => host,
     (loaded, keep) => apply(loaded, keep),
   );
-  const { loop, saver, rules, firstTable } = openLoop(parts);
+  const { loop, saver, rules, access, firstTable } = openLoop(parts);
 
   let explainer: Explainer | undefined;
   const host: ControlHost = {
@@ -92,7 +93,7 @@ export function openHost(
 
   services.open(definitions, host);
   for (const transition of sinceStart()) services.onTransition(transition);
-  const apply = createApply(host, rules, resumeSteering(host, knownHealth));
+  const apply = createApply(host, rules, access, resumeSteering(host, knownHealth));
   return host;
 }
 
@@ -139,7 +140,11 @@ function openLoop(host: WithSources) {
   const onSaved = (): Promise<void> => knownZones.save(loop);
   // The steering rules are saved with each table, so that it can fail over right after a start.
   const rules = createRulesKeeper(() => loop.core, stateFolder);
-  const onSaving = rules.take;
+  const access = createAccessKeeper(stateFolder, () => loop.core.changedAccess.size === 0, log);
+  const onSaving = () => {
+    const [saveRules, saveAccess] = [rules.take(), access.take()];
+    return () => saveRules().then(saveAccess);
+  };
   const saver = createSaver(publisher, stateFolder, log, { historyMiB, onSaved, onSaving });
 
   const { promise: firstTable, resolve: onFirstTable } = Promise.withResolvers<void>();
@@ -172,7 +177,7 @@ function openLoop(host: WithSources) {
     onFiles: host.files.read,
     onEdited: host.review.edited,
   });
-  return { loop, saver, rules, firstTable };
+  return { loop, saver, rules, access, firstTable };
 }
 
 function reportProbes({ services, loop }: Host, report: ProberReport): void {

@@ -26,6 +26,7 @@ import { createUpdates } from "../../src/features/zones/changes/update-in.ts";
 import { createUncheckedUpdates } from "../../src/features/zones/changes/update-unchecked.ts";
 import type { TransferContext } from "../../src/runtime/threads/transfer/context.ts";
 import { createReplyEdns } from "../../src/runtime/threads/transfer/reply-edns.ts";
+import { createReplyLimit } from "../../src/runtime/threads/transfer/reply-limit.ts";
 import {
   type Asked,
   createRequestHandler,
@@ -78,6 +79,7 @@ export function createHandlers(
     onUnknownKey: async (job, keyName) =>
       (await forwarding.handleUnknownKey(job, keyName)) || passUnchecked(job, keyName),
     ednsOf: createReplyEdns(memory, counters, udpSizeMax),
+    isOverLimit: createReplyLimit(memory, counters, udpSizeMax),
     keyOf: context.keyOf,
     nowSecs: () => Math.floor(Date.now() / 1000),
     udpSizeMax,

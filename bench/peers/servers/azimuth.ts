@@ -59,6 +59,8 @@ function configure(site: Site, launcher: string, choice: Choice): Prepared {
       name: "bench",
       listen: [`${host}:${port}`, ...(site.hasV6 ? [`[::1]:${port}`] : [])],
       workers: 1,
+      // One address sends all queries. Large answers are counted as by default, but not truncated.
+      ...(!host.startsWith("127.") && { rateLimit: { allow: ["0.0.0.0/0", "::/0"] } }),
       ...(xdp === null ? {} : { xdp: { interfaces: [xdp.interfaceName], mode: xdp.mode } }),
       ...(site.secure && { tls: tlsOf(host, site.secure) }),
       ...choice,

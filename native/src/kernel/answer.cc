@@ -437,10 +437,17 @@ bool is_private_zone(const Kernel& k) noexcept {
   return has(k.table.segment<Zone>(k.found.zone).flags, ZoneFlag::Private);
 }
 
-// Refuses a client that may not query this private zone.
+// Refuses a client that may not query this private zone. A secondary queries the SOA before each
+// transfer, so that query is left to the transfer thread, which knows who may transfer.
 void prohibit(Kernel& k) noexcept {
   k.out.rcode = rcode_refused;
   k.opt.error = ExtendedError::prohibited;
+
+  const bool asks_for_soa =
+      k.question->type == type_soa && k.name->label_count == k.found.apex_labels;
+  if (asks_for_soa && has(k.settings.flags, SettingsFlag::SlowPrivateSoa)) {
+    k.slot->verdict = static_cast<uint8_t>(Verdict::Slow);
+  }
 }
 
 // Looks up the name, and then the target of each alias. `depth` counts the aliases followed.
@@ -581,8 +588,7 @@ void answer(Kernel& k, Lane& lane) noexcept {
   const bool limited = udp && is_limited(k);
   if (lane.verdict == Verdict::Ok && !(limited && throttle_request(k))) {
     resolve(k);
-    if (k.out.rcode == rcode_refused) slot.verdict = static_cast<uint8_t>(Verdict::Refused);
-    if (k.out.rcode == rcode_servfail) {
+    if (k.out.rcode == rcode_refused || k.out.rcode == rcode_servfail) [[unlikely]] {
       if (slot.verdict == static_cast<uint8_t>(Verdict::Slow)) {
         // The zone may be a forwarded one. The request is still unchanged.
         if (answer_cached(k, lane.question)) return;
@@ -590,7 +596,8 @@ void answer(Kernel& k, Lane& lane) noexcept {
         slot.size_out = 0;
         return;
       }
-      slot.verdict = static_cast<uint8_t>(Verdict::Servfail);
+      const Verdict verdict = k.out.rcode == rcode_refused ? Verdict::Refused : Verdict::Servfail;
+      slot.verdict = static_cast<uint8_t>(verdict);
     }
   } else if (lane.verdict != Verdict::Ok) {
     slot.verdict = static_cast<uint8_t>(lane.verdict);
@@ -609,6 +616,7 @@ void answer(Kernel& k, Lane& lane) noexcept {
     slot.size_out = 0;
     return;
   }
+  if (is_large(k.out, slot) && udp) throttle_large(k);
 
   if (lane.question.edns != 0) {
     // Both codes that need more than four bits are between 16 and 31.

@@ -176,6 +176,8 @@ bool answer_cached(Kernel& k, Question& q) noexcept {
   const Entry entry = find_answer(k, cd);
   if (entry.place == 0 || !copy_answer(k, q, entry)) return false;
 
+  const bool udp = k.slot->transport == static_cast<uint8_t>(Transport::Udp);
+  if (is_large(out, *k.slot) && udp) throttle_large(k);
   if (q.edns != 0) {
     k.opt.error = ExtendedError::none;
     // Neither an extended RCODE nor an ECS scope, hence the two zeros.

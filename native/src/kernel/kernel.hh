@@ -34,6 +34,7 @@
 #include "gen/layout.hh"
 #include "gen/limits.hh"
 #include "src/codes.hh"
+#include "src/large_answers.hh"
 
 namespace azimuth {
 
@@ -398,7 +399,7 @@ inline void observe_settings(Kernel& k) noexcept {
 
 // limit.cc. The class_ constants are kinds of answers, not DNS classes. Each has its own buckets.
 enum class Limit : uint32_t { pass, over };
-constexpr size_t limit_memory_words = size_t{limit_sets} * 2 * limit_ways;
+constexpr size_t limit_memory_words = size_t{large_buckets_at} + large_buckets;
 constexpr uint32_t class_positive = 1;
 constexpr uint32_t class_wildcard = 2;
 constexpr uint32_t class_denial = 3;
@@ -408,6 +409,8 @@ constexpr uint32_t class_error = 5;
 Limit limit_request(Kernel& k) noexcept;
 // Whether its answer may be sent. `kind` is a class_ constant, and `subject` the hash of a name.
 Limit limit_answer(Kernel& k, uint32_t kind, uint32_t subject) noexcept;
+// Whether its answer may be sent, which is large.
+Limit limit_large(Kernel& k) noexcept;
 // Whether a stream thread may begin work for a client, whose address is as in a slot.
 Limit limit_time(Kernel& k, const uint8_t* client, uint8_t family, WrappedMs now_ms) noexcept;
 // Charges the client for `micros` of work. Returns false if there is no limit, or the client is
@@ -419,6 +422,12 @@ bool charge_time(Kernel& k, const uint8_t* client, uint8_t family, WrappedMs now
 bool throttle_request(Kernel& k) noexcept;
 // False if the answer is to be dropped. It may also remove the records and change the verdict.
 bool throttle_answer(Kernel& k, Verdict& verdict) noexcept;
+// Of a finished answer that still lacks OPT.
+inline bool is_large(const Writer& out, const PacketSlot& slot) noexcept {
+  return out.at + out.reserve > small_answer_size_max(slot.size_in);
+}
+// Truncates a large answer over UDP if it is over the limit.
+void throttle_large(Kernel& k) noexcept;
 
 // answer.cc
 void accept(Kernel& k, Lane& lane) noexcept;
@@ -490,12 +499,15 @@ enum class Lookup : uint32_t {
 
 // throttle.cc
 void note_subject(Kernel& k, Lookup result) noexcept;
-// Whether any rate limit is on. Most servers have none, and then skip throttle.cc.
+// Whether requests or identical answers are limited. On most servers they are not.
 inline bool is_limited(const Kernel& k) noexcept {
   return (k.settings.answer_mode | k.settings.request_mode) != 0;
 }
 // Whether the client in the slot may query `k.found.zone`, which is private.
 bool may_query(const Kernel& k) noexcept;
+// Whether `k.client`, a client subnet, is private, and its resolver neither private nor listed.
+bool is_forged_subnet(const Kernel& k) noexcept;
+bool is_from_loopback(const PacketSlot& slot) noexcept;
 // Returns the zone that is authoritative for `type` of `name`, or 0.
 Ref find_zone(const Table& table, Ref root, const NameScratch& name, uint32_t type) noexcept;
 // Looks `name` up in `zone`, which find_zone gave.

@@ -17,10 +17,11 @@ namespace azimuth {
 namespace {
 
 // Classes of buckets beside those of answers (kernel.hh): requests by address, requests by network,
-// and the time of the TCP and TLS threads.
+// the time of the TCP and TLS threads, and large answers.
 constexpr uint32_t class_address = 6;
 constexpr uint32_t class_network = 7;
 constexpr uint32_t class_stream = 8;
+constexpr uint32_t class_large = 9;
 // How far beyond its window a bucket of stream time can be filled. DEBT_MICROS_MAX of
 // src/serving/answer/limit-time.ts.
 constexpr uint32_t debt_micros_max = 30'000'000;
@@ -49,7 +50,7 @@ constexpr std::array<Level, 5> v6_levels = {{{128, 1}, {64, 2}, {56, 3}, {48, 4}
 static_assert(v6_levels.size() == limit_levels_max);
 
 // The counter of each class_ constant. No class has the number 0.
-constexpr std::array<size_t, 9> class_counters = {
+constexpr std::array<size_t, 10> class_counters = {
     0,
     offsetof(Counters, limited_positive),
     offsetof(Counters, limited_wildcard),
@@ -59,6 +60,7 @@ constexpr std::array<size_t, 9> class_counters = {
     offsetof(Counters, limited_address),
     offsetof(Counters, limited_network),
     offsetof(Counters, limited_stream),
+    offsetof(Counters, limited_large),
 };
 
 // A step of a hash of 32 bits.
@@ -221,6 +223,22 @@ Limit limit_levels(Kernel& k, const std::array<Level, Count>& levels, uint32_t k
   return count_over_limit(k, kind, k.settings.answer_mode);
 }
 
+// The rest of `limit_large`, for a bucket that seems to be ahead by more than the window.
+[[gnu::cold, gnu::noinline]] Limit judge_full_bucket(Kernel& k, uint32_t place) noexcept {
+  const WrappedMicros now = k.slot->now_ms.to_micros();
+  const uint32_t interval = k.settings.large_interval_micros;
+  const uint32_t word = load(k.limits, place);
+  const auto ahead_max = static_cast<int32_t>(large_window_micros + interval + skew_micros);
+  if (word == 0 || now.until(word) > ahead_max || interval == 0) {
+    store(k.limits, place, now.word_after(interval));
+    return Limit::pass;
+  }
+
+  load_address(k, k.slot->client, k.slot->family);
+  if (is_from_loopback(*k.slot) || is_allowed(k)) return Limit::pass;
+  return count_over_limit(k, class_large, static_cast<uint8_t>(LimitMode::On));
+}
+
 std::span<const Level> levels_of(const Kernel& k) noexcept {
   return k.limit_family == 4 ? std::span<const Level>(v4_levels) : v6_levels;
 }
@@ -288,6 +306,21 @@ Limit limit_request(Kernel& k) noexcept {
 
   if (is_allowed(k)) return Limit::pass;
   return count_over_limit(k, address_passes ? class_network : class_address, s.request_mode);
+}
+
+Limit limit_large(Kernel& k) noexcept {
+  const PacketSlot& slot = *k.slot;
+  const uint32_t place =
+      large_buckets_at + find_large_bucket(slot.family, read_u32(slot.client),
+                                           read_u32(slot.client + 4), k.settings.limit_key0);
+  const WrappedMicros now = slot.now_ms.to_micros();
+  const int32_t ahead = now.until(load(k.limits, place));
+  if (ahead > static_cast<int32_t>(large_window_micros)) [[unlikely]]
+    return judge_full_bucket(k, place);
+
+  const auto content = static_cast<uint32_t>(std::max(ahead, 0));
+  store(k.limits, place, now.word_after(content + k.settings.large_interval_micros));
+  return Limit::pass;
 }
 
 Limit limit_answer(Kernel& k, uint32_t kind, uint32_t subject) noexcept {

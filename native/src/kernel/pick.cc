@@ -81,7 +81,9 @@ bool find_region(Kernel& k, const Policy& policy) noexcept {
     picked.leaf = locate(table, map, k.client);
     picked.scope = (picked.leaf >> 16 & 0xff) + k.client.scope_base;
     picked.region = picked.leaf & 0xffff;
-    if (picked.leaf >> 24 != static_cast<uint32_t>(LeafLayer::Private)) return true;
+    const auto layer = static_cast<LeafLayer>(picked.leaf >> 24);
+    const bool is_forged = layer == LeafLayer::Network && is_forged_subnet(k);
+    if (layer != LeafLayer::Private && !is_forged) return true;
     // The client subnet is private, so the resolver's address decides. The scope stays that of the
     // private block.
     set_client(k.client, address, family, bits);

@@ -37,6 +37,16 @@ uint32_t subject_of(const Kernel& k, uint32_t kind) noexcept {
   return kind == class_denial ? k.about.apex : k.about.name;
 }
 
+void slip_answer(Kernel& k) noexcept {
+  k.count(offsetof(Counters, limited_slipped));
+  clear(k.out, k.question->end);
+  k.out.aa = 0;
+  k.out.truncated = 0;
+  k.out.rcode = rcode_noerror;
+  k.picked.scope = 0;
+  k.opt.error = ExtendedError::none;
+}
+
 }  // namespace
 
 // Notes the subject of the answer while `k.name` is still the queried name, which aliases
@@ -90,13 +100,7 @@ bool throttle_answer(Kernel& k, Verdict& verdict) noexcept {
     return false;
   }
 
-  k.count(offsetof(Counters, limited_slipped));
-  clear(k.out, k.question->end);
-  k.out.aa = 0;
-  k.out.truncated = 0;
-  k.out.rcode = rcode_noerror;
-  k.picked.scope = 0;
-  k.opt.error = ExtendedError::none;
+  slip_answer(k);
 
   // A client that sent a cookie can retry over UDP with the new one. Any other must use TCP.
   if (k.question->edns != 0 && k.opt.cookie != 0) {
@@ -106,6 +110,14 @@ bool throttle_answer(Kernel& k, Verdict& verdict) noexcept {
   }
   k.out.truncated = 1;
   return true;
+}
+
+void throttle_large(Kernel& k) noexcept {
+  if (has_valid_cookie(k) || limit_large(k) == Limit::pass) [[likely]]
+    return;
+
+  slip_answer(k);
+  k.out.truncated = 1;
 }
 
 }  // namespace azimuth

@@ -22,6 +22,7 @@ import { limitHeapGrowth } from "../../base/system/heap.ts";
 import { version } from "../../base/system/version.ts";
 import { guessNode } from "../../reconciler/reload/guess.ts";
 import { hadLargeFolders } from "../../reconciler/reload/last-good.ts";
+import { digestAccessSettings } from "../../reconciler/reload/saved-access.ts";
 import { loadCurrentNative } from "../../runtime/dataplane/native-sources.ts";
 import { hasSavedTable } from "../../runtime/dataplane/saved/saved-name.ts";
 import { trimMemory, trimRegularly, trimSoon } from "../../runtime/dataplane/spare-memory.ts";
@@ -107,6 +108,7 @@ export async function start(configFile: string, startOptions: StartOptions = {})
     entries,
     log,
     lastGood,
+    accessDigest: lastGood === null ? config.accessDigest : digestAccessSettings(lastGood),
   });
   log.info({ udp: daemon.udp, tcp: daemon.tcp, api: daemon.api }, "listening");
   return daemon;
@@ -138,6 +140,8 @@ interface StartConfiguration {
   readonly node: NodeConfig | null;
   /** The whole configuration, for the control thread; null if that thread reads the file itself. */
   readonly lastGood: LastGood | null;
+  /** Only without `lastGood`: the `digestAccessSettings` of what was read. */
+  readonly accessDigest?: string;
   /** False if the file has errors. */
   readonly isGood: boolean;
   readonly faults?: readonly Fault[] | undefined;
@@ -171,7 +175,10 @@ async function readConfiguration(
   // saved table answers.
   const isLarge = early !== null && hasLargeSavedTable(file);
   const unlisted = isLarge ? loadConfig(file, { ...options, skipsFolders: true }).value : null;
-  if (unlisted !== null) return { node: unlisted.node, lastGood: null, isGood: true };
+  if (unlisted !== null) {
+    const accessDigest = digestAccessSettings(unlisted);
+    return { node: unlisted.node, lastGood: null, isGood: true, accessDigest };
+  }
 
   const { value, faults } = loadConfig(file, options);
   if (value === null) return readLastGoodConfiguration(file, faults);

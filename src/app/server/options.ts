@@ -21,6 +21,8 @@ export interface DaemonOptions {
    * the file has errors.
    */
   readonly lastGood?: LastGood | null;
+  /** Its `digestAccessSettings`, which is known also without its folders of zone files. */
+  readonly accessDigest?: string | undefined;
   readonly predecessor?: Predecessor | null;
   readonly onUpgrade?: (status: UpgradeStatus) => void;
 }

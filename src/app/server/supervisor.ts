@@ -19,6 +19,8 @@
  *       state folder that cannot be written, are reported and do not end the start.
  *   M6  While the XDP program of the previous server answers, the control thread waits until that of
  *       this server is loaded. Otherwise changes would be confirmed that XDP does not serve.
+ *   M7  If the saved table may have outdated access lists, nothing answers until the control thread
+ *       has put the right ones in force, not even that XDP program. This overrides M1 and M6.
  */
 
 import type { Worker } from "node:worker_threads";
@@ -30,9 +32,11 @@ import { setKeepPriorities } from "../../base/system/priority.ts";
 import { sweepScratchFolders } from "../../base/system/scratch.ts";
 import { version } from "../../base/system/version.ts";
 import { isFirstStart } from "../../reconciler/reload/first-start.ts";
+import { readSavedAccess } from "../../reconciler/reload/saved-access.ts";
 import type { Memory } from "../../runtime/dataplane/memory.ts";
 import { loadCurrentNative } from "../../runtime/dataplane/native-sources.ts";
 import { sweepSaved } from "../../runtime/dataplane/saved/saved.ts";
+import { hasSavedTable } from "../../runtime/dataplane/saved/saved-name.ts";
 import { needsTransfer } from "../../runtime/dataplane/transfer-wanted.ts";
 import { BUCKET_SWEEP_MS, sweepBuckets } from "../../serving/answer/limit.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
@@ -134,9 +138,24 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
   const { control, raft, readers, supervised, transfer, xdp, links } = threads;
   const isTakingOver = inheritance?.isRelief ?? false;
   try {
+    // In an upgrade the previous server answers meanwhile, with the same lists as the saved table.
+    const isAccessInDoubt =
+      !isTakingOver &&
+      hasSavedTable(node.stateFolder) &&
+      readSavedAccess(node.stateFolder) !== options.accessDigest;
+    const controlIsUp = Promise.withResolvers<unknown>();
+    if (isAccessInDoubt) links.keepOnly([]);
+
     // The first threads are starting or up. `others` resolves with the addresses of the stream
     // (TCP) listeners when all the remaining ones are up.
-    const { udp, others } = await startReaders(options, listeners, loading, threads, isTakingOver);
+    const { udp, others } = await startReaders(
+      options,
+      listeners,
+      loading,
+      threads,
+      isTakingOver,
+      isAccessInDoubt ? controlIsUp.promise : null,
+    );
     // The transfer thread and XDP read the table too, so each gets the number of a reader.
     const transferReader = readers.reserve("transfer");
     const xdpReader = node.xdp.interfaces.length === 0 ? null : readers.reserve("xdp");
@@ -154,6 +173,7 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
     transfer.begin(transferReader, others);
     const data = { ...buildControlData(options, server), transferReader, xdpReader };
     const controlStarted = control.start(data, lastGood, early?.spare("control"));
+    if (isAccessInDoubt) controlIsUp.resolve(controlStarted);
     const [apiAddresses, streams] = await Promise.all([controlStarted, others]);
     // At a first start only the control thread knows whether the transfer thread is needed.
     await transfer.started();

@@ -345,6 +345,11 @@ export const faults = {
     text: "a rule with `certificate` admits nobody on a server without `node.tls.clientCa`",
     see: "docs/transfers.md",
   },
+  TLS_LISTENER_MISSING: {
+    severity: "warning",
+    text: "a rule or a remote with `tls` in `allowTransfer` admits nobody on a server without `node.tls.listen`",
+    see: "docs/transfers.md",
+  },
   REMOTE_CA: {
     severity: "error",
     text: "the file `ca` of a remote must contain PEM certificates; until it does, no zone is transferred from that remote",
@@ -478,11 +483,6 @@ export const faults = {
     severity: "warning",
     text: "a TSIG secret should be about as long as the output of its hash function",
     see: "RFC 8945 §8",
-  },
-  CONFIG_TRANSFER_CLEAR: {
-    severity: "warning",
-    text: "the `tls` of a remote covers only connections to it, so its name in `allowTransfer` does not require TLS",
-    see: "docs/transfers.md",
   },
   CONFIG_UPDATE_OPEN: {
     severity: "error",

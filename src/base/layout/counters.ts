@@ -56,7 +56,7 @@ const NOTIFY_OUT =
 
 /**
  * The order of the rows is that of the words in a block. The kernels rely on some neighbours: the
- * four transports, the `limited…` classes up to `limitedNetwork`, and the `xdp…` rows.
+ * four transports, the `limited…` classes up to `limitedLarge`, and the `xdp…` rows.
  */
 export const counters = {
   queriesUdp: row("azimuth_queries_total", 'transport="udp"', QUERIES),
@@ -110,6 +110,7 @@ export const counters = {
   limitedAddress: row("azimuth_rate_limited_total", 'class="address"', LIMITED),
   limitedNetwork: row("azimuth_rate_limited_total", 'class="network"', LIMITED),
   limitedStream: row("azimuth_rate_limited_total", 'class="stream"', LIMITED),
+  limitedLarge: row("azimuth_rate_limited_total", 'class="large"', LIMITED),
   limitedDry: row(
     "azimuth_rate_limited_dry_total",
     "",

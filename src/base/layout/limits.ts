@@ -263,7 +263,14 @@ export const limits = {
     value: 60000000,
     doc: "Longest time that a bucket may be ahead: a minute of the rate at once.",
   },
-  LIMIT_ALLOW_MAX: { value: 32, doc: "Networks that the rate limiter lets alone." },
+  LIMIT_ALLOW_MAX: { value: 32, doc: "Networks in a list of the settings." },
+  LARGE_ANSWER_FACTOR: {
+    value: 4,
+    doc: "An answer is large if its IP packet has more than so many times the octets of the request's.",
+  },
+  UDP_HEADERS_SIZE: { value: 28, doc: "Octets of the IPv4 and UDP headers of a datagram." },
+  LARGE_BUCKET_BITS: { value: 16, doc: "Bits of the index of a bucket of large answers: 256 KiB." },
+  LARGE_WINDOW_MICROS: { value: 1000000, doc: "A second's large answers may be sent at once." },
   ACCESS_ROWS_MAX: {
     value: 4096,
     doc: "Networks that may query a private zone: a full list of remotes, each with all its addresses.",
@@ -352,6 +359,10 @@ export const LIMIT_WAYS = limits.LIMIT_WAYS.value;
 export const LIMIT_LEVELS_MAX = limits.LIMIT_LEVELS_MAX.value;
 export const LIMIT_WINDOW_MICROS_MAX = limits.LIMIT_WINDOW_MICROS_MAX.value;
 export const LIMIT_ALLOW_MAX = limits.LIMIT_ALLOW_MAX.value;
+export const LARGE_ANSWER_FACTOR = limits.LARGE_ANSWER_FACTOR.value;
+export const UDP_HEADERS_SIZE = limits.UDP_HEADERS_SIZE.value;
+export const LARGE_BUCKET_BITS = limits.LARGE_BUCKET_BITS.value;
+export const LARGE_WINDOW_MICROS = limits.LARGE_WINDOW_MICROS.value;
 export const ACCESS_ROWS_MAX = limits.ACCESS_ROWS_MAX.value;
 export const REGULAR_FILTER_WORDS = limits.REGULAR_FILTER_WORDS.value;
 export const SAMPLES_MAX = limits.SAMPLES_MAX.value;

@@ -32,6 +32,11 @@ export const settingsFlags = {
    * the transfer thread, which knows them.
    */
   FORWARD: 8,
+  /**
+   * Some private zones have secondaries. The table does not list those, so a query for the SOA of
+   * such a zone takes the slow path instead of being refused.
+   */
+  SLOW_PRIVATE_SOA: 16,
 } as const;
 
 /**
@@ -46,9 +51,12 @@ export const limitModes = { OFF: 0, DRY: 1, ON: 2 } as const;
 /** The response to a request that is over the limit of its address or network. */
 export const requestActions = { TRUNCATE: 0, REFUSE: 1, SERVFAIL: 2 } as const;
 
+/** The default of `node.rateLimit.largeAnswersPerSecond`, which is NSD's for its rate limit. */
+export const LARGE_ANSWERS_PER_SECOND = 200;
+
 export const allowRow = struct({
   name: "AllowRow",
-  doc: "A network that the rate limiter lets alone.",
+  doc: "A network in a list of the settings.",
   fields: [
     bytes("address", 16, "Its first octets; the first 4 if IPv4."),
     u8("family", "4 or 6."),
@@ -84,6 +92,7 @@ export const settings = struct({
     u32("limitKey1", "The same for the tags."),
     u32("answerIntervalMicros", "Between two like answers to one address: 10^6 / rate."),
     u32("answerWindowMicros", "How far ahead that may be: what is allowed at once."),
+    u32("largeIntervalMicros", "Between two large answers to a /24 or /48; 0 for no limit."),
     u32("addressIntervalMicros", "Between two requests of an address: 10^6 / rate."),
     u32("networkIntervalMicros", "Between two requests of a /24 or /48."),
     u32("requestWindowMicros", "How far ahead those may be."),
@@ -95,8 +104,10 @@ export const settings = struct({
     u8("requestAction", "requestActions."),
     u8("allowCount", "Rows of `allow` in use."),
     u8("streamMode", "limitModes, of the time that streams take."),
-    bytes("spare2", 2, "Fills the word."),
-    bytes("allow", LIMIT_ALLOW_MAX * 20, "AllowRows."),
+    u8("resolverCount", "Rows of `resolvers` in use."),
+    bytes("spare2", 1, "Fills the word."),
+    bytes("allow", LIMIT_ALLOW_MAX * 20, "AllowRows: exempt from the rate limits."),
+    bytes("resolvers", LIMIT_ALLOW_MAX * 20, "AllowRows: may send private client subnets."),
   ],
 });
 

@@ -16,6 +16,7 @@ import type {
   ForcedStatus,
 } from "../../state/documents/documents.ts";
 import { symptomsFromWarnings } from "../../state/documents/symptom.ts";
+import { findQueryRules } from "../../steering/resource/query-rules.ts";
 import { service as statusService } from "../status/service.ts";
 
 export interface AnycastService {
@@ -121,7 +122,7 @@ function chooseTestZone({
   let privateZone: string | null = null;
   for (const { zone, inForce, expired, held } of zones.values()) {
     if (!inForce || expired || held) continue;
-    if (zone.transfer.allowQuery === undefined) return { ask: zone.apex };
+    if (findQueryRules(zone.transfer) === undefined) return { ask: zone.apex };
     privateZone ??= zone.apex;
   }
   return privateZone === null ? { ask: null } : { ask: privateZone, mayRefuse: true };

@@ -2,15 +2,21 @@
 /** Chooses the endpoints of a client for programs that do not use DNS, with a cache. */
 
 import { defineService, type Service } from "../../reconciler/service-host/service.ts";
+import { maySendPrivateSubnet } from "../../serving/answer/access.ts";
+import { setClient } from "../../serving/answer/locate.ts";
+import { isPrivateAddress } from "../../serving/answer/private-address.ts";
+import type { Client } from "../../serving/answer/scratch.ts";
 import { currentEpoch, currentRoot } from "../../serving/table/publish.ts";
 import type { SelectDocument } from "../../state/documents/documents.ts";
+import { parseAddress } from "../../steering/geo/prefix.ts";
 import { rememberSelections } from "./selections.ts";
 
 export interface SelectService extends Service {
   /**
    * Returns the endpoints that a client would get now, or null if no policy decides that. `caller`
    * is the address that the request came from, or null for the control socket. A private zone must
-   * admit both, because a caller can name any client.
+   * admit both, because a caller can name any client. For the same reason a private client counts
+   * only from a caller that may send private subnets. Any other gets its own endpoints.
    */
   select(name: string, client: string, type: string, caller: string | null): SelectDocument | null;
 }
@@ -27,11 +33,26 @@ export const service = defineService("redirect", ({ memory, loop, explainer }): 
     now: () => performance.now(),
   });
 
+  const { buffer, byteOffset, byteLength } = memory.settings;
+  const settings = new Uint8Array(buffer, byteOffset, byteLength);
+  const located: Client = { family: 4, high: 0, low: 0, scopeBase: 0 };
+  const isForged = (client: string, caller: string): boolean => {
+    const [named, sender] = [parseAddress(client)!, parseAddress(caller)!];
+    // This finds an IPv4 address that is embedded in IPv6.
+    setClient(located, named.octets, 0, named.family, named.octets.length * 8);
+    return (
+      isPrivateAddress(located.family, located.high) &&
+      !maySendPrivateSubnet(settings, sender.octets, 0, sender.family)
+    );
+  };
+
   return {
     select(name, client, type, caller) {
-      const isCallerRefused =
-        caller !== null && select(name, caller.replace(ZONE_ID, ""), type) === null;
-      return isCallerRefused ? null : select(name, client, type);
+      if (caller === null) return select(name, client, type);
+
+      const address = caller.replace(ZONE_ID, "");
+      const own = select(name, address, type);
+      return own === null || isForged(client, address) ? own : select(name, client, type);
     },
   };
 });

@@ -59,8 +59,10 @@ export function onConfigured(
   effects.push(...applyZoneListChanges(core, changes, event.zonesInForce, bringsNewSteering));
 
   if (isFirst) prepareFirstPublication(core, previous, event);
-  if (core.changedAccess.size > 0) return [...effects, ...publishAccess(core, now)];
-  return [...effects, ...publishIfReady(core, now, steer)];
+  if (core.changedAccess.size === 0) return [...effects, ...publishIfReady(core, now, steer)];
+
+  core.accessChanges += 1;
+  return [...effects, ...publishAccess(core, now)];
 }
 
 type PlanningChange = Extract<Parameters<Steer>[0], { kind: "wanted" }>["change"];

@@ -81,6 +81,7 @@ export function createCore(): ControlCore {
     mayHaveUnwantedData: true,
     removed: new Set(),
     changedAccess: new Set(),
+    accessChanges: 0,
     settleBy: null,
     sourcesBy: null,
     handoverBy: null,

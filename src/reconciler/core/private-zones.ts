@@ -4,6 +4,7 @@
  * (access-first of core.ts).
  */
 import { sameValue } from "../../base/common/same-value.ts";
+import { findQueryRules } from "../../steering/resource/query-rules.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { PublishEffect } from "./effect.ts";
 import type { ControlCore, ZoneRecord } from "./state.ts";
@@ -18,8 +19,8 @@ export function noteChangedAccess(core: ControlCore, wanted: Iterable<Zone>): vo
     // A zone that was removed and has come back is still in the table, and may be public there.
     const isChanged =
       old === undefined
-        ? core.removed.has(apex) && transfer.allowQuery !== undefined
-        : !sameValue(old.zone.transfer.allowQuery, transfer.allowQuery);
+        ? core.removed.has(apex) && findQueryRules(transfer) !== undefined
+        : !sameValue(findQueryRules(old.zone.transfer), findQueryRules(transfer));
     if (isChanged) core.changedAccess.add(apex);
   }
 }
@@ -37,7 +38,7 @@ export function listAccess(
     const record = core.zones.get(apex);
     return record === undefined ? [] : [record.zone];
   };
-  const isPrivate = ({ transfer }: Zone): boolean => transfer.allowQuery !== undefined;
+  const isPrivate = ({ transfer }: Zone): boolean => findQueryRules(transfer) !== undefined;
 
   // `put` may be from before a refusal, so its settings are looked up again.
   const placed = [...put.map(({ zone }) => zone.apex), ...hold].flatMap(findZone);

@@ -144,6 +144,8 @@ export interface ControlCore extends SteeringCore {
   readonly removed: Set<string>;
   /** Apexes whose `allowQuery` has changed since the last publication. */
   readonly changedAccess: Set<string>;
+  /** Counts the desired states that have changed such a list. */
+  accessChanges: number;
 
   /**
    * The deadline for the first probe results (outcomes-first), or null if nothing waits for them.
@@ -210,6 +212,8 @@ export interface CoreView
         | "hasStarted"
         | "refusal"
         | "steeringRefusal"
+        | "changedAccess"
+        | "accessChanges"
       >
     > {
   readonly maps: ReadonlyMap<string, MapRecord>;

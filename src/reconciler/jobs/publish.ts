@@ -24,6 +24,7 @@ import {
 } from "../../serving/table/table-image.ts";
 import { encodeAccess, hasAccess, isPrivateZone } from "../../serving/table/zone-access.ts";
 import { findZoneByApex } from "../../steering/resource/changes.ts";
+import { findQueryRules } from "../../steering/resource/query-rules.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import type { PublishEffect } from "../core/effect.ts";
 import type { PublicationDone } from "../core/event.ts";
@@ -141,7 +142,8 @@ function encodeAccessLists(zones: readonly Zone[]): NonNullable<TableChange["acc
   // Zones that take their list from `zoneDefaults` or from a catalog share one.
   const lists = new Map<unknown, Uint8Array>();
   return new Map(
-    zones.map(({ apex: text, transfer: { allowQuery } }) => {
+    zones.map(({ apex: text, transfer }) => {
+      const allowQuery = findQueryRules(transfer);
       if (!lists.has(allowQuery)) lists.set(allowQuery, encodeAccess(allowQuery));
       const apex = nameFromText(text)!;
       return [apexKey(apex), { apex, list: lists.get(allowQuery)! }];
@@ -154,7 +156,7 @@ export function findOtherAccess(image: TableImage, state: DesiredState): string[
   const { views } = image;
   // The candidates are the zones that are private in the configuration, or in the table.
   const candidates = new Set<Zone>();
-  for (const zone of state.zones) if (zone.transfer.allowQuery) candidates.add(zone);
+  for (const zone of state.zones) if (findQueryRules(zone.transfer)) candidates.add(zone);
   for (const header of allHeaders(image)) {
     const zone =
       isPrivateZone(views, header) && findZoneByApex(state, nameToText(apexAt(views, header)));

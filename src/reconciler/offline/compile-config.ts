@@ -14,7 +14,14 @@ import { KEYS_FOLDER } from "../../runtime/keys/key-folder.ts";
 import { findServerPid } from "../../runtime/threads/claim.ts";
 import { digestText } from "../../serving/table/digest.ts";
 import type { Loaded } from "../../state/config/load.ts";
+import { STORE_FILE } from "../../state/store/database.ts";
 import { isToBeSigned } from "../../steering/resource/signing.ts";
+import {
+  digestAccessSettings,
+  removeSavedAccess,
+  SAVED_ACCESS_NAME,
+  writeSavedAccess,
+} from "../reload/saved-access.ts";
 import { compileAll } from "./compiled.ts";
 
 /**
@@ -47,7 +54,10 @@ export async function compileConfig(config: string, output: string | null): Prom
       ? prepareSavedTablePath(loaded.node.stateFolder)
       : resolveOutputFile(resolve(output));
   const octets = (await saveTable(file, publisher, Math.floor(Date.now() / 1000)))?.octets ?? 0;
-  if (octets > 0 && dirname(file) === loaded.node.stateFolder) chownToFolderOwner(file);
+  if (octets > 0 && dirname(file) === loaded.node.stateFolder) {
+    chownToFolderOwner(file);
+    noteAccessLists(loaded);
+  }
 
   const digest = publisher.image.directory?.digest;
   return {
@@ -66,6 +76,18 @@ function refuseSignedZones({ node, state }: Loaded): void {
   const text =
     "this server signs zones, so it must build its table itself: start it without `azimuth compile`";
   throw Object.assign(new Error(text), { code: "ZONES_SIGNED" });
+}
+
+/** The table has only the access lists of the files, and a store may hold others. */
+function noteAccessLists(loaded: Loaded): void {
+  const folder = loaded.node.stateFolder;
+  if (existsSync(join(folder, STORE_FILE))) {
+    removeSavedAccess(folder);
+    return;
+  }
+
+  writeSavedAccess(folder, digestAccessSettings(loaded));
+  chownToFolderOwner(join(folder, SAVED_ACCESS_NAME));
 }
 
 /** A file that root writes into the state folder must be readable for the user of the server. */

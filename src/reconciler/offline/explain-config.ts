@@ -5,12 +5,14 @@
  */
 
 import { resolve } from "node:path";
-import { createMemory } from "../../runtime/dataplane/memory.ts";
+import { createMemory, type Memory } from "../../runtime/dataplane/memory.ts";
 import { findTableAtTime, listEarlierTables } from "../../runtime/dataplane/saved/history.ts";
 import { readTableFile } from "../../runtime/dataplane/saved/read-table.ts";
 import { publishTable } from "../../runtime/dataplane/saved/saved.ts";
+import { settingsOff, writeSettings } from "../../runtime/dataplane/settings.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { loadConfig } from "../../state/config/load.ts";
+import type { NodeConfig } from "../../state/config/node.ts";
 import { salvageNode } from "../../state/config/salvage.ts";
 import type { ExplainDocument, ExplainQuery } from "../../state/documents/documents.ts";
 import { pickLookupWarnings } from "../desired/stored-lookups.ts";
@@ -46,6 +48,7 @@ export async function explainConfig(
 
   compiled.feed({ kind: "tick", now: SCORED_AFTER_MS });
   const { memory, core, loaded } = compiled;
+  listResolvers(memory, loaded.node);
   const isZoneToBeSigned = createToBeSignedPredicate(loaded.state.zones);
   const explanation = createExplainer(
     memory,
@@ -88,6 +91,11 @@ export async function explainPast(
   const { header, ...failureDetails } = readTableFile(memory, savedTable.file, atSecs);
   if (header === null) return { error: `${savedTable.file} cannot be read`, ...failureDetails };
   publishTable(memory, header);
+  listResolvers(memory, node);
   const noCore = null;
   return createExplainer(memory, noCore, node.udpPayloadSizeMax).explain(query);
+}
+
+function listResolvers({ settings }: Memory, { edns }: NodeConfig): void {
+  writeSettings(settings, { ...settingsOff, privateSubnetsFrom: edns.privateSubnetsFrom ?? [] });
 }

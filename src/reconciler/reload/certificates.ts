@@ -56,6 +56,7 @@ export function listCredentialFaults(
   return [
     ...certificateFaults(node),
     ...(node.tls.files?.clientCa === undefined ? findUnmetRules(state) : []),
+    ...(node.tls.listen.length === 0 ? findUnmetTlsRules(state) : []),
     ...checkCaFiles("API_CLIENT_CA", new Set([clientCa])),
     ...checkCaFiles("API_PROVIDER_CA", new Set([node.apiAccess?.oidc?.ca ?? ""])),
     ...checkCaFiles("WEBHOOK_CA", new Set(node.webhooks?.map(({ ca }) => ca))),
@@ -83,6 +84,18 @@ function findUnmetRules({ zones, catalogs = [] }: KeyUsers): Fault[] {
 
   const detail = `allowTransfer of ${zone.apex} asks for a certificate, but node.tls.clientCa is not set`;
   return [fault("TLS_CLIENT_CA_MISSING", { file: "node.tls", line: 0, column: 0 }, detail)];
+}
+
+const needsTls = ({ transfer }: Pick<Zone, "transfer">): boolean =>
+  transfer.allowTransfer.some(({ tls, certificate }) => tls && certificate === undefined);
+const selectEncrypted = createFilter<Zone>(apexOf, needsTls);
+
+function findUnmetTlsRules({ zones, catalogs = [] }: KeyUsers): Fault[] {
+  const [zone = catalogs.find(needsTls)] = selectEncrypted(zones).values();
+  if (zone === undefined) return [];
+
+  const detail = `allowTransfer of ${zone.apex} requires TLS, but node.tls.listen is empty; to allow clear text, write the address instead of a remote with tls`;
+  return [fault("TLS_LISTENER_MISSING", { file: "node.tls", line: 0, column: 0 }, detail)];
 }
 
 export function sharedFileFaults(

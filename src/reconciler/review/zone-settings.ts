@@ -8,6 +8,7 @@ import { listText } from "../../base/common/list-text.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { listUncoveredRules } from "../../steering/resource/access-rules.ts";
 import { findZoneByApex } from "../../steering/resource/changes.ts";
+import { findQueryRules } from "../../steering/resource/query-rules.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
 import { isToBeSigned, replacesSignatures } from "../../steering/resource/signing.ts";
 import type { AccessRule, DesiredState, Zone } from "../../steering/resource/types.ts";
@@ -63,7 +64,6 @@ export function warnOfIneffectiveSettings(
     const dropsSigning = old !== undefined && isToBeSigned(old) && zone.dnssec === undefined;
     return [
       ...(hasUselessRules ? [SECONDARIES_REFUSED] : []),
-      ...findUnservedSecondaries(old, zone),
       ...(dropsSigning && served.isSigned(zone.apex) ? [STAYS_SIGNED] : []),
     ];
   });
@@ -95,11 +95,13 @@ export const endsTransfers = (old: Zone, zone: Zone): boolean =>
   refusesTransfers(zone) &&
   [old, zone].every(({ transfer }) => transfer.allowTransfer.length > 0);
 
-/** A zone without `allowQuery` is public, and one with it is private. */
 function findQueryHarms(old: Zone | undefined, zone: Zone): string[] {
   if (old === undefined) return [];
 
-  const [before, after] = [old.transfer.allowQuery, zone.transfer.allowQuery];
+  // The default list of a catalog is `allowTransfer`, whose changes have their own harms.
+  if ((old.transfer.allowQuery ?? zone.transfer.allowQuery) === undefined) return [];
+
+  const [before, after] = [findQueryRules(old.transfer), findQueryRules(zone.transfer)];
   if (after === undefined) return before === undefined ? [] : [BECOMES_PUBLIC];
   if (before === undefined) return [BECOMES_PRIVATE];
 
@@ -107,24 +109,6 @@ function findQueryHarms(old: Zone | undefined, zone: Zone): string[] {
   const lost = listUncoveredRules(before, after);
   if (lost.length === 0) return [];
   return [`queries are no longer allowed from ${listText(lost.map(ruleText), NAMED_MAX)}`];
-}
-
-/**
- * Finds secondaries that `allowTransfer` admits and `allowQuery` does not. They fail, because a
- * secondary queries the SOA before each transfer.
- */
-function findUnservedSecondaries(old: Zone | undefined, { transfer }: Zone): string[] {
-  const { allowQuery, allowTransfer } = transfer;
-  const isUnchanged =
-    sameValue(old?.transfer.allowQuery, allowQuery) &&
-    sameValue(old?.transfer.allowTransfer, allowTransfer);
-  if (allowQuery === undefined || isUnchanged) return [];
-
-  const refused = listUncoveredRules(allowTransfer, allowQuery).map(ruleText);
-  if (refused.length === 0) return [];
-  return [
-    `allowTransfer admits ${listText(refused, NAMED_MAX)}, but allowQuery refuses their queries for the SOA`,
-  ];
 }
 
 function findTransferHarms(old: Zone | undefined, zone: Zone): string[] {

@@ -12,7 +12,13 @@
 
 import { addressFromText } from "../../base/common/address.ts";
 import { COUNTER_BLOCK_WORDS } from "../../base/layout/gen/counters.ts";
-import { SETTINGS_FLAGS } from "../../base/layout/gen/settings.ts";
+import {
+  ALLOW_ROW_SIZE,
+  SETTINGS_FLAGS,
+  SETTINGS_RESOLVER_COUNT,
+  SETTINGS_RESOLVERS,
+} from "../../base/layout/gen/settings.ts";
+import { LIMIT_ALLOW_MAX } from "../../base/layout/limits.ts";
 import { settingsFlags } from "../../base/layout/settings.ts";
 import { composeQuery } from "../../dns/protocol/compose.ts";
 import { Rcode, typeNumber, typeText } from "../../dns/protocol/iana.ts";
@@ -94,6 +100,7 @@ export function createExplainer(
       const checksAccess = query.client !== "" && region === "" && !options?.ignoresAccess;
       // With null, the kernel applies the zone's own `allowQuery`.
       kernel.admitsToZone = checksAccess ? null : admitEverybody;
+      copyResolvers(memory, kernel);
 
       const first = explainQuery(query);
       if ("error" in first || region === "") return first;
@@ -115,6 +122,14 @@ export function createExplainer(
     },
     select: createSelect(memory, core, kernel),
   };
+}
+
+/** Gives the kernel the resolvers that may send private subnets. Its other settings stay off. */
+function copyResolvers({ settings: shared }: Memory, { settings }: Kernel): void {
+  const octets = new Uint8Array(shared.buffer, shared.byteOffset, shared.byteLength);
+  const end = SETTINGS_RESOLVERS + LIMIT_ALLOW_MAX * ALLOW_ROW_SIZE;
+  settings.u8[SETTINGS_RESOLVER_COUNT] = octets[SETTINGS_RESOLVER_COUNT]!;
+  settings.u8.set(octets.subarray(SETTINGS_RESOLVERS, end), SETTINGS_RESOLVERS);
 }
 
 function createSelect(memory: Memory, core: CoreView | null, kernel: Kernel): Explainer["select"] {

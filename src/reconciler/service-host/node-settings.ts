@@ -18,6 +18,7 @@ import { createFilter, type SortedList } from "../../base/common/sorted-list.ts"
 import { COOKIE_SECRET_SIZE, IDENTITY_SIZE_MAX } from "../../base/layout/limits.ts";
 import {
   identityMarks,
+  LARGE_ANSWERS_PER_SECOND,
   limitModes,
   requestActions,
   settingsFlags,
@@ -33,13 +34,14 @@ import {
 import type { OtlpSettings } from "../../runtime/telemetry/otlp.ts";
 import type { EdnsConfig, NodeConfig } from "../../state/config/node.ts";
 import { apexOf } from "../../steering/resource/changes.ts";
+import { findQueryRules } from "../../steering/resource/query-rules.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { cookieSecrets } from "../reload/keyring.ts";
 
 export interface NodeSettings {
   /**
    * Writes the settings of a configuration. Returns a warning if the cookie secrets cannot be read,
-   * or else null. Without `zones`, it assumes both secondary and forwarded zones.
+   * or else null. Without `zones`, it assumes that there are all kinds.
    */
   apply(node: Pick<NodeConfig, "edns" | "limits">, zones?: ZoneKinds): string | null;
 }
@@ -48,6 +50,8 @@ export interface NodeSettings {
 export interface ZoneKinds {
   readonly secondary: boolean;
   readonly forwarded: boolean;
+  /** Private, and with clients that may transfer it. */
+  readonly privateSent: boolean;
 }
 
 /**
@@ -57,9 +61,14 @@ export interface ZoneKinds {
 export function createZoneKinds(): (zones: SortedList<Zone>) => ZoneKinds {
   const secondary = createFilter<Zone>(apexOf, ({ transfer }) => transfer.primaries.length > 0);
   const forwarded = createFilter<Zone>(apexOf, ({ forward }) => forward !== undefined);
+  const privateSent = createFilter<Zone>(
+    apexOf,
+    ({ transfer }) => transfer.allowTransfer.length > 0 && findQueryRules(transfer) !== undefined,
+  );
   return (zones) => ({
     secondary: secondary(zones).size > 0,
     forwarded: forwarded(zones).size > 0,
+    privateSent: privateSent(zones).size > 0,
   });
 }
 
@@ -76,7 +85,7 @@ export function createNodeSettings(words: Int32Array, randomSecret: Uint8Array):
   let inForce: readonly Uint8Array[] = [randomSecret];
   const keys = deriveHashKeys(randomSecret);
   return {
-    apply(node, zones = { secondary: true, forwarded: true }) {
+    apply(node, zones = { secondary: true, forwarded: true, privateSent: true }) {
       let refusal: string | null = null;
       try {
         inForce = readCookieSecrets(node.edns.cookies, randomSecret);
@@ -110,7 +119,7 @@ function buildSettings(
 ): SettingsValues {
   // With SLOW_EXPIRE, queries with the EXPIRE option take the slow path, because the table lacks
   // the remaining lifetime of a secondary zone.
-  const { DEMAND_COOKIE, EXTENDED_ERRORS, SLOW_EXPIRE, FORWARD } = settingsFlags;
+  const { DEMAND_COOKIE, EXTENDED_ERRORS, SLOW_EXPIRE, SLOW_PRIVATE_SOA, FORWARD } = settingsFlags;
   const agent = edns.reportAgent === "" ? null : nameFromText(edns.reportAgent);
   return {
     ...settingsOff,
@@ -118,6 +127,7 @@ function buildSettings(
       (edns.cookies.demand ? DEMAND_COOKIE : 0) |
       (edns.extendedErrors ? EXTENDED_ERRORS : 0) |
       (zones.secondary ? SLOW_EXPIRE : 0) |
+      (zones.privateSent ? SLOW_PRIVATE_SOA : 0) |
       (zones.forwarded ? FORWARD : 0),
     /** The EDNS TCP keepalive option counts in units of 100 ms (RFC 7828 §3.1). */
     keepaliveUnits: limits.tcpIdleSecs * 10,
@@ -126,6 +136,7 @@ function buildSettings(
     serverId: encodeIdentity(edns.serverId),
     version: encodeIdentity(edns.version),
     ...(agent === null ? {} : { agent: lowerName(agent) }),
+    privateSubnetsFrom: edns.privateSubnetsFrom ?? [],
     limits: buildRateLimits(edns.rateLimit, keys),
   };
 }
@@ -143,6 +154,8 @@ function buildRateLimits(
 ): LimitValues {
   return {
     ...rest,
+    // A saved configuration may lack it.
+    largeAnswersPerSecond: rest.largeAnswersPerSecond ?? LARGE_ANSWERS_PER_SECOND,
     keys,
     answerMode: MODES[mode],
     requestMode: MODES[requestMode],

@@ -16,6 +16,7 @@ import {
   SETTINGS_ANSWER_MODE,
   SETTINGS_FLAGS,
   SETTINGS_KEEPALIVE_UNITS,
+  SETTINGS_LARGE_INTERVAL_MICROS,
   SETTINGS_REQUEST_MODE,
 } from "../../base/layout/gen/settings.ts";
 import { createSettings, observeSettings, SETTINGS_WORDS } from "../../serving/answer/settings.ts";
@@ -28,7 +29,8 @@ export interface SettingsMirror {
   follow(keepaliveUnits: number): void;
   /**
    * Updates the copy, with `flags` cleared and without the agent domain, whose names would take the
-   * slow path. `isExempt` also turns the rate limits off.
+   * slow path. Large answers are not limited, since that thread does it for all its replies.
+   * `isExempt` also turns the other rate limits off.
    */
   followWithout(flags: number, isExempt?: boolean): void;
 }
@@ -69,6 +71,7 @@ export function createSettingsMirror(shared: Int32Array): SettingsMirror {
       copySettings(() => {
         words[SETTINGS_FLAGS >> 2]! &= ~flags;
         u8[SETTINGS_AGENT_SIZE] = 0;
+        words[SETTINGS_LARGE_INTERVAL_MICROS >> 2] = 0;
         if (isExempt) u8[SETTINGS_ANSWER_MODE] = u8[SETTINGS_REQUEST_MODE] = LIMIT_MODE_OFF;
       });
     },

@@ -33,6 +33,8 @@ export interface SettingsValues {
   readonly version: Uint8Array;
   /** The agent domain for error reports (RFC 9567), in wire format and lower case. */
   readonly agent: Uint8Array;
+  /** The public resolvers that may send private client subnets, as prefixes in text form. */
+  readonly privateSubnetsFrom: readonly string[];
   readonly limits: LimitValues;
 }
 
@@ -49,6 +51,8 @@ export interface LimitValues {
   readonly answersPerSecond: number;
   /** The size of a burst. */
   readonly answersAtOnce: number;
+  /** To one network; 0 for no limit. No mode applies to it. */
+  readonly largeAnswersPerSecond: number;
   /** 0..255: each nth answer over the limit is truncated; 0 drops all. */
   readonly slip: number;
   readonly requestMode: number;
@@ -73,6 +77,7 @@ export const limitsOff: LimitValues = {
   answerMode: 0,
   answersPerSecond: 50,
   answersAtOnce: 125,
+  largeAnswersPerSecond: 0,
   slip: 1,
   requestMode: 0,
   requestAction: 0,
@@ -96,6 +101,7 @@ export const settingsOff: SettingsValues = {
   serverId: NONE,
   version: NONE,
   agent: NONE,
+  privateSubnetsFrom: [],
   limits: limitsOff,
 };
 
@@ -153,13 +159,15 @@ function encodeSettings(values: SettingsValues): Int32Array {
   putOctets(version, at.SETTINGS_VERSION_SIZE, at.SETTINGS_VERSION, IDENTITY_SIZE_MAX);
   putOctets(agent, at.SETTINGS_AGENT_SIZE, at.SETTINGS_AGENT, NAME_SIZE_MAX);
 
+  putNetworks(octets, at.SETTINGS_RESOLVER_COUNT, at.SETTINGS_RESOLVERS, values.privateSubnetsFrom);
   putLimits(octets, view, values.limits);
   return new Int32Array(octets.buffer);
 }
 
 function putLimits(octets: Uint8Array, view: DataView, limits: LimitValues): void {
   // Limits that are off stay zero (layout/settings.ts T1).
-  if ((limits.answerMode | limits.requestMode | limits.streamMode) === 0) return;
+  const largeRate = limits.largeAnswersPerSecond;
+  if ((limits.answerMode | limits.requestMode | limits.streamMode | largeRate) === 0) return;
 
   // A kernel takes a rate as the interval between two events, and a burst as a window of time. For
   // example, 50 per second with 125 at once is an interval of 20 ms and a window of 2.5 s.
@@ -170,6 +178,8 @@ function putLimits(octets: Uint8Array, view: DataView, limits: LimitValues): voi
   view.setUint32(at.SETTINGS_LIMIT_KEY1, limits.keys[1] >>> 0, true);
   view.setUint32(at.SETTINGS_ANSWER_INTERVAL_MICROS, interval, true);
   view.setUint32(at.SETTINGS_ANSWER_WINDOW_MICROS, window, true);
+  if (largeRate !== 0)
+    view.setUint32(at.SETTINGS_LARGE_INTERVAL_MICROS, rateToIntervalMicros(largeRate), true);
   view.setUint32(
     at.SETTINGS_ADDRESS_INTERVAL_MICROS,
     rateToIntervalMicros(limits.requestsPerAddress),
@@ -198,13 +208,21 @@ function putLimits(octets: Uint8Array, view: DataView, limits: LimitValues): voi
   octets[at.SETTINGS_SLIP] = limits.slip;
   octets[at.SETTINGS_REQUEST_MODE] = limits.requestMode;
   octets[at.SETTINGS_REQUEST_ACTION] = limits.requestAction;
+  putNetworks(octets, at.SETTINGS_ALLOW_COUNT, at.SETTINGS_ALLOW, limits.allow);
+}
 
-  assert(limits.allow.length <= LIMIT_ALLOW_MAX, "networks that are let alone have places");
-  octets[at.SETTINGS_ALLOW_COUNT] = limits.allow.length;
-  limits.allow.forEach((text, i) => {
+function putNetworks(
+  octets: Uint8Array,
+  countAt: number,
+  rowsAt: number,
+  networks: readonly string[],
+): void {
+  assert(networks.length <= LIMIT_ALLOW_MAX, "the networks of a list have places");
+  octets[countAt] = networks.length;
+  networks.forEach((text, i) => {
     const prefix = parsePrefix(text);
     assert(typeof prefix !== "string", "a network of the configuration was checked");
-    const row = at.SETTINGS_ALLOW + i * at.ALLOW_ROW_SIZE;
+    const row = rowsAt + i * at.ALLOW_ROW_SIZE;
     octets.set(prefix.octets, row + at.ALLOW_ROW_ADDRESS);
     octets[row + at.ALLOW_ROW_FAMILY] = prefix.family;
     octets[row + at.ALLOW_ROW_BITS] = prefix.length;

@@ -48,7 +48,7 @@ import { beginOpt, judge } from "./judge.ts";
 import { parse } from "./parse.ts";
 import { resolve } from "./resolve.ts";
 import type { Kernel } from "./scratch.ts";
-import { DROPPED, isLimited, throttleAnswer, throttleRequest } from "./throttle.ts";
+import { DROPPED, isLimited, throttleAnswer, throttleLarge, throttleRequest } from "./throttle.ts";
 import { begin, finish, writeOpt } from "./writer.ts";
 
 /** Answers the request in the slot at `slot` of `slab`. Returns the size of the answer, 0 for none. */
@@ -71,6 +71,7 @@ export function answer(k: Kernel, slab: TableViews, slot: number): number {
 
   if (hasLimits) verdict = throttleAnswer(k, slab, slot, verdict);
   if (verdict === DROPPED) return drop(slab, slot);
+  throttleLarge(k, slab, slot);
   return finishAnswer(k, slab, slot, verdict);
 }
 

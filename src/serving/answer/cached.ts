@@ -3,7 +3,7 @@
  * Answers a query for a forwarded zone from the cache (src/serving/table/cache-entries.ts), as
  * `writeAnswer` of src/serving/forward/reply.ts would. Only fresh answers for allowed clients are
  * sent from here. The transfer thread handles everything else. Like its answers, these are counted
- * only as forwarded, and the rate limit of answers does not apply.
+ * only as forwarded, and of the rate limits for answers only that of large ones applies.
  *
  * The records are first copied to the space after the request, because the entry may be overwritten
  * during the copy. In that case the request must still be intact for the slow path.
@@ -46,6 +46,7 @@ import { appendOptions, reserveOpt } from "./edns.ts";
 import { HAS_EXPIRE, HAS_ZONEVERSION } from "./options.ts";
 import { skipName } from "./parse.ts";
 import type { Kernel, Writer } from "./scratch.ts";
+import { throttleLarge } from "./throttle.ts";
 import { clear, finish, fits, put16, writeOpt } from "./writer.ts";
 
 /** Header flags in the fourth octet of a message. */
@@ -65,6 +66,7 @@ export function answerCached(k: Kernel, slab: TableViews, slot: number): boolean
   const place = findAnswer(k, cache, cd);
   if (place === 0 || !copyAnswer(k, cache, place, slab, slot)) return false;
 
+  throttleLarge(k, slab, slot);
   if (q.edns !== 0) {
     k.opt.error = 0;
     // Neither an extended RCODE nor an ECS scope, hence the two zeros.

@@ -39,21 +39,25 @@ import {
   COUNTER_LIMITED_DENIAL,
   COUNTER_LIMITED_DRY,
   COUNTER_LIMITED_ERROR,
+  COUNTER_LIMITED_LARGE,
   COUNTER_LIMITED_NETWORK,
   COUNTER_LIMITED_POSITIVE,
   COUNTER_LIMITED_REFERRAL,
   COUNTER_LIMITED_STREAM,
   COUNTER_LIMITED_WILDCARD,
 } from "../../base/layout/gen/counters.ts";
-import { LIMIT_MODE_DRY, LIMIT_MODE_OFF } from "../../base/layout/gen/enums.ts";
+import { LIMIT_MODE_DRY, LIMIT_MODE_OFF, LIMIT_MODE_ON } from "../../base/layout/gen/enums.ts";
 import * as at from "../../base/layout/gen/settings.ts";
 import {
+  LARGE_BUCKET_BITS,
+  LARGE_WINDOW_MICROS,
   LIMIT_ALLOW_MAX,
   LIMIT_SETS,
   LIMIT_WAYS,
   LIMIT_WINDOW_MICROS_MAX,
 } from "../../base/layout/limits.ts";
-import { get32 } from "../../dns/protocol/sink.ts";
+import { get16, get32 } from "../../dns/protocol/sink.ts";
+import { isLoopbackAddress } from "./private-address.ts";
 import type { Settings } from "./settings.ts";
 
 /** Kinds of answers, not DNS classes. Each has its own buckets, because it is part of their key. */
@@ -67,6 +71,7 @@ const CLASS_ADDRESS = 6;
 const CLASS_NETWORK = 7;
 /** The time of stream threads (limit-time.ts). */
 export const CLASS_STREAM = 8;
+const CLASS_LARGE = 9;
 
 export const PASS = 0;
 export const OVER = 1;
@@ -74,13 +79,15 @@ export const OVER = 1;
 /** The largest difference between the clocks of two threads that use one bucket. */
 const SKEW_MICROS = 1_000_000;
 
-/** 2^32 divided by the golden ratio. It spreads the prefix length over all bits of the hash. */
+/** 2^32 divided by the golden ratio. It spreads a small number over all bits of a hash. */
 const LEVEL_SPREAD = 0x9e3779b9 | 0;
 
 /** Words of a set. */
 const SET_WORDS = 2 * LIMIT_WAYS;
 const SET_MASK = LIMIT_SETS - 1;
-export const LIMIT_MEMORY_WORDS = LIMIT_SETS * SET_WORDS;
+/** The buckets of large answers follow the sets. */
+const LARGE_BUCKETS_AT = LIMIT_SETS * SET_WORDS;
+export const LIMIT_MEMORY_WORDS = LARGE_BUCKETS_AT + 2 ** LARGE_BUCKET_BITS;
 
 /**
  * A level is one size of network that a client is counted in. _BITS has the prefix length of each
@@ -106,6 +113,7 @@ const CLASS_COUNTERS = Int32Array.of(
   COUNTER_LIMITED_ADDRESS,
   COUNTER_LIMITED_NETWORK,
   COUNTER_LIMITED_STREAM,
+  COUNTER_LIMITED_LARGE,
 );
 
 /** The shared buckets, and one kernel's scratch memory for them. */
@@ -229,6 +237,48 @@ export function limitAnswer(
   return countOverLimit(counters, kind, mode);
 }
 
+/**
+ * Checks a large answer against the bucket of the client's network. It has no subject, because an
+ * attacker could choose among many large answers. Returns PASS or OVER.
+ *
+ * Every signed denial is large, so this must be cheap: these buckets have no tags, and networks with
+ * the same hash share one. 0 marks an unused bucket.
+ */
+export function limitLarge(
+  l: Limiter,
+  s: Settings,
+  counters: Float64Array,
+  packet: Uint8Array,
+  client: number,
+  family: number,
+  nowMs: WrappedMs,
+): number {
+  const first = get32(packet, client);
+  const network =
+    family === 4 ? first >>> 8 : Math.imul(first, LEVEL_SPREAD) + get16(packet, client + 4);
+  const hash = Math.imul(network ^ s.i32[at.SETTINGS_LIMIT_KEY0 >> 2]!, LEVEL_SPREAD);
+  const place = LARGE_BUCKETS_AT + (hash >>> (32 - LARGE_BUCKET_BITS));
+
+  const now = toMicros(nowMs);
+  const interval = s.i32[at.SETTINGS_LARGE_INTERVAL_MICROS >> 2]!;
+  const word = l.words[place]!;
+  const ahead = microsUntil(word, now);
+  if (ahead <= LARGE_WINDOW_MICROS) {
+    l.words[place] = wordAfter(now, Math.max(ahead, 0) + interval);
+    return PASS;
+  }
+
+  const isIdle = word === 0 || ahead > LARGE_WINDOW_MICROS + interval + SKEW_MICROS;
+  if (isIdle || interval === 0) {
+    l.words[place] = wordAfter(now, interval);
+    return PASS;
+  }
+
+  loadAddress(l, packet, client, family);
+  if (isLoopbackAddress(packet, client, family) || isAllowed(l, s, family)) return PASS;
+  return countOverLimit(counters, CLASS_LARGE, LIMIT_MODE_ON);
+}
+
 /** Counts an exceeded limit. Returns OVER, or PASS if the mode is to count only (a dry run). */
 export function countOverLimit(counters: Float64Array, kind: number, mode: number): number {
   const counter = CLASS_COUNTERS[kind]!;
@@ -331,11 +381,14 @@ export const BUCKET_SWEEP_MS = 600_000;
  */
 export function sweepBuckets(words: Int32Array, nowMs: WrappedMs): void {
   const now = toMicros(nowMs);
-  for (let base = 0; base < LIMIT_MEMORY_WORDS; base += SET_WORDS) {
+  for (let base = 0; base < LARGE_BUCKETS_AT; base += SET_WORDS) {
     for (let way = base; way < base + LIMIT_WAYS; way += 1) {
       // Unused buckets are not written, so that their pages stay untouched.
       if (words[way] !== 0 && microsUntil(words[way + LIMIT_WAYS]!, now) < 0) words[way] = 0;
     }
+  }
+  for (let place = LARGE_BUCKETS_AT; place < LIMIT_MEMORY_WORDS; place += 1) {
+    if (words[place] !== 0 && microsUntil(words[place]!, now) < 0) words[place] = 0;
   }
 }
 

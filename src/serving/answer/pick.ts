@@ -30,7 +30,8 @@
  *       which endpoints are in the answer. Their order does not count, since resolvers change it.
  *       The scope is 0 if the client subnet was not used (RFC 7871 §7.2.1).
  *   D3  A private or unroutable client subnet is ignored and the resolver's address is used. The
- *       scope covers the private block, so that its clients share one cache entry.
+ *       scope covers the private block, so that its clients share one cache entry. If the
+ *       operator has placed the subnet, it counts, but only from a private or listed resolver.
  *   D4  With `client: site`, a resolver that is unknown, or known only to a geographic database, is
  *       put in the last region of the policy: that of this server. The operator's networks, AS
  *       numbers and list of resolvers take precedence. The scope is 0, as for every answer that
@@ -58,6 +59,7 @@ import {
   ALL_DOWN_ALL,
   ALL_DOWN_SERVFAIL,
   LEAF_LAYER_CITY,
+  LEAF_LAYER_NETWORK,
   LEAF_LAYER_PRIVATE,
   PICKER_NAME,
   PICKER_RENDEZVOUS,
@@ -116,11 +118,13 @@ import {
 import { PLAN_ROW_WORDS } from "../table/plans.ts";
 import type { TableViews } from "../table/reader.ts";
 import { findRow } from "../table/shared-rows.ts";
+import { maySendPrivateSubnet } from "./access.ts";
 import { chooseByName } from "./affinity.ts";
 import { choose, chooseBundled, clientKey } from "./choose.ts";
 import { TYPE_A, TYPE_AAAA, TYPE_CNAME } from "./codes.ts";
 import { locate, setClient } from "./locate.ts";
 import { costOf, PART_SHIFT } from "./members.ts";
+import { isPrivateAddress } from "./private-address.ts";
 import { findRecords } from "./records.ts";
 import type { Client, Kernel } from "./scratch.ts";
 
@@ -509,6 +513,11 @@ function findRegion(
     // A leaf is: region | prefix length << 16 | layer << 24.
     picked.scope = ((picked.leaf >> 16) & 0xff) + client.scopeBase;
     picked.region = picked.leaf & 0xffff;
+    const isForged =
+      picked.leaf >>> 24 === LEAF_LAYER_NETWORK &&
+      isPrivateAddress(client.family, client.high) &&
+      !maySendPrivateSubnet(k.settings.u8, address, addressAt, family);
+    if (isForged) picked.leaf = (picked.leaf & 0xffffff) | (LEAF_LAYER_PRIVATE << 24);
     if (picked.leaf >>> 24 !== LEAF_LAYER_PRIVATE) return true;
     // The client subnet is private, so the resolver's address decides (D3).
     setClient(client, address, addressAt, family, family === 4 ? 32 : 128);

@@ -9,6 +9,7 @@
 
 import {
   SETTINGS_FLAG_FORWARD,
+  SETTINGS_FLAG_SLOW_PRIVATE_SOA,
   VERDICT_REFUSED,
   VERDICT_SERVFAIL,
   VERDICT_SLOW,
@@ -28,6 +29,7 @@ import {
   RCODE_REFUSED,
   RCODE_SERVFAIL,
   TYPE_AXFR,
+  TYPE_SOA,
 } from "./codes.ts";
 import { conclude, proveExpansions } from "./conclude.ts";
 import { countHit, countZone } from "./count.ts";
@@ -55,9 +57,9 @@ export function resolve(k: Kernel, slab: TableViews, slot: number): void {
   proveExpansions(k);
 
   const verdictAt = slot + PACKET_SLOT_VERDICT;
+  if (slab.u8[verdictAt] === VERDICT_SLOW) return;
   if (k.out.rcode === RCODE_REFUSED) slab.u8[verdictAt] = VERDICT_REFUSED;
-  if (k.out.rcode === RCODE_SERVFAIL && slab.u8[verdictAt] !== VERDICT_SLOW)
-    slab.u8[verdictAt] = VERDICT_SERVFAIL;
+  if (k.out.rcode === RCODE_SERVFAIL) slab.u8[verdictAt] = VERDICT_SERVFAIL;
 }
 
 /**
@@ -77,7 +79,7 @@ function followChain(k: Kernel, slab: TableViews, slot: number): void {
     if (k.mark !== null) k.mark(STAGE_FOUND);
     if (result !== REFUSED && isPrivateZone(table, found.zone) && !mayQuery(k, slab, slot)) {
       // A chain stops before a private zone, as it does before a zone that is not ours.
-      if (depth === 0) prohibit(k);
+      if (depth === 0) prohibit(k, slab, slot);
       else countHit(k);
       return;
     }
@@ -159,8 +161,15 @@ function refuse(k: Kernel): void {
   opt.error = k.root === 0 ? ERROR_NOT_READY : ERROR_NOT_AUTHORITATIVE;
 }
 
-/** Refuses a client that may not query this private zone. */
-function prohibit({ out, opt }: Kernel): void {
-  out.rcode = RCODE_REFUSED;
-  opt.error = ERROR_PROHIBITED;
+/**
+ * Refuses a client that may not query this private zone. A secondary queries the SOA before each
+ * transfer, so that query is left to the transfer thread, which knows who may transfer.
+ */
+function prohibit(k: Kernel, slab: TableViews, slot: number): void {
+  k.out.rcode = RCODE_REFUSED;
+  k.opt.error = ERROR_PROHIBITED;
+
+  const asksForSoa = k.question.type === TYPE_SOA && k.name.labelCount === k.found.apexLabels;
+  if (asksForSoa && (k.settings.i32[SETTINGS_FLAGS >> 2]! & SETTINGS_FLAG_SLOW_PRIVATE_SOA) !== 0)
+    slab.u8[slot + PACKET_SLOT_VERDICT] = VERDICT_SLOW;
 }

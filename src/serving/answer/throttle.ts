@@ -7,6 +7,8 @@
  * over TCP, which proves its address. A client that uses cookies gets BADCOOKIE with a valid
  * cookie, and has no limit from then on (RFC 7873 §5.2.3).
  *
+ * The limit of large answers is the only one that is on by default. It always truncates.
+ *
  * Only datagrams without a valid cookie are limited, because a valid cookie proves the address.
  * Answers are counted by their kind, a CLASS_ constant of limit.ts; CLASS_IN alone is a DNS class.
  *
@@ -23,6 +25,7 @@ import {
   REQUEST_ACTION_REFUSE,
   REQUEST_ACTION_SERVFAIL,
   SLOT_FLAG_VALID_COOKIE,
+  TRANSPORT_UDP,
   VERDICT_BADCOOKIE,
 } from "../../base/layout/gen/enums.ts";
 import {
@@ -37,7 +40,10 @@ import {
   PACKET_SLOT_FLAGS,
   PACKET_SLOT_NOW_MS,
   PACKET_SLOT_RANDOM,
+  PACKET_SLOT_SIZE_IN,
+  PACKET_SLOT_TRANSPORT,
 } from "../../base/layout/gen/slab.ts";
+import { LARGE_ANSWER_FACTOR, UDP_HEADERS_SIZE } from "../../base/layout/limits.ts";
 import type { TableViews } from "../table/reader.ts";
 import {
   CLASS_IN,
@@ -54,6 +60,7 @@ import {
   CLASS_REFERRAL,
   CLASS_WILDCARD,
   limitAnswer,
+  limitLarge,
   limitRequest,
   PASS,
 } from "./limit.ts";
@@ -64,7 +71,7 @@ import { clear } from "./writer.ts";
 /** The verdict of an answer that is not sent. */
 export const DROPPED = -1;
 
-/** Whether any rate limit is on. Most servers have none, and then skip the rest of this file. */
+/** Whether requests or identical answers are limited. On most servers they are not. */
 export function isLimited({ settings }: Kernel): boolean {
   return (
     (settings.u8[SETTINGS_ANSWER_MODE]! | settings.u8[SETTINGS_REQUEST_MODE]!) !== LIMIT_MODE_OFF
@@ -152,12 +159,7 @@ export function throttleAnswer(k: Kernel, slab: TableViews, slot: number, verdic
   }
 
   c[COUNTER_LIMITED_SLIPPED] = c[COUNTER_LIMITED_SLIPPED]! + 1;
-  clear(out, q.end);
-  out.aa = 0;
-  out.truncated = 0;
-  out.rcode = RCODE_NOERROR;
-  k.picked.scope = 0;
-  k.opt.error = 0;
+  emptyAnswer(k);
 
   // A client that sent a cookie can retry over UDP with the new one. Any other must use TCP.
   if (q.edns !== 0 && k.opt.cookie !== 0) {
@@ -166,6 +168,50 @@ export function throttleAnswer(k: Kernel, slab: TableViews, slot: number, verdic
   }
   out.truncated = 1;
   return verdict;
+}
+
+/** Truncates the finished answer, which still lacks OPT, if it is over the limit of large answers. */
+export function throttleLarge(k: Kernel, slab: TableViews, slot: number): void {
+  const { out } = k;
+  const sizeIn = slab.u32[(slot + PACKET_SLOT_SIZE_IN) >> 2]!;
+  if (!isLarge(out.at + out.reserve, sizeIn) || !isOverLargeLimit(k, slab, slot)) return;
+
+  emptyAnswer(k);
+  out.truncated = 1;
+}
+
+/** Example: a request of 44 octets is 72 with its headers, so answers above 260 are large. */
+export function isLarge(answerSize: number, requestSize: number): boolean {
+  return answerSize + UDP_HEADERS_SIZE > LARGE_ANSWER_FACTOR * (requestSize + UDP_HEADERS_SIZE);
+}
+
+/** Charges the client for a large answer. Returns true if it must be truncated instead. */
+export function isOverLargeLimit(k: Kernel, slab: TableViews, slot: number): boolean {
+  if (slab.u8[slot + PACKET_SLOT_TRANSPORT] !== TRANSPORT_UDP || hasValidCookie(slab, slot))
+    return false;
+
+  const outcome = limitLarge(
+    k.limiter,
+    k.settings,
+    k.counters,
+    slab.u8,
+    slot + PACKET_SLOT_CLIENT,
+    slab.u8[slot + PACKET_SLOT_FAMILY]!,
+    readMs(slab.i32, slot + PACKET_SLOT_NOW_MS),
+  );
+  if (outcome === PASS) return false;
+
+  k.counters[COUNTER_LIMITED_SLIPPED] = k.counters[COUNTER_LIMITED_SLIPPED]! + 1;
+  return true;
+}
+
+function emptyAnswer({ out, question, picked, opt }: Kernel): void {
+  clear(out, question.end);
+  out.aa = 0;
+  out.truncated = 0;
+  out.rcode = RCODE_NOERROR;
+  picked.scope = 0;
+  opt.error = 0;
 }
 
 /** Whether the client has proved its address with a valid server cookie. */

@@ -15,11 +15,13 @@ import type { TableViews } from "./reader.ts";
 /** The list of a zone that everybody may query. */
 export const PUBLIC_ACCESS = new Uint8Array(0);
 
-/** Rules with a key are left out: signed queries are checked where the keys are (src/runtime/threads/transfer/signed-query.ts). */
+/** Rules with a key or a certificate are left to src/runtime/threads/transfer/signed-query.ts. */
 export function encodeAccess(rules: readonly AccessRule[] | undefined): Uint8Array {
   if (rules === undefined) return PUBLIC_ACCESS;
 
-  const unsigned = rules.filter(({ key }) => key === null);
+  const unsigned = rules.filter(
+    ({ key, certificate }) => key === null && certificate === undefined,
+  );
   const octets = new Uint8Array(layout.ACCESS_SIZE + unsigned.length * layout.ACCESS_ROW_SIZE);
   new DataView(octets.buffer).setUint32(layout.ACCESS_COUNT, unsigned.length, true);
 

@@ -115,6 +115,8 @@ export interface EdnsConfig {
   readonly extendedErrors: boolean;
   /** The agent domain for error reports, or "". */
   readonly reportAgent: string;
+  /** Public resolvers that may send private client subnets. Missing for none. */
+  readonly privateSubnetsFrom?: readonly string[];
   readonly rateLimit: Readonly<NodeFields["rateLimit"]>;
 }
 
@@ -252,7 +254,14 @@ function decodeLimits(
 }
 
 function decodeEdns(
-  { identity, cookies, extendedErrors, reportAgent = "", rateLimit }: NodeFields,
+  {
+    identity,
+    cookies,
+    extendedErrors,
+    reportAgent = "",
+    privateSubnetsFrom,
+    rateLimit,
+  }: NodeFields,
   name: string,
   resolvePath: (path: string) => string,
 ): EdnsConfig {
@@ -265,6 +274,7 @@ function decodeEdns(
     cookies: { ...cookies, secretFile: secretFile === undefined ? "" : resolvePath(secretFile) },
     extendedErrors,
     reportAgent,
+    ...(privateSubnetsFrom.length > 0 && { privateSubnetsFrom }),
     rateLimit,
   };
 }

@@ -35,7 +35,7 @@ import { apiAccessFields } from "./node/schema-api.ts";
 import { clusterFields } from "./node/schema-cluster.ts";
 import { databasesField } from "./node/schema-databases.ts";
 import { cookieFields, extendedErrorsField, identityFields } from "./node/schema-edns.ts";
-import { rateLimitFields } from "./node/schema-limits.ts";
+import { privateSubnetsFromField, rateLimitFields } from "./node/schema-limits.ts";
 import { dnsListenField, listenField, reachableField } from "./node/schema-listen.ts";
 import { overloadFields } from "./node/schema-overload.ts";
 import { nodeSigningFields } from "./node/schema-signing.ts";
@@ -278,6 +278,7 @@ export const nodeFields = deferStrictObject(() => ({
   limits: limitFields.prefault({}),
   identity: identityFields.prefault({}),
   cookies: cookieFields.prefault({}),
+  privateSubnetsFrom: privateSubnetsFromField,
   rateLimit: rateLimitFields.prefault({}),
   overload: overloadFields.prefault({}),
   extendedErrors: extendedErrorsField,

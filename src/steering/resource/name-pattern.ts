@@ -50,6 +50,11 @@ export function parseNamePattern(text: string): NamePattern | string {
   return { parts, isAbsolute: written.join(".") !== text };
 }
 
+/** Whether a valid pattern can match more than one name. */
+export function hasWildcard(text: string): boolean {
+  return text.match(LABEL)?.some((label) => label === "*" || label === "**") ?? false;
+}
+
 /**
  * A glob match that backtracks only to the last `**`. Its time is at most the product of both
  * lengths.

@@ -492,7 +492,7 @@ export interface ZoneTransfer {
   readonly catalogGroups?: readonly string[];
   /** The zone is itself a catalog that this server produces. */
   readonly isProduced?: true;
-  /** Who may query the zone. Missing if everybody may. */
+  /** Who may query the zone. If it is missing, `findQueryRules` decides. */
   readonly allowQuery?: readonly AccessRule[];
   readonly allowTransfer: readonly AccessRule[];
   /** Who may send NOTIFY, in addition to the primaries. */
@@ -616,6 +616,8 @@ export interface ProducedCatalog {
   /** Name patterns that select the member zones. */
   readonly zones: readonly string[];
   readonly exceptZones: readonly string[];
+  /** A private zone is a member only if `zones` has its name. */
+  readonly privateByName?: true;
   readonly transfer: ZoneTransfer;
 }
 

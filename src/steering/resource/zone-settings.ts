@@ -6,6 +6,7 @@
  */
 import type { Fault } from "../../base/common/faults.ts";
 import { addressToRemoteId } from "./address-remote.ts";
+import { keepOpenList } from "./decode/decode-access.ts";
 import type { TransferContext } from "./decode/decode-remotes.ts";
 import { decodeDefaults, decodeTransfer } from "./decode/decode-transfer.ts";
 import type { ZoneDefaultsFields } from "./schema/schema-transfer.ts";
@@ -72,9 +73,7 @@ export function decodeApiZoneSettings(
   };
   const transfer = decodeTransfer(fields, defaults, lists, [], context);
 
-  // This is only a warning, and must not refuse settings that are already in the store.
-  const refusals = faults.filter((fault) => fault.key !== "CONFIG_TRANSFER_CLEAR");
-  const errors = refusals.map(({ place, detail }) => ({ field: place.file, detail }));
+  const errors = faults.map(({ place, detail }) => ({ field: place.file, detail }));
   if (key !== undefined && !keyIds.has(key)) {
     const detail = `there is no key ${JSON.stringify(key)}${suggestionText(key, keyIds)}`;
     errors.push({ field: "key", detail });
@@ -90,7 +89,10 @@ export function decodeApiZoneSettings(
   if (!hasPrimaries(settings)) errors.push({ field: "catalog", detail: "needs primaries" });
   // As in the files, a catalog's `dnssec` applies only to its members.
   return {
-    transfer: { ...transfer, catalog: { members: zoneSettings, groups: [] } },
+    transfer: {
+      ...keepOpenList(transfer, settings.allowQuery),
+      catalog: { members: zoneSettings, groups: [] },
+    },
     strict,
     errors,
   };

@@ -33,7 +33,7 @@ const FILES = {
   },
   policies: { all: { pool: "web", answers: 2 } },
   keys: { xfr: { secret: Buffer.alloc(32, 7).toString("base64") } },
-  catalogs: { "catalog.example": {} },
+  catalogs: { "catalog.example": { allowQuery: ["any"] } },
   zones: { "a.example": { file: "a.zone", steer: { cdn: "all" } } },
 };
 

@@ -45,6 +45,7 @@ export function changeSettings(random: Prng, { world, names }: ParityWorld): voi
     serverId: identity(),
     version: text(9),
     agent: below(3) === 0 ? text(0) : names[below(names.length)]!,
+    privateSubnetsFrom: [],
     limits: {
       ...limitsOff,
       ...{ answerMode: below(3), answersPerSecond: 1 + below(4), answersAtOnce: 1 + below(2) },

@@ -46,7 +46,7 @@ export interface StartedReaders {
  * answers, and that table is verified or withdrawn. Without a saved table it resolves as soon as
  * the ports are known. `isTakingOver` is true in an upgrade, where the previous server answers
  * meanwhile. The order is: publish the saved table, start stream-0 and udp-0, and then verify the
- * table while the other threads start.
+ * table while the other threads start. With `mayAnswer`, no thread starts before that resolves.
  */
 export async function startReaders(
   options: DaemonOptions,
@@ -54,6 +54,7 @@ export async function startReaders(
   loading: Loading,
   { readers, serving, supervised }: Threads,
   isTakingOver: boolean,
+  mayAnswer: Promise<unknown> | null,
 ): Promise<StartedReaders> {
   const { workers, streamWorkers } = options.node;
   const names = [...listThreadNames("udp", workers), ...listThreadNames("stream", streamWorkers)];
@@ -73,12 +74,13 @@ export async function startReaders(
   if (isTakingOver) await verifyOrWithdraw(loading, savedTable, options);
 
   // The thread that has read the saved table becomes udp-0.
-  const firstThreadsUp = start("stream-0", firstStream)
+  const startFirst = (): Promise<void> => start("stream-0", firstStream);
+  const firstThreadsUp = (mayAnswer?.then(startFirst) ?? startFirst())
     .finally(reserved?.releaseTcp)
     .then(supervised.throwIfStopping)
     .then(() => start("udp-0", loading.reader))
     .finally(reserved?.releaseUdp);
-  const hasNothingToServe = savedTable.header === null && !isTakingOver;
+  const hasNothingToServe = (savedTable.header === null || mayAnswer !== null) && !isTakingOver;
   // Once queries are answered, the helper threads of V8 and libuv get a lower priority.
   if (!hasNothingToServe) await firstThreadsUp.then(lowerEnginePriority);
 

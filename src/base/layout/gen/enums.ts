@@ -86,6 +86,7 @@ export const SETTINGS_FLAG_DEMAND_COOKIE = 1;
 export const SETTINGS_FLAG_EXTENDED_ERRORS = 2;
 export const SETTINGS_FLAG_SLOW_EXPIRE = 4;
 export const SETTINGS_FLAG_FORWARD = 8;
+export const SETTINGS_FLAG_SLOW_PRIVATE_SOA = 16;
 
 export const IDENTITY_MARK_WORKER = 1;
 export const IDENTITY_MARK_REVISION = 2;
@@ -118,6 +119,6 @@ export const FORWARD_FLAG_CHECKING_DISABLED = 2;
 export const FORWARD_FLAG_RULES = 4;
 
 /** Hash of the whole layout. Equal on both sides, or they do not share memory. */
-export const FINGERPRINT = 0xf4c44831;
+export const FINGERPRINT = 0x18564f81;
 /** The same of the saved table alone: segments and plan memory. */
 export const TABLE_FINGERPRINT = 0xffdb3e38;

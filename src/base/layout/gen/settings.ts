@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Generated from src/base/layout by scripts/gen.ts. Not edited.
 
-/** A network that the rate limiter lets alone. */
+/** A network in a list of the settings. */
 export const ALLOW_ROW_SIZE = 20;
 /** bytes[16]. Its first octets; the first 4 if IPv4. */
 export const ALLOW_ROW_ADDRESS = 0;
@@ -13,7 +13,7 @@ export const ALLOW_ROW_BITS = 17;
 export const ALLOW_ROW_SPARE = 18;
 
 /** All sizes are octets; 0 turns off what they belong to. */
-export const SETTINGS_SIZE = 1392;
+export const SETTINGS_SIZE = 2036;
 /** u32. Odd while the writer is at work; another even number after each change. */
 export const SETTINGS_SEQUENCE = 0;
 /** u32. settingsFlags. */
@@ -52,29 +52,35 @@ export const SETTINGS_LIMIT_KEY1 = 712;
 export const SETTINGS_ANSWER_INTERVAL_MICROS = 716;
 /** u32. How far ahead that may be: what is allowed at once. */
 export const SETTINGS_ANSWER_WINDOW_MICROS = 720;
+/** u32. Between two large answers to a /24 or /48; 0 for no limit. */
+export const SETTINGS_LARGE_INTERVAL_MICROS = 724;
 /** u32. Between two requests of an address: 10^6 / rate. */
-export const SETTINGS_ADDRESS_INTERVAL_MICROS = 724;
+export const SETTINGS_ADDRESS_INTERVAL_MICROS = 728;
 /** u32. Between two requests of a /24 or /48. */
-export const SETTINGS_NETWORK_INTERVAL_MICROS = 728;
+export const SETTINGS_NETWORK_INTERVAL_MICROS = 732;
 /** u32. How far ahead those may be. */
-export const SETTINGS_REQUEST_WINDOW_MICROS = 732;
+export const SETTINGS_REQUEST_WINDOW_MICROS = 736;
 /** u32. Time of a stream thread that an address may take. */
-export const SETTINGS_STREAM_MICROS_PER_SECOND = 736;
+export const SETTINGS_STREAM_MICROS_PER_SECOND = 740;
 /** u32. How far ahead it may be: what is allowed at once, at that rate. */
-export const SETTINGS_STREAM_WINDOW_MICROS = 740;
+export const SETTINGS_STREAM_WINDOW_MICROS = 744;
 /** u8. limitModes, of answers. */
-export const SETTINGS_ANSWER_MODE = 744;
+export const SETTINGS_ANSWER_MODE = 748;
 /** u8. Each nth answer over the limit is truncated, the others are dropped; 0 drops all. */
-export const SETTINGS_SLIP = 745;
+export const SETTINGS_SLIP = 749;
 /** u8. limitModes, of requests. */
-export const SETTINGS_REQUEST_MODE = 746;
+export const SETTINGS_REQUEST_MODE = 750;
 /** u8. requestActions. */
-export const SETTINGS_REQUEST_ACTION = 747;
+export const SETTINGS_REQUEST_ACTION = 751;
 /** u8. Rows of `allow` in use. */
-export const SETTINGS_ALLOW_COUNT = 748;
+export const SETTINGS_ALLOW_COUNT = 752;
 /** u8. limitModes, of the time that streams take. */
-export const SETTINGS_STREAM_MODE = 749;
-/** bytes[2]. Fills the word. */
-export const SETTINGS_SPARE2 = 750;
-/** bytes[640]. AllowRows. */
-export const SETTINGS_ALLOW = 752;
+export const SETTINGS_STREAM_MODE = 753;
+/** u8. Rows of `resolvers` in use. */
+export const SETTINGS_RESOLVER_COUNT = 754;
+/** bytes. Fills the word. */
+export const SETTINGS_SPARE2 = 755;
+/** bytes[640]. AllowRows: exempt from the rate limits. */
+export const SETTINGS_ALLOW = 756;
+/** bytes[640]. AllowRows: may send private client subnets. */
+export const SETTINGS_RESOLVERS = 1396;

@@ -30,6 +30,7 @@ import {
 } from "../../../dns/protocol/tsig.ts";
 import { tsigCrypto } from "../../net/tsig.ts";
 import { padReply, type ReplyEdns, wantsPadding } from "./reply-edns.ts";
+import type { ReplyLimit } from "./reply-limit.ts";
 import type { SlowHandler, SlowJob } from "./slow-jobs.ts";
 
 /** A request that was read, and whose signature is good if it has one. */
@@ -76,6 +77,7 @@ export interface RequestHandlerOptions {
   readonly onUnknownKey?: UnknownKeyHandler;
   /** Builds the EDNS of a reply. */
   readonly ednsOf: ReplyEdns;
+  readonly isOverLimit: ReplyLimit;
   keyOf(name: Uint8Array): TsigKey | null;
   nowSecs(): number;
   /** The largest datagram that this server sends. */
@@ -136,6 +138,9 @@ function parseRequest(
   // Only the first message of an answer is padded.
   let padsNextReply = wantsPadding(message, job.request.transport);
   const reply: Asked["reply"] = (unpadded, last = true) => {
+    if (key === null && options.isOverLimit(job.request, unpadded.length))
+      return job.send(composeTruncated(message, edns()), last);
+
     const outgoing = padsNextReply ? padReply(unpadded, room) : unpadded;
     padsNextReply = false;
     return job.send(signer === null ? outgoing : signer.sign(outgoing, options.nowSecs()), last);
@@ -220,6 +225,13 @@ export function composeRefusal(
     additionals: [],
     edns: edns === null ? null : { ...edns, options: [...edns.options, ...errorOptions] },
   });
+}
+
+function composeTruncated(message: Message, edns: Edns | null): Uint8Array {
+  const octets = composeRefusal(message, edns, Rcode.NOERROR, null);
+  // TC is in octet 2.
+  octets[2]! |= 0x02;
+  return octets;
 }
 
 /**

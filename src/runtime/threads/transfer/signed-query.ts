@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Answers the ordinary queries that need the transfer thread: signed ones, those that ask when a
- * secondary zone expires (EDNS EXPIRE), and those of browsers for a name below the agent domain.
- * The kernel answers them as usual, the remaining time is inserted, and requests.ts signs the
- * reply.
+ * secondary zone expires (EDNS EXPIRE) or for the SOA of a private zone, and those of browsers for a
+ * name below the agent domain. The kernel answers them as usual, the remaining time is inserted,
+ * and requests.ts signs the reply.
  *
  * Secondaries send signed queries for the SOA before a transfer. The answer must leave space for
  * the signature. If it does not fit then, it is sent empty with TC, as the kernel would do.
@@ -26,6 +26,7 @@ import { lowerName, nameToText } from "../../../dns/protocol/names.ts";
 import { apexAt } from "../../../serving/table/find-zone.ts";
 import { tableViews } from "../../../serving/table/reader.ts";
 import { mayPass } from "../../../serving/transfer/access.ts";
+import { findQueryRules } from "../../../steering/resource/query-rules.ts";
 import { createAnswerer } from "../../dataplane/answerer.ts";
 import { countPlanMemoryRows } from "../../dataplane/memory.ts";
 import { createSettingsMirror } from "../../dataplane/settings-mirror.ts";
@@ -33,6 +34,10 @@ import { putQuestion } from "../../dataplane/slow-link.ts";
 import { identifyRequestSender, parseAccessRules } from "./asker.ts";
 import { type TransferContext } from "./context.ts";
 import { type Asked, buildBareReply, type Handler } from "./requests.ts";
+
+/** The settings that send queries to this thread. */
+const SLOW_FLAGS =
+  settingsFlags.SLOW_EXPIRE | settingsFlags.SLOW_PRIVATE_SOA | settingsFlags.FORWARD;
 
 export function createQueryHandler(
   context: TransferContext,
@@ -53,7 +58,7 @@ export function createQueryHandler(
   /** The request that the kernel is answering. */
   let current: Asked;
   const admitsToZone = (zone: number): boolean =>
-    maySendSignedQuery(context, nameToText(apexAt(table, zone)), current);
+    mayQueryPrivateZone(context, nameToText(apexAt(table, zone)), current);
   const answerer = createAnswerer("ts", kernel, { udpSizeMax, admitsToZone });
 
   const slabSize = Math.ceil((slot.PACKET_SLOT_SIZE + TCP_SIZE_MAX) / 4) * 4;
@@ -66,7 +71,7 @@ export function createQueryHandler(
 
     // A secondary checks all its zones at once. If a rate limit dropped the answers, they would go stale.
     const isExempt = key !== null;
-    mirror.followWithout(settingsFlags.SLOW_EXPIRE | settingsFlags.FORWARD, isExempt);
+    mirror.followWithout(SLOW_FLAGS, isExempt);
 
     randomState = putQuestion(slab, { ...job.request, octets }, TCP_SIZE_MAX, randomState);
     slab.u32[slot.PACKET_SLOT_UNIX_SECS >> 2] = Math.floor(Date.now() / 1000);
@@ -84,14 +89,20 @@ export function createQueryHandler(
 }
 
 /**
- * Checks a signed query against `allowQuery`. The table holds only the rules of a private zone that
- * need no key.
+ * Checks what the table cannot: the rules that need a key or a certificate, and `allowTransfer`,
+ * whose clients may query the zone's SOA.
  */
-function maySendSignedQuery(context: TransferContext, apex: string, asked: Asked): boolean {
-  const rules = context.zoneOf(apex)?.transfer.allowQuery;
-  if (rules === undefined || asked.key === null) return false;
+function mayQueryPrivateZone(context: TransferContext, apex: string, asked: Asked): boolean {
+  const transfer = context.zoneOf(apex)?.transfer;
+  if (transfer === undefined) return false;
 
   const client = identifyRequestSender(context, asked);
+  const { name, type } = asked.message.questions[0]!;
+  const asksForSoa = type === Type.SOA && nameToText(lowerName(name)) === apex;
+  if (asksForSoa && mayPass(parseAccessRules(transfer.allowTransfer), client)) return true;
+
+  const rules = findQueryRules(transfer);
+  if (rules === undefined) return false;
   const tls = client.tls || asked.job.request.transport === TRANSPORT_HTTPS;
   return mayPass(parseAccessRules(rules), { ...client, tls });
 }

@@ -2,18 +2,31 @@
 /**
  * The schema of the rate limits for answers to one network. Changes come into force with a reload.
  *
- * Limits are off by default: a limit that was not tested with real traffic affects large resolvers
- * first. `dry-run` only counts and drops nothing.
+ * Only that of large answers is on by default, because it sends real clients to TCP and no further.
+ * The others affect large resolvers first, so `dry-run` lets an operator try them.
  */
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
 import { LIMIT_ALLOW_MAX } from "../../../base/layout/limits.ts";
+import { LARGE_ANSWERS_PER_SECOND } from "../../../base/layout/settings.ts";
 import { integer, oneOf, prefixField } from "../../../steering/resource/fields.ts";
 
 const mode = (doc: string) => oneOf(["off", "dry-run", "on"], doc).default("off");
 const rate = (doc: string) => integer({ min: 1, max: 1_000_000, unit: "per second", doc });
 
+export const privateSubnetsFromField = z.array(prefixField).max(LIMIT_ALLOW_MAX).default([]).meta({
+  description:
+    "Public resolvers whose private client subnets are believed. Those with private addresses always are.",
+  "x-type": "list of prefixes",
+});
+
 export const rateLimitFields = deferStrictObject(() => ({
+  largeAnswersPerSecond: integer({
+    min: 0,
+    max: 1_000_000,
+    unit: "per second",
+    doc: "Maximum answers of more than four times the query's size to one IPv4 /24 or IPv6 /48, in any `mode`; 0 for no limit. Further ones are truncated.",
+  }).default(LARGE_ANSWERS_PER_SECOND),
   mode: mode("Limit identical answers to the same network. `dry-run` only counts them."),
   answersPerSecond: rate(
     "Maximum identical answers per second to one IPv4 address. Larger networks get a multiple of it.",

@@ -51,6 +51,15 @@ export function decodeQueryList(
 }
 
 /**
+ * Returns the settings of a catalog zone itself. Without a list it is closed (query-rules.ts), so a
+ * written list that admits everybody must stay one.
+ */
+export function keepOpenList(transfer: ZoneTransfer, written: unknown): ZoneTransfer {
+  if (written === undefined || transfer.allowQuery !== undefined) return transfer;
+  return { ...transfer, allowQuery: [{ prefix: null, key: null, tls: false }] };
+}
+
+/**
  * Keeps, as written, the access lists that name a remote. Their decoded form has only its
  * addresses.
  */
@@ -135,16 +144,13 @@ function decodeShortRule(
     return [];
   }
 
-  // `path` ends with the name of the list and the index in it.
-  if (remote.tls !== null && path.at(-2) === "allowTransfer") {
-    const detail = `remote ${text} has tls, but may also transfer in clear text; to require TLS, write a rule with prefix, key and \`tls: true\``;
-    addFault(context, "CONFIG_TRANSFER_CLEAR", path, detail);
-  }
-
+  // `path` ends with the name of the list and the index in it. Servers that transfer over TLS often
+  // send NOTIFY and queries in clear text.
+  const tls = remote.tls !== null && path.at(-2) === "allowTransfer";
   return remote.addresses.map(({ host }) => ({
     prefix: hostPrefix(parseAddress(host)!.octets),
     key: remote.key,
-    tls: false,
+    tls,
   }));
 }
 

@@ -12,6 +12,7 @@
 import { fault } from "../../../base/common/faults.ts";
 import { nameFromText } from "../../../dns/protocol/names.ts";
 import { findZoneByApex } from "../changes.ts";
+import { hasWildcard } from "../name-pattern.ts";
 import type { Path } from "../place.ts";
 import type {
   CatalogFields,
@@ -20,6 +21,7 @@ import type {
 } from "../schema/schema-transfer.ts";
 import { pickDnssec } from "../signing.ts";
 import type { CatalogTemplates, MemberTemplate, ProducedCatalog, Zone } from "../types.ts";
+import { keepOpenList } from "./decode-access.ts";
 import type { TransferContext } from "./decode-remotes.ts";
 import { canonicalName, compareByCodeUnits } from "./decode-rows.ts";
 import type { DnssecDecoder } from "./decode-signing.ts";
@@ -88,8 +90,8 @@ function decodeTemplate(
 const APEX_SIZE_MAX = 200;
 
 /**
- * Decodes the produced catalogs, sorted by apex. From `zoneDefaults` they inherit only settings
- * that their own row could have.
+ * Decodes the produced catalogs, sorted by apex. From `zoneDefaults` they inherit only `notify`
+ * and `allowTransfer`.
  */
 export function decodeProducedCatalogs(
   rows: ReadonlyMap<string, ProducedCatalogFields>,
@@ -98,7 +100,8 @@ export function decodeProducedCatalogs(
   context: TransferContext,
 ): readonly ProducedCatalog[] {
   const catalogs = new Map<string, ProducedCatalog>();
-  for (const [written, { zones: members, exceptZones = [], ...fields }] of rows) {
+  for (const [written, row] of rows) {
+    const { zones: members, exceptZones = [], includePrivate, ...fields } = row;
     const path = ["catalogs", written];
     const place = context.placeOf(path, "key");
     // Octets in wire form. An invalid name gives 0, and the root 1.
@@ -115,13 +118,15 @@ export function decodeProducedCatalogs(
       continue;
     }
 
+    // A catalog that is empty by mistake makes its secondaries drop all zones.
+    const losesAll = lists.allowQuery !== undefined && includePrivate === undefined;
+    if (losesAll && members.some(hasWildcard)) {
+      const detail = `zoneDefaults.allowQuery makes the zones private, so ${apex} needs includePrivate: true if its secondaries may serve them, or else false`;
+      context.faults.push(fault("CONFIG_KEY_MISSING", place, detail));
+    }
+
     // This server generates the catalog, so it accepts neither NOTIFY nor updates for it.
-    const accessDefaults = {
-      ...lists,
-      allowNotify: [],
-      allowUpdate: [],
-      allowUpdateForwarding: [],
-    };
+    const accessDefaults = { allowTransfer: lists.allowTransfer, allowNotify: [], allowUpdate: [] };
     const transfer = decodeTransfer(
       fields,
       { notify: defaults.notify },
@@ -133,7 +138,8 @@ export function decodeProducedCatalogs(
       apex,
       zones: members,
       exceptZones,
-      transfer: { ...transfer, isProduced: true },
+      ...(includePrivate !== true && { privateByName: true }),
+      transfer: { ...keepOpenList(transfer, fields.allowQuery), isProduced: true },
     });
   }
   return [...catalogs.values()].sort((a, b) => compareByCodeUnits(a.apex, b.apex));

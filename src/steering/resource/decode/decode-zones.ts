@@ -19,7 +19,7 @@ import type { Dnssec } from "../signing.ts";
 import { compactNames } from "../steered-names.ts";
 import { hasMistypedKey } from "../suggest.ts";
 import type { Zone, ZoneTransfer } from "../types.ts";
-import { keepListsWithRemotes } from "./decode-access.ts";
+import { keepListsWithRemotes, keepOpenList } from "./decode-access.ts";
 import { decodeCatalog } from "./decode-catalog.ts";
 import { decodeForward } from "./decode-forward.ts";
 import type { TransferContext } from "./decode-remotes.ts";
@@ -234,7 +234,7 @@ function decodeTransferWithCatalog(
   const transfer = decodeTransfer(fields, options.defaults, options.lists, path, options.transfer);
   const base = { transfer, strict, ...dnssec };
   const catalog = decodeCatalog(fields.catalog, base, [...path, "catalog"], options);
-  return { ...transfer, catalog };
+  return catalog === null ? transfer : { ...keepOpenList(transfer, fields.allowQuery), catalog };
 }
 
 const NO_NAMES: Zone["steered"] = [];

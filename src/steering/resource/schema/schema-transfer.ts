@@ -79,7 +79,7 @@ const remoteTlsFields = deferStrictObject(() => ({
   key: pathField("PEM file with its private key, without a passphrase.").optional(),
 })).meta({
   description:
-    "Transfers from the server (RFC 9103) and NOTIFY to it use TLS. It must have a valid certificate.",
+    "Transfers from the server (RFC 9103) and NOTIFY to it use TLS. It must have a valid certificate. In `allowTransfer`, its id requires TLS.",
 });
 
 export const remoteFields = deferStrictObject(() => ({
@@ -160,7 +160,7 @@ export const transferShape = {
     "x-type": "list of texts",
   }),
   allowQuery: accessList(
-    "Clients that may query the zone; everybody if not given. Others get REFUSED.",
+    "Clients that may query the zone. If not given, everybody may, and for a catalog those of `allowTransfer`. Others get REFUSED.",
   ).optional(),
   allowTransfer: transferRules.optional(),
   allowNotify: accessList(
@@ -258,8 +258,13 @@ export const producedCatalogFields = deferStrictObject(() => ({
     "Zones that the catalog lists. The label `*` stands for one label, and `**` for any number.",
   ).default(["**"]),
   exceptZones: patternList("Zones that the catalog omits, in the same form.").optional(),
+  includePrivate: flag(
+    "Let `*` and `**` match zones with `allowQuery` too. The secondaries must keep them private themselves.",
+  ).optional(),
   notify: transferShape.notify,
-  allowQuery: transferShape.allowQuery,
+  allowQuery: accessList(
+    "Clients that may query the catalog; those of `allowTransfer` if not given.",
+  ).optional(),
   allowTransfer: transferShape.allowTransfer,
 })).meta({ description: "A catalog zone that lists zones of this server." });
 

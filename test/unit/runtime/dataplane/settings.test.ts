@@ -19,6 +19,7 @@ test("values are written at their layout offsets, and the sequence number is eve
   writeSettings(words, {
     flags: 3,
     keepaliveUnits: 301,
+    privateSubnetsFrom: [],
     cookieSecrets: secrets,
     nsid: octets("n"),
     serverId: octets("server"),

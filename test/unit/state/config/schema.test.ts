@@ -62,7 +62,9 @@ test("a node without options is a node with defaults", () => {
     },
     identity: { version: "azimuth" },
     cookies: { enabled: true, demand: false, secrets: [] },
+    privateSubnetsFrom: [],
     rateLimit: {
+      largeAnswersPerSecond: 200,
       ...{ mode: "off", answersPerSecond: 50, answersAtOnce: 125, slip: 1, allow: [] },
       ...{ requestMode: "off", requestsPerAddress: 5, requestsPerNetwork: 50 },
       requestAction: "truncate",

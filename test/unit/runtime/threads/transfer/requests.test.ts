@@ -28,6 +28,7 @@ test("each kind of request goes to its handler, with its size limit", async () =
       update: handler("update"),
       query: handler("query"),
     },
+    isOverLimit: () => false,
     keyOf: () => null,
     nowSecs: () => 0,
     udpSizeMax: 1232,

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { faults as catalogue } from "../../../../../src/base/common/faults.ts";
 import { loadConfigText } from "../../../../../src/state/config/load.ts";
+import { findQueryRules } from "../../../../../src/steering/resource/query-rules.ts";
 import { decodeApiZoneSettings } from "../../../../../src/steering/resource/zone-settings.ts";
 import { NO_TRANSFER } from "../../../../support/zones/no-transfer.ts";
 
@@ -95,10 +96,7 @@ zones:
   a.example: { file: a }
   b.example: { file: b, notify: [], allowTransfer: [] }
 `);
-  assert.deepEqual(
-    faults.map(({ key }) => key),
-    ["CONFIG_TRANSFER_CLEAR"],
-  );
+  assert.deepEqual(faults, []);
   const [a, b] = value!.state.zones.map((zone) => zone.transfer);
   assert.deepEqual([a!.notify, a!.allowTransfer.length], [["ns2"], 1]);
   assert.deepEqual([b!.notify, b!.allowTransfer], [[], []]);
@@ -175,16 +173,44 @@ test("a key with MD5 is a warning", () => {
   );
 });
 
-test("a remote with tls in allowTransfer is a warning, which refuses no zone of the API", () => {
+test("a remote with tls must transfer over TLS, and may query in clear text", () => {
   const remotes = "remotes: { edge: { addresses: [192.0.2.1], tls: { hostname: edge.example } } }";
-  const loadZone = (lists: string) =>
-    load(`${remotes}\nzones: { a.example: { file: a, ${lists} } }\n`);
+  const zones = "zones: { a.example: { file: a, allowTransfer: [edge], allowQuery: [edge] } }";
+  const { state } = load(`${remotes}\n${zones}\n`).value!;
+  const rule = { prefix: "192.0.2.1/32", key: null, tls: true };
 
-  const { faults, value } = loadZone("allowTransfer: [edge]");
+  const [{ transfer }] = state.zones;
   assert.deepEqual(
-    faults.map(({ key }) => key),
-    ["CONFIG_TRANSFER_CLEAR"],
+    [transfer.allowTransfer, transfer.allowQuery],
+    [[rule], [{ ...rule, tls: false }]],
   );
-  assert.deepEqual(loadZone("notify: [edge], allowTransfer: [{ tls: true }]").faults, []);
-  assert.deepEqual(decodeApiZoneSettings({ allowTransfer: ["edge"] }, value!.state).errors, []);
+  assert.deepEqual(
+    decodeApiZoneSettings({ allowTransfer: ["edge"] }, state).transfer.allowTransfer,
+    [rule],
+  );
+});
+
+test("a catalog that is followed is closed unless its list opens it, and its members stay public", () => {
+  const decode = (more: string) => {
+    const zone = `{ primaries: [up], catalog: true, ${more} }`;
+    const { value } = load(
+      `remotes: { up: { addresses: [192.0.2.1] } }\nzones: { c.example: ${zone} }\n`,
+    );
+    const [{ transfer }] = value!.state.zones;
+    return [transfer, transfer.catalog.members.transfer].map(findQueryRules);
+  };
+  assert.deepEqual(decode(""), [[], undefined]);
+  assert.deepEqual(decode("allowQuery: [any]"), [
+    [{ prefix: null, key: null, tls: false }],
+    undefined,
+  ]);
+});
+
+test("where all zones are private, a catalog must say whether it lists them", () => {
+  const findFaults = (row: string) =>
+    load(
+      `zoneDefaults: { allowQuery: [] }\nzones: {}\ncatalogs: { c.example: ${row} }\n`,
+    ).faults.map(({ key }) => key);
+  assert.deepEqual(findFaults("{}"), ["CONFIG_KEY_MISSING"]);
+  assert.deepEqual(findFaults("{ includePrivate: true }"), []);
 });
