@@ -66,7 +66,7 @@ test("unusual responses have the same result, however they are split", async (t)
   assert.deepEqual(
     [...requests],
     [
-      "GET /é?a=1 HTTP/1.1\r\nhost: example.org\r\nuser-agent: azimuth-probe\r\naccept-encoding: identity\r\ncookie: a=1\r\nx-empty: \r\nConnection: keep-alive\r\n\r\n",
+      "GET /é?a=1 HTTP/1.1\r\nhost: example.org\r\nuser-agent: azimuth-probe\r\ncache-control: no-cache\r\naccept-encoding: identity\r\ncookie: a=1\r\nx-empty: \r\nConnection: keep-alive\r\n\r\n",
     ],
   );
 });
