@@ -99,7 +99,12 @@ test("on loopback, gRPC works on the REST port without a password", async (t) =>
 
   const text = "b: {type: A, value: 192.0.2.1}\nc: {type: URLFWD, value: x}\n";
   for (const method of ["createZone", "importRecords"]) {
-    const request = { zone: "new.example", text, nameservers: ["ns.example.org"] };
+    const request = {
+      zone: "new.example",
+      text,
+      nameservers: ["ns.example.org"],
+      acceptDifferences: true,
+    };
     const { message, details } = await ask(method, request);
     const { format, notes } = message?.imported ?? assert.fail(details);
     assert.deepEqual([format, notes[0].records], ["octoDNS", ["c URLFWD x"]]);

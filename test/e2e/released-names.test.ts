@@ -89,6 +89,7 @@ const KINDS: Readonly<Record<string, (commit?: string) => readonly string[]>> = 
 const REMOVED: Readonly<Record<string, RegExp>> = {
   routes: /^(get|post) \/api\/v1\/upgrade reply\.(differences|isComparing)\b/,
   "gRPC fields": /^(Upgrade\.(differences|isComparing) |UpgradeDifferences\.)/,
+  "verbs and flags": / --keep-addresses$/,
   metrics: /_(octets|microseconds)(_total)?$/,
 };
 

@@ -66,7 +66,9 @@ export const BEING_WRITTEN = "ETXTBSY";
 const TRANSIENT_CODES = ["EMFILE", "ENFILE", "ENOMEM", "EIO", BEING_WRITTEN];
 /** The texts of transient failures. Libraries report the code, and this program its own words. */
 const TRANSIENT_TEXTS = [
-  ...["EMFILE", "ENFILE", "ENOMEM"],
+  "EMFILE",
+  "ENFILE",
+  "ENOMEM",
   ...TRANSIENT_CODES.flatMap((code) => REASONS[code] ?? []),
 ];
 

@@ -59,7 +59,11 @@ test("apply, import and zone check work without a temporary folder", async (t) =
     assert.deepEqual(readdirSync(folder), before);
 
     assert.deepEqual(
-      (await checkImportReport({ yaml: "zones: {}", notes: [] } as never)).errors,
+      (
+        await checkImportReport({ yaml: "zones: {}", notes: [] } as never, "bind", {
+          zonesFolder: folder,
+        })
+      ).errors,
       [],
     );
     assert.equal(await withSpooledInput({ file: "/dev/null" }, (text) => statSync(text!).size), 0);
