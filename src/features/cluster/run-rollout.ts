@@ -38,7 +38,7 @@ export function runRolloutMove(
     const targetPercent = percent ?? next?.percent ?? null;
 
     // Before all clients get the revision, the operator must accept the harms of a new review.
-    const isAsked = (targetPercent ?? 100) === 100 && mayAsk(context, flags);
+    const isAsked = (targetPercent ?? 100) === 100 && (await mayAsk(context, flags));
     const review = isAsked ? await request(context, apiCall("previewPromotion")) : null;
     // If the review is refused, the move reports that.
     const acceptedWarnings = review?.kind === "document" ? review.document.refusals : [];

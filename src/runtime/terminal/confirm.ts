@@ -4,7 +4,7 @@
  * `--force`. A change that needs no force asks nothing, because a script started from a terminal
  * looks like a person.
  */
-import type { ApiCall } from "../../base/common/api.ts";
+import { type ApiCall, apiCall } from "../../base/common/api.ts";
 import {
   ask,
   type Output,
@@ -33,15 +33,20 @@ export async function askForChange<T>(
   if (reply.kind === "document") return printOutput(server, reply.document, output);
 
   const harms = reply.kind === "problem" ? reply.harms : undefined;
-  if (harms === undefined || !mayAsk(server, flags)) return printRefusal(server, reply);
+  if (harms === undefined || !(await mayAsk(server, flags))) return printRefusal(server, reply);
   if (!(await confirmHarms(server, harms))) return exitCodes.NEGATIVE;
   return ask(server, buildCall({ force: true }), output);
 }
 
-export const mayAsk = (
-  { terminal, json }: ServerContext,
-  { dryRun, force }: ChangeFlags,
-): boolean => terminal.ask !== undefined && terminal.errIsTerminal && !json && !dryRun && !force;
+/** With `requireForce: false` nobody is asked, not even for a harm that always needs force. */
+export async function mayAsk(server: ServerContext, flags: ChangeFlags): Promise<boolean> {
+  const { terminal, json } = server;
+  if (terminal.ask === undefined || !terminal.errIsTerminal) return false;
+  if (json || flags.dryRun || flags.force) return false;
+
+  const reply = await request(server, apiCall("getCaller"));
+  return reply.kind === "document" && reply.document.requireForce === true;
+}
 
 export function confirmHarms(
   { terminal }: ServerContext,
