@@ -27,8 +27,8 @@ cluster:
   # Make each with `openssl rand -hex 32`.
   secretName: ""
 
-# Independent servers, without `cluster.enabled`. Each has its own DNSSEC keys and its own changes by
-# API. With autoscaling, its minimum counts.
+# Independent servers, without `cluster.enabled`. Each has its own changes by API, and only a single
+# one may sign. With autoscaling, its minimum counts.
 replicas: 2
 
 # azimuth.yaml. Zone files are in zones/, secrets in /run/secrets/azimuth/. The chart sets node.state,

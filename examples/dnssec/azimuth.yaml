@@ -19,7 +19,7 @@ policies:
 
 signing:
   # A real zone needs only `dnssec: on`. These times let you watch the steps.
-  quick: { dnskeyTtlSecs: 5, marginSecs: 1, parentCheckSecs: 2, parents: ["127.0.0.1:5300"] }
+  quick: { dnskeyTtlSecs: 5, marginSecs: 1, parentCheckSecs: 2 }
 
 zones:
   test: { file: zones/test.zone }

@@ -359,10 +359,10 @@ longTest("edits while the server was stopped are reviewed at its start", async (
 longTest("a reload reports each finding of check about signing once", async (t) => {
   const zones = (dnssec?: string) => ({
     node: { watch: false },
-    signing: { own: { parents: ["127.0.0.1:9"], validityDays: 7 } },
+    signing: { own: {} },
     zones: {
-      "example.org": { file: "zone", dnssec, allowTransfer: ["127.0.0.1"] },
-      "kid.example.org": { file: "zone" },
+      "example.org": { file: "zone", dnssec },
+      "kid.example.org": { file: "zone", allowQuery: ["10.0.0.0/8"] },
     },
   });
   const site = createSite(t, zones());
@@ -375,7 +375,7 @@ longTest("a reload reports each finding of check about signing once", async (t) 
     return (out + err).match(/DNSSEC_\w+/g)?.sort();
   };
   for (const verb of ["check", "reload"])
-    assert.deepEqual(await codes(verb), ["DNSSEC_NO_DELEGATION", "DNSSEC_SOA_EXPIRE"], verb);
+    assert.deepEqual(await codes(verb), ["DNSSEC_NO_DELEGATION"], verb);
   assert.equal(await codes("reload"), undefined);
   const text = readFileSync(site.path("zone"), "utf8");
   site.write("zone", `${text}kid NS ns.invalid.\n`);

@@ -12,10 +12,7 @@ const sections = (v4: string, big: object = {}) => ({
   maps: { world: { default: "EU" } },
   pools: { web: { endpoints: { f1: { pop: "fra", v4 } } } },
   policies: { web: { pool: "web" } },
-  signing: {
-    own: { parents: ["127.0.0.1:9"] },
-    moved: { parents: ["127.0.0.1:9"], imported: true },
-  },
+  signing: { own: {}, moved: { imported: true } },
   zones: {
     "s.test": { file: "small", steer: { www: "web" } },
     "big.test": { file: "big", ...big },

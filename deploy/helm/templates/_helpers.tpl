@@ -143,17 +143,15 @@ getting one, its present one. An annotation marks it for later upgrades.
 {{- end }}
 {{- end }}
 
-{{/* Empty unless several servers would each make their own keys for a zone. */}}
-{{- define "azimuth.signsApart" -}}
+{{/* Fails if several servers would each make their own keys for a zone. */}}
+{{- define "azimuth.checkSigners" -}}
 {{- $config := include "azimuth.config" . | fromYaml }}
 {{- $own := $config.node.cluster | default dict }}
 {{- $isCluster := or (.Values.cluster).enabled $own.servers $own.follow ($own.etcd).endpoints }}
 {{- $most := ternary .Values.autoscaling.maxReplicas .Values.replicas .Values.autoscaling.enabled }}
 {{- /* Zones, defaults, templates and catalogs all have this key. Helm reads `off` as false. */}}
 {{- $json := omit $config "node" | toJson | replace `"dnssec":"off"` "" }}
-{{- if and (not $isCluster) (gt (int $most) 1) (regexMatch `"dnssec":(true|")` $json) -}}
-WARNING: these servers are independent, and each signs with its own DNSSEC keys. A DS record in the
-parent zone fits only one of them, so validating resolvers reject the answers of the others.
-Set cluster.enabled=true, or run one replica without autoscaling, before you publish a DS record.
+{{- if and (not $isCluster) (gt (int $most) 1) (regexMatch `"dnssec":(true|")` $json) }}
+{{- fail "independent servers would each sign with their own DNSSEC keys, and a DS fits only one of them: set cluster.enabled=true, or run one replica without autoscaling" }}
 {{- end }}
 {{- end }}

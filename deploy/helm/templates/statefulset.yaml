@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+{{- include "azimuth.checkSigners" . }}
 {{- $name := include "azimuth.name" . }}
 {{- /*
 Voters keep the name, the selector and the volumes of independent servers, so that those can become a
@@ -22,9 +23,6 @@ that has gone, and a Deployment would leave new ones behind with every upgrade.
 {{- else }}{{ $replicas = toString $.Values.replicas }}
 {{- end }}
 ---
-{{- with include "azimuth.signsApart" $ }}
-# {{ replace "\n" "\n# " . }}
-{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

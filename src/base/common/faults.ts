@@ -305,6 +305,11 @@ export const faults = {
     text: "no key is generated while the parent has DS records that match none of the zone's keys; import the keys, or have the DS removed",
     see: "docs/dnssec-keys.md",
   },
+  DNSSEC_NO_KEYS: {
+    severity: "error",
+    text: "a zone gets its first keys only when its parent is seen to have no DS; until then, a new zone is not served",
+    see: "docs/dnssec-keys.md",
+  },
   DNSSEC_EARLIER_KEYS: {
     severity: "error",
     text: "a cluster without keys generates none while a follower serves zones that an earlier cluster has signed; restore a backup, or have the DS removed",
@@ -312,7 +317,7 @@ export const faults = {
   },
   DNSSEC_KEY_AWAITED: {
     severity: "error",
-    text: "a server can sign a zone only after it has fetched the zone's keys from the cluster",
+    text: "a server can sign a zone only after the zone's keys are generated, or fetched from the cluster",
     see: "docs/dnssec-cluster.md",
   },
   API_CLIENT_CA: {
@@ -530,14 +535,9 @@ export const faults = {
     see: "docs/dnssec.md",
   },
   DNSSEC_NO_DELEGATION: {
-    severity: "warning",
-    text: "a signed zone must delegate each zone below it, even one on the same server",
+    severity: "error",
+    text: "a signed zone must delegate each zone below it; add the NS records where Azimuth cannot",
     see: "RFC 4035 §5.2",
-  },
-  DNSSEC_SOA_EXPIRE: {
-    severity: "warning",
-    text: "the SOA expire time should be short enough that a secondary stops answering before its signatures expire",
-    see: "RFC 6781 §4.4.1",
   },
   DNSSEC_FAILED: {
     severity: "error",
@@ -919,6 +919,11 @@ export const faults = {
     text: "NSEC3 records that match no NSEC3PARAM of the apex are ignored",
     see: "RFC 5155 §7.1",
   },
+  ZONE_BOGUS: {
+    severity: "error",
+    text: "a file that validators would reject does not replace a signed version that is still valid",
+    see: "docs/dnssec-moving.md",
+  },
   ZONE_RRSIG_MISSING: {
     severity: "warning",
     text: "every authoritative RRset of a signed zone should have an RRSIG",
@@ -926,12 +931,12 @@ export const faults = {
   },
   ZONE_RRSIG_EXPIRED: {
     severity: "warning",
-    text: "every RRset needs a signature that has not expired; only `zone check` compares it with the clock",
+    text: "every RRset needs a signature that has not expired",
     see: "RFC 4034 §3.1.5",
   },
   ZONE_RRSIG_EARLY: {
     severity: "warning",
-    text: "every RRset needs a signature that is already valid; only `zone check` compares it with the clock",
+    text: "every RRset needs a signature that is already valid",
     see: "RFC 4034 §3.1.5",
   },
   ZONE_RRSIG_STRAY: {

@@ -2,8 +2,8 @@
 /**
  * Checks signatures against the clock: finds RRsets without a signature that is valid now.
  *
- * This is for checks of a file before it is served. A server does not run it: a zone in service
- * must not become faulty because time passes, and the server's own clock may be wrong.
+ * A server runs it only on a file that would replace a valid version: a zone in service must not
+ * become faulty because time passes.
  *
  * RFC 4034 §3.1.5: times are serial numbers of 32 bits.
  */

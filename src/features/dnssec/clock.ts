@@ -62,6 +62,8 @@ export interface SigningClock {
   aheadSecs(): number;
   /** The counterpart of `aheadSecs`. Both are 0 without a doubt. */
   behindSecs(): number;
+  /** After a long stop, how far the wall clock is ahead of `nowSecs` until the cluster confirms it; else 0. */
+  unconfirmedSecs(): number;
   /** Sets how far the cluster's clock is ahead of the wall clock. */
   setCluster(offsetSecs: number): void;
   /** Declares the wall clock right, which ends any doubt. */
@@ -135,6 +137,7 @@ export function createSigningClock(sources: ClockSources): SigningClock {
       poll().doubt === null || uptime < state.awaitsCluster
         ? 0
         : Math.max(0, state.time - (state.cluster ?? wall - uptime)),
+    unconfirmedSecs: () => (poll().doubt === null ? wall - uptime - state.time : 0),
     setCluster(offsetSecs) {
       const bootTime = sources.wallSecs() - sources.uptimeSecs();
       state.cluster = Math.abs(offsetSecs) > JUMP_SECS ? bootTime + offsetSecs : null;

@@ -6,18 +6,18 @@
  * Invariants
  *   O1  A zone that has a key state in the store is signed by that state, whatever the configuration says.
  *   O2  A zone that is served with our signatures is never served unsigned for lack of its state or keys.
- *   O3  A zone that was never signed waits FIRST_KEYS_MS for its first keys, and is then served
- *       unsigned. Servers without keys follow the decision of their signer.
+ *   O3  A zone without keys waits FIRST_KEYS_MS for its first ones. It is then served unsigned only if it
+ *       already is, or if its parent has no DS. Servers without keys follow the decision of their signer.
  *   O4  A zone whose keys are being fetched waits for FIRST_KEYS_MS too, and is then blocked. A
  *       waiting zone delays the change that it came with.
  *   O5  A zone whose signing is off needs no signer. Each server adds the offset of its serial.
  *   O6  Keys that are only late count as work in progress for KEYS_PATIENCE_MS, so that a busy server
  *       does not report such a zone as served, or as failed.
  *
- * Example: a reload adds a zone with `dnssec: on`, and its keys take 8 s. The order is `wait` for 5 s, then
+ * Example: a reload gives a served zone `dnssec: on`, and its keys take 8 s. The order is `wait` for 5 s, then
  * `plain`, and after 8 s `sign`. The reload replies only then.
  */
-import { type Fault, fault } from "../../base/common/faults.ts";
+import { type Fault, type FaultKey, fault } from "../../base/common/faults.ts";
 import type { SigningOrder } from "../../reconciler/core/next-signing.ts";
 import {
   isKeyState,
@@ -25,7 +25,7 @@ import {
   signingKeyIds,
   signingSpecFromState,
 } from "../../serving/sign/key-state.ts";
-import type { SigningSpec } from "../../serving/sign/types.ts";
+import type { Schedule, SigningSpec } from "../../serving/sign/types.ts";
 import { DAY_SECS } from "../../steering/resource/signing.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { JUMP_SECS, type SigningClock } from "./clock.ts";
@@ -51,9 +51,9 @@ export interface OrderSources {
    * that is unreadable, or null without one. `obstacleOf` gives the reason why no first keys can be
    * made, or null.
    */
-  readonly stepper: Pick<Stepper, "stateOf" | "obstacleOf">;
+  readonly stepper: Pick<Stepper, "stateOf" | "obstacleOf" | "isOrphan">;
   readonly keyring: Pick<Keyring, "isSigner" | "privateKeysOf">;
-  readonly clock: Pick<SigningClock, "nowSecs" | "aheadSecs" | "behindSecs">;
+  readonly clock: Pick<SigningClock, "nowSecs" | "aheadSecs" | "behindSecs" | "unconfirmedSecs">;
   /** Whether the served version has our signatures. */
   readonly isSigned: (apex: string) => boolean;
   /** On a server without keys: whether its signer serves the zone unsigned, by O3. */
@@ -156,26 +156,31 @@ function decideByKeyState(
   return order;
 }
 
-/** A zone that was never signed waits for its first keys (O3). */
+/** A zone without keys waits for its first ones (O3). */
 function decideFirstSigning({ stepper }: OrderSources, waits: KeyWaits, zone: Zone): SigningOrder {
-  const obstacle = stepper.obstacleOf(zone.apex);
-  const withoutKeys = decideWithoutKeys(zone, obstacle);
-  const order = obstacle === null ? waits.waitOr(zone, withoutKeys) : withoutKeys;
+  const { apex } = zone;
+  const obstacle = stepper.obstacleOf(apex);
+  const mustWait = mayEndSoon(obstacle) && waits.waitOr(zone, PLAIN) === WAIT;
   // These keys are not merely late: they cannot be made, or must come from the other signer. So
   // they are no work in progress (O6).
-  if (obstacle !== null || comesFromOtherSigner(zone)) waits.stopExpecting(zone.apex);
-  return order;
+  if (!mayEndSoon(obstacle) || comesFromOtherSigner(zone)) waits.stopExpecting(apex);
+  if (mustWait) return WAIT;
+
+  if (findSigningPolicy(zone)?.awaitsImport)
+    return { kind: "blocked", fault: obstacle ?? createNotImportedFault(apex) };
+  if (comesFromOtherSigner(zone))
+    return { kind: "blocked", fault: obstacle ?? createNoKeysFault("DNSSEC_KEY_AWAITED", apex) };
+  // New keys are saved only after the parent was seen without a DS.
+  if (obstacle?.key === "DNSSEC_KEY_UNSAVED" && !stepper.isOrphan(apex)) return PLAIN;
+
+  // A start waits for a zone with DNSSEC_KEY_AWAITED, so that fault must end.
+  const key = waits.isExpected(apex) ? "DNSSEC_KEY_AWAITED" : "DNSSEC_NO_KEYS";
+  return { kind: "plain", ifNewlyUnsigned: obstacle ?? createNoKeysFault(key, apex) };
 }
 
-function decideWithoutKeys(zone: Zone, obstacle: Fault | null): SigningOrder {
-  if (!comesFromOtherSigner(zone)) return PLAIN;
-
-  const { apex } = zone;
-  const awaitsImport = findSigningPolicy(zone)?.awaitsImport;
-  const reason =
-    obstacle ?? (awaitsImport ? createNotImportedFault(apex) : createNoKeysFault(apex));
-  return { kind: "blocked", fault: reason };
-}
+/** Whether a zone with this obstacle still waits for its first keys, as it does for a silent parent. */
+export const mayEndSoon = (obstacle: Fault | null): boolean =>
+  obstacle === null || obstacle.key === "DNSSEC_NO_KEYS";
 
 const findSigningPolicy = ({ dnssec }: Zone) => (typeof dnssec === "object" ? dnssec : null);
 
@@ -218,20 +223,21 @@ class KeyWaits {
 
   takeOverdue(): string[] {
     const { now } = this.#sources;
+    const overdue = new Set<string>();
     for (const [apex, until] of this.#expectedUntil) {
       if (now() < until) break;
       this.#expectedUntil.delete(apex);
       this.missed.add(apex);
+      overdue.add(apex);
     }
 
-    const overdue: string[] = [];
     for (const [apex, since] of this.#waitingSince) {
       if (now() - since < FIRST_KEYS_MS) break;
       this.#waitingSince.delete(apex);
       this.late.add(apex);
-      overdue.push(apex);
+      overdue.add(apex);
     }
-    return overdue;
+    return [...overdue];
   }
 
   isExpected(apex?: string): boolean {
@@ -250,9 +256,9 @@ class KeyWaits {
   }
 }
 
-function createNoKeysFault(apex: string): Fault {
+function createNoKeysFault(key: FaultKey, apex: string): Fault {
   const detail = `${apex} has no keys yet, and is not served without signatures`;
-  return fault("DNSSEC_KEY_AWAITED", { file: "", line: 0, column: 0 }, detail);
+  return fault(key, { file: "", line: 0, column: 0 }, detail);
 }
 
 function createLostStateFault(apex: string): Fault {
@@ -265,6 +271,9 @@ function makeSignOrder(sources: OrderSources, apex: string, state: KeyState): Si
   const privateKeys = keyring.privateKeysOf(apex, signingKeyIds(state));
   if ("detail" in privateKeys) return { kind: "blocked", fault: privateKeys };
 
+  // After a long stop, signatures by the time of the last run could have expired already.
+  if (!isWithinReserve(state.schedule, clock.unconfirmedSecs())) return WAIT;
+
   // While the clock is in doubt, the signatures have to be valid at each time that may be the right one.
   const spec = backdate(
     prolong(signingSpecFromState(state), clock.aheadSecs()),
@@ -274,15 +283,19 @@ function makeSignOrder(sources: OrderSources, apex: string, state: KeyState): Si
   return { kind: "sign", spec, privateKeys, nowSecs: clock.nowSecs(), variantsMax };
 }
 
+/**
+ * Signatures are renewed at the age `renewSecs`, so the rest of their validity is a reserve. It does
+ * no harm if the real time is later by half of that.
+ */
+const isWithinReserve = ({ validitySecs, renewSecs }: Schedule, aheadSecs: number): boolean =>
+  aheadSecs <= (validitySecs - renewSecs) / 2;
+
 /** Extends the validity by whole days, so that the signatures also hold if the real time is `aheadSecs` later. */
 function prolong(spec: SigningSpec, aheadSecs: number): SigningSpec {
   const { schedule } = spec;
-  const { validitySecs, renewSecs } = schedule;
-  // Signatures are renewed at the age `renewSecs`, so the rest of their validity is a reserve. A
-  // difference of half of that needs no extension.
-  const isHarmless = aheadSecs <= (validitySecs - renewSecs) / 2;
+  const { validitySecs } = schedule;
   const isImplausible = aheadSecs > Math.max(PROLONG_SECS_MAX, validitySecs);
-  if (isHarmless || isImplausible) return spec;
+  if (isWithinReserve(schedule, aheadSecs) || isImplausible) return spec;
 
   const prolongedSecs = validitySecs + roundUpToDays(aheadSecs);
   return { ...spec, schedule: { ...schedule, validitySecs: prolongedSecs } };

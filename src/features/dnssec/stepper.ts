@@ -24,7 +24,7 @@ import { isKeyState, type KeyState } from "../../serving/sign/key-state.ts";
 import { clearKeyObservations } from "../../serving/sign/key-steps.ts";
 import { SERIAL_STEP } from "../../serving/sign/windows.ts";
 import { keyRowWrite, readKeyRow, unreadableKeyState } from "../../state/store/key-rows.ts";
-import { apexOf } from "../../steering/resource/changes.ts";
+import { apexOf, findEnclosingZone, parentOf } from "../../steering/resource/changes.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { KeyImport } from "./import/adopt.ts";
 import { OTHER_ZONES_SCOPE, openKeyBook } from "./key-book.ts";
@@ -42,6 +42,8 @@ export interface Stepper extends Required<Pick<Service, Hooks | "close">> {
   stateOf(apex: string): KeyState | Fault | null;
   /** All key states by apex, including those of removed zones. */
   states(): ReadonlyMap<string, KeyState | Fault>;
+  /** Whether the zone has key files, but no key state. */
+  isOrphan(apex: string): boolean;
   /** Why a zone gets no first keys. */
   obstacleOf(apex: string): Fault | null;
   /**
@@ -88,7 +90,7 @@ export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepp
     const state = book.states.get(apex);
     if (!isKeyState(state)) return;
 
-    if (noteServedVersion(shared, apex, state)) markDue([apex]);
+    if (noteServedVersion(shared, apex, state) || shared.delegating.has(apex)) markDue([apex]);
     if (isSerialAhead(shared, apex, state))
       void loadRunner().then((loaded) => loaded.raiseSerial(apex, state.step));
   });
@@ -101,6 +103,7 @@ export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepp
   return {
     stateOf: shared.stateOf,
     states: () => book.states,
+    isOrphan: shared.isOrphan,
     obstacleOf: (apex) => shared.obstacles.get(apex) ?? null,
     findKeyFileFault,
     onChange: (listener) => void shared.listeners.push(listener),
@@ -115,8 +118,12 @@ export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepp
     configured(_, { zones }) {
       const { removed, put } = diffSortedLists(shared.zones, zones, apexOf);
       // At the first configuration, check all zones with keys. One may have been removed while the
-      // server was stopped, and have left its DS behind.
-      if (shared.zones.length === 0) for (const apex of book.states.keys()) due.add(apex);
+      // server was stopped, and have left its DS behind. Later, only delegations may have to change.
+      const affected =
+        shared.zones.length === 0 || book.states.size === 0
+          ? book.states.keys()
+          : listParents(zones, [...removed, ...put.map(apexOf)]);
+      for (const apex of affected) if (book.states.has(apex)) due.add(apex);
       shared.zones = zones;
 
       const hasStateOrObstacle = (apex: string): boolean =>
@@ -189,6 +196,9 @@ function watchKeyFileFaults(shared: Shared): Stepper["findKeyFileFault"] {
   };
 }
 
+const listParents = (zones: SortedList<Zone>, apexes: readonly string[]): string[] =>
+  apexes.flatMap((apex) => findEnclosingZone({ zones }, parentOf(apex))?.apex ?? []);
+
 function createShared(host: Host, keyring: Keyring, clock: Clock): Shared {
   // The key book needs the zones before the other fields exist. They are added to this object below.
   const shared = { zones: [] as SortedList<Zone> };
@@ -238,6 +248,7 @@ function createShared(host: Host, keyring: Keyring, clock: Clock): Shared {
     isOrphan,
     settle,
     due: new Set<string>(),
+    delegating: new Set<string>(),
     alarms: createAlarms(),
     cannotAddUntil: 0,
     listeners: [],

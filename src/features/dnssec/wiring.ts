@@ -24,7 +24,7 @@ import { apexOf, diffZones, findZoneByApex } from "../../steering/resource/chang
 import type { Zone } from "../../steering/resource/types.ts";
 import { type KeptClock, openSigningClock } from "./clock-file.ts";
 import { type Keyring, openKeyring } from "./keyring.ts";
-import { createOrders, type Orders, wantsSigning } from "./orders.ts";
+import { createOrders, mayEndSoon, type Orders, wantsSigning } from "./orders.ts";
 import {
   collectDnssecMetrics,
   createExpiryReport,
@@ -239,7 +239,8 @@ function gatherFacts(sources: FactSources, apex: string): ZoneFacts | null {
 /** Null while the zone is still within its wait for the keys. */
 function whyNoFirstKeys({ host, stepper, orders }: FactSources, apex: string): KeysObstacle | null {
   const obstacle = stepper.obstacleOf(apex);
-  if (obstacle !== null) return { kind: "failed", text: obstacle.detail };
+  if (obstacle !== null && (orders.isLate(apex) || !mayEndSoon(obstacle)))
+    return { kind: "failed", text: obstacle.detail };
   if (host.loop.received.isUnsigned(apex)) {
     const text = "the signing server has made no keys for this zone: see `azimuth fleet`";
     return { kind: "failed", text };
@@ -295,8 +296,8 @@ function createConfigTracker(parts: Parts, selectSigned: SelectSigned) {
 const CLOCK_CHANGE_SECS_MIN = 60;
 
 /** The returned function notices when the clock comes into doubt or is trusted again, and asks for new orders. */
-function createClockTracker({ host, clock, watch, changed }: Parts): () => void {
-  let last = { status: "trusted", isTrusted: true, errorSecs: 0 };
+function createClockTracker({ host, clock, stepper, watch, changed }: Parts): () => void {
+  let last = { status: "trusted", isTrusted: clock.isTrusted(), errorSecs: 0 };
 
   return () => {
     const doubt = clock.doubt();
@@ -314,7 +315,7 @@ function createClockTracker({ host, clock, watch, changed }: Parts): () => void 
     const change = { from: last.status, to: status, reason };
     host.transitions.record({ atMs: Date.now(), kind: "dnssec", subject: "clock", ...change });
     last = { status, isTrusted, errorSecs };
-    changed([...watch.zones.keys()]);
+    changed([...new Set([...watch.zones.keys(), ...stepper.states().keys()])]);
     void clock.save(true);
   };
 }

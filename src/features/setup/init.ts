@@ -23,7 +23,6 @@ import {
   findSite,
   type Installation,
   listHostNames,
-  loadText,
   type SetupOptions,
   warn,
   withPublicNames,
@@ -39,18 +38,6 @@ import { reportXdp } from "./xdp/report.ts";
 
 const INVITATION_LIFETIME_MS = 3_600_000;
 
-/**
- * The SOA timers that `init` writes. The default expire time is longer than signatures may last,
- * and Zonemaster (a checker of zones) asks for a refresh of four hours. `join` does not write this,
- * since the cluster has its own.
- */
-const ZONE_TEMPLATE = `
-# The SOA of zones that are added by command or API.
-zoneTemplate:
-  refreshSecs: 14400
-  expireSecs: 604800
-`;
-
 export async function runInit(call: Call<SetupOptions>): Promise<number> {
   const { terminal, options } = call;
   let site = await findSite(call);
@@ -61,8 +48,6 @@ export async function runInit(call: Call<SetupOptions>): Promise<number> {
     throw new Error(`${site.file} exists already, and is left as it is: ${next}`);
   }
 
-  const text = site.text + ZONE_TEMPLATE;
-  site = { ...site, text, loaded: loadText(site.file, text) };
   // The last argument tells whether this server becomes a voter.
   site = await withPublicNames(call, site, options.cluster === true);
   if (options.xdp) site = await withXdp(call, site);

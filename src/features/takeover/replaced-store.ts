@@ -33,6 +33,7 @@ import { KEY_SCOPES } from "../../state/store/key-rows.ts";
 import { LOOKUP_SCOPE } from "../../state/store/lookup-rows.ts";
 import { INVITATIONS_SCOPE, MEMBERS_SCOPE } from "../../state/store/member-rows.ts";
 import { OWN_DS_SCOPE } from "../../state/store/own-ds-rows.ts";
+import { OWN_NS_SCOPE } from "../../state/store/own-ns-rows.ts";
 import { type LiveRow, openStoreReader, type StoreReader } from "../../state/store/reader.ts";
 import { REMOVALS_SCOPE, REPLACED_SCOPE } from "../../state/store/removal-rows.ts";
 import { SIGN_OUT_SCOPE } from "../../state/store/sign-out-rows.ts";
@@ -65,6 +66,7 @@ const HANDLED_SCOPES: readonly string[] = [
   STEERING_SCOPE,
   CATALOGS_SCOPE,
   OWN_DS_SCOPE,
+  OWN_NS_SCOPE,
   TSIG_SCOPE,
   TOKEN_SCOPE,
   // The serials of deleted zones, by which nothing is served.
@@ -170,7 +172,7 @@ async function mergeAllRows(merging: Merge): Promise<void> {
  */
 async function takeKeys(merging: Merge): Promise<void> {
   const { reader } = merging.host.store;
-  const scopes = [...merging.old.scopes(KEY_SCOPES), OWN_DS_SCOPE, TSIG_SCOPE];
+  const scopes = [...merging.old.scopes(KEY_SCOPES), OWN_DS_SCOPE, OWN_NS_SCOPE, TSIG_SCOPE];
 
   for (let offset = 0; offset < scopes.length; offset += KEY_ROWS_AT_ONCE) {
     const rows = scopes

@@ -1,18 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Reports zones that were signed by another signer and whose signatures have expired or soon will.
- * Only the signatures at the apex are read: they too expire when the signer stops, and without them
- * nothing in the zone validates.
+ * Only the signatures at the apex are read.
  */
 
 import { SEGMENT_DIGEST } from "../../base/layout/gen/table.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
-import { get32 } from "../../dns/protocol/sink.ts";
 import type { Memory } from "../../runtime/dataplane/memory.ts";
+import { readApexValidity } from "../../serving/table/apex-validity.ts";
 import { listZonesSignedElsewhere } from "../../serving/table/find-zone.ts";
 import { currentEpoch, currentRoot } from "../../serving/table/publish.ts";
 import { readZoneHeader } from "../../serving/table/table-image.ts";
-import { zoneNode } from "../../serving/table/zone-records.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
 
 /**
@@ -22,8 +20,6 @@ import type { Symptom } from "../../state/documents/symptom.ts";
 const WARN_SHARE = 1 / 20;
 /** The most zones that one call reads. The others are read by the next calls. */
 const READ_MAX = 500;
-/** The offsets of the expiration and the inception in RRSIG RDATA (RFC 4034 §3.1). */
-const [EXPIRATION_OFFSET, INCEPTION_OFFSET] = [8, 12];
 
 /** When the first RRset at the apex of a zone loses its last valid signature. */
 interface ZoneExpiry {
@@ -52,24 +48,9 @@ export function watchForeignSignatures({
 
   const readExpiry = (ref: number, digest: number): ZoneExpiry => {
     const header = readZoneHeader(table, ref);
-    const signatures = zoneNode(table, header, header.apex)?.signatures ?? [];
-
-    let [atMs, warnAtMs] = [Infinity, Infinity];
-    for (const { rdatas } of signatures) {
-      // One valid signature of an RRset is enough.
-      const latest = rdatas.reduce((a, b) =>
-        readTimeMs(b, EXPIRATION_OFFSET) > readTimeMs(a, EXPIRATION_OFFSET) ? b : a,
-      );
-      const [inceptionMs, expirationMs] = [
-        readTimeMs(latest, INCEPTION_OFFSET),
-        readTimeMs(latest, EXPIRATION_OFFSET),
-      ];
-      if (expirationMs < atMs)
-        [atMs, warnAtMs] = [
-          expirationMs,
-          expirationMs - WARN_SHARE * Math.max(0, expirationMs - inceptionMs),
-        ];
-    }
+    const { inception, expiration } = readApexValidity(table, header);
+    const atMs = 1000 * expiration;
+    const warnAtMs = atMs - 1000 * WARN_SHARE * Math.max(0, expiration - inception);
     return { apex: nameToText(header.apex), digest, atMs, warnAtMs };
   };
 
@@ -94,9 +75,6 @@ export function watchForeignSignatures({
     return symptoms;
   };
 }
-
-const readTimeMs = (rdata: Uint8Array, offset: number): number =>
-  1000 * (get32(rdata, offset) >>> 0);
 
 function expiryToSymptom({ apex: subject, atMs, warnAtMs }: ZoneExpiry, nowMs: number): Symptom {
   const details = [`it is signed elsewhere, and valid until ${new Date(atMs).toISOString()}`];

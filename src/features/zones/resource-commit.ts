@@ -33,6 +33,7 @@ import {
 import { isParentShown, makeHistoryEntry, reviewZoneChange } from "./resource-effects.ts";
 import { findFailingAliases, watchSigningWarnings } from "./served-findings.ts";
 import { settingsScope } from "./settings-lags.ts";
+import { awaitDelegation } from "./signed-parent.ts";
 import { findZoneShortage } from "./table-room.ts";
 
 /** A change that is checked, but not stored yet. */
@@ -125,6 +126,8 @@ export async function commitPlan(
 
   const outcome = toOutcome(result, done);
   if (outcome.outcome !== "done" || after === undefined) return outcome;
+
+  if (!dryRun && !before) await awaitDelegation(host, after);
 
   // The remaining warnings need the other servers, or the zone as it is served now.
   const serverWarnings = await listSecretWarnings(host, after, outcome.absent);

@@ -20,7 +20,7 @@ import { warnOfIneffectiveSettings } from "../../reconciler/review/zone-settings
 import {
   describeHiddenNames,
   reviewZones,
-  warnOfBrokenTrust,
+  warnOfParentsDs,
   warnOfRemovedCatalogs,
 } from "../../reconciler/review/zones.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
@@ -46,6 +46,7 @@ import {
   type ZoneOptions,
   type ZoneResource,
 } from "./resource.ts";
+import { findBrokenTrust } from "./signed-parent.ts";
 
 export interface PlannedZoneChange {
   readonly before: Zone | undefined;
@@ -82,6 +83,8 @@ export function reviewZoneChange(
     : { removed: [apex], put: [] };
   const review = { apex, old, changes, served, isShown };
   const harms = listHarms(host, change, options, review);
+  if (!before && after && isParentShown(host, apex, holder))
+    harms.push(...findBrokenTrust(host, after, change.records));
   const warnings = listWarnings(host, change, options, review);
 
   const needsForce = harms.length > 0 && refusesHarm && !dryRun;
@@ -146,7 +149,7 @@ function listWarnings(
   const hasKeys = records?.some(({ type }) => type === Type.DNSKEY) === true;
   const warnings =
     isNewPrimary && isParentShown(host, apex, holder)
-      ? warnOfBrokenTrust(after, hasKeys, served)
+      ? warnOfParentsDs(after, hasKeys, served)
       : [];
   if (typeof staged === "string") warnings.push(staged);
   warnings.push(...warnOfIneffectiveSettings(old, changes.put, served));

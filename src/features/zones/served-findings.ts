@@ -75,6 +75,7 @@ function checkSignedZone(
   const { zone, children } = withChildren(core.desired, record.zone, childZones);
   const source = openServedSource(memory.table, currentRoot(memory.control), apex);
   const place = { file: zone.file, line: 0, column: 0 };
-  const faults = findSigningFaults({ zone, children: children.filter(isShown) }, source, place);
+  const shown = children.filter((child) => isShown(child.apex));
+  const faults = findSigningFaults({ zone, children: shown }, source, place);
   return faults.map(({ detail }) => detail);
 }

@@ -10,7 +10,9 @@ import type { ChainEnd } from "../../base/common/chain-end.ts";
 import type { Fault } from "../../base/common/faults.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { nameFromText, nameToText, parentName } from "../../dns/protocol/names.ts";
+import { checkDates } from "../../dns/zone/check-dates.ts";
 import { ownerName, typesAt } from "../../dns/zone/owner-index.ts";
+import { isSigned } from "../../dns/zone/signed.ts";
 import { digest } from "../../runtime/keys/key-pair.ts";
 import type { TableViews } from "../../serving/table/reader.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
@@ -25,6 +27,7 @@ import { type NameTypes, readTypesInTable } from "../review/name-types.ts";
 import { findChainEnd, type RecordsAt, withZone, type Zones } from "../review/pointers.ts";
 import { isDelegated, isPointer, type RecordHarms } from "../review/records.ts";
 import { withReplacedSteering, zonesInTable } from "../review/served-names.ts";
+import { refuseBogusFile, type ValidVersion } from "../review/valid-version.ts";
 import { reviewVersion } from "../review/versions.ts";
 import { readChangedZone } from "./unbuilt-zone.ts";
 import type { ZoneJob } from "./zone-job.ts";
@@ -53,6 +56,8 @@ export interface NextZoneReview extends RecordHarms {
 
 export interface NextZoneJob extends Omit<ZoneJob, "known" | "strict"> {
   readonly children: readonly string[];
+  /** Null unless validators accept the served version. */
+  readonly valid?: ValidVersion | null;
 }
 
 export interface ChangedZones {
@@ -120,7 +125,13 @@ export function reviewNextZone(
   const result = { aliases: createAliasEffects(), repointed: [], faults, overrides, types, ends };
   if (zone === null) return { ...result, harms: [] };
 
-  const { value } = zone;
+  const { value, index } = zone;
+  if (job.valid) {
+    const findings = [...faults, ...checkDates(value, index, Math.floor(Date.now() / 1000))];
+    const refusal = refuseBogusFile(job, job.valid, isSigned(value, index), findings);
+    if (refusal !== null) return { ...result, faults: [refusal, ...findings], harms: [] };
+  }
+
   const servedChildren = createChildZoneView(views, () => root, value.apex, digest);
   const nextAt = createFileTypeLookup(zone, job);
   const nextTypesAt = (name: Uint8Array) => typesAt(zone, name);

@@ -52,7 +52,10 @@ import { compileZone } from "./zone.ts";
 import type { ZoneJob } from "./zone-job.ts";
 
 export interface NextZone
-  extends Pick<NextZoneJob, "apex" | "steered" | "aliases" | "children" | "verifiesZonemd"> {
+  extends Pick<
+    NextZoneJob,
+    "apex" | "steered" | "aliases" | "children" | "verifiesZonemd" | "valid"
+  > {
   readonly strict: boolean | undefined;
   /** Only the settings of the zone change, and its file stays the same. */
   readonly keepsFile: boolean;

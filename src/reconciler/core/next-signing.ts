@@ -36,8 +36,11 @@ import type { ControlCore, ZoneRecord } from "./state.ts";
 import type { ZoneWork } from "./zone-work.ts";
 
 export type SigningOrder =
-  /** The zone is not signed, and never was. */
-  | { readonly kind: "plain" }
+  /**
+   * The zone is not signed here. With `ifNewlyUnsigned` its parent may have a DS, so an unsigned
+   * version may only replace an unsigned one.
+   */
+  | { readonly kind: "plain"; readonly ifNewlyUnsigned?: Fault }
   /** The zone has no version yet, or its draft is held back until its first keys exist. */
   | { readonly kind: "wait" }
   /** The zone cannot be signed. Its last good version stays in service. */
@@ -122,6 +125,10 @@ export function chooseNextSigningStep(
   requestedOrder: SigningOrder,
   facts: SigningFacts,
 ): SigningJob {
+  const refusal = requestedOrder.kind === "plain" && requestedOrder.ifNewlyUnsigned;
+  if (refusal && isNewlyUnsigned(work, record, facts.zoneOf(work.apex)))
+    return { kind: "blocked", fault: refusal };
+
   const needsDigest =
     requestedOrder.kind === "plain" &&
     (generatesZonemd(record.zone) || hasDoubtfulZonemd(work, record.zone, facts));
@@ -165,6 +172,13 @@ function hasDoubtfulZonemd({ apex, draft }: ZoneWork, zone: Zone, facts: Signing
   const isChanged = built.policies.length > 0 || (isPrimary(zone) && (hasRows || built.hinted));
   const isVouchedFor = built.signed || (!isChanged && (!isPrimary(zone) || verifiesZonemd(zone)));
   return !isVouchedFor && hasZonemd(built, () => facts.zoneOf(apex));
+}
+
+function isNewlyUnsigned({ draft }: ZoneWork, record: ZoneRecord, served: ZoneInTable | null) {
+  const servedHeader = served === null || isPlaceholder(served) ? null : served.header;
+  const latest = record.waiting ? unpackZone(record.waiting) : servedHeader;
+  if (draft === null) return latest === null;
+  return !unpackZone(draft.built).signed && (latest === null || latest.signed);
 }
 
 interface SigningSituation {

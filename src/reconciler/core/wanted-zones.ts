@@ -46,6 +46,9 @@ export function applyZoneListChanges(
   const changed = put.filter((zone) => {
     const old = core.zones.get(zone.apex);
     if (old === undefined || !isSameZone(old.zone, zone)) return true;
+    // `dnssec` admits an unsigned file in the place of one that was signed elsewhere.
+    const gainsDnssec = old.zone.dnssec === undefined && zone.dnssec !== undefined;
+    if (gainsDnssec && old.faults.some(({ key }) => key === "ZONE_BOGUS")) return true;
     if (old.zone !== zone) putZone(core.zones, zone.apex, { ...old, zone });
     return false;
   });

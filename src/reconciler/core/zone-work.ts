@@ -79,9 +79,9 @@ export interface Blocked {
   /**
    * `system`: a shortage, such as of file descriptors. `store`: the store cannot be read.
    * `revision`: the zone's rows belong to a file that the cluster has not sent yet. `signing`: it
-   * could not be signed.
+   * could not be signed. `validity`: validators would reject it, and accept the served version.
    */
-  readonly by: "system" | "store" | "revision" | "signing";
+  readonly by: "system" | "store" | "revision" | "signing" | "validity";
   /** The time to read the zone again. It is set to 0 when the cause has ended. */
   retryAt: number;
 }

@@ -14,7 +14,13 @@
  */
 
 import type { Fault } from "../../base/common/faults.ts";
+import { sameOctets } from "../../base/common/octets.ts";
+import { concat } from "../../dns/protocol/message.ts";
+import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
+import type { ZoneInTable } from "../../serving/table/kept-zone.ts";
+import { unpackZone } from "../../serving/table/packed-zone.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
+import { sourceOf } from "../../serving/table/table-image.ts";
 import { type FileBounds, isOutside } from "../../state/config/file-bounds.ts";
 import {
   hasOwnFile,
@@ -30,7 +36,9 @@ import { createCheckedZones } from "../compile/checked.ts";
 import { HELPER_SIZE_MIN } from "../compile/pool.ts";
 import { compileReceived, compileUnreceived } from "../compile/secondary-zone.ts";
 import { QUICK_SIZE_MAX, type ZoneJob } from "../compile/zone-job.ts";
+import { isSourceOf } from "../core/next-signing.ts";
 import { NEVER } from "../core/zone-work.ts";
+import { findValidVersion, refuseBogusFile, type ValidVersion } from "../review/valid-version.ts";
 import { takeBuildResult } from "./build-results.ts";
 import type { Edits } from "./edits.ts";
 import { sourceInForce } from "./parts.ts";
@@ -65,6 +73,8 @@ export interface Builds {
 
 /** How long a first build may run before a change ends it. Milliseconds. */
 const INTERRUPT_AFTER_MS = 3000;
+const EARLY_RETRY_MS = 60_000;
+
 export function createBuilds(parts: RowParts, edits: Edits): Builds {
   // Keeps the results of checks, so that a received text is not compiled a second time.
   const checkResults = createCheckedZones();
@@ -76,8 +86,11 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
   };
   const acceptResult = (work: Work, zone: ZoneToCompile, result: CompiledZone): void => {
     edits.keep(result, zone);
-    const refusal = result.built && builds.admit(work.apex, result.built.policies);
+    const bogus = findBogusRefusal(parts, zone, result);
+    const refusal =
+      bogus?.fault ?? (result.built && builds.admit(work.apex, result.built.policies));
     takeBuildResult(parts, work, zone, result, refusal);
+    if (bogus !== null) work.blocked = { by: "validity", retryAt: parts.now() + bogus.retryMs };
   };
 
   const builds: Builds = {
@@ -91,7 +104,8 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
       const checkedResult = zone.unsaved
         ? null
         : checkResults.take(zone, () => sourceInForce(parts, work.apex));
-      const result = checkedResult ?? edits.ofFiles(zone);
+      // Only a build checks all signatures.
+      const result = checkedResult ?? (findValid(parts, zone) ? null : edits.ofFiles(zone));
       // Without a result the zone stays outdated, and its next job is a build.
       work.isEditRefused = work.isOutdated = result === null;
       if (result !== null) acceptResult(work, zone, result);
@@ -141,6 +155,32 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
   return builds;
 }
 
+const readNowSecs = (): number => Math.floor(Date.now() / 1000);
+
+const findValid = ({ core, publisher }: RowParts, zone: Zone): ValidVersion | null =>
+  findValidVersion(core, publisher.image, zone, readNowSecs());
+
+/** The file is tried again when the served version expires, or soon if its signatures have yet to begin. */
+function findBogusRefusal(parts: RowParts, zone: Zone, { built, faults }: CompiledZone) {
+  const valid = built && findValid(parts, zone);
+  if (!built || !valid) return null;
+
+  const next = unpackZone(built);
+  const fault = refuseBogusFile(zone, valid, next.signed, faults);
+  // After a start, the findings of the served version are unknown until its file is read again.
+  if (fault === null || isServedVersion(parts.table.zoneOf(zone.apex)!, next)) return null;
+
+  const isEarly = faults.some(({ key }) => key === "ZONE_RRSIG_EARLY");
+  const leftMs = 1000 * (valid.untilSecs - readNowSecs());
+  return { fault, retryMs: isEarly ? Math.min(leftMs, EARLY_RETRY_MS) : leftMs };
+}
+
+/** The NSEC3 chain is not in the shards, which `isSourceOf` compares. */
+function isServedVersion(served: ZoneInTable, next: BuiltZone): boolean {
+  const chain = concat(next.denial.segments.map(({ digest }) => digest));
+  return isSourceOf(served, next) && sameOctets(sourceOf(served.header).denialDigests, chain);
+}
+
 /**
  * Compiles a secondary at once, in this thread, if its file is small (`compileReceived`) or missing
  * (`compileUnreceived`). Returns null for any other zone.
@@ -166,11 +206,12 @@ function makeBuildOptions(parts: RowParts, isUrgent: boolean, backlog: number): 
     jobOf: (zone) => makeZoneJob(parts, zone),
     common: { ...commonStoreJob(parts), tableOctets: shared.table.byteLength },
     // Whether the zone can be built in a pack, with the settings in `common`. It cannot if it needs
-    // its own store settings or has a ZONEMD to verify. A
+    // its own store settings or has a ZONEMD or signatures to check. A
     // pack does not check file bounds either, and leaves zones with includes to their own jobs.
     isCommon: (zone) =>
       hasCommonJob(parts, zone) &&
       !verifiesZonemd(zone) &&
+      findValid(parts, zone) === null &&
       !isOutside(findBounds(parts, zone), zone.file),
   };
 }
@@ -198,6 +239,7 @@ function makeZoneJob(parts: RowParts, zone: ZoneToCompile): ZoneJob {
     ...makeStoreJob(parts, zone),
     ...(zone.isFromStore ? { isFromStore: true } : {}),
     ...(typeof text === "string" ? { text } : { octets: text }),
+    ...(findValid(parts, zone) && { nowSecs: readNowSecs() }),
     received: zone.check?.value,
     tableOctets: parts.publisher.memory.shared.table.byteLength,
     // The shards with these digests are left out of the result (known-shards).

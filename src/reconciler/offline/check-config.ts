@@ -7,6 +7,7 @@
 import { isHidden } from "../../base/common/alias-id.ts";
 import type { Fault } from "../../base/common/faults.ts";
 import { computeSignatureBudget } from "../../serving/sign/budget.ts";
+import { listZonesSignedElsewhere } from "../../serving/table/find-zone.ts";
 import { type Distrust, findCheckoutBounds } from "../../state/config/bounds.ts";
 import { byPlace } from "../../state/config/load.ts";
 import { isToBeSigned } from "../../steering/resource/signing.ts";
@@ -61,17 +62,22 @@ export async function checkConfig(
   const isOverBudget =
     loaded.lacksNode && computeSignatureBudget(state).signatures > loaded.node.signing.variantsMax;
   const toSign = isOverBudget ? [] : state.zones.filter(isToBeSigned);
-  const signing =
-    toSign.length === 0
-      ? null
-      : (await import("./signing-check.ts")).checkSigning(compiled, toSign);
+  const { views, directory } = compiled.publisher.image;
+  const hasSignedZones =
+    toSign.length + listZonesSignedElsewhere(views, directory?.ref ?? 0).length > 0;
+  const checks = hasSignedZones ? await import("./signing-check.ts") : null;
+  const signing = toSign.length === 0 ? null : checks!.checkSigning(compiled, toSign);
+  const signingFaults = [
+    ...(signing?.faults ?? []),
+    ...(checks?.reviewSignedZones(compiled) ?? []),
+  ];
 
   const { strategiesFolder } = loaded.node;
   // Loading a strategy runs it, with all the rights of this command. So none is loaded if the check
   // has bounds. A checkout without strategy files leaves them to the servers.
   const skipsStrategies = bounds !== undefined || (anywhere && !hasStrategies(loaded));
   const faultsOfStrategies = skipsStrategies ? [] : await checkStrategies(compiled);
-  const allFaults = [...faults, ...(signing?.faults ?? []), ...faultsOfStrategies];
+  const allFaults = [...faults, ...signingFaults, ...faultsOfStrategies];
 
   const coarseMaps = state.maps.filter(isCoarseMap).map(({ id }) => id);
   let leftToServers: readonly string[] | undefined;

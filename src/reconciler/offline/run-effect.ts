@@ -49,6 +49,7 @@ export function runEffect(
         isSecondary: !isPrimary(zone),
         verifiesZonemd: verifiesZonemd(zone),
         isCheck,
+        ...(isCheck && hasOwnFile(zone) && { nowSecs: Math.floor(Date.now() / 1000) }),
         /** No earlier version of the zone is in the table, so the result must be complete. */
         known: null,
         store: isPrimary(zone) ? store : undefined,

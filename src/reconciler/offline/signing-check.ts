@@ -9,7 +9,7 @@
 import { createHash } from "node:crypto";
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { sha256 } from "../../base/system/digest.ts";
-import { nameFromText } from "../../dns/protocol/names.ts";
+import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { generateKey } from "../../runtime/keys/key-pair.ts";
 import { createSigner } from "../../runtime/keys/signer.ts";
 import { type BudgetTerm, isBundledPolicy, listBudgetTerms } from "../../serving/sign/budget.ts";
@@ -24,10 +24,13 @@ import { signPart } from "../../serving/sign/parts.ts";
 import type { PublicKey, Signer } from "../../serving/sign/types.ts";
 import { prepareSigning } from "../../serving/sign/zone.ts";
 import { arenaUse } from "../../serving/table/arena.ts";
+import { apexAt, listZonesSignedElsewhere } from "../../serving/table/find-zone.ts";
 import { findZone, readZoneHeader } from "../../serving/table/table-image.ts";
+import { hasOwnFile } from "../../steering/resource/roles.ts";
+import { isToBeSigned } from "../../steering/resource/signing.ts";
 import type { SigningPolicy, Zone } from "../../steering/resource/types.ts";
 import { sendsFlattened } from "../../steering/rules/flatten.ts";
-import { isSigned, withChildren } from "../review/signed-zones.ts";
+import { withChildren } from "../review/signed-zones.ts";
 import { findSigningFaults, openServedSource } from "../review/signing.ts";
 import { createZoneTree } from "../review/zone-tree.ts";
 import type { Compiled } from "./compiled.ts";
@@ -69,14 +72,12 @@ export function checkSigning(
   compiled: Compiled,
   zones: readonly Zone[],
 ): { readonly report: SigningReport; readonly faults: readonly Fault[] } {
-  const { state, node, placeOf } = compiled.loaded;
+  const { state, node } = compiled.loaded;
   const { image } = compiled.publisher;
   const { variantsMax } = node.signing;
   const faults: Fault[] = [];
   // By algorithm number.
   const blankSigners = new Map<number, BlankSigner>();
-  const placeOfZone = ({ file }: Zone): Fault["place"] =>
-    file === "" ? placeOf(["zones"], "key") : { file, line: 0, column: 0 };
 
   const measureSigningCost = (zone: Zone, policy: SigningPolicy): SigningCost | null => {
     const entry = findZone(image, nameFromText(zone.apex)!);
@@ -100,7 +101,8 @@ export function checkSigning(
     // A server signs the parts in threads. Here they are signed one after another.
     const signed = finish((work) => work.parts.map((_, part) => signPart(work, part, tools)));
 
-    for (const finding of signed.faults) faults.push({ ...finding, place: placeOfZone(zone) });
+    for (const finding of signed.faults)
+      faults.push({ ...finding, place: placeOfZone(compiled, zone) });
     if (signed.value === null) return null;
 
     const { shards, denial, signing } = signed.value;
@@ -123,18 +125,33 @@ export function checkSigning(
     };
   });
 
-  // Signed zones also get the findings of the review, which looks at their child zones too.
-  const childZones = createZoneTree();
-  for (const zone of state.zones.filter(isSigned)) {
-    const source = openServedSource(image.views, image.directory?.ref ?? 0, zone.apex);
-    const signed = withChildren(state, zone, childZones);
-    for (const finding of findSigningFaults(signed, source, placeOfZone(zone)))
-      faults.push(finding);
-  }
-
   faults.push(...checkTableRoom(compiled, budgets));
   return { report: { variantsMax, zones: budgets }, faults };
 }
+
+/** The findings of the review, for the zones that Azimuth signs and for files that are signed elsewhere. */
+export function reviewSignedZones(compiled: Compiled): Fault[] {
+  const { state } = compiled.loaded;
+  const { views, directory } = compiled.publisher.image;
+  const root = directory?.ref ?? 0;
+  const signedElsewhere = new Set(
+    listZonesSignedElsewhere(views, root).map((ref) => nameToText(apexAt(views, ref))),
+  );
+
+  const childZones = createZoneTree();
+  return state.zones
+    .filter((zone) => isToBeSigned(zone) || (signedElsewhere.has(zone.apex) && hasOwnFile(zone)))
+    .flatMap((zone) =>
+      findSigningFaults(
+        withChildren(state, zone, childZones),
+        openServedSource(views, root, zone.apex),
+        placeOfZone(compiled, zone),
+      ),
+    );
+}
+
+const placeOfZone = ({ loaded }: Compiled, { file }: Zone): Fault["place"] =>
+  file === "" ? loaded.placeOf(["zones"], "key") : { file, line: 0, column: 0 };
 
 /** A key, and a signer whose signatures have the size of that key's. */
 interface BlankSigner {

@@ -9,20 +9,20 @@ import { Type } from "../../dns/protocol/iana.ts";
 import { findEnclosingZone, findZoneByApex, parentOf } from "../../steering/resource/changes.ts";
 import { sameNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
+import { type ChildZone, needsDelegation } from "./delegations.ts";
 import type { ChildZones } from "./zone-tree.ts";
 
 type Zones = Pick<DesiredState, "zones">;
 
 export interface SignedZone {
   readonly zone: Zone;
-  /** The apexes of the zones that need a delegation in it. */
-  readonly children: readonly string[];
+  /** The zones that need a delegation in it. */
+  readonly children: readonly ChildZone[];
 }
 
 export const isSigned = (zone: Zone | undefined): zone is Zone => typeof zone?.dnssec === "object";
 
 const CHECKED_TYPES: ReadonlySet<number> = new Set([
-  Type.SOA,
   Type.NS,
   Type.SVCB,
   Type.HTTPS,
@@ -39,11 +39,8 @@ export const concernsSigning = ({ type }: { readonly type: number }): boolean =>
   CHECKED_TYPES.has(type);
 
 export function withChildren(state: Zones, zone: Zone, childZones: ChildZones): SignedZone {
-  // Resolvers do not query a catalog zone, so it needs no delegation.
-  const queried = childZones(state, zone.apex).filter(
-    ({ transfer }) => !transfer.catalog && !transfer.isProduced,
-  );
-  return { zone, children: queried.map(({ apex }) => apex) };
+  const children = childZones(state, zone.apex).filter(needsDelegation);
+  return { zone, children: children.map(({ apex, transfer }) => ({ apex, transfer })) };
 }
 
 /** The apexes of the zones that are or were signed, and whose findings may differ after these changes. */
@@ -73,6 +70,4 @@ export function listSignedZonesToCheck(
 }
 
 const hasSameCheckInput = (a: Zone, b: Zone): boolean =>
-  sameValue(a.dnssec, b.dnssec) &&
-  sameValue(a.transfer.allowTransfer, b.transfer.allowTransfer) &&
-  sameNames(a.steered, b.steered);
+  sameValue(a.dnssec, b.dnssec) && sameNames(a.steered, b.steered);

@@ -49,29 +49,15 @@ export function reviewZones(
   return [...warnOfRemovedZones(removed), ...hiding, ...settingHarms];
 }
 
-/**
- * Warns if validators would reject a new zone whose signed parent is on this server. These are not
- * harms, because the parent may be changed next.
- */
-export function warnOfBrokenTrust(
+/** For a new zone that is to be signed. Keys that exist, or are yet to be imported, are assumed to match a DS. */
+export function warnOfParentsDs(
   { apex, dnssec }: Zone,
   hasKeys: boolean,
   served: ServedNames,
 ): string[] {
-  const types = served.inSignedParent(apex);
-  if (types === null) return [];
-  if (!types.includes(Type.NS))
-    return [`${apex}: validators reject it until its signed parent has a delegation`];
-
-  // `dnssec` is a signing policy, "off", or absent.
-  const policy = typeof dnssec === "object" ? dnssec : null;
-  // Without a DS nothing is validated. Keys that exist, or are yet to be imported, are assumed to
-  // match it.
-  if (!types.includes(Type.DS) || hasKeys || policy?.awaitsImport) return [];
-  const cause = policy
-    ? "unless it gets the key of its parent's DS"
-    : "because it is not signed and its parent has a DS";
-  return [`${apex}: validators reject it, ${cause}`];
+  const needsKey = typeof dnssec === "object" && !dnssec.awaitsImport && !hasKeys;
+  if (!needsKey || !served.inSignedParent(apex)?.includes(Type.DS)) return [];
+  return [`${apex}: it is not served unless it gets the key of its parent's DS`];
 }
 
 /** For secondary zones whose flattened records change. The signer raises the serial of a signed one. */

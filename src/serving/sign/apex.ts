@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The records that signing adds to the apex or changes there: serial, DNSKEY, CDS, CDNSKEY and
+ * The records that signing adds to the apex or changes there: SOA, DNSKEY, CDS, CDNSKEY and
  * NSEC3PARAM. Such records of other providers in the source are published beside ours.
  *
  * RFC 7344 CDS and CDNSKEY; RFC 8078 §4 removing the DS; RFC 8901 §2.1.2 several providers;
@@ -100,7 +100,7 @@ export function buildServedApex(
 
   const soa = rrsets.get(Type.SOA)!;
   const rdatas = soa.rdatas.map((rdata) =>
-    soaWithSerial(rdata, serialAdd(soaSerial(rdata), serialOffset)),
+    limitSoaTimes(soaWithSerial(rdata, serialAdd(soaSerial(rdata), serialOffset)), spec),
   );
   rrsets.set(Type.SOA, { ...soa, rdatas });
 
@@ -137,6 +137,24 @@ export function buildServedApex(
 
   put(Type.NSEC3PARAM, denialTtlOf(soa), spec.denial === "nsec3" ? [NSEC3_PARAMETERS] : []);
   return { ...node, rrsets };
+}
+
+/**
+ * A secondary that loses its primary just before a renewal keeps the old signatures, so the zone must
+ * expire there before they do (RFC 6781 §4.4.1). It then needs several refreshes within that time.
+ */
+function limitSoaTimes(rdata: Uint8Array, { keys, schedule }: SigningSpec): Uint8Array {
+  // REFRESH, RETRY and EXPIRE are followed only by MINIMUM.
+  const [refreshAt, retryAt, expireAt] = [rdata.length - 16, rdata.length - 12, rdata.length - 8];
+  const leftSecs = schedule.validitySecs - schedule.renewSecs;
+  if (keys.length === 0 || get32(rdata, expireAt) >>> 0 <= leftSecs) return rdata;
+
+  const limited = Uint8Array.from(rdata);
+  const view = new DataView(limited.buffer);
+  view.setUint32(expireAt, leftSecs);
+  for (const at of [refreshAt, retryAt])
+    view.setUint32(at, Math.min(view.getUint32(at), Math.ceil(leftSecs / 4)));
+  return limited;
 }
 
 /**

@@ -60,11 +60,18 @@ export function listChangedZones(views: TableViews, before: number, now: number)
   return fresh.map((zone) => apexAt(views, zone));
 }
 
+const flagsAt = ({ u16 }: TableViews, zone: number): number =>
+  u16[(zone + layout.SEGMENT_SIZE + layout.ZONE_FLAGS) >> 1]!;
+
+/** Whether the zone has signatures, of any signer. */
+export const isSignedAt = (views: TableViews, zone: number): boolean =>
+  (flagsAt(views, zone) & ZONE_FLAG_SIGNED) !== 0;
+
 /** The refs of the headers of the zones that have signatures of another signer. */
 export function listZonesSignedElsewhere(views: TableViews, root: number): number[] {
   const headers: number[] = [];
   const visit = (zone: number): void => {
-    const flags = views.u16[(zone + layout.SEGMENT_SIZE + layout.ZONE_FLAGS) >> 1]!;
+    const flags = flagsAt(views, zone);
     // Signed, but without the unsigned source that Azimuth stores beside a zone that it signs.
     if ((flags & (ZONE_FLAG_SIGNED | ZONE_FLAG_SOURCE)) === ZONE_FLAG_SIGNED) headers.push(zone);
   };

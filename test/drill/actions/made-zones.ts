@@ -85,14 +85,14 @@ const QUICK_APEX =
 async function addOrRemoveChild(world: World, dice: Dice): Promise<boolean> {
   if (world.broken.size > 0) return false;
   const server = dice.pick(deciders(world));
-  const add = (zone: string, lines = "") =>
+  const add = (zone: string) =>
     api(server, "POST", "/api/v1/zones", {
       zone,
-      text: `${QUICK_APEX}${lines}`,
+      text: QUICK_APEX,
       settings: { dnssec: "nested" },
     });
 
-  const parent = await add(PARENT, "child NS ns.invalid.\n");
+  const parent = await add(PARENT);
   if (parent.status !== 201 && parent.status !== 409) return false;
   const added = await add(CHILD);
   const reply =
@@ -100,10 +100,10 @@ async function addOrRemoveChild(world: World, dice: Dice): Promise<boolean> {
   world.note(`${server.name}: add or remove ${CHILD} → ${reply.status}: ${reply.text}`);
   if (reply.status < 200 || reply.status >= 300) return false;
 
-  await eventually("D1", "a DS comes and goes with its zone", () =>
+  await eventually("D1", "a delegation and its DS come and go with their zone", () =>
     forAll(world.servers, async ({ name, host }) => {
       const { rcode, values } = await ask(host.v4, CHILD, "DS");
-      const isRight = rcode === "NOERROR" && values.length === (reply === added ? 1 : 0);
+      const isRight = reply === added ? values.length === 1 : rcode === "NXDOMAIN";
       return isRight ? null : `${name} answers ${rcode} with ${values.length} DS`;
     }),
   );

@@ -55,7 +55,7 @@ test("zones can be created, changed and deleted by API", async (t) => {
     assert.deepEqual([made.status, made.headers.location], [201, `${ZONES}/one.example.`]);
     assert.deepEqual(await ask(server.v4, "www.one.example"), ["192.0.2.1"]);
     assert.deepEqual(await ask(server.v4, "one.example", "NS"), ["ns1.example.net."]);
-    const soa = "ns1.example.net. dns\\.admin.example.net. 1 10800 3600 1209600 300";
+    const soa = "ns1.example.net. dns\\.admin.example.net. 1 14400 3600 604800 300";
     assert.deepEqual(await ask(server.v4, "one.example", "SOA"), [soa]);
     assert.equal((await server.api(`${ZONES}/one.example`)).body.origin, "api");
     const { body: audit } = await server.api("/api/v1/audit");

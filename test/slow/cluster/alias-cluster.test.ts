@@ -26,7 +26,7 @@ longTest("members and a follower serve the same addresses, signatures and serial
   };
   const world = await createRecordCluster(t, { names: ["one", "two"], more }, ["edge"], {
     zones,
-    signing: { own: { parents: [resolver.address] } },
+    signing: { own: {} },
   });
   const { cluster, site } = world;
   site.write("secret", randomBytes(32).toString("base64"));

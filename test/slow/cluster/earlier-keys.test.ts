@@ -9,6 +9,7 @@ import { makeSubscriber, stateFolder } from "../../support/cluster/follow.ts";
 import { createRecordCluster } from "../../support/cluster/record-cluster.ts";
 import { until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
+import { askSigned } from "../../support/dnssec/validate.ts";
 
 const signed = { file: "zone", dnssec: "on" };
 const ZONES = { "example.org": signed, "example.net": signed };
@@ -49,7 +50,8 @@ test("empty voters create no keys while a follower has the old ones, unless conf
     await until("the trouble names the way out", async () =>
       /Restore a backup[\s\S]*confirm\s+no-ds/.test((await verb("ns1", "troubles")).out),
     );
-    assert.equal(await keysAt("ns1", "example.org"), "");
+    const voter = { host: "127.0.0.1", port: cluster.port("ns1") };
+    assert.equal((await askSigned(voter, "example.org", "SOA")).rcode, "SERVFAIL");
     assert.equal(await keysAt("edge", "example.org"), oldKeys);
   });
 

@@ -6,7 +6,6 @@ import { createSite, runAzimuth, startTestDaemon, until, zoneText } from "../../
 import { askUdp } from "../../support/daemon-client.ts";
 import { freePort } from "../../support/ports.ts";
 
-/** The server stands for the parent of its zone too. */
 function sections(address: string, answers: number, variantsMax = 100) {
   const endpoints = Array.from({ length: 10 }, (_, i) => [
     `e${i}`,
@@ -18,8 +17,7 @@ function sections(address: string, answers: number, variantsMax = 100) {
     maps: { world: { default: "EU" } },
     pools: { web: { endpoints: Object.fromEntries(endpoints) } },
     policies: { web: { pool: "web", answers } },
-    signing: { own: { parents: [address] } },
-    zones: { "example.org": { file: "zone", dnssec: "own", steer: { www: "web" } } },
+    zones: { "example.org": { file: "zone", dnssec: "on", steer: { www: "web" } } },
   };
 }
 

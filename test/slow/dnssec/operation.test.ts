@@ -241,10 +241,7 @@ test("the commands lead from the first key to the DS, and to a rollover", { skip
     "a zone whose parent has a foreign DS gets no key, and the reason is reported",
     async () => {
       await warns(site, /matches none of their keys: 1, such as taken.test. .*DS/);
-      await until(
-        "it is served",
-        async () => (await ask(server.v4, "ns1.taken.test")).length === 1,
-      );
+      assert.deepEqual(await ask(server.v4, "ns1.taken.test"), []);
       assert.equal((await dnssec("status")).code, 1);
     },
   );

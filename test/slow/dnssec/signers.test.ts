@@ -2,8 +2,6 @@
 /** The private keys of real clusters: which servers get them, and which never do. */
 import assert from "node:assert/strict";
 import { createPrivateKey, randomBytes } from "node:crypto";
-import { createSocket } from "node:dgram";
-import { once } from "node:events";
 import { existsSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -21,23 +19,12 @@ const DAY_SECS = 86_400;
 const SECRET = randomBytes(32).toString("base64");
 const ZONE = { file: "zone", dnssec: "quick" };
 
-/** Stands for the parent's servers, so that the real ones are not asked. It refuses each query. */
-async function startRefuser(t: TestContext): Promise<string> {
-  const socket = createSocket("udp4", (query, { port, address }) => {
-    query.writeUInt16BE(0x8005, 2);
-    socket.send(query, port, address);
-  });
-  t.after(() => socket.close());
-  await once(socket.bind(0, "127.0.0.1"), "listening");
-  return `127.0.0.1:${socket.address().port}`;
-}
-
 /** Servers whose names begin with "ns" are signers. */
 async function open(t: TestContext, names: string[], others: string[], more: object = {}) {
   const isSigner = (name: string): boolean => name.startsWith("ns");
   const lines = (name: string) => (isSigner(name) ? ["signing: { secretFile: secret }"] : []);
   const times = { validityDays: 120 / DAY_SECS, renewDays: 8 / DAY_SECS };
-  const signing = { quick: { ...times, dnskeyTtlSecs: 10, parents: [await startRefuser(t)] } };
+  const signing = { quick: { ...times, dnskeyTtlSecs: 10 } };
   const settings = { signing, zones: { "example.org": ZONE } };
   const world = await createRecordCluster(t, { names, more: lines, ...more }, others, settings);
   const { cluster } = world;

@@ -58,27 +58,27 @@ test("no key is made while the parent has the DS of another one", async (t) => {
   assert.deepEqual([refusal.status, keyFiles(site).length], [422, 1]);
 });
 
-longTest(
-  "many zones get keys although their parent is silent, and it gets few queries",
-  async (t) => {
-    const silent = createSocket("udp4").bind(0, "127.0.0.1");
-    t.after(() => silent.close());
-    await once(silent, "listening");
-    let questions = 0;
-    silent.on("message", () => questions++);
-    const count = Number(process.env["DNSSEC_ZONES"] ?? 600);
-    const apexes = Array.from({ length: count }, (_, i) => `z${i}.test`);
-    const site = createSite(t, {
-      signing: { far: { parents: [`127.0.0.1:${silent.address().port}`] } },
-      zones: Object.fromEntries(apexes.map((apex) => [apex, { file: "zone", dnssec: "far" }])),
-    });
-    site.write("zone", quickZone());
-    const { v4 } = await startTestDaemon(site);
-    for (const apex of apexes.toReversed()) await untilSigned(v4.port, apex);
-    assert.equal(keyFiles(site).length, count);
-    assert.ok(questions > 0 && questions < count, `${questions} questions`);
-  },
-);
+longTest("many zones wait for a silent parent, which gets few queries", async (t) => {
+  const silent = createSocket("udp4").bind(0, "127.0.0.1");
+  t.after(() => silent.close());
+  await once(silent, "listening");
+  let questions = 0;
+  silent.on("message", () => questions++);
+  const count = Number(process.env["DNSSEC_ZONES"] ?? 600);
+  const apexes = Array.from({ length: count }, (_, i) => `z${i}.test`);
+  const site = createSite(t, {
+    signing: { far: { parents: [`127.0.0.1:${silent.address().port}`] } },
+    zones: Object.fromEntries(apexes.map((apex) => [apex, { file: "zone", dnssec: "far" }])),
+  });
+  site.write("zone", quickZone());
+  const { api } = await startTestDaemon(site);
+  for (const apex of apexes.toReversed())
+    await until(`${apex} waits`, async () =>
+      (await api(`/api/v1/zones/${apex}/dnssec`)).text.includes("confirm no-ds"),
+    );
+  assert.deepEqual(keyFiles(site), []);
+  assert.ok(questions > 0 && questions < count, `${questions} questions`);
+});
 
 test("a step waits for secondaries and other providers", async (t) => {
   const provider = await startOther(t, APEX);

@@ -76,10 +76,7 @@ test("a zone keeps its key and its serial in all its roles", { skip }, async (t)
   const said = await own.run(`zone add ${A} --nameservers ns.invalid --dnssec own`);
   await own.secure(A);
   const served = async () => `${A}. is served with serial ${await own.serial(A)}.\n`;
-  // As `check` does, since this zone may be transferred.
-  const [warning, ...rest] = said.split("\n");
-  assert.match(warning, /^warning: the SOA of a\.test\. expires after 1209600 seconds/);
-  assert.equal(rest.join("\n"), await served());
+  assert.equal(said, await served());
   assert.equal(await own.run(`record set ${A} www A 192.0.2.1`), await served());
   const { headers } = await own.server.api(`/api/v1/zones/${A}/records`);
   const { serial: ofRecords } = JSON.parse(await own.run(`zone settings ${A} --json`));

@@ -76,7 +76,7 @@ async function createStory(t: TestContext, kind: "nsd" | "knot", denial: string)
       cdn: { pool: "cdn" },
     },
     remotes: { other: { addresses: [`127.0.0.1:${other}`] } },
-    signing: { own: { denial, parents: [`127.0.0.1:${own}`], ...signing } },
+    signing: { own: { denial, ...signing } },
     zones: {
       [APEX]: {
         file: "zone",
@@ -185,7 +185,7 @@ test("a secondary replaces the signatures of its primary, also after IXFR", opti
   const primary = createSite(t, {
     node: { listen: [`127.0.0.1:${old}`, "[::1]:0"] },
     remotes: { next: { addresses: [`127.0.0.1:${own}`] } },
-    signing: { own: { denial: "nsec3", parents: [`127.0.0.1:${old}`] } },
+    signing: { own: { denial: "nsec3" } },
     zones: { [APEX]: { ...zone, file: "zone", notify: ["next"] } },
   });
   primary.write("zone", zoneText(1));
@@ -194,7 +194,7 @@ test("a secondary replaces the signatures of its primary, also after IXFR", opti
   const sections = (dnssec?: object) => ({
     node: { listen: [`127.0.0.1:${own}`, "[::1]:0"] },
     remotes: { old: { addresses: [`127.0.0.1:${old}`] } },
-    signing: { own: { parents: [`127.0.0.1:${old}`], ...dnssec } },
+    signing: { own: { ...dnssec } },
     zones: { [APEX]: { ...zone, primaries: ["old"], dnssec: dnssec && "own" } },
   });
   const site = createSite(t, sections());
@@ -237,7 +237,7 @@ test("replaced signatures are bogus until the parent has their DS", options, asy
   const signed = { file: "zone", dnssec: "own", allowTransfer: ["127.0.0.1"] };
   const primary = createSite(t, {
     node: { listen: [at, "[::1]:0"] },
-    signing: { own: { parents: [at] } },
+    signing: { own: {} },
     zones: { [APEX]: signed, org: { file: "parent" } },
   });
   primary.write("zone", zoneText(1));

@@ -32,7 +32,8 @@ test("an operator can recover from each key state", {
     [...labels, "away"].map((one) => [`${one}.test`, { file: one, dnssec: "own" }]),
   );
   const files = Object.fromEntries([...labels, "away"].map((one) => [one, quickZone(1)]));
-  const parent = quickZone(1, ...labels.map((one) => `${one} NS ns1`), "away NS ns.invalid.");
+  const elsewhere = ["away", "gone", "empty"].map((one) => `${one} NS ns.invalid.`);
+  const parent = quickZone(1, ...labels.map((one) => `${one} NS ns1`), ...elsewhere);
   const remotes = { other: { addresses: [(await startParent(t, [])).address] } };
   const sections = { remotes, zones: { ...zones, test: { file: "parent", dnssec: "own" } } };
   const own = await startSigning(t, sections, { ...files, parent });
@@ -186,6 +187,7 @@ longTest("a parent that was silent is soon asked again", async (t) => {
   const rare = { parents, parentCheckSecs: 86_400, marginSecs: 0, dnskeyTtlSecs: 1 };
   const sections = { signing: { rare }, zones: { "a.test": { file: "zone", dnssec: "rare" } } };
   const own = await startSigning(t, sections, { zone: quickZone(1) });
+  await own.run("dnssec confirm no-ds a.test");
   await own.reaches("a.test", "awaiting-ds");
   await own.run("backup saved.tar");
   await pause(1100);

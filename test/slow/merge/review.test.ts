@@ -393,12 +393,9 @@ test("the review reports a rollback that ends signing, and new zones that valida
     await on("apply azimuth.yaml --yes");
   }
   assert.match(await on("rollback 1 --yes", 1), /a.example.: the parent is asked to remove the DS/);
+  assert.doesNotMatch(await on("zone add new.a.example --file b.zone"), /validators/);
   assert.match(
-    await on("zone add new.a.example --file b.zone"),
-    /until its signed parent has a delegation/,
-  );
-  assert.match(
-    await on("zone add sub.a.example --file b.zone"),
+    await on("zone add sub.a.example --file b.zone --force"),
     /not signed and its parent has a DS/,
   );
   await on("zone remove sub.a.example --force");
@@ -475,7 +472,7 @@ longTest("a revision by API has the findings of check about signing", async (t) 
   const { send, on } = await openRevisions(t);
   const hints = ["@ HTTPS 1 one ipv4hint=auto", "@ HTTPS 2 two ipv4hint=auto"];
   const codes = async (settings: object, expireSecs: number, lines = hints, more = {}) => {
-    const all = { ...sections(), signing: { own: { parents: ["127.0.0.1:9"], validityDays: 7 } } };
+    const all = sections();
     const zones = {
       "a.example": {
         file: "a.zone",
@@ -493,17 +490,17 @@ longTest("a revision by API has the findings of check about signing", async (t) 
     });
     return warnings.flatMap((line) => /^a\.zone.* DNSSEC_(\w+)/.exec(line)?.[1] ?? []).sort();
   };
-  const signed = { dnssec: "own", steer: { one: "web" } };
-  const kid = { "kid.a.example": { file: "b.zone" } };
+  const signed = { dnssec: "on", steer: { one: "web" } };
+  const kid = { "kid.a.example": { file: "b.zone", allowQuery: ["10.0.0.0/8"] } };
   const delegated = [...hints, "kid NS ns.invalid."];
   assert.deepEqual(await codes({ steer: signed.steer }, 1209600), []);
-  assert.deepEqual(await codes(signed, 1209600), ["SOA_EXPIRE"], "settings alone");
+  assert.deepEqual(await codes(signed, 1209600), [], "settings alone");
   assert.deepEqual(await codes(signed, 3600), [], "the file alone");
   assert.deepEqual(await codes(signed, 3600, hints, kid), ["NO_DELEGATION"], "a new child");
   assert.deepEqual(await codes(signed, 3600, delegated, kid), []);
   const both = { ...signed, steer: { one: "web", two: "web" } };
   assert.deepEqual(await codes(both, 3600, delegated, kid), ["HINT_TARGETS"], "steering alone");
-  await on("zone add api.a.example --nameservers ns.invalid");
+  await on("zone add api.a.example --nameservers ns.invalid --allow-query 10.0.0.0/8 --force");
   assert.deepEqual(
     await codes(signed, 3601, delegated, kid),
     ["NO_DELEGATION"],
@@ -513,20 +510,25 @@ longTest("a revision by API has the findings of check about signing", async (t) 
 
 longTest("apply and rollback show each finding of check once", async (t) => {
   const { site, api, on } = await openRevisions(t);
-  const signing = { own: { parents: ["127.0.0.1:9"], validityDays: 7 } };
-  const zones = { "a.example": { file: "a.zone", dnssec: "own", allowTransfer: ["127.0.0.1"] } };
-  site.replace("azimuth.yaml", stringify({ signing, zones }));
+  const zones = {
+    "a.example": { file: "a.zone", dnssec: "on", steer: { one: "web", two: "web" } },
+  };
+  const hints = ["@ HTTPS 1 one ipv4hint=auto", "@ HTTPS 2 two ipv4hint=auto"];
+  site.replace("azimuth.yaml", stringify({ ...sections(), zones }));
   const apply = (serial: number, ...lines: string[]): Promise<string> => {
-    site.replace("a.zone", zoneText(serial, ...lines));
+    site.replace("a.zone", zoneText(serial, ...hints, ...lines));
     return on("apply azimuth.yaml --yes");
   };
-  const count = (text: string, key: string): number => text.split(`warning ${key} `).length - 1;
-  assert.equal(count(await apply(1), "DNSSEC_SOA_EXPIRE"), 1);
+  const count = (text: string, key: string): number => text.split(` ${key} `).length - 1;
+  assert.equal(count(await apply(1), "DNSSEC_HINT_TARGETS"), 1);
   await untilPasses("it takes changes", () =>
-    on("zone add api.a.example --nameservers ns.invalid"),
+    on("zone add api.a.example --nameservers ns.invalid --allow-query 10.0.0.0/8 --force"),
   );
   // Only the server knows that child.
   assert.equal(count(await apply(2, "mail A 192.0.2.2"), "DNSSEC_NO_DELEGATION"), 1);
-  assert.equal(count(await on("rollback 1 --dry-run"), "DNSSEC_SOA_EXPIRE"), 1);
-  assert.match(`${(await api("GET", "revisions/1/rollback")).body.findings}`, /DNSSEC_SOA_EXPIRE/);
+  assert.equal(count(await on("rollback 1 --dry-run"), "DNSSEC_HINT_TARGETS"), 1);
+  assert.match(
+    `${(await api("GET", "revisions/1/rollback")).body.findings}`,
+    /DNSSEC_HINT_TARGETS/,
+  );
 });

@@ -5,7 +5,9 @@
  */
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { randomBytes, X509Certificate } from "node:crypto";
+import { join } from "node:path";
 import { type TestContext } from "node:test";
 import { isCertificateFor } from "../../../src/runtime/net/tls-files.ts";
 import { newAuthority } from "../../support/authority.ts";
@@ -15,6 +17,7 @@ import { until, zoneText } from "../../support/daemon.ts";
 import { longTest } from "../../support/long.ts";
 import { netnsReason } from "../../support/netns.ts";
 import { IMAGE } from "../../support/packages/containers.ts";
+import { lacksCommit, RELEASES } from "../../support/packages/earlier-version.ts";
 import { CHART, noHelm, runHelm } from "../../support/packages/helm.ts";
 import { type KubeObject, startKubelet } from "../../support/packages/kubelet.ts";
 import {
@@ -157,10 +160,9 @@ longTest("the chart makes a cluster, and keeps it over upgrades", { skip }, asyn
 });
 
 /** Upgrades independent servers to a cluster, and follows the notes. Gives the keys that they had. */
-async function becomeCluster(chart: Chart, replicas: number, names: object = {}) {
-  const { api, node, upgrade, keysOf } = chart;
-  const first = await upgrade(valuesOf(1, { replicas }), ...WAIT);
-  assert.equal(/WARNING: .* its own DNSSEC keys/.test(first), replicas > 1);
+async function becomeCluster(chart: Chart, replicas: number, names: object = {}, first = CHART) {
+  const { api, node, helm, upgrade, keysOf } = chart;
+  await helm(["install", "azimuth", first, ...WAIT], valuesOf(1, { replicas }));
   const pods = VOTERS.slice(0, replicas);
   const signed = (pod: string) => until(`${pod} signs`, async () => (await keysOf(pod)) || null);
   const keys = await Promise.all(pods.map(signed));
@@ -211,11 +213,16 @@ longTest("a single server keeps its keys in a cluster with given Secrets", { ski
 });
 
 longTest(
-  "servers that sign independently get a warning, and can become a cluster",
-  { skip },
+  "servers that sign independently by the chart of 0.6.0 can become a cluster",
+  { skip: skip || lacksCommit(RELEASES["0.6.0"]) },
   async (t) => {
     const chart = await open(t);
-    const keys = await becomeCluster(chart, 2);
+    const earlier = join(createFolder(t).folder, "chart.tgz");
+    const tree = `${RELEASES["0.6.0"]}:deploy/helm`;
+    execFileSync("git", ["archive", "--prefix=azimuth/", "--output", earlier, tree], {
+      cwd: join(CHART, "../.."),
+    });
+    const keys = await becomeCluster(chart, 2, {}, earlier);
     assert.notEqual(keys[0], keys[1]);
     await settle(chart, keys);
   },

@@ -117,7 +117,7 @@ test("in a cluster the autoscaler and the budget apply to the followers", { skip
   );
 });
 
-test("only several independent servers that sign get a warning", { skip: noHelm }, () => {
+test("only several independent servers that sign are refused", { skip: noHelm }, () => {
   const zones = (dnssec: unknown) => ({ zones: { "example.org": { file: "a", dnssec } } });
   const config = zones(true);
   const etcd = { cluster: { etcd: { endpoints: ["https://etcd:2379"] } } };
@@ -133,10 +133,12 @@ test("only several independent servers that sign get a warning", { skip: noHelm 
     [{ config, cluster }, false],
     [{ config: { ...config, node: etcd } }, false],
   ];
-  for (const [values, isWarned] of cases) {
-    const { yaml, error } = render(values);
-    assert.equal(error, "");
-    assert.equal(yaml.includes("# WARNING"), isWarned, JSON.stringify(values));
+  for (const [values, isRefused] of cases) {
+    assert.match(
+      render(values).error,
+      isRefused ? /own DNSSEC keys/ : /^$/,
+      JSON.stringify(values),
+    );
   }
 });
 

@@ -263,7 +263,7 @@ test("ALIAS answers of signed and unsigned zones work with a validator and an NS
     remotes: Object.fromEntries(
       ports.map((port, i) => [`s${i}`, { addresses: [`127.0.0.1:${port}`] }]),
     ),
-    signing: { own: { parents: [`127.0.0.1:${own}`] } },
+    signing: { own: {} },
     zones: {
       "kept.test": { file: "zone", dnssec: "own", steer: { www: "web" } },
       "plain.test": transfers(0),

@@ -170,15 +170,11 @@ async function addIdleAlias({ api, run, server }: World): Promise<void> {
 }
 
 async function removeDelegation({ run }: World): Promise<void> {
-  const warning = /parent\.example\. is signed and has no NS records for sub\.parent\.example\./;
+  const warning = /sub\.parent\.example\.: validators reject it until its signed parent/;
   const add = (...args: string[]) => run("zone", "add", ...args, "--nameservers", "ns.invalid");
 
-  await add("sub.parent.example");
+  await add("sub.parent.example", "--allow-query", "10.0.0.0/8");
   assert.match((await add("parent.example", "--dnssec", "on")).text, warning);
-  assert.match(
-    (await add("other.parent.example")).text,
-    /until its signed parent has a delegation/,
-  );
 
   const delegation = ["parent.example", "sub", "NS"];
   assert.doesNotMatch((await run("record", "set", ...delegation, "ns.invalid.")).text, warning);

@@ -35,6 +35,7 @@ export function signZone(
   apex: string,
   text: string,
   denial: Denial,
+  options: readonly string[] = [],
 ): { readonly text: string; readonly key: string } {
   mkdirSync(folder, { recursive: true });
   const base = run(keygenPath!, [
@@ -50,7 +51,7 @@ export function signZone(
   // -z: one key signs everything; -P: what a random zone is like is not the signer's business.
   run(signerPath!, [
     ...["-z", "-P", "-q", "-O", "full", "-d", folder, "-K", folder, "-o", apex],
-    ...[...form, "-f", signed, plain, join(folder, base)],
+    ...[...form, ...options, "-f", signed, plain, join(folder, base)],
   ]);
   return { text: readFileSync(signed, "utf8"), key: dnskey.join("\n") };
 }

@@ -116,8 +116,6 @@ export async function assertSigning(
   servers: readonly Server[],
   ...questions: readonly string[]
 ): Promise<void> {
-  // A new record gets the period of its neighbours' signatures, which in a sample may have ended.
-  await untilPasses("the signatures are renewed", () => assertSigned(servers[0]!, []));
   await servers[0]!.untilChanged("record set signed.example new A 192.0.2.1");
   for (const server of servers) {
     await untilAnswers(server, "new.signed.example A = NOERROR * A 192.0.2.1");

@@ -176,11 +176,6 @@ export const CASES: Record<
     settings: SIGNS,
     ways: WITHOUT_MESSAGES,
   },
-  DNSSEC_SOA_EXPIRE: {
-    ...withSoa(SOA.replace("86400", "99999999")),
-    settings: { ...SIGNS, allowTransfer: ["127.0.0.1"] },
-    ways: OF_PRIMARIES,
-  },
   DNSSEC_HINT_TARGETS: {
     lines: [
       "@ HTTPS 1 a.ZONE. ipv4hint=auto",
@@ -197,6 +192,7 @@ export const CASES: Record<
   ZONE_RRSET_TOO_LARGE: "is what the API makes of ZONE_RRSET_CUT",
   ZONE_TOO_LARGE: "needs more than a request can carry",
   ZONE_RRSIG_EXPIRED: "depends on the clock; a server lists it among its troubles",
+  ZONE_BOGUS: "needs a valid version to replace",
   ZONE_RRSIG_EARLY: "depends on the clock",
   ZONE_SIGNED_SERIAL: "depends on the version before",
   ZONE_EXPORT_STALE: "depends on earlier changes",
@@ -221,6 +217,7 @@ export const CASES: Record<
   DNSSEC_NOT_IMPORTED: "is about keys",
   DNSSEC_FOREIGN_DS: "is about keys",
   DNSSEC_EARLIER_KEYS: "is about keys",
+  DNSSEC_NO_KEYS: "is about keys",
 };
 
 type Answers = Partial<Record<WayKind, RegExp>>;
@@ -289,7 +286,6 @@ export const OTHER_ANSWERS: Partial<Record<FaultKey, Answers>> = {
   ZONE_ALIAS_TARGET: { ...byApi(CIRCLE), update: CIRCLE },
   ZONE_STEERED_STATIC: STEERED,
   ZONE_STEERED_CNAME: STEERED,
-  DNSSEC_SOA_EXPIRE: { import: /^accepted.*the zone keeps its own SOA/s },
   ZONE_STEERED_SIGNED: NO_SIGNATURES,
   ZONE_NSEC3_ITERATIONS: NO_SIGNATURES,
   ZONE_NSEC3_PARAMETERS: NO_SIGNATURES,

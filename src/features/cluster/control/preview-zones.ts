@@ -19,6 +19,7 @@ import {
   listSignedZonesToCheck,
   withChildren,
 } from "../../../reconciler/review/signed-zones.ts";
+import { findValidVersion } from "../../../reconciler/review/valid-version.ts";
 import { warnOfIneffectiveSettings } from "../../../reconciler/review/zone-settings.ts";
 import {
   listZonesWithUnknownRecords,
@@ -110,6 +111,7 @@ function listNextZones(
     if (path === null || zone === undefined) return [];
 
     const { steered, aliases } = zone;
+    const nowSecs = Math.floor(Date.now() / 1000);
     return {
       apex,
       path,
@@ -117,6 +119,7 @@ function listNextZones(
       strict: (findZoneByApex(nextFiles, apex) ?? zone).strict,
       verifiesZonemd: verifiesZonemd(findZoneByApex(nextFiles, apex) ?? zone),
       children: childZones(after, apex).map(apexOf),
+      valid: keepsFile ? null : findValidVersion(loop.core, loop.publisher.image, zone, nowSecs),
       steered,
       ...(aliases && { aliases }),
       files: loop.filesRead.zones.get(apex) ?? [],

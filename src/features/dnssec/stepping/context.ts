@@ -43,6 +43,8 @@ export interface Shared {
   readonly listeners: ((apexes: readonly string[]) => void)[];
   /** The zones to check. On a server that makes no steps they accumulate until it does. */
   readonly due: Set<string>;
+  /** The zones whose delegations are checked again with each version (own-ns.ts). */
+  readonly delegating: Set<string>;
   /** When each zone is due again. */
   readonly alarms: Alarms;
   /** By apex: the largest served TTL, if it is larger than that in the key state. */

@@ -74,7 +74,7 @@ const RESTORED_PER_SEC = 20;
 const QUIET_SECS = 3;
 /** The longest interval between the checks of a zone that waits for servers, or has an obstacle. */
 const RETRY_SECS_MAX = 600;
-/** The interval between attempts to make the first keys, after a failure on this machine. */
+/** The longest interval between attempts to make the first keys. */
 const REPAIR_SECS = 15;
 
 /**
@@ -107,9 +107,14 @@ export async function advanceKeyState(tools: Tools, apex: string): Promise<numbe
   if (!isKeyState(next)) {
     setObstacle(tools, apex, next);
     const secs = typeof zone.dnssec === "object" ? zone.dnssec.parentCheckSecs : NEVER;
-    // A foreign DS, one that matches no key of the zone, is checked at the usual interval. A
-    // failure on this machine may be repaired sooner.
-    return next.key === "DNSSEC_FOREIGN_DS" ? secs : Math.min(secs, REPAIR_SECS);
+    // A foreign DS, one that matches no key of the zone, is checked at the usual interval.
+    if (next.key === "DNSSEC_FOREIGN_DS") return secs;
+    if (next.key !== "DNSSEC_NO_KEYS") return Math.min(secs, REPAIR_SECS);
+
+    // A silent parent may be a zone of this server that is still being compiled.
+    const count = tools.unanswered.get(apex) ?? 0;
+    tools.unanswered.set(apex, count + 1);
+    return Math.min(secs, 2 ** count, REPAIR_SECS);
   }
 
   if (sameValue(next, state)) {
@@ -132,6 +137,7 @@ export async function advanceKeyState(tools: Tools, apex: string): Promise<numbe
     throw error;
   });
   if (!isDone) return 1;
+  if (state === null) tools.unanswered.delete(apex);
   if (askedAt !== undefined) tools.askedAt.set(apex, askedAt);
   if (next.step !== state?.step) retireSpareKeys(tools, apex, next);
 

@@ -8,6 +8,7 @@
  *
  * Invariants
  *   N1  No key is made while the parent is seen to have DS records that match no key of the zone.
+ *       The first keys also wait until it has answered.
  *   N2  No key is made to replace one that exists, or that cannot be read.
  *   N3  A key is saved before a row names it, and has a tag that no other key of the zone has.
  */
@@ -51,6 +52,7 @@ import type { SigningPolicy } from "../../../steering/resource/types.ts";
 import { createNotImportedFault } from "../key-book.ts";
 import { checkEarlierKeys } from "./earlier-keys.ts";
 import { describeForeignDs, matchDsToKeys, type ParentAnswers } from "./parent.ts";
+import { lacksParent } from "./parent-servers.ts";
 import type { Tools } from "./tools.ts";
 
 /** This many of the parent's servers are enough to find a DS that is in use. */
@@ -262,6 +264,9 @@ export async function createFirstKeys(
   const answers = await tools.parents.ask(apex, policy, SERVERS_MAX);
   const foreign = await findForeignDsFault(tools, apex, { policy, keys: [] }, answers);
   if (foreign !== null) return foreign;
+  // After `dnssec: off` (`before`), the DS is known to be gone.
+  const isSilent = answers.sets.length === 0 && !lacksParent(answers.trouble);
+  if (isSilent && !isDsGone && before === null) return createSilentParentFault(apex, answers);
 
   const made = await makeKeys(
     tools,
@@ -280,4 +285,9 @@ export async function createFirstKeys(
   return before === null
     ? raiseAboveServed(tools, apex, first)
     : replaceKeyState(before, first, moment);
+}
+
+function createSilentParentFault(apex: string, { trouble }: ParentAnswers): Fault {
+  const detail = `${apex} gets no keys until its parent shows that it has no DS (${trouble}). Set \`parents\`, or run \`azimuth dnssec confirm no-ds ${apex}\` if it has none`;
+  return fault("DNSSEC_NO_KEYS", { file: "", line: 0, column: 0 }, detail);
 }

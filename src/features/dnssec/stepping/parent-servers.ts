@@ -26,6 +26,13 @@ export interface ParentServers {
 /** No parent on the Internet delegates these (RFC 6761, 6762, 8375, 9476). */
 const RESERVED =
   /(?:^|\.)(?:test|example|invalid|localhost|local|internal|alt|home\.arpa|example\.(?:com|net|org))\.$/;
+const NAME_RESERVED = "the name is reserved, so its parent is not looked up";
+const NO_PARENT = "the zone has no parent";
+
+/** Whether this result of `find` means that there is no parent, and so no DS. */
+export const lacksParent = (reason: string): boolean =>
+  reason === NAME_RESERVED || reason === NO_PARENT;
+
 const SERVERS_MAX = 20;
 const NAMES_KEPT_MAX = 10_000;
 /** How long a result is cached. Milliseconds. */
@@ -106,7 +113,7 @@ export function createParentServers(
 
   return {
     async find(apex) {
-      if (RESERVED.test(apex)) return "the name is reserved, so its parent is not looked up";
+      if (RESERVED.test(apex)) return NAME_RESERVED;
 
       // The parent is the closest ancestor that is a zone.
       for (
@@ -117,7 +124,7 @@ export function createParentServers(
         const found = await lookUpCached(nameToText(ancestor));
         if (found !== null) return found;
       }
-      return "the zone has no parent";
+      return NO_PARENT;
     },
     close() {
       addresses.close();

@@ -22,6 +22,7 @@ import {
 } from "./context.ts";
 import { advanceKeyState } from "./look.ts";
 import { raiseAboveServed } from "./new-keys.ts";
+import { maintainDelegations } from "./own-ns.ts";
 import {
   type Change,
   changeKeyState,
@@ -206,10 +207,13 @@ async function startChecks(runner: RunnerState): Promise<number> {
 
 /** Checks a zone, and sets the timer ("alarm") that makes it due again. */
 async function checkAndSetAlarm(runner: RunnerState, apex: string): Promise<void> {
-  const { alarms } = runner.tools.shared;
+  const { shared } = runner.tools;
+  const { alarms } = shared;
   // `logFailure` returns nothing, so a failure gives `RETRY_SECS`.
-  const secs = await advanceKeyState(runner.tools, apex).catch(
-    (error) => logFailure(runner, error) ?? RETRY_SECS,
+  const retry = (error: unknown): number => logFailure(runner, error) ?? RETRY_SECS;
+  const secs = Math.min(
+    await maintainDelegations(shared, apex).catch(retry),
+    await advanceKeyState(runner.tools, apex).catch(retry),
   );
   if (!Number.isFinite(secs)) return alarms.clear(apex);
   // Alarms more than ten minutes away are rounded down to minutes so that they fire together, since

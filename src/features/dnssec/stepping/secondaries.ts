@@ -8,7 +8,10 @@ import type { TsigKey } from "../../../dns/protocol/tsig.ts";
 import { serialNewer } from "../../../dns/zone/serial.ts";
 import { createKeyring } from "../../../reconciler/reload/keyring.ts";
 import { createNameServers } from "../../../runtime/threads/transfer/name-servers.ts";
+import { findSourceNode, openSource } from "../../../serving/sign/source.ts";
+import { unpackZone } from "../../../serving/table/packed-zone.ts";
 import { currentRoot } from "../../../serving/table/publish.ts";
+import type { ShardNode } from "../../../serving/table/shard-nodes.ts";
 import { servedZone, zoneNode } from "../../../serving/table/zone-records.ts";
 import type { Remote } from "../../../steering/resource/types.ts";
 import type { Asker, Found } from "./ask.ts";
@@ -26,6 +29,8 @@ export interface Secondaries {
   serialOf(apex: string): number | null;
   /** An RRset as this server serves it; null while the zone is not served. */
   rrset(apex: string, name: Uint8Array, type: number): Found | null;
+  /** Like `rrset`, from the first version of a zone while that waits for its publication. */
+  unpublishedRRset(apex: string, name: Uint8Array, type: number): Found | null;
   /** Lists the secondaries that do not answer, or lack the version with `serial` or a later one. */
   behind(apex: string, serial: number): Promise<Behind[]>;
   close(): void;
@@ -58,9 +63,12 @@ export function createSecondaries({ host, zoneOf }: Shared, asker: Asker): Secon
     serialOf,
     rrset(apex, name, type) {
       const zone = headerOf(apex);
-      if (zone === null) return null;
-      const { rdatas = [], ttl = 0 } = zoneNode(memory.table, zone, name)?.rrsets.get(type) ?? {};
-      return { rdatas: rdatas.map((rdata) => rdata.slice()), ttlSecs: ttl };
+      return zone && copyRRset(zoneNode(memory.table, zone, name), type);
+    },
+    unpublishedRRset(apex, name, type) {
+      const waiting = host.loop.core.zones.get(apex)?.waiting;
+      if (!waiting || headerOf(apex) !== null) return null;
+      return copyRRset(findSourceNode(openSource(unpackZone(waiting), null), name), type);
     },
     async behind(apex, serial) {
       const servers = new Map(await nameServers.list(apex));
@@ -86,4 +94,9 @@ export function createSecondaries({ host, zoneOf }: Shared, asker: Asker): Secon
     },
     close: nameServers.close,
   };
+}
+
+function copyRRset(node: ShardNode | null, type: number): Found {
+  const { rdatas = [], ttl = 0 } = node?.rrsets.get(type) ?? {};
+  return { rdatas: rdatas.map((rdata) => rdata.slice()), ttlSecs: ttl };
 }

@@ -50,7 +50,8 @@ export function createTools(shared: Shared): Tools {
   const secondaries = createSecondaries(shared, asker);
   const parents = createParents(asker, servers, {
     has: (apex) => shared.zoneOf(apex) !== undefined && shared.zoneOf(apex)?.forward === undefined,
-    rrset: secondaries.rrset,
+    // The first table waits for the keys of a child, and these for the parent's DS.
+    rrset: (...query) => secondaries.rrset(...query) ?? secondaries.unpublishedRRset(...query),
     async behind(apex) {
       const behind = await secondaries.behind(apex, secondaries.serialOf(apex) ?? 0);
       return behind.map(({ name }) => `${name}: it lacks the latest version of ${apex}`);

@@ -27,11 +27,11 @@ export const zoneTemplateFields = deferStrictObject(() => ({
   ttlSecs: seconds(
     "TTL of the SOA and NS records, and of records without a TTL of their own.",
   ).default(TEMPLATE_TTL_SECS),
-  refreshSecs: seconds("SOA refresh: how often a secondary checks the serial.").default(10_800),
+  refreshSecs: seconds("SOA refresh: how often a secondary checks the serial.").default(14_400),
   retrySecs: seconds("SOA retry: how long a secondary waits after a failed check.").default(3600),
   expireSecs: seconds(
     "SOA expire: how long a secondary serves the zone without reaching a primary.",
-  ).default(1_209_600),
+  ).default(604_800),
   negativeTtlSecs: seconds("TTL of negative answers.", 0).default(300),
 })).meta({
   description:

@@ -90,7 +90,9 @@ test("a server that starts ahead of its cluster never signs by its own clock", (
   machine.wall += 30 * DAY;
   const next = machine.start(saved);
   assert.deepEqual([next.nowSecs(), next.isTrusted(), next.doubt()], [START, false, null]);
+  assert.equal(next.unconfirmedSecs(), 31 * DAY);
   next.setCluster(-30 * DAY);
+  assert.equal(next.unconfirmedSecs(), 0);
   assert.deepEqual([next.nowSecs(), next.doubt()?.witness], [START + DAY, "cluster"]);
   // One that hears of no other server must not wait for ever.
   const alone = machine.start(saved);

@@ -16,11 +16,21 @@ function createWorld() {
     obstacle: null as Fault | null,
     keyFault: null as Fault | null,
     ...{ isSigner: true, isSigned: false, isUnsignedThere: false, aheadSecs: 0, ms: 0 },
+    ...{ isOrphan: false, unconfirmedSecs: 0 },
   };
   const orders = createOrders({
-    stepper: { stateOf: () => world.state, obstacleOf: () => world.obstacle },
+    stepper: {
+      stateOf: () => world.state,
+      obstacleOf: () => world.obstacle,
+      isOrphan: () => world.isOrphan,
+    },
     keyring: { isSigner: () => world.isSigner, privateKeysOf: () => world.keyFault ?? new Map() },
-    clock: { nowSecs: () => NOW, aheadSecs: () => world.aheadSecs, behindSecs: () => 0 },
+    clock: {
+      nowSecs: () => NOW,
+      aheadSecs: () => world.aheadSecs,
+      behindSecs: () => 0,
+      unconfirmedSecs: () => world.unconfirmedSecs,
+    },
     isMember: () => false,
     isUnsignedThere: () => world.isUnsignedThere,
     ...{ isSigned: () => world.isSigned, variantsMax: () => 10, now: () => world.ms },
@@ -49,7 +59,7 @@ test("a signed zone without its row or key is blocked, and never unsigned", () =
   assert.deepEqual(kinds(), blocked);
 });
 
-test("a new zone is served unsigned if its keys fail, or take too long", () => {
+test("a zone stops waiting if its first keys fail, or take too long", () => {
   const { world, orders } = createWorld();
   world.obstacle = faultOf("DNSSEC_KEY_UNSAVED");
   assert.equal(orders.decide(ZONE).kind, "plain");
@@ -59,6 +69,27 @@ test("a new zone is served unsigned if its keys fail, or take too long", () => {
   assert.deepEqual([orders.overdue(), orders.decide(ZONE).kind], [[], "wait"]);
   world.ms += 1;
   assert.deepEqual([orders.overdue(), orders.decide(ZONE).kind], [[ZONE.apex], "plain"]);
+});
+
+test("a zone may become unsigned only after its parent was seen without a DS", () => {
+  const { world, orders } = createWorld();
+  const refusalWith = (facts: object) =>
+    Object.assign(world, facts) && orders.overdue() && orders.decide(ZONE).ifNewlyUnsigned?.key;
+  orders.decide(ZONE);
+  assert.equal(refusalWith({ ms: FIRST_KEYS_MS }), "DNSSEC_KEY_AWAITED");
+  assert.equal(refusalWith({ ms: KEYS_PATIENCE_MS }), "DNSSEC_NO_KEYS");
+  for (const key of ["DNSSEC_EARLIER_KEYS", "DNSSEC_FOREIGN_DS", "DNSSEC_NO_KEYS"] as const)
+    assert.equal(refusalWith({ obstacle: faultOf(key) }), key);
+  assert.equal(refusalWith({ obstacle: faultOf("DNSSEC_KEY_UNSAVED") }), undefined);
+  assert.equal(refusalWith({ isOrphan: true }), "DNSSEC_KEY_UNSAVED");
+});
+
+test("after a long stop nothing is signed by the time of the last run", () => {
+  const { world, orders } = createWorld();
+  world.state = STATE;
+  const kindAfter = (days: number) =>
+    Object.assign(world, { unconfirmedSecs: days * DAY }) && orders.decide(ZONE).kind;
+  assert.deepEqual([1, 15, 0].map(kindAfter), ["sign", "wait", "sign"]);
 });
 
 test("a zone does not wait for ever for keys that are being fetched", () => {

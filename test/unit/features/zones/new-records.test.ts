@@ -21,7 +21,7 @@ const soa = (serial: number): string =>
 test("only missing records come from the template", () => {
   assert.equal(
     made({ text: "@ 60 NS own.example.org.\n" }),
-    "a.example. 3600 IN SOA own.example.org. hostmaster.a.example. 1 10800 3600 1209600 300\n" +
+    "a.example. 3600 IN SOA own.example.org. hostmaster.a.example. 1 14400 3600 604800 300\n" +
       "a.example. 60 IN NS own.example.org.\n",
   );
   assert.match(

@@ -46,13 +46,13 @@ test("check counts the signatures of a zone as its signer makes them", async (t)
   assert.deepEqual(keysOf(report), []);
 });
 
-test("check warns of hints that stay empty, and of secondaries that outlast signatures", async (t) => {
+test("check warns of hints that stay empty", async (t) => {
   const hints = "@ HTTPS 1 a ipv4hint=auto\n@ HTTPS 2 b ipv4hint=auto\n";
   const report = await check(t, hints, {
     allowTransfer: ["192.0.2.0/24"],
     transferSteered: "flatten",
   });
-  assert.deepEqual(keysOf(report), ["DNSSEC_HINT_TARGETS", "DNSSEC_SOA_EXPIRE"]);
+  assert.deepEqual(keysOf(report), ["DNSSEC_HINT_TARGETS"]);
   assert.notEqual(report.signing!.zones[0]!.cost, null);
 });
 
@@ -62,7 +62,7 @@ test("check refuses a source that has its own denial chain", async (t) => {
   assert.equal(report.signing!.zones[0]!.cost, null);
 });
 
-test("check warns of a zone that its signed parent does not delegate", async (t) => {
+test("check refuses a zone whose delegation Azimuth cannot add", async (t) => {
   const { write } = createFolder(t);
   write("child", SOA);
   const zones = {
@@ -73,6 +73,16 @@ test("check warns of a zone that its signed parent does not delegate", async (t)
     write("parent", SOA + records);
     return keysOf(await checkConfig(write("azimuth.yaml", JSON.stringify({ zones }))));
   };
+  assert.deepEqual(await keysWith(""), []);
+  for (const record of ["a.b CNAME www.invalid.", "b DNAME invalid."])
+    assert.deepEqual(await keysWith(`${record}\n`), ["DNSSEC_NO_DELEGATION"]);
+
+  Object.assign(zones["a.b.example.org"], { allowQuery: ["10.0.0.0/8"] });
   assert.deepEqual(await keysWith(""), ["DNSSEC_NO_DELEGATION"]);
   assert.deepEqual(await keysWith("a.b NS ns.invalid.\n"), []);
+
+  zones["example.org"] = { file: "parent" };
+  assert.deepEqual(await keysWith(""), []);
+  const signature = "@ RRSIG SOA 13 2 60 20370101000000 20200101000000 1 @ AAAA\n";
+  assert.deepEqual(await keysWith(signature), ["DNSSEC_NO_DELEGATION"]);
 });

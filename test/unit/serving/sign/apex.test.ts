@@ -57,6 +57,16 @@ test("a foreign key of another algorithm, and a ZONEMD, are findings", () => {
   assert.deepEqual(linesOf(table, "ZONEMD"), []);
 });
 
+test("the SOA expires before the signatures, and is refreshed several times until then", () => {
+  const timesWith = (validitySecs: number) => {
+    sign("", { schedule: { ...specWith({}).schedule, validitySecs, renewSecs: 1000 } });
+    return linesOf(table, "SOA")[0]!.split(" ").slice(-4, -1).map(Number);
+  };
+  const [refresh, retry, expire] = timesWith(1e8);
+  assert.deepEqual(timesWith(expire! + 999), [refresh, retry, expire! - 1]);
+  assert.deepEqual(timesWith(1040), [10, 10, 40]);
+});
+
 test("the spec alone decides on NSEC3PARAM", () => {
   sign("@ 0 NSEC3PARAM 1 0 5 abcd\n", { denial: "nsec3" });
   assert.deepEqual(linesOf(table, "NSEC3PARAM"), ["@ 120 1 0 0 -"]);

@@ -26,7 +26,7 @@ async function obstacleAfter(reason: string) {
   };
   const tools = {
     shared,
-    parents: { ask: async () => ({ sets: [], trouble: "" }) },
+    parents: { ask: async () => ({ sets: [{ rdatas: [] }], trouble: "" }) },
     secondaries: { rrset: () => null },
     fleet: null,
     spare: new Map(),
@@ -40,6 +40,6 @@ test("a full disk is named if it has no room for the row of the first keys", asy
   assert.match(await obstacleAfter("database or disk is full"), /no space left.*Make \/state/);
 });
 
-test("a new zone is not served unsigned because of a leader election", async () => {
+test("a leader election is no obstacle", async () => {
   assert.equal(await obstacleAfter("there is no leader"), undefined);
 });

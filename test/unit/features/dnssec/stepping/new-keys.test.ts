@@ -15,7 +15,7 @@ function toolsWith(add: (apex: string, pairs: readonly KeyPair[]) => void, rdata
   const host = { now: () => 0, loop: { signing: { factsOf: () => null } } };
   return {
     shared: { host, keyring: { add }, clock: { nowSecs: () => START } },
-    parents: { ask: async () => ({ sets: [], trouble: "" }) },
+    parents: { ask: async () => ({ sets: [{ rdatas: [] }], trouble: "" }) },
     secondaries: { rrset: () => ({ rdatas }) },
     fleet: null,
     spare: new Map(),
