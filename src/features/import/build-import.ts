@@ -53,10 +53,8 @@ export function draftToYaml(draft: Draft, source: string): string {
   const toSection = <T>(map: ReadonlyMap<string, { readonly id: string; readonly fields: T }>) =>
     Object.fromEntries([...map.values()].map(({ id, fields }) => [id, fields]));
   const steering = STEERING_SECTIONS.filter((name) => draft.steering[name].size > 0);
-  const node = { listen: [...new Set(draft.listen)], ...Object.fromEntries(draft.node) };
-  const rateLimit = { ...(draft.node.get("rateLimit") as object), largeAnswersPerSecond: 0 };
   const document = {
-    node: draft.limitsLargeAnswers ? node : { ...node, rateLimit },
+    node: { listen: [...new Set(draft.listen)], ...Object.fromEntries(draft.node) },
     ...Object.fromEntries(steering.map((name) => [name, Object.fromEntries(draft.steering[name])])),
     ...(draft.keys.size === 0 ? {} : { keys: buildKeysSection(draft) }),
     ...(draft.remotes.size === 0 ? {} : { remotes: toSection(draft.remotes) }),
@@ -66,10 +64,7 @@ export function draftToYaml(draft: Draft, source: string): string {
   };
 
   const tree = new Document(document, { aliasDuplicateObjects: false });
-  const unlimited = tree.getIn(["node", "rateLimit", "largeAnswersPerSecond"], true);
-  if (isScalar(unlimited))
-    unlimited.comment = " As on the old server. Delete it to resist amplification.";
-  if (steering.length > 0) visit(tree, { Collection: (_, part) => useFlowStyleIfShort(part) });
+  if (steering.length > 0) visit(tree, { Collection: (_, node) => useFlowStyleIfShort(node) });
   return `# Made from ${JSON.stringify(source)}.\n${tree.toString({ lineWidth: 0 })}`;
 }
 
@@ -101,7 +96,6 @@ const FLOW_LENGTH_MAX = 90;
  * that way.
  */
 function useFlowStyleIfShort(node: YAMLMap | YAMLSeq): void {
-  const values = node.items.map((item) => (isPair(item) ? item.value : item));
-  const isFlat = values.every((value) => isScalar(value) && !value.comment);
+  const isFlat = node.items.every((item) => isScalar(isPair(item) ? item.value : item));
   if (isFlat && node.items.length <= 8) node.flow = JSON.stringify(node).length <= FLOW_LENGTH_MAX;
 }

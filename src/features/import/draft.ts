@@ -173,8 +173,6 @@ export interface Draft {
   /** The absolute path of the folder for zone files that had to be changed. */
   readonly zonesFolder: string;
   zoneSyntax: ZoneSyntax;
-  /** Keeps our default limit on large answers. None of the other programs has such a limit. */
-  limitsLargeAnswers?: true;
   /** The signing policies, by id. */
   readonly signing: Map<string, object>;
   /** The TSIG keys, by their lower-case name. */

@@ -135,7 +135,7 @@ test("an imported gdnsd configuration gives every client the same answers", {
 
   const { v4, notes, made } = await startImported(site, "gdnsd", `${folder}/config`);
   const theirs = { ...v4, port };
-  assert.deepEqual(made.node.listen, [`127.0.0.1:${port}`]);
+  assert.deepEqual(made.node, { listen: [`127.0.0.1:${port}`] });
   assert.equal(made.zones["plain.example"].file, "gdnsd/zones/plain.example");
   assert.match(notes, /^azimuth: wrote 1 zone file .*\n\(output\).* warning STEER_/);
   assert.match(notes, /no error\.\n.*azimuth.tests.yaml\nZones: 2 exact.*\n$/);

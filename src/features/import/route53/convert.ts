@@ -67,7 +67,6 @@ interface Zone {
 
 function fillDraft(draft: Draft, path: string, { zones, checks, collections }: Export): void {
   draft.listen.push("*:53");
-  draft.limitsLargeAnswers = true;
   const usedCollections = new Set(
     zones.flatMap(({ sets }) =>
       sets.flatMap(({ routing }) => (routing?.kind === "cidr" ? routing.collectionId : [])),

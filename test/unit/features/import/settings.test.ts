@@ -17,7 +17,7 @@ test("a hidden name stays hidden, also in the NSID", (t) => {
 test("a value that Azimuth does not accept gets a note, without the secret", (t) => {
   const text = 'options { max-udp-size 100; tcp-clients many; cookie-secret "0123456789abcdef"; };';
   const { settings, told } = convert(t, "bind", text);
-  assert.deepEqual(settings, { udpPayloadSizeMax: 512, rateLimit: { largeAnswersPerSecond: 0 } });
+  assert.deepEqual(settings, { udpPayloadSizeMax: 512 });
   assert.deepEqual(told, [
     "options: max-udp-size: node.udpPayloadSizeMax cannot be 100, and is set to 512",
     "options: tcp-clients is not mapped: node.limits.tcpConnections does not take this value",
@@ -47,10 +47,7 @@ test("Knot's clear drops the sections before it, also from an included file", (t
     const included = createFolder(t).write("more.conf", `clear: ${pattern}\n`);
     const before = "server:\n  version: x\nzone:\n  - domain: a.example\n";
     const text = `${before}include: ${included}\nzone:\n  - domain: b.example\n`;
-    const {
-      settings: { rateLimit: _, ...settings },
-      zones,
-    } = convert(t, "knot", text);
+    const { settings, zones } = convert(t, "knot", text);
     return [...Object.keys(settings), ...Object.keys(zones)].join(" ");
   };
   for (const others of ["!(zone)", '"[!z]*"']) assert.equal(left(others), "a.example b.example");

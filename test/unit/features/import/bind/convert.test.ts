@@ -66,7 +66,7 @@ test("zones, keys, servers and rules of a named.conf are converted", (t) => {
   const all = ["10.0.0.0/8", "2001:db8::/32", { key: "k1" }];
   const inFolder = (name: string) => join(made.folder, name);
   assert.deepEqual(parse(yaml!), {
-    node: { listen: ["127.0.0.1:5300"], rateLimit: { largeAnswersPerSecond: 0 } },
+    node: { listen: ["127.0.0.1:5300"] },
     keys: { k1: { algorithm: "hmac-sha256", secret: SECRET } },
     remotes: {
       "server-1": { addresses: ["192.0.2.1:5353"], key: "k1" },

@@ -39,7 +39,7 @@ test("the settings of BIND are kept", (t) => {
     cookies: { demand: true, secrets: [COOKIE, OLD_COOKIE] },
     udpPayloadSizeMax: 1400,
     limits: { tcpConnections: 500, tcpIdleSecs: 25 },
-    rateLimit: { largeAnswersPerSecond: 0, ...answers, ...requests, allow },
+    rateLimit: { ...answers, ...requests, allow },
   });
   const servers = (ids: readonly string[]) => ids.map((id) => remotes[id]);
   const own = { addresses: ["192.0.2.2:53"], source: "192.0.2.55" };

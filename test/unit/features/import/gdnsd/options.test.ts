@@ -51,7 +51,6 @@ test("options with an equivalent are converted, and the others get a note", (t) 
 }`;
   const { made, notes } = convertGdnsd(t, text);
   assert.deepEqual(made.node, {
-    rateLimit: { largeAnswersPerSecond: 0 },
     listen: ["*:53"],
     identity: { nsid: "fra1", version: "none" },
     cookies: { enabled: false },

@@ -138,11 +138,7 @@ test("zones, keys, servers and rules of a knot.conf are converted", (t) => {
     allowQuery: ["any"],
   };
   assert.deepEqual(parse(yaml!), {
-    node: {
-      listen: ["127.0.0.1:5311", "[::1]:53"],
-      identity: { serverId: "ns1" },
-      rateLimit: { largeAnswersPerSecond: 0 },
-    },
+    node: { listen: ["127.0.0.1:5311", "[::1]:53"], identity: { serverId: "ns1" } },
     keys: { k1: { algorithm: "hmac-sha256", secret: SECRET, rights } },
     remotes: {
       "server-1": { addresses: ["192.0.2.2:53"] },

@@ -49,13 +49,10 @@ test("the settings of Knot are kept, with the modules that are in use", (t) => {
     cookies: { demand: true, secrets: [COOKIE] },
     udpPayloadSizeMax: 1400,
     limits: { tcpConnections: 500, tcpIdleSecs: 60 },
-    rateLimit: { largeAnswersPerSecond: 0, mode: "on", answersPerSecond: 10, slip: 2, allow },
+    rateLimit: { mode: "on", answersPerSecond: 10, slip: 2, allow },
   });
   assert.deepEqual(Object.values(remotes), [v4, v6]);
   assert.deepEqual([zones["a.example"].primaries, told], [Object.keys(remotes), []]);
   const unused = convert(t, "knot", KNOT.replace(/.*global-module.*\n/, ""));
-  assert.deepEqual(
-    [unused.settings.rateLimit.mode, unused.settings.cookies],
-    [undefined, undefined],
-  );
+  assert.deepEqual([unused.settings.rateLimit, unused.settings.cookies], [undefined, undefined]);
 });

@@ -12,13 +12,7 @@ import { createFolder } from "../../../../support/control.ts";
 import { findDaemon } from "../../../../support/peers/peers.ts";
 
 /** The default of NSD. */
-const rateLimit = {
-  mode: "on",
-  answersPerSecond: 200,
-  answersAtOnce: 200,
-  slip: 2,
-  largeAnswersPerSecond: 0,
-};
+const rateLimit = { mode: "on", answersPerSecond: 200, answersAtOnce: 200, slip: 2 };
 
 const SECRET = "MTIzNDU2Nzg5MDEyMzQ1Njc4OTA=";
 

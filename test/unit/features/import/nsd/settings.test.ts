@@ -41,13 +41,7 @@ test("the settings of NSD are kept", (t) => {
     cookies: { enabled: true, secrets: [COOKIE] },
     udpPayloadSizeMax: 1400,
     limits: { tcpConnections: 500, tcpIdleSecs: 25 },
-    rateLimit: {
-      mode: "on",
-      answersPerSecond: 10,
-      answersAtOnce: 10,
-      slip: 2,
-      largeAnswersPerSecond: 0,
-    },
+    rateLimit: { mode: "on", answersPerSecond: 10, answersAtOnce: 10, slip: 2 },
   });
   assert.deepEqual(Object.values(remotes), [v4, v6]);
   assert.deepEqual(told, ["server: server-count is not mapped"]);
