@@ -92,7 +92,8 @@ restore: false
 api:
   port: 8443
   # What needs no token: `health` for the probes of Kubernetes alone, or also `metrics`.
-  withoutToken: metrics
+  # Empty: `metrics` with a serviceMonitor, else `health`.
+  withoutToken: ""
 
 # A service account that may list and watch, for sources of the kind `kubernetes`:
 # docs/discovery.md.

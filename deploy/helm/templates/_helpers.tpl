@@ -111,7 +111,7 @@ getting one, its present one. An annotation marks it for later upgrades.
 
 {{/* The section `node`: the values, and what the pod decides. */}}
 {{- define "azimuth.node" -}}
-{{- $access := dict "withoutToken" .Values.api.withoutToken }}
+{{- $access := dict "withoutToken" (.Values.api.withoutToken | default (ternary "metrics" "health" .Values.serviceMonitor.enabled)) }}
 {{- $own := dict "listen" (list "*:53") "state" "/var/lib/azimuth" "api" (printf "*:%d" (int .Values.api.port)) "apiAccess" $access }}
 {{- $node := mergeOverwrite (dict) $own (deepCopy (.Values.config.node | default dict)) }}
 {{- if not (regexMatch `:53"` (toJson $node.listen)) }}

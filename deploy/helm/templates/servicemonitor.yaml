@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 {{- if .Values.serviceMonitor.enabled }}
-{{- if ne .Values.api.withoutToken "metrics" }}
+{{- if eq .Values.api.withoutToken "health" }}
 {{- fail "serviceMonitor.enabled needs api.withoutToken: metrics" }}
 {{- end }}
 apiVersion: monitoring.coreos.com/v1

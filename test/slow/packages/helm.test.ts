@@ -372,3 +372,9 @@ test("a server picks up the zones volume, also if its configuration is updated f
   await serves("www.c.example", "192.0.2.4");
   await serves("www.a.example", undefined);
 });
+
+test("metrics need a token unless something is to scrape them", { skip: noHelm }, () => {
+  const findOpen = (values: unknown) => /withoutToken: (\w+)/.exec(render(values).yaml)?.[1];
+  assert.equal(findOpen({}), "health");
+  assert.equal(findOpen({ serviceMonitor: { enabled: true } }), "metrics");
+});
