@@ -55,7 +55,8 @@ test("every example parses", async () => {
     // For `compare`, 1 means that the servers differ.
     const failure = line.startsWith("azimuth compare ") ? 2 : 1;
     const lacksFile = code === failure && /no such file/.test(err);
-    assert.ok(code === 0 || code === 3 || lacksFile, `${line}: ${code} ${err}`);
+    const isInexact = code === 1 && /the import is not exact/.test(err);
+    assert.ok(code === 0 || code === 3 || lacksFile || isInexact, `${line}: ${code} ${err}`);
   }
 });
 

@@ -9,9 +9,11 @@ import { settings, settingsFlags } from "../../../../src/base/layout/settings.ts
 test("generated offsets are those of the rows, and the sequence is the first word", () => {
   assert.equal(gen.SETTINGS_SIZE, sizeOf(settings));
   assert.equal(gen.SETTINGS_SEQUENCE, 0);
-  assert.equal(gen.SETTINGS_ALLOW, listFieldOffsets(settings).at(-1));
+  assert.equal(gen.SETTINGS_RESOLVERS, listFieldOffsets(settings).at(-1));
   assert.equal(gen.SETTINGS_COOKIE_SECRETS % 4, 0);
-  assert.equal(gen.SETTINGS_SIZE - gen.SETTINGS_ALLOW, LIMIT_ALLOW_MAX * gen.ALLOW_ROW_SIZE);
+  const listSize = LIMIT_ALLOW_MAX * gen.ALLOW_ROW_SIZE;
+  assert.equal(gen.SETTINGS_RESOLVERS - gen.SETTINGS_ALLOW, listSize);
+  assert.equal(gen.SETTINGS_SIZE - gen.SETTINGS_RESOLVERS, listSize);
 });
 
 test("flags are single bits", () => {

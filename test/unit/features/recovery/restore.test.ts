@@ -84,7 +84,7 @@ test("keys are restored for their owner alone, and those made since the backup s
   writer.apply([{ base: 1, reads: [], writes: [row] }]);
   writer.close();
   const without = await makeBackup(site.configFile, archive, true);
-  assert.match(JSON.stringify(without), /this server has no private keys/);
+  assert.match(JSON.stringify(without), /a key of example.org. is missing.*"complete":false/);
   for (const pair of [used!, retired!]) await writeKey(state, "example.org.", pair);
   await retireKey(state, "example.org.", retired!.key.id);
   const made = await makeBackup(site.configFile, archive, true);

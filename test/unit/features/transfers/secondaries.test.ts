@@ -148,7 +148,14 @@ test("a record outside of the zone does not keep the rest from being served", as
   const found: (readonly Fault[])[] = [];
   const thread = await startTransferThread(t, (text) => {
     const strict = found.length === 1;
-    const job = { apex: "example.org.", file: text, steered: [], known: null, strict };
+    const job = {
+      apex: "example.org.",
+      file: text,
+      steered: [],
+      known: null,
+      strict,
+      isSecondary: true,
+    };
     found.push(compileZone(job).faults);
     return found.at(-1)!;
   });

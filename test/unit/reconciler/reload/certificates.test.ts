@@ -144,6 +144,20 @@ test("a rule with a certificate gets a warning without node.tls.clientCa", (t) =
   );
 });
 
+test("a secondary that must use TLS gets a warning without a listener for it", (t) => {
+  const config = createFolder(t).write(
+    "azimuth.yaml",
+    `remotes: { ns2: { addresses: ["192.0.2.2"], tls: { hostname: ns2.example.net } } }
+zones: { example.org: { file: zone, allowTransfer: [ns2] } }`,
+  );
+  const { value, faults } = loadConfig(config, { defaultCountryFile: "" });
+  assert.ok(value, JSON.stringify(faults));
+  assert.deepEqual(
+    listCredentialFaults(value).map(({ key }) => key),
+    ["TLS_LISTENER_MISSING"],
+  );
+});
+
 test("check finds unusable files for load requests", { skip }, (t) => {
   const { write } = createFolder(t);
   const config = write(

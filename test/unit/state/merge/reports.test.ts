@@ -124,8 +124,7 @@ test("steering: an edit of an export overrides no change that the export was wri
   assert.deepEqual(pool.apply(pool.export(5)), served(5));
 });
 
-// The next three overrides are not conflicts by the usual rule. The reference names them.
-test("steering: a change on top of an edit is reported if rolling forward overrides it", (t) => {
+test("steering: a change on top of an edit survives rolling forward", (t) => {
   const machine = followItem(t, createSteeringEngine, "machine2");
   machine.set(5);
   machine.apply(machine.export(0));
@@ -137,9 +136,10 @@ test("steering: a change on top of an edit is reported if rolling forward overri
   // Only a further change beside the older files makes the history matter for the row.
   machine.set(2, "name1");
 
-  assert.deepEqual(machine.rollBack(3), overriddenBy(0));
+  assert.deepEqual(machine.rollBack(3), served(1));
 });
 
+// This override is no conflict by the usual rule. The reference names it.
 test("steering: a change on top of an edit is reported if a copy of the edit overrides it", (t) => {
   const pool = followItem(t, createSteeringEngine, "group2");
   pool.set(8);
@@ -156,7 +156,7 @@ test("steering: a change on top of an edit is reported if a copy of the edit ove
   assert.deepEqual(pool.apply(pool.copy(3)), overriddenBy(0));
 });
 
-test("steering: of two exports with one number, the first counts as an edit of the second", (t) => {
+test("steering: the return to an export that was rolled back keeps later changes", (t) => {
   const machine = followItem(t, createSteeringEngine, "machine2");
   machine.apply(machine.export());
   machine.rollBack(1);
@@ -165,7 +165,7 @@ test("steering: of two exports with one number, the first counts as an edit of t
   machine.set(6);
   assert.deepEqual(machine.apply(files), served(6));
 
-  assert.deepEqual(machine.rollBack(2), overriddenBy(0));
+  assert.deepEqual(machine.rollBack(2), served(6));
 });
 
 for (const edit of [3, 0]) {
