@@ -18,6 +18,7 @@ import { typeText } from "../../dns/protocol/iana.ts";
 import { canonicalRdata } from "../../dns/protocol/rdata.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import { type Endpoint } from "../../steering/resource/types.ts";
+import type { PolicyIndex } from "../../steering/rules/bundles.ts";
 import {
   type Choice,
   createFlattenedChoice,
@@ -55,7 +56,7 @@ function makeFlattening(states: readonly PoolsAndPolicies[]): Flattening {
   // the policy before its twin.
   const listByPreference = (policyId: string): readonly FlatPolicy[] =>
     states.toReversed().flatMap((state) => {
-      const twin = getPolicyIndex(state).get(policyId)?.staged?.policy;
+      const twin = getPolicyIndex(state).byId.get(policyId)?.staged?.policy;
       return [policyId, twin].flatMap((id) => (id === undefined ? [] : getFlatPolicy(state, id)));
     });
   const findVersion = (policyId: string, type: string): FlatPolicy | undefined =>
@@ -128,20 +129,21 @@ interface FlatPolicy extends Choice {
  * every change.
  */
 const flatPolicyCache = new WeakMap<
-  object,
+  PolicyIndex,
   { readonly orders: Orders; readonly byPolicy: Map<string, FlatPolicy> }
 >();
 
 function getFlatPolicy(state: PoolsAndPolicies, policyId: string): FlatPolicy {
-  const byId = getPolicyIndex(state);
+  const index = getPolicyIndex(state);
   const { orders = NO_ORDERS } = state;
   // Orders are the forced states of endpoints, such as a drain. When they change, the cache is
   // emptied.
-  if (flatPolicyCache.get(byId)?.orders !== orders)
-    flatPolicyCache.set(byId, { orders, byPolicy: new Map() });
+  if (flatPolicyCache.get(index)?.orders !== orders)
+    flatPolicyCache.set(index, { orders, byPolicy: new Map() });
 
-  const cached = flatPolicyCache.get(byId)!.byPolicy;
-  const flat = cached.get(policyId) ?? makeFlatPolicy(createFlattenedChoice(state, byId, policyId));
+  const cached = flatPolicyCache.get(index)!.byPolicy;
+  const flat =
+    cached.get(policyId) ?? makeFlatPolicy(createFlattenedChoice(state, index.byId, policyId));
   cached.set(policyId, flat);
   return flat;
 }

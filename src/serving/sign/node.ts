@@ -221,7 +221,7 @@ function computeSteeredLinkTtl(basis: Basis, { steered }: ShardNode): number {
     .filter((entry) => !listed.includes(entry) && !(hasAddresses && isAddress(entry)))
     .map(({ policy }) => source.built.policies[policy]!)
     .flatMap((id) =>
-      states.flatMap((state) => getPolicyIndex(state).get(id)?.negativeTtlSecs ?? []),
+      states.flatMap((state) => getPolicyIndex(state).byId.get(id)?.negativeTtlSecs ?? []),
     );
   return Math.min(denialTtl, ...ttls);
 }

@@ -93,9 +93,9 @@ export function listPolicyOffers(
   return [...byVersion.values()].sort((a, b) => (a.version < b.version ? -1 : 1));
 }
 
-/** The policies by id. The same list objects of pools and policies give the same map object. */
-export function getPolicyIndex(state: PoolsAndPolicies): ReadonlyMap<string, Policy> {
-  return getCachedOffers(state).index.byId;
+/** One object for each pair of list objects of pools and policies. Its `byId` ignores the pools. */
+export function getPolicyIndex(state: PoolsAndPolicies): PolicyIndex {
+  return getCachedOffers(state).index;
 }
 
 function getCachedOffers(state: PoolsAndPolicies): Offers {

@@ -41,3 +41,11 @@ test("the version changes with the transferred data, and not when old variants a
   assert.equal(version(stateOf(numbered(2), { answers: 2, ttlMaxSecs: 900 })), version(wanted));
   assert.notEqual(version(stateOf(numbered(2), { ttlSecs: 9 })), version(wanted));
 });
+
+test("other endpoints are flattened although the list of policies is the same object", () => {
+  const old = stateOf(numbered(1));
+  const wanted = { ...old, pools: stateOf(numbered(2)).pools };
+  assert.equal(flat([old], Type.A), "300 10.0.0.0");
+  assert.equal(flat([old, wanted], Type.A), "300 10.0.0.0,300 10.0.0.1");
+  assert.notEqual(version(old, wanted), version(old));
+});
