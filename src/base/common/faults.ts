@@ -61,7 +61,7 @@ export const faults = {
   },
   CONFIG_ZONES_REMOVED: {
     severity: "error",
-    text: "a change that removes most of the zones is not applied automatically; use `azimuth reload` to apply it",
+    text: "a change that removes most of the zones, or all of a folder, is not applied automatically; use `azimuth reload` to apply it",
     see: "docs/run.md",
   },
   CONFIG_SHARED: {

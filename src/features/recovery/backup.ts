@@ -15,6 +15,7 @@ import { FILE_SIZE_MAX, readRegular } from "../../base/system/file.ts";
 import { version } from "../../base/system/version.ts";
 import { readRevisionFiles } from "../../cluster/saved-revisions.ts";
 import { estimateDirectiveOutput } from "../../dns/zone/ahead.ts";
+import { refuseEmptiedFolder } from "../../reconciler/core/removals.ts";
 import { findLastGood } from "../../reconciler/reload/find-last-good.ts";
 import { markBackup } from "../../runtime/keys/backup-mark.ts";
 import { KEYS_FOLDER, readKey } from "../../runtime/keys/key-folder.ts";
@@ -68,8 +69,10 @@ export async function makeBackup(
   for (let tries = 1; ; tries += 1) {
     const options = { defaultCountryFile: defaultCountryFile(), served: true };
     const { value, faults } = loadConfig(config, options);
-    // If the configuration has errors, the last good one says which files are needed.
-    const sources = value ?? findLastGood(config);
+    // If the configuration has errors or an emptied zone folder, the last good one says which files
+    // are needed.
+    const emptied = value && refuseEmptiedFolder(() => findLastGood(config)?.state, value, faults);
+    const sources = value === null || emptied ? findLastGood(config) : value;
     if (sources === null) return { error: `${config} has errors`, faults };
 
     try {

@@ -11,6 +11,7 @@
  * Zones that were created by API do not count, because their number is no evidence that the files
  * are complete.
  */
+import { dirname } from "node:path";
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { listText } from "../../base/common/list-text.ts";
 import type { TransitionNote } from "../../steering/planning/effect.ts";
@@ -26,6 +27,7 @@ const NAMED_MAX = 5;
  * zones decides.
  */
 const MASS_REMOVAL_MIN = 2;
+const HOW_TO_CONFIRM = "If this is intended, run `azimuth reload` or send SIGHUP";
 
 /** Apexes that are in `before` and not in `after`, in the order of `before`. */
 export function listRemovedApexes(before: Zones, after: Zones): readonly string[] {
@@ -43,6 +45,36 @@ export function refuseRemoval(before: Zones, after: Zones, file: string): Fault 
   return fault("CONFIG_ZONES_REMOVED", { file, line: 0, column: 0 }, detail);
 }
 
+/**
+ * Returns the fault CONFIG_ZONES_REMOVED if a zone folder has lost all its files, however many other
+ * zones remain. `faults` are the findings of the new configuration. A cluster is exempt,
+ * because `apply` reviews its files. `findBefore` is called only if a folder is empty.
+ */
+export function refuseEmptiedFolder(
+  findBefore: () => Zones | undefined,
+  next: { readonly state: Zones; readonly node: { readonly cluster?: unknown } },
+  faults: readonly Fault[],
+): Fault | null {
+  const empty = faults.find(({ key }) => key === "CONFIG_ZONE_FOLDER_EMPTY");
+  const before = empty && !next.node.cluster ? findBefore() : undefined;
+  if (empty === undefined || before === undefined) return null;
+
+  const removed = new Set(listRemovedApexes(before, next.state));
+  const used = new Set(
+    [...next.state.zones].filter((zone) => zone.isFromFolder).map(({ file }) => dirname(file)),
+  );
+  const gone = [...before.zones]
+    .filter(
+      ({ apex, file, isFromFolder }) =>
+        isFromFolder && removed.has(apex) && !used.has(dirname(file)),
+    )
+    .map(({ apex }) => apex);
+  if (gone.length === 0) return null;
+
+  const detail = `${empty.detail}, which would remove ${formatApexes(gone)}. ${HOW_TO_CONFIRM}`;
+  return fault("CONFIG_ZONES_REMOVED", empty.place, detail);
+}
+
 /** Counts the zones that were not created by API. */
 export function countGuarded({ zones }: Zones): number {
   return [...zones].reduce((count, { isFromApi }) => (isFromApi ? count : count + 1), 0);
@@ -55,7 +87,7 @@ export function countGuarded({ zones }: Zones): number {
 export function describeMassRemoval(gone: readonly string[], total: number): string | null {
   const isMajority = gone.length >= MASS_REMOVAL_MIN && gone.length > total / 2;
   if (gone.length === 0 || (!isMajority && gone.length < total)) return null;
-  return `${gone.length} of ${total} zones would be removed: ${formatApexes(gone)}. If this is intended, run \`azimuth reload\` or send SIGHUP`;
+  return `${gone.length} of ${total} zones would be removed: ${formatApexes(gone)}. ${HOW_TO_CONFIRM}`;
 }
 
 /**

@@ -7,7 +7,7 @@
 import type { Fault } from "../../base/common/faults.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
 import { NOTHING_DESIRED } from "../../steering/planning/state.ts";
-import { refuseRemoval } from "../core/removals.ts";
+import { refuseEmptiedFolder, refuseRemoval } from "../core/removals.ts";
 import { estimateSteering } from "../desired/steering-budget.ts";
 import { faultLine } from "../desired/unserved-text.ts";
 import { listCredentialFaults } from "./certificates.ts";
@@ -25,7 +25,7 @@ interface FirstChoice {
   readonly first: ReturnType<ReturnType<typeof createConfigReader>>;
   /** The configuration to use; null if only the saved table can serve. */
   readonly good: LastGood | null;
-  /** Why a file without errors is refused: it removes most zones, or is too large for the memory. */
+  /** Why a file without errors is refused: it removes zones, or is too large for the memory. */
   readonly refusal: Fault | null;
 }
 
@@ -38,6 +38,11 @@ export function chooseFirst(
   const { data, servesSaved } = options;
   const tooLarge = first.value && refuseSteeringAtStart(options, first.value);
   if (tooLarge) return { good: tooLarge.last, first, refusal: tooLarge.refusal };
+
+  // After a reboot, a zone folder may not be mounted yet.
+  const findSaved = () => (servesSaved ? readSaved(options)?.state : undefined);
+  const emptied = first.value && refuseEmptiedFolder(findSaved, first.value, first.faults);
+  if (emptied) return { good: readSaved(options), first, refusal: emptied };
 
   // After a restart of this thread alone, no operator has asked for the present file, so it may not
   // remove most zones.

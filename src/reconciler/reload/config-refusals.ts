@@ -13,7 +13,7 @@ import { checkSignatureBudget, computeSignatureBudget } from "../../serving/sign
 import { apexOf, diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import { createFamilyFault, listNewUnequalShares } from "../../steering/rules/families.ts";
-import { refuseRemoval } from "../core/removals.ts";
+import { refuseEmptiedFolder, refuseRemoval } from "../core/removals.ts";
 import { explainSteeringShortage } from "../desired/steering-budget.ts";
 import { endsTransfers, NAMED_MAX } from "../review/zone-settings.ts";
 import { type ConfigurationOptions, findPlaces } from "./config-state.ts";
@@ -31,7 +31,10 @@ export function findRefusal(
 ): Fault | null {
   const [before, after] = [desired(), composer.extend(next.state)];
   // The members of catalogs count too: removing a catalog removes them, and their saved data.
-  const removal = asked ? null : refuseRemoval(before, after, data.configFile);
+  const removal = asked
+    ? null
+    : (refuseRemoval(before, after, data.configFile) ??
+      refuseEmptiedFolder(() => before, { ...next, state: after }, next.faults ?? []));
   // `apply` has reviewed a revision, and its operator may have forced it.
   const isUnreviewed = next.node.requireForce && !next.node.cluster;
   const refusal =

@@ -8,7 +8,8 @@
  *
  * The previous configuration stays in force in three cases:
  * - The new one has an error, or its plans do not fit into memory.
- * - It removes most of the zones, and no operator has requested the reload. A truncated file looks the same.
+ * - It removes most of the zones, or all of a folder, and no operator has requested the reload. A
+ *   truncated file, or a folder that is not mounted, looks the same.
  * - A server of a cluster has lost its revisions. It serves what it has until it gets a revision again.
  */
 
@@ -129,7 +130,8 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       state.isHeld = next.value !== null && holdForJoining(options, next.value);
       if (state.isHeld) return true;
 
-      const refusal = next.value && findRefusal(options, desired, next.value, asked);
+      const refusal =
+        next.value && findRefusal(options, desired, { ...next.value, faults: next.faults }, asked);
       state.faults = refusal === null ? next.faults : [...next.faults, refusal];
       for (const fault of state.faults) log.warn(faultLine(fault));
       state.isRefused = next.value === null || refusal !== null;
