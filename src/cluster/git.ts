@@ -18,6 +18,10 @@ export function readCommitInReason(reason: string): string | null {
   return COMMIT_IN_REASON.exec(reason)?.[1] ?? null;
 }
 
+export function isInGit(folder: string): boolean {
+  return Boolean(runGit(folder, "ls-files", "-z"));
+}
+
 /** Returns the commit HEAD, if it has exactly the present content of these files below `folder`. */
 export function findCommitOf(folder: string, paths: ReadonlySet<string>): string | null {
   const commit = runGit(folder, "rev-parse", "--short=12", "HEAD");

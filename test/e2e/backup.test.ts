@@ -103,3 +103,15 @@ longTest("a restored server starts although one of its addresses is unavailable"
   assert.equal((await runVerb(site, "restore", "backup.tar", "--force")).code, 0);
   await startsWithWarning();
 });
+
+test("a backup fails while a zone is served in a version that its file has lost", async (t) => {
+  const site = createSite(t, { zones: { "example.org": { file: "org" } } });
+  site.write("org", zoneText(1));
+  await startTestDaemon(site);
+  site.replace("org", zoneText(2, "www A nonsense"));
+  assert.equal((await runVerb(site, "reload")).code, 1);
+
+  const { code, err } = await runVerb(site, "backup", "backup.tar");
+  assert.match(err, /lacks the served version of example\.org\.: .*org:5/);
+  assert.equal(code, 1);
+});

@@ -16,6 +16,7 @@ import {
   addCommitToReason,
   findCommitOf,
   hasRevisionInHistory,
+  isInGit,
   readCommitInReason,
 } from "../../cluster/git.ts";
 import { printable } from "../../runtime/terminal/table.ts";
@@ -37,7 +38,7 @@ export interface Checkout {
   record(revision: number): void;
 }
 
-/** Returns null for a configuration that was written by hand, and so records no revision. */
+/** Returns null for files that were written by hand and are not in git, since nothing dates them. */
 export async function openCheckout(
   context: ClusterContext,
   config: string,
@@ -47,12 +48,15 @@ export async function openCheckout(
   const text = readTextFile(config, CONFIG_SIZE_MAX);
   const recorded = typeof text === "string" ? (readRevisionLine(text)?.number ?? null) : null;
   const isForGit = isCheckoutFile(config);
-  if (recorded === null && !isForGit) return null;
-
   const folder = dirname(config);
-  const outdated = await explainOutdated(context, folder, recorded, inForce);
+  const isHandWritten = recorded === null && !isForGit;
+  if (isHandWritten && !isInGit(folder)) return null;
+
+  // Hand-written files can be compared only with a revision that names a commit.
+  const isComparable = !isHandWritten || readCommitInReason(inForce.revision?.reason ?? "") !== null;
+  const outdated = isComparable ? await explainOutdated(context, folder, recorded, inForce) : null;
   const paths = new Set([...files, ...inForce.files].map(([path]) => path));
-  const commit = isForGit ? findCommitOf(folder, paths) : null;
+  const commit = isForGit || isHandWritten ? findCommitOf(folder, paths) : null;
 
   return {
     outdated,
@@ -60,7 +64,7 @@ export async function openCheckout(
     record(number) {
       // Without a new revision, none names the commit.
       const isKnown = number === inForce.revision?.number ? outdated === null : commit !== null;
-      if (isKnown) return;
+      if (isKnown || isHandWritten) return;
 
       const digest = isForGit ? undefined : new Map(files).get(SHARED_CONFIG_NAME)?.slice(0, 12);
       try {

@@ -9,6 +9,7 @@
 
 import { createReadStream, existsSync, mkdtempSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
+import { apiCall } from "../../base/common/api.ts";
 import { isTransient, reasonOf } from "../../base/common/reason.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
 import { FILE_SIZE_MAX, readRegular } from "../../base/system/file.ts";
@@ -17,9 +18,11 @@ import { readRevisionFiles } from "../../cluster/saved-revisions.ts";
 import { estimateDirectiveOutput } from "../../dns/zone/ahead.ts";
 import { refuseEmptiedFolder } from "../../reconciler/core/removals.ts";
 import { findLastGood } from "../../reconciler/reload/find-last-good.ts";
+import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";
 import { markBackup } from "../../runtime/keys/backup-mark.ts";
 import { KEYS_FOLDER, readKey } from "../../runtime/keys/key-folder.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
+import { askServer } from "../../runtime/terminal/client.ts";
 import { loadConfig } from "../../state/config/load.ts";
 import { holdsPrivateKeys } from "../../state/config/node/cluster.ts";
 import { readStateFolder } from "../../state/config/node/written.ts";
@@ -48,7 +51,7 @@ export interface BackupReport {
   /** Files that the server needs, and the backup does not have. */
   readonly lacking: readonly string[];
   readonly warnings: readonly string[];
-  /** Nothing is lacking, and the configuration has no errors: a server can start from the backup. */
+  /** Nothing is lacking, and no file has errors: a server can start from the backup. */
   readonly complete: boolean;
 }
 
@@ -93,6 +96,8 @@ async function writeBackup(
   const warnings = hasErrors
     ? [`${config} has errors: correct them before you start a server from this backup`]
     : [];
+  warnings.push(...(await describeStaleZones(sources.node.stateFolder)));
+  const isSound = warnings.length === 0;
   // The scratch folder is beside the result, because /tmp may be too small for the store.
   const scratch = mkdtempSync(`${file}.new-`);
   try {
@@ -110,7 +115,7 @@ async function writeBackup(
     });
 
     checkKeys(sources, scratch, lacking, warnings);
-    const complete = lacking.size === 0 && !hasErrors;
+    const complete = lacking.size === 0 && isSound;
     // The earlier backup may be the only one with what this one lacks.
     const target = !complete && existsSync(file) ? `${file}.incomplete` : file;
     renameSync(archive, target);
@@ -123,6 +128,16 @@ async function writeBackup(
   } finally {
     rmSync(scratch, { recursive: true, force: true });
   }
+}
+
+/** The last valid version of such a zone is only in the table, which a backup does not have. */
+async function describeStaleZones(stateFolder: string): Promise<string[]> {
+  const call = apiCall("searchZones", { query: { state: "stale", kind: "primary" } });
+  const reply = await askServer(join(stateFolder, CONTROL_SOCKET_NAME), call);
+  if (reply.kind !== "document") return [];
+  return reply.document.zones.map(
+    ({ zone, trouble }) => `the backup lacks the served version of ${zone}: ${trouble?.text}`,
+  );
 }
 
 const NO_KEYS =

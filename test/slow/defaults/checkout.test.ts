@@ -135,6 +135,22 @@ test("nothing is lost or ignored silently", async (t) => {
     }
   });
 
+  await t.test("a clone of hand-written files that lacks a merge is refused", async () => {
+    await run("export hand");
+    replace("hand/azimuth.yaml", /^#.*\n/gm, "");
+    addHost("hand/org", "one");
+    for (const line of ["init", "add --all", "commit -m start"]) git("hand", line);
+    await run(`${apply("hand")} --force`);
+    git(".", "clone hand stale");
+    addHost("hand/org", "two");
+    git("hand", "commit -am edit");
+    await run(apply("hand"));
+    assert.equal(git("hand", "status --short"), "");
+
+    addHost("stale/org", "three");
+    await fails(apply("stale"), /Pull commit/);
+  });
+
   await t.test("a backup that lacks a key fails, and replaces no other", async () => {
     await run("backup all.tar");
     const whole = readFileSync(path("all.tar"));
