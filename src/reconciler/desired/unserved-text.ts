@@ -60,5 +60,7 @@ export function mayBeOfRows(fault: Fault): boolean {
   return severityOf(fault) === "error" && (isRelated || key.startsWith("ZONE_STEERED"));
 }
 
-export const uncompiledText = (found: readonly Fault[]): string =>
-  `the zone cannot be compiled: ${mainFault(found)?.detail}`;
+export function uncompiledText(found: readonly Fault[]): string {
+  const { key, detail } = mainFault(found) ?? {};
+  return `the zone ${key === "DNSSEC_NO_KEYS" ? "waits for its keys" : "cannot be compiled"}: ${detail}`;
+}
