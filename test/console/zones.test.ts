@@ -400,7 +400,8 @@ async function rights({ page, main, open, create }: Hands) {
   const offers = async (hash: string, ready: RegExp) => {
     await open(hash);
     await sees(main, ready);
-    return main.getByRole("button").allInnerTexts();
+    // Whoever may read a zone may export it.
+    return main.getByRole("button").filter({ hasNotText: "Export" }).allInnerTexts();
   };
   const become = (token: string) =>
     page.setExtraHTTPHeaders({ authorization: `Bearer ${token}` }).then(() => page.reload());

@@ -22,6 +22,7 @@ test("rights limit a caller on every route", async (t) => {
   const site = createSite(t, {
     node: {
       apiAccess: {
+        withoutToken: "nothing",
         tokens: tokensOf({
           acme: ACME,
           own: [{ zones: ["example.org"] }],
@@ -132,7 +133,8 @@ test("rights limit a caller on every route", async (t) => {
   });
 
   await t.test("no route shows or changes another zone", async () => {
-    for (const { method, path, rights } of routes) {
+    // The sign-in has a field `secret`, and no zones.
+    for (const { method, path, rights } of routes.filter(({ id }) => id !== "signInByLink")) {
       const filled = path.replace(":zone", "secret.example").replaceAll(/:\w+/g, "x");
       const { status, text } = await acme(method, filled);
       if (rights !== "own" || path.includes(":zone")) assert.equal(status, 403, path);

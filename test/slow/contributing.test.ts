@@ -36,6 +36,7 @@ function addExamples(site: Site): void {
     `**Description** **Options** **Examples** **Metrics** **Faults**
 | \`port\` |
 | \`role\` |
+| \`invert\` |
 \`\`\`yaml
 probes: { primary: { kind: redis, role: master } }
 \`\`\``,

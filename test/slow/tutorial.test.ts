@@ -152,7 +152,7 @@ async function delegate(world: World): Promise<void> {
   site.write("you/net.zone", head + each((name, address) => `${name}.example A ${address}`));
   await run("you", `azimuth init --listen ${FRANKFURT}:53`);
   // The first keys of `org` wait for its parent.
-  await run("you", "azimuth zone add . --nameservers ns.invalid --contact hostmaster@invalid");
+  await run("you", "azimuth zone add . --nameservers ns.invalid");
   await run(
     "you",
     "azimuth zone add org --file org.zone --dnssec on && azimuth zone add net --file net.zone",

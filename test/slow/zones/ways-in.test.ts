@@ -51,7 +51,9 @@ test("every way of loading zone data gives the same findings as check", async (t
   });
 
   await t.test("an import from another server reports every finding", async () => {
-    const plain = cases.filter(({ settings }) => settings === undefined);
+    // The import writes the default TTL of NSD into a file that has none.
+    const isMended = ({ key }: Case) => key === "ZONE_NO_TTL" || key === "ZONE_TTL_UNSET";
+    const plain = cases.filter((found) => found.settings === undefined && !isMended(found));
     const zones = plain.map((found) => makeZone(`${found.label}.w00`, found));
     const entries = zones.map(
       ({ apex, file }) => `zone:\n  name: ${apex}\n  zonefile: ${world.site.path(file)}\n`,
