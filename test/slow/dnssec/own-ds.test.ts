@@ -33,7 +33,9 @@ const withZones = (...labels: readonly string[]) => ({
 });
 
 test("a DS that Azimuth added is removed with its zone, and others stay", { skip }, async (t) => {
-  const site = createSite(t, withZones("stopped", "edited"));
+  // 0.3.0 does not know this option.
+  const node = { requireForce: undefined };
+  const site = createSite(t, { node, ...withZones("stopped", "edited") });
   const here = [...AUTOMATIC, "manual3", "stopped", "edited", "moved"].map(
     (label) => `${label} NS ns1`,
   );

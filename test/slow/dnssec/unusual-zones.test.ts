@@ -2,6 +2,7 @@
 /** Zone data with which other signers have made bogus answers, before real validators. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { until } from "../../support/daemon.ts";
 import { run } from "../../support/dnssec/signed-site.ts";
 import { quickZone, startSigning } from "../../support/dnssec/signing-server.ts";
 import { dsOf } from "../../support/dnssec/validate.ts";
@@ -55,6 +56,9 @@ for (const dnssec of isLong ? ["own", "hashed"] : ["hashed"]) {
       return own.verified("a.test");
     };
     await own.reaches("child.a.test", "secure");
+    await until("the child without NS records is delegated", async () =>
+      /^lost\.a\.test\.\s.*\sNS\s/m.test(await own.run("zone dump a.test")),
+    );
     const anchor = { zone: "a.test", ds: dsOf("a.test", (await own.keys("a.test"))[0]) };
     const ports = [own.server.v4.port];
     const served = Object.fromEntries(Object.keys(zones).map((apex) => [apex, ports]));
@@ -66,11 +70,9 @@ for (const dnssec of isLong ? ["own", "hashed"] : ["hashed"]) {
         assert.equal(verdict, "secure", `${kind}: ${name} ${type}`);
       }
       assert.equal((await validator.ask("www.plain.a.test", "A")).verdict, "insecure");
-      assert.equal((await validator.ask("www.lost.a.test", "A")).verdict, "SERVFAIL");
+      assert.equal((await validator.ask("www.lost.a.test", "A")).verdict, "insecure");
     }
-    assert.deepEqual((await own.run("check")).match(/NS records for \S+/g), [
-      "NS records for lost.a.test.,",
-    ]);
+    assert.doesNotMatch(await own.run("check"), /DNSSEC_NO_DELEGATION/);
 
     await t.test("a referral proves its DS, or that there is none", async () => {
       const proof = async () => {
