@@ -125,8 +125,8 @@ const callSocket = ({ state }: Newcomer, method: string, path: string, body?: ob
 
 function holdsText({ folder }: Newcomer, text: string): boolean {
   return globSync(join(folder, "**")).some((file) => {
-    // A socket or a temporary file that is gone gives a reason.
-    const octets = readRegular(file);
+    // A socket or a temporary file that is gone gives a reason. The server keeps its store open.
+    const octets = readRegular(file, undefined, { isOwn: true });
     return typeof octets !== "string" && Buffer.from(octets).includes(text);
   });
 }

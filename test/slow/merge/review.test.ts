@@ -104,7 +104,7 @@ const HARMS = [
   {
     finding: "cdn.a.example.: all clients get no IPv4 address",
     edit: (all) => delete all.zones["a.example"].steer,
-    command: "steer remove cdn.a.example",
+    command: "steer remove cdn.a.example --force",
   },
   {
     finding: "b.example.: the zone is no longer served",
@@ -132,7 +132,7 @@ const HARMS = [
   {
     finding: "img.c.example.: all clients get no address, because the ALIAS target cdn.a.example.",
     edit: (all) => delete all.zones["a.example"].steer,
-    command: "steer remove cdn.a.example",
+    command: "steer remove cdn.a.example --force",
   },
   {
     finding:
@@ -182,7 +182,7 @@ const HARMS = [
   {
     finding: "new.shop.a.example.: all clients get no IPv4 address",
     edit: (all) => (all.zones["a.example"].steer["img.new.shop"] = "web"),
-    command: "steer add img.new.shop.a.example policy=web",
+    command: "steer add img.new.shop.a.example policy=web --force",
   },
 ];
 

@@ -38,7 +38,37 @@ import { startAliasResolver } from "../../support/zones/alias-resolver.ts";
 type Correction = { why: string } & ({ wrong: unknown; right: unknown } | { difference: RegExp });
 
 /** By script and line. Only a result that was wrong may be listed: any other difference breaks somebody. */
-const CORRECTED: Readonly<Record<string, Correction>> = {};
+const CORRECTED: Readonly<Record<string, Correction>> = {
+  "a single server: check azimuth.yaml": {
+    why: "a pool without IPv6 gives no AAAA of the next pool, so there is nothing to warn of",
+    difference:
+      /^.*\.findings was 5, and is 4\n.*\.faults was \[(.*),\{[^{]*"STEER_FAMILY"[^{]*\}\], and is \[\1\]$/,
+  },
+  "a single server: undo --yes": {
+    why: "a removed zone of any size comes back, so its records are not listed",
+    difference:
+      /^.*\.restores was \[("add zone .*?\}"),"set .*\], and is \[\1,"restore all its records"\]$/,
+  },
+  "a single server: record set a.test path TXT C:\\temp": {
+    why: "the backslash was dropped",
+    difference: /^.*\.code was 0, and is 1\n.*\.json was .*, and is \[\]$/,
+  },
+  'a single server: PUT /zones/a.test/records/mx.a.test/MX {"data":["10 mail"]}': {
+    why: "the target became a top-level domain",
+    difference:
+      /^.*\.status was 200, and is 400(\n.*\.(zone|serial|warnings) was .*, and is undefined){3}$/,
+  },
+  "a single server: dig path.a.test TXT": {
+    why: "the backslash was dropped",
+    wrong: '0 path.a.test. 3600 IN TXT "C:temp" undefined',
+    right: "3  undefined",
+  },
+  "a single server: dig mx.a.test MX": {
+    why: "the target became a top-level domain",
+    wrong: "0 mx.a.test. 3600 IN MX 10 mail. undefined",
+    right: "3  undefined",
+  },
+};
 
 /** Fields that differ between two runs of the same program. Only their types are compared. */
 const VOLATILE = [

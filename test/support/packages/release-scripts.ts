@@ -117,6 +117,7 @@ function createSteering(webPort: number, mapFile: string) {
 
 const splitLines = (text: string): string[] => text.trim().split(/\n\s*/);
 
+/** Changes that only one of the programs accepts come last, because the serials differ after them. */
 const SINGLE = splitLines(String.raw`
   await "down":1,"unknown":0 GET /status
   await IN dig near.a.test A
@@ -141,13 +142,9 @@ const SINGLE = splitLines(String.raw`
   record get a.test none A
   record set a.test bad A 192.0.2.300
   record set a.test new CNAME b.test.
-  record set a.test path TXT C:\temp
   record remove a.test new A --dry-run
-  PUT /zones/a.test/records/mx.a.test/MX {"data":["10 mail"]}
   DELETE /zones/a.test/records/never.a.test/A
   POST /zones {}
-  dig path.a.test TXT
-  dig mx.a.test MX
   record list a.test
 
   zone add b.test --file b.zone
@@ -188,6 +185,11 @@ const SINGLE = splitLines(String.raw`
   await 1 count sub.signed.test DS
   zone remove sub.signed.test
   await 0 count sub.signed.test DS
+
+  record set a.test path TXT C:\temp
+  PUT /zones/a.test/records/mx.a.test/MX {"data":["10 mail"]}
+  dig path.a.test TXT
+  dig mx.a.test MX
 `);
 
 const CLUSTER = splitLines(`
