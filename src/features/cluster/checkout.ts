@@ -53,7 +53,8 @@ export async function openCheckout(
   if (isHandWritten && !isInGit(folder)) return null;
 
   // Hand-written files can be compared only with a revision that names a commit.
-  const isComparable = !isHandWritten || readCommitInReason(inForce.revision?.reason ?? "") !== null;
+  const isComparable =
+    !isHandWritten || readCommitInReason(inForce.revision?.reason ?? "") !== null;
   const outdated = isComparable ? await explainOutdated(context, folder, recorded, inForce) : null;
   const paths = new Set([...files, ...inForce.files].map(([path]) => path));
   const commit = isForGit || isHandWritten ? findCommitOf(folder, paths) : null;
