@@ -16,7 +16,7 @@ import { FILE_SIZE_MAX, readRegular } from "../../base/system/file.ts";
 import { version } from "../../base/system/version.ts";
 import { readRevisionFiles } from "../../cluster/saved-revisions.ts";
 import { estimateDirectiveOutput } from "../../dns/zone/ahead.ts";
-import { refuseEmptiedFolder } from "../../reconciler/core/removals.ts";
+import { refuseEmptiedFolder } from "../../reconciler/reload/emptied-folder.ts";
 import { findLastGood } from "../../reconciler/reload/find-last-good.ts";
 import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";
 import { markBackup } from "../../runtime/keys/backup-mark.ts";

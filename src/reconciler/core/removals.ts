@@ -11,14 +11,13 @@
  * Zones that were created by API do not count, because their number is no evidence that the files
  * are complete.
  */
-import { dirname } from "node:path";
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { listText } from "../../base/common/list-text.ts";
 import type { TransitionNote } from "../../steering/planning/effect.ts";
 import { diffZones } from "../../steering/resource/changes.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 
-type Zones = Pick<DesiredState, "zones">;
+export type Zones = Pick<DesiredState, "zones">;
 
 /** How many removed zones are named. */
 const NAMED_MAX = 5;
@@ -27,7 +26,7 @@ const NAMED_MAX = 5;
  * zones decides.
  */
 const MASS_REMOVAL_MIN = 2;
-const HOW_TO_CONFIRM = "If this is intended, run `azimuth reload` or send SIGHUP";
+export const HOW_TO_CONFIRM = "If this is intended, run `azimuth reload` or send SIGHUP";
 
 /** Apexes that are in `before` and not in `after`, in the order of `before`. */
 export function listRemovedApexes(before: Zones, after: Zones): readonly string[] {
@@ -43,36 +42,6 @@ export function refuseRemoval(before: Zones, after: Zones, file: string): Fault 
   const detail = gone.length === 0 ? null : describeMassRemoval(gone, countGuarded(before));
   if (detail === null) return null;
   return fault("CONFIG_ZONES_REMOVED", { file, line: 0, column: 0 }, detail);
-}
-
-/**
- * Returns the fault CONFIG_ZONES_REMOVED if a zone folder has lost all its files, however many other
- * zones remain. `faults` are the findings of the new configuration. A cluster is exempt,
- * because `apply` reviews its files. `findBefore` is called only if a folder is empty.
- */
-export function refuseEmptiedFolder(
-  findBefore: () => Zones | undefined,
-  next: { readonly state: Zones; readonly node: { readonly cluster?: unknown } },
-  faults: readonly Fault[],
-): Fault | null {
-  const empty = faults.find(({ key }) => key === "CONFIG_ZONE_FOLDER_EMPTY");
-  const before = empty && !next.node.cluster ? findBefore() : undefined;
-  if (empty === undefined || before === undefined) return null;
-
-  const removed = new Set(listRemovedApexes(before, next.state));
-  const used = new Set(
-    [...next.state.zones].filter((zone) => zone.isFromFolder).map(({ file }) => dirname(file)),
-  );
-  const gone = [...before.zones]
-    .filter(
-      ({ apex, file, isFromFolder }) =>
-        isFromFolder && removed.has(apex) && !used.has(dirname(file)),
-    )
-    .map(({ apex }) => apex);
-  if (gone.length === 0) return null;
-
-  const detail = `${empty.detail}, which would remove ${formatApexes(gone)}. ${HOW_TO_CONFIRM}`;
-  return fault("CONFIG_ZONES_REMOVED", empty.place, detail);
 }
 
 /** Counts the zones that were not created by API. */
@@ -109,4 +78,4 @@ export function noteRemovals(before: Zones, after: Zones): readonly TransitionNo
   ];
 }
 
-const formatApexes = (apexes: readonly string[]): string => listText(apexes, NAMED_MAX);
+export const formatApexes = (apexes: readonly string[]): string => listText(apexes, NAMED_MAX);

@@ -7,7 +7,7 @@
 import type { Fault } from "../../base/common/faults.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
 import { NOTHING_DESIRED } from "../../steering/planning/state.ts";
-import { refuseEmptiedFolder, refuseRemoval } from "../core/removals.ts";
+import { refuseRemoval } from "../core/removals.ts";
 import { estimateSteering } from "../desired/steering-budget.ts";
 import { faultLine } from "../desired/unserved-text.ts";
 import { listCredentialFaults } from "./certificates.ts";
@@ -19,6 +19,7 @@ import {
   createUnreadState,
   holdForJoining,
 } from "./config-state.ts";
+import { refuseEmptiedFolder } from "./emptied-folder.ts";
 import { openLastGood, readLastGood } from "./last-good.ts";
 
 interface FirstChoice {

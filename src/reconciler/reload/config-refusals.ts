@@ -13,10 +13,11 @@ import { checkSignatureBudget, computeSignatureBudget } from "../../serving/sign
 import { apexOf, diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import { createFamilyFault, listNewUnequalShares } from "../../steering/rules/families.ts";
-import { refuseEmptiedFolder, refuseRemoval } from "../core/removals.ts";
+import { refuseRemoval } from "../core/removals.ts";
 import { explainSteeringShortage } from "../desired/steering-budget.ts";
 import { endsTransfers, NAMED_MAX } from "../review/zone-settings.ts";
 import { type ConfigurationOptions, findPlaces } from "./config-state.ts";
+import { refuseEmptiedFolder } from "./emptied-folder.ts";
 
 /**
  * Returns the fault for which a configuration without errors is refused, or null. The checks
