@@ -176,7 +176,8 @@ test("servers change their addresses", { skip: netnsReason(), timeout: 900_000 }
   await t.test("a backup is recovered elsewhere, and lists its followers and tokens", async () => {
     await one.runHere("token add former --role admin");
     await one.run(`backup ${backup}`);
-    await one.runHere("token revoke former");
+    // It fails while the follower, which may have followed the voter that has moved, is not back.
+    await untilPasses("the token is revoked everywhere", () => one.runHere("token revoke former"));
     await late.run(await makeJoinLine(one, "follower", late));
     await Promise.all([one, two, three].map((voter) => voter.kill()));
 
