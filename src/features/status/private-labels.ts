@@ -5,7 +5,7 @@
  * The samples stay, under pseudonyms, so that alerts still fire.
  */
 import { createHmac, randomBytes } from "node:crypto";
-import { remembered } from "../../base/common/remembered.ts";
+import { indexById, remembered } from "../../base/common/remembered.ts";
 import type { Family, Sample } from "../../runtime/telemetry/metrics.ts";
 import { collectPolicyReach } from "../../steering/resource/chain.ts";
 import { listSteeredPolicyIds } from "../../steering/resource/steered-names.ts";
@@ -13,9 +13,10 @@ import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 
 type State = Pick<DesiredState, "zones" | "policies">;
 
-/** The labels whose value is the name of a zone, or begins with the id of a policy or a pool. */
-const NAMING_LABELS = ["zone", "catalog", "policy", "branch", "pool", "endpoint"];
-const HIDDEN_LABELS = [...NAMING_LABELS, "probe", "address"];
+const ZONE_LABELS = ["zone", "catalog"];
+/** The labels whose value begins with the id of a policy or a pool. */
+const ID_LABELS = ["policy", "branch", "pool", "endpoint"];
+const HIDDEN_LABELS = [...ZONE_LABELS, ...ID_LABELS, "probe", "address"];
 
 /** Random, because a plain hash of a name can be guessed. */
 const PSEUDONYM_KEY = randomBytes(16);
@@ -28,10 +29,12 @@ export function hidePrivateLabels(
   const names = state && collectPrivateNames(state);
   if (names?.size === 0) return families;
 
-  // An endpoint is written `pool/id`, and the version of a rollout `pool~13`.
+  // An endpoint is written `pool/id`, and the version of a rollout `pool~13`. The name of a zone is
+  // not cut, because it may have a slash (RFC 2317).
   const isPrivate = ({ labels }: Sample): boolean =>
     names === null ||
-    NAMING_LABELS.some((label) => names.has(String(labels[label] ?? "").split(/[/~]/, 1)[0]!));
+    ZONE_LABELS.some((label) => names.has(String(labels[label] ?? ""))) ||
+    ID_LABELS.some((label) => names.has(String(labels[label] ?? "").split(/[/~]/, 1)[0]!));
   return families.map((family) => ({
     ...family,
     samples: family.samples.map((sample) => (isPrivate(sample) ? withPseudonyms(sample) : sample)),
@@ -44,7 +47,7 @@ const collectPrivateNames = remembered(({ zones, policies }: State): ReadonlySet
   );
   if (privateZones.length === 0) return new Set();
 
-  const byId = new Map(Array.from(policies, (policy) => [policy.id, policy]));
+  const byId = indexById(policies);
   const collectUsedIds = (users: readonly Zone[]): ReadonlySet<string> => {
     const ids = new Set(users.flatMap(({ steered }) => listSteeredPolicyIds(steered)));
     const used = [...ids].flatMap((id) => byId.get(id) ?? []);
