@@ -12,6 +12,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { deserialize } from "node:v8";
 import { reasonOf } from "../base/common/reason.ts";
+import { LARGE_ANSWERS_PER_SECOND } from "../base/layout/settings.ts";
 import { LAST_BASE_NAME, LAST_GOOD_NAME } from "../reconciler/reload/last-good.ts";
 import type { Saved } from "../reconciler/reload/last-good-format.ts";
 import { withAllNames } from "../reconciler/reload/saved-names.ts";
@@ -131,8 +132,12 @@ function closeLoopback({ api, apiAccess }: NodeConfig): ApiAccess {
 }
 
 function completeNode(node: NodeConfig): NodeConfig {
+  const rateLimit = { ...node.edns.rateLimit, largeAnswersPerSecond: LARGE_ANSWERS_PER_SECOND };
   return {
     ...node,
+    // `false` was the default too, and was not saved.
+    requireForce: true,
+    edns: { ...node.edns, rateLimit },
     apiAccess: closeLoopback(node),
     overload: node.overload ?? overloadFields.parse({}),
     signing: node.signing ?? NODE_SIGNING_DEFAULT,

@@ -18,7 +18,6 @@ import { createFilter, type SortedList } from "../../base/common/sorted-list.ts"
 import { COOKIE_SECRET_SIZE, IDENTITY_SIZE_MAX } from "../../base/layout/limits.ts";
 import {
   identityMarks,
-  LARGE_ANSWERS_PER_SECOND,
   limitModes,
   requestActions,
   settingsFlags,
@@ -154,8 +153,6 @@ function buildRateLimits(
 ): LimitValues {
   return {
     ...rest,
-    // A saved configuration may lack it.
-    largeAnswersPerSecond: rest.largeAnswersPerSecond ?? LARGE_ANSWERS_PER_SECOND,
     keys,
     answerMode: MODES[mode],
     requestMode: MODES[requestMode],

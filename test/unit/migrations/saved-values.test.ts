@@ -25,7 +25,8 @@ test("the files of 0.6.0 are read, also if a newer Node.js has written them", as
     writeFileSync(file, readFileSync(file).fill(99, 1, 2));
 
   assert.deepEqual(await runStep(savedValues, folder), []);
-  const { state } = readLastGood(folder, "/srv/azimuth/single/azimuth.yaml");
+  const { state, node } = readLastGood(folder, "/srv/azimuth/single/azimuth.yaml");
+  assert.equal(node.edns.rateLimit.largeAnswersPerSecond, 200);
   assert.ok(state.zones.some(({ apex }) => apex === "file.example."));
   assert.ok(readSavedSteeringRules(folder)[0].pools.some(({ id }) => id === "web"));
 });
@@ -40,7 +41,7 @@ function createOldConfiguration(t) {
   );
   const { node, state, files, folders } = loadConfig(configFile, { defaultCountryFile: "" }).value;
 
-  const { overload, signing, apiAccess, ...oldNode } = node;
+  const { overload, signing, apiAccess, requireForce, ...oldNode } = node;
   const zones = state.zones.map((zone) => ({
     ...zone,
     steered: [...iterateSteeredNames(zone.steered)],
@@ -68,6 +69,7 @@ test("a configuration gets its defaults and packed names, and its text is read a
   assert.deepEqual([lastGood.node.overload, lastGood.node.signing], [node.overload, node.signing]);
   const { loopbackRole, withoutToken } = lastGood.node.apiAccess;
   assert.deepEqual([loopbackRole, withoutToken], ["none", "select"]);
+  assert.equal(lastGood.node.requireForce, true);
 });
 
 test("an edit is applied to its base, in the same file or in its own", async (t) => {
