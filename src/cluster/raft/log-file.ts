@@ -27,7 +27,7 @@ import { type AsyncAppendLog, openAsyncAppendLog } from "../../state/files/appen
 import { NO_SNAPSHOT } from "../../state/raft/raft.ts";
 import type { Entry, HardState, Ready, SnapshotMeta } from "../../state/raft/types.ts";
 import { isDiskError, type Persist } from "../thread/disk.ts";
-import { syncToDisk, writeDurable } from "../thread/files.ts";
+import { syncIfPresent, writeDurable } from "../thread/files.ts";
 
 /** The persistent state of Raft. */
 export interface LogContent {
@@ -227,7 +227,7 @@ async function createFile(folder: string, number: number, content: LogContent): 
   const path = join(folder, formatFileName(number));
   // The write is asynchronous, because it may have megabytes and heartbeats must go on.
   await writeDurable(path, octets);
-  await syncToDisk(folder);
+  await syncIfPresent(folder);
 
   for (const old of listFileNumbers(folder))
     if (old < number) await rm(join(folder, formatFileName(old)));

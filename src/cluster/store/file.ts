@@ -29,7 +29,7 @@ import {
 } from "../../state/store/database.ts";
 import { type Cursor, openStoreReader, type StoreReader } from "../../state/store/reader.ts";
 import type { Result } from "../../state/store/transaction.ts";
-import { syncToDisk } from "../thread/files.ts";
+import { syncIfPresent } from "../thread/files.ts";
 import type { Batch } from "./batch.ts";
 import { type CallWrites, openWrites } from "./writes.ts";
 
@@ -122,7 +122,7 @@ export function openStoreFile(options: StoreFileOptions): StoreFile {
     if (lastAsideHead === `${version} ${digest}`) return;
 
     const path = await write(() => call("setAside"));
-    await syncToDisk(path);
+    await syncIfPresent(path);
     lastAsideHead = `${version} ${digest}`;
     options.log.warn(
       { path },
@@ -153,8 +153,8 @@ export function openStoreFile(options: StoreFileOptions): StoreFile {
       isOfSingleServer() ? replace(source) : write(() => copyStore(source, state, target)),
     async sync() {
       // SQLite has already synced everything outside its WAL file, and holds no locks on that one.
-      await syncToDisk(join(stateFolder, `${STORE_FILE}-wal`));
-      await syncToDisk(stateFolder);
+      await syncIfPresent(join(stateFolder, `${STORE_FILE}-wal`));
+      await syncIfPresent(stateFolder);
     },
     async close() {
       state.reader.close();

@@ -9,7 +9,7 @@ import { readdirSync, rmSync } from "node:fs";
 import { mkdir, open, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { makeFolder } from "../../base/system/folder.ts";
-import { replaceFile } from "../../state/files/write-file.ts";
+import { replaceFile, syncToDiskAsync } from "../../state/files/write-file.ts";
 import { CHANGE_SIZE_MAX } from "../../state/revision/changes.ts";
 import type { FilePart } from "../../state/revision/documents.ts";
 import { type FileDigest, type Tree, treeText } from "../../state/revision/revision.ts";
@@ -132,11 +132,10 @@ export async function writeDurable(path: string, octets: Uint8Array): Promise<vo
 }
 
 /** Forces a file or folder to disk, if it exists. */
-export async function syncToDisk(path: string): Promise<void> {
-  const handle = await open(path).catch((error: NodeJS.ErrnoException) => {
+export async function syncIfPresent(path: string): Promise<void> {
+  await syncToDiskAsync(path).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== "ENOENT") throw error;
   });
-  await handle?.sync().finally(() => handle.close());
 }
 
 export function digestOf(octets: Uint8Array): FileDigest {
