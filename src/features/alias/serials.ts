@@ -69,7 +69,7 @@ export class Serials {
 
   tick(): void {
     const { loop, now } = this.#host;
-    if (this.#listApexes().size > 0) this.#followOrders();
+    if (this.#aliases.zones.size + this.#listGenerated().size > 0) this.#followOrders();
     if (this.#firstDigests.size + this.#aliases.zones.size === 0) return;
     if (!this.#isWriter()) {
       this.#walkedPublication = -1;
@@ -127,7 +127,7 @@ export class Serials {
     // A zone may have lost its steering while the server was stopped.
     const readsRows = before === null && store.head().version > 0 && store.trouble() === "";
     const rows = readsRows ? store.reader.list(SCOPE, "") : [];
-    const generated = this.#filterGenerated(desired.zones);
+    const generated = this.#listGenerated();
     for (const apex of [...first.keys(), ...rows.map(({ key }) => key)]) {
       if (!isTransferred(findZoneByApex(desired, apex))) first.delete(apex);
       else if (!generated.has(apex)) first.set(apex, EMPTY_DIGEST);
@@ -153,20 +153,23 @@ export class Serials {
     return result;
   }
 
-  #listApexes(): Set<string> {
-    const zones = this.#configuredState?.zones ?? [];
-    return new Set([...this.#aliases.zones.keys(), ...this.#filterGenerated(zones).keys()]);
+  /** The zones whose transfers have flattened names or a generated ZONEMD, by apex. */
+  #listGenerated(): ReadonlyMap<string, Zone> {
+    return this.#filterGenerated(this.#configuredState?.zones ?? []);
   }
 
   /** Follows the drains and other forced states that take endpoints out of transfers. */
   #followOrders(): void {
     const { loop, transfer, now } = this.#host;
     const next = listOrders(loop.core.desired.pops, loop.followedStates());
-    if (next === this.#orders || sameValue([...next], [...this.#orders])) return;
-
+    const isSame = next === this.#orders || sameValue([...next], [...this.#orders]);
+    // Equal orders are taken too, because the caches of transfers compare the objects.
     this.#orders = next;
+    if (isSame) return;
+
     transfer.configured();
-    loop.signing.changed([...this.#listApexes()].filter((apex) => loop.signing.factsOf(apex)));
+    const apexes = new Set([...this.#aliases.zones.keys(), ...this.#listGenerated().keys()]);
+    loop.signing.changed([...apexes].filter((apex) => loop.signing.factsOf(apex)));
     // The other servers get this time to follow, so that none sends the old records with the new serial.
     [this.#walkedPublication, this.#walkAt] = [-1, now() + WALK_MS];
   }

@@ -32,6 +32,8 @@ export function createDigester(aliases: Aliases): Digester {
   let flattened = new WeakMap<Zone, string>();
 
   return (state, orders, zones) => {
+    if (zones.length === 0) return new Map();
+
     const present = [state.pools, state.policies, orders];
     if (present.some((part, i) => part !== steering[i])) flattened = new WeakMap();
     steering = present;
