@@ -67,13 +67,17 @@ export function keepIncludes(place: ZonePlace, soa: RRset, rrsets: readonly RRse
       directives: lines === "" ? "" : `${lines}$ORIGIN ${nameToText(soa.owner)}\n`,
       rrsets: rrsets.map((rrset) => rests.get(rrset) ?? rrset),
       texts,
-      inlined: includes.filter((one) => !kept.includes(one)).map(({ included }) => included!.path),
+      inlined: includes
+        .filter((include) => !kept.includes(include))
+        .map(({ included }) => included!.path),
     };
   };
 
   const copyable = includes.filter(({ included }) => included!.texts !== null);
   // The last case is for files that fit alone, but not together: a $TTL outlasts its file.
-  return keep(copyable) ?? keep(copyable.filter((one) => keep([one]) !== null)) ?? keep([])!;
+  return (
+    keep(copyable) ?? keep(copyable.filter((include) => keep([include]) !== null)) ?? keep([])!
+  );
 }
 
 function readDirectives({ folder, path, exportPath, isZoneFile }: ZonePlace): Directive[] {

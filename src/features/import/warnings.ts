@@ -34,7 +34,7 @@ const MAP_WARNINGS: ReadonlySet<FaultKey> = new Set(["MAP_DATABASE_FIELDS", "MAP
 export function noteWarnings(
   config: string,
   warnings: readonly Fault[],
-  from?: string,
+  from: string,
 ): readonly ImportNote[] {
   const changing = warnings.filter(({ key }) => mayChangeAnswers(key, from));
   if (changing.length === 0) return [];
@@ -61,7 +61,7 @@ export function noteWarnings(
   return [...notes.values()];
 }
 
-function mayChangeAnswers(key: FaultKey, from: string | undefined): boolean {
+function mayChangeAnswers(key: FaultKey, from: string): boolean {
   // Azimuth guesses the TTL that these servers guess.
   if (key === "ZONE_TTL_UNSET" && (from === "bind" || from === "powerdns")) return false;
   return ZONE_WARNINGS.has(key) || RULE_WARNINGS.has(key) || MAP_WARNINGS.has(key);

@@ -7,7 +7,6 @@
 
 import { dirname, join, relative, resolve } from "node:path";
 import { type Draft, type ImportedFile, note, type ZoneSyntax } from "./draft.ts";
-
 import { removeMark } from "./files.ts";
 import { readZoneOctets } from "./read.ts";
 import { removeByteOrderMark, scanZoneFile, withTtl } from "./zone-records.ts";
@@ -34,13 +33,8 @@ export function correctZoneFiles(draft: Draft): void {
     const tree = file === undefined || written.has(file) ? null : readFileTree(file, syntax.folder);
     if (file === undefined || tree === null) continue;
 
-    if (
-      syntax.hasLocalTtl &&
-      tree
-        .values()
-        .drop(1)
-        .some((text) => /^\$TTL/im.test(text))
-    ) {
+    const includedTexts = [...tree.values()].slice(1);
+    if (syntax.hasLocalTtl && includedTexts.some((text) => /^\$TTL/im.test(text))) {
       const text = `zone ${apex}: the $TTL of an included file now applies after that file too`;
       note(draft, { file, line: 0 }, text, { kind: "approximated", zone: apex });
     }
@@ -82,7 +76,7 @@ function lacksTtl(
 }
 
 /** A string cannot be much longer. A larger file stays where it is. */
-const FILE_SIZE_MAX = 256 * 1024 * 1024;
+const COPY_SIZE_MAX = 256 * 1024 * 1024;
 
 /** Returns null if a file cannot be read, which the check of the result reports. `folder` is that of `ZoneSyntax`. */
 export function readFileTree(file: string, folder?: string): FileTree | null {
@@ -90,7 +84,7 @@ export function readFileTree(file: string, folder?: string): FileTree | null {
   // The loop also visits the files that it adds.
   const files = new Set([file]);
   for (const from of files) {
-    const octets = readZoneOctets(from, FILE_SIZE_MAX);
+    const octets = readZoneOctets(from, COPY_SIZE_MAX);
     if (typeof octets === "string") return null;
 
     const text = Buffer.from(removeByteOrderMark(removeMark(octets))).toString("latin1");

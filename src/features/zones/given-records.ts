@@ -6,6 +6,7 @@
  */
 
 import { type Fault, severityOf } from "../../base/common/faults.ts";
+import { listText } from "../../base/common/list-text.ts";
 import { NEW_RECORDS_MAX, ZONE_FILE } from "../../base/common/new-zone.ts";
 import { type Volume } from "../../base/common/volume.ts";
 import { estimateObjects } from "../../base/system/budget/estimates.ts";
@@ -156,11 +157,7 @@ function refuseDifferences(faults: readonly Fault[], request: Given): ZoneFailur
     Map.groupBy(notes, ({ reason }) => reason),
     ([reason, group]) => {
       const records = [...new Set(group.flatMap(({ record }) => record ?? []))];
-      const rest =
-        records.length > DIFFERING_MAX ? `, and ${records.length - DIFFERING_MAX} more` : "";
-      return records.length === 0
-        ? reason
-        : `${reason}: ${records.slice(0, DIFFERING_MAX).join(", ")}${rest}`;
+      return records.length === 0 ? reason : `${reason}: ${listText(records, DIFFERING_MAX)}`;
     },
   );
   // A plain zone file has no provider, and means what it would mean in the configuration.

@@ -66,7 +66,7 @@ export class EditReport {
   /** Adds harms to the report, and logs them. */
   addHarms(harms: readonly string[], apex?: string): void {
     for (const harm of harms) {
-      this.logHarm(harm);
+      this.#logHarm(harm);
       this.addLine(harm, apex);
     }
     // In a cluster only the first revision is reviewed here, so all harms are those of joining.
@@ -74,7 +74,7 @@ export class EditReport {
       this.#joiningHarms = [...this.#joiningHarms, ...harms].slice(0, LINES_MAX);
   }
 
-  logHarm(harm: string): void {
+  #logHarm(harm: string): void {
     this.#log.warn({ harm }, "the edited configuration does harm");
   }
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Finds the harms of a change of records: names that disappear, address families, services and
- * protections that are lost, and DNSSEC chains of trust that break. Each harm is a line of warning for the operator.
- * `RecordReview` has the rules. `reviewRecords` applies them to a change by API or UPDATE, and
- * versions.ts to an edited file.
+ * protections that are lost, and DNSSEC chains of trust that break. Each harm is a line of warning
+ * for the operator. `RecordReview` has the rules. `reviewRecords` applies them to a change by API or
+ * UPDATE, and versions.ts to an edited file.
  */
 
 import type { AliasEffects } from "../../base/common/alias-id.ts";

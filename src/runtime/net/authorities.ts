@@ -33,8 +33,8 @@ export function createTlsContextCache(): (
     const loaded = certificate === "" ? loadTrustContext(ca) : loadIdentity(ca, certificate, key);
     const keepsLastGood = typeof loaded === "string" && typeof cached?.context === "object";
     const context = keepsLastGood ? cached.context : loaded;
-    const mayPass = typeof loaded === "string" && isTransient(loaded);
-    if (!mayPass) cache.set(cacheKey, { stamp, context });
+    const isTransientFailure = typeof loaded === "string" && isTransient(loaded);
+    if (!isTransientFailure) cache.set(cacheKey, { stamp, context });
     return context;
   };
 }

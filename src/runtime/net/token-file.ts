@@ -28,7 +28,7 @@ export function createTokenCache(readFile = readToken): (file: string) => string
     const fresh = readFile(file);
     const token =
       typeof cached?.token === "string" && typeof fresh !== "string" ? cached.token : fresh;
-    if (!mayPass(fresh)) cache.set(file, { stamp, token });
+    if (!isTransientFailure(fresh)) cache.set(file, { stamp, token });
     return token;
   };
 }
@@ -47,11 +47,11 @@ export function createSecretHeaderCache(): (secret: SecretHeader) => string | Er
 
     const value = readSecret(secret);
     if (typeof value === "string") cache.set(key, { stamp, value });
-    return mayPass(value) ? (cached?.value ?? value) : value;
+    return isTransientFailure(value) ? (cached?.value ?? value) : value;
   };
 }
 
-const mayPass = (read: string | Error): boolean =>
+const isTransientFailure = (read: string | Error): boolean =>
   read instanceof Error && isTransient(read.message);
 
 export function readSecret({ header, file, isToken }: SecretHeader): string | Error {

@@ -22,11 +22,14 @@ const GROWTH_SIZE = 16 * 1024;
  * Returns the whole file, or more than CONFIG_SIZE_MAX bytes of one that is too large. The reported
  * size is only a hint: a device has none, and may never end. `spare` is an earlier result that is
  * no longer needed, and whose memory may be reused. Throws while the file is being written, unless
- * the caller `takesPart` of it.
+ * `acceptsUnfinished` is set.
  */
 export function readConfig(
   path: string,
-  { spare, takesPart }: { readonly spare?: Uint8Array | undefined; readonly takesPart?: true } = {},
+  {
+    spare,
+    acceptsUnfinished,
+  }: { readonly spare?: Uint8Array | undefined; readonly acceptsUnfinished?: true } = {},
 ): Uint8Array {
   const fd = openSync(path, "r");
   try {
@@ -49,7 +52,7 @@ export function readConfig(
       octets = larger;
     }
 
-    if (opened.isFile() && !takesPart) requireWhole(fd, opened);
+    if (opened.isFile() && !acceptsUnfinished) requireWhole(fd, opened);
     return octets.subarray(0, filled);
   } finally {
     closeSync(fd);

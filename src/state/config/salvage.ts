@@ -68,7 +68,7 @@ export function salvageNode(file: string, machine = describeThisMachine()): Node
 
 function tryReadConfig(path: string) {
   try {
-    return { octets: readConfig(path, { takesPart: true }), reason: "" };
+    return { octets: readConfig(path, { acceptsUnfinished: true }), reason: "" };
   } catch (error) {
     return { octets: null, reason: reasonOf(error) };
   }

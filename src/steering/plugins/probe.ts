@@ -100,8 +100,8 @@ export interface IcmpSocket {
 }
 
 /**
- * The callbacks of an attempt. The first five end it; the others
- * record details for its result.
+ * The callbacks of an attempt. `passed`, `redirected`, `failed`, `broken` and `abstained` end it; the
+ * others record details for its result.
  */
 export interface Settle {
   /** `agoMs`: the answer arrived that long before this call. */

@@ -12,7 +12,7 @@ import { isHidden } from "../../base/common/alias-id.ts";
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { indexById } from "../../base/common/remembered.ts";
 import { collectPolicyReach, findNamedPolicy } from "../resource/chain.ts";
-import { type PlaceOf } from "../resource/place.ts";
+import type { PlaceOf } from "../resource/place.ts";
 import { sampleEndpoints } from "../resource/sample-endpoints.ts";
 import { listPoliciesWithShares, listRuleSteps } from "../resource/shares.ts";
 import { listSteeringRows } from "../resource/steered-names.ts";

@@ -32,7 +32,10 @@ export interface WrittenNode {
 /** Returns the state folder that a configuration names, or null if the file cannot be read. */
 export function readStateFolder(file: string): string | null {
   try {
-    return resolve(dirname(file), readStateOption(file, readConfig(file, { takesPart: true })));
+    return resolve(
+      dirname(file),
+      readStateOption(file, readConfig(file, { acceptsUnfinished: true })),
+    );
   } catch {
     // The loader reports why.
     return null;
