@@ -18,9 +18,13 @@ export interface ControlHost extends Host {
   readonly firstTable: Promise<void>;
   /** Applies the configuration again if its catalogs list other zones. */
   readonly checkCatalogs: () => void;
+  /** While a forced reload runs, zone files may lose most of their names. */
+  readonly forcedReloads: { running: number };
 }
 
 /** The parts that exist before the sources. */
 export type Basics = Thread & Pick<ControlHost, "memory" | "transitions" | "servesSaved">;
 /** The parts that exist before the loop. */
-export type WithSources = Basics & Sources & Pick<ControlHost, "files" | "checkCatalogs">;
+export type WithSources = Basics &
+  Sources &
+  Pick<ControlHost, "files" | "checkCatalogs" | "forcedReloads">;

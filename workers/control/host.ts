@@ -18,6 +18,7 @@ import { readHistory } from "../../src/features/overview/saved-history.ts";
 import { createKnownZones } from "../../src/reconciler/jobs/known-zones.ts";
 import { createLoop, type Loop } from "../../src/reconciler/jobs/loop.ts";
 import { createSaver } from "../../src/reconciler/jobs/saver.ts";
+import { guardsFiles } from "../../src/reconciler/reload/config-refusals.ts";
 import { createAccessKeeper } from "../../src/reconciler/reload/saved-access.ts";
 import { createServices } from "../../src/reconciler/service-host/create-services.ts";
 import { createExplainer, type Explainer } from "../../src/reconciler/service-host/explainer.ts";
@@ -160,6 +161,8 @@ function openLoop(host: WithSources) {
     store: host.store,
     revision: () => (data.node.cluster ? (configuration.state.loaded.revision ?? 0) : undefined),
     bounds: () => findRevisionBounds(configuration.state.loaded),
+    guardsNames: () =>
+      host.forcedReloads.running === 0 && guardsFiles(configuration.state.loaded.node),
     places: () => configuration.placeOf,
     known: knownZones,
     tracer: () => services.get(telemetryService).tracer,

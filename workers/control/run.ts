@@ -109,7 +109,7 @@ export async function runControl(
   await new Promise<void>((stop) => {
     takeCommands((command) => {
       if (command.kind === "stop") stop();
-      else if (command.kind === "reload") void host.reload();
+      else if (command.kind === "reload") void host.reload(false);
       else if (command.kind === "vantages" || command.kind === "followed") failover.take(command);
       else if (command.kind === "store-changed") host.store.poll();
       else services.onCommand(command);

@@ -20,6 +20,7 @@ import {
 } from "../../src/reconciler/desired/transfer.ts";
 import { createTransferWantedCache } from "../../src/reconciler/desired/wanted-transfers.ts";
 import type { Loop } from "../../src/reconciler/jobs/loop.ts";
+import { hasLostNames } from "../../src/reconciler/jobs/lost-names.ts";
 import { createEditReview } from "../../src/reconciler/live-review/edits.ts";
 import { createRolloutReview } from "../../src/reconciler/live-review/rollout.ts";
 import { createChangedFiles } from "../../src/reconciler/reload/changed-files.ts";
@@ -85,8 +86,9 @@ export function openSources(
     ...sources,
     review,
     rollout: createRolloutReview(host),
+    forcedReloads: { running: 0 },
     reloadFiles: createReloads(() => reloadAll(host())),
-    reload: () => reloadAndConfirm(host()),
+    reload: (force) => reloadOnRequest(host(), force),
     checkCatalogs() {
       if (configuration.state.isConfigured && checkCatalogMembers(host())) configuration.apply();
     },
@@ -154,8 +156,8 @@ function openStoredZones(host: () => Host, log: Log, stateFolder: string): Store
 function traceReloads(configuration: Configuration, { services }: Thread): Configuration {
   return {
     ...configuration,
-    reload(asked, members) {
-      const work = (): boolean => configuration.reload(asked, members);
+    reload(isConfirmed, members) {
+      const work = (): boolean => configuration.reload(isConfirmed, members);
       return services.get(telemetryService).tracer?.reload(work) ?? work();
     },
   };
@@ -184,19 +186,20 @@ function openTransfer(
 }
 
 /**
- * Reloads at an operator's request. This also confirms catalog changes that remove most zones, even
- * those just read.
+ * Reloads at an operator's request. If it confirms removals, that includes those of catalogs that
+ * were just read.
  */
-async function reloadAndConfirm(host: ControlHost): Promise<ReloadResult> {
+async function reloadOnRequest(host: ControlHost, force: boolean): Promise<ReloadResult> {
   retrySetbacks(host);
   host.post({ kind: "reload" });
-  const result = await host.reloadFiles();
+  const result = await (force ? reloadByForce(host) : host.reloadFiles());
 
   // Read the catalogs, so that the confirmation covers their latest changes. The second check
   // applies what was confirmed.
   host.checkCatalogs();
-  host.catalogs.confirm();
-  if (result.ok) host.services.confirmed();
+  const isConfirmed = force || !host.configuration.state.loaded.node.requireForce;
+  host.catalogs.retryHeld(isConfirmed);
+  if (isConfirmed && result.ok) host.services.confirmed();
   host.checkCatalogs();
 
   const server = { configFile: host.data.configFile, stateFolder: host.stateFolder };
@@ -206,4 +209,19 @@ async function reloadAndConfirm(host: ControlHost): Promise<ReloadResult> {
   host.log.warn({ edits }, "the reload has not brought all edits into force");
   const reasons = [...result.reasons, ...edits];
   return { ...result, ok: false, reasons, ...(result.ok && { isPartial: true }) };
+}
+
+/** It is not combined with other reloads, because they confirm nothing. */
+async function reloadByForce(host: ControlHost): Promise<ReloadResult> {
+  const { loop, forcedReloads } = host;
+  forcedReloads.running += 1;
+  try {
+    // Their files have not changed, so the reload itself would skip them.
+    const refused = [...loop.core.zones.faulty.values()].filter(hasLostNames);
+    const zones = refused.map(({ zone }) => zone.apex);
+    if (zones.length > 0) loop.feed({ kind: "files-changed", now: nowMs(), zones, maps: [] });
+    return await reloadAll(host, true);
+  } finally {
+    forcedReloads.running -= 1;
+  }
 }

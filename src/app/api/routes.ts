@@ -45,6 +45,15 @@ const transitionsQuery = limitQuery.extend({
     .describe("Only entries of these kinds, such as `pop,forced`."),
 });
 
+const reloadQuery = deferStrictObject(() => ({
+  force: z
+    .enum(["true", "false"])
+    .default("false")
+    .describe(
+      "Confirm the removal of most zones, of a folder's zones, or of most names of a zone.",
+    ),
+}));
+
 const auditId = z
   .string()
   .regex(/^\d{1,20}-\d{1,15}$/, "is not the id of an entry")
@@ -137,7 +146,7 @@ export const routes: readonly RouteRow[] = [
     role: "operate",
     path: "/api/v1/reload",
     doc: "Reads the configuration and the zone files again. The reply is sent when they are in force or refused.",
-    query: noQuery,
+    query: reloadQuery,
     replies: [
       one("Condition", "Everything is in force."),
       one(
@@ -146,8 +155,8 @@ export const routes: readonly RouteRow[] = [
         422,
       ),
     ],
-    handle: async (view) => {
-      const result = await view.reload();
+    handle: async (view, { force }) => {
+      const result = await view.reload(force === "true");
       if (result.ok) return jsonReply(result);
       if (result.isPending)
         return problemReply(

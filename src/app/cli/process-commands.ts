@@ -105,11 +105,18 @@ const verbs: readonly Verb<ProcessActions>[] = [
     summary: "reload the configuration and the zone files",
     doc: "Waits until the new version is in force or has been refused, and prints errors.",
     arguments: [],
-    options: ofServer,
+    options: [
+      {
+        flags: "--force",
+        doc: "Confirm the removal of most zones, of a folder's zones, or of most names of a zone.",
+      },
+      ...ofServer,
+    ],
     negative:
       "an edit is not in force: it was refused, needs a restart, or in a cluster needs `apply`",
     examples: [{ line: "azimuth reload", doc: "load changed files" }],
-    run: (call) => withServer(call, runReload),
+    run: (call: Call<{ readonly force?: true }, ProcessActions>) =>
+      withServer(call, (context) => runReload(context, call.options.force === true)),
   },
   {
     name: "stop",
@@ -125,8 +132,8 @@ const verbs: readonly Verb<ProcessActions>[] = [
 
 export const processCommands: Commands = { heading: "Run", verbs: withActions(handlers, verbs) };
 
-function runReload(context: ServerContext): Promise<number> {
-  return ask(context, apiCall("reload"), {
+function runReload(context: ServerContext, force: boolean): Promise<number> {
+  return ask(context, apiCall("reload", { query: { force } }), {
     print: ({ warnings = [] }) =>
       ["The configuration is in force.", ...warnings, ""].map(printable).join("\n"),
     code: ({ ok }) => (ok ? exitCodes.GOOD : exitCodes.NEGATIVE),

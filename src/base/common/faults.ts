@@ -61,7 +61,7 @@ export const faults = {
   },
   CONFIG_ZONES_REMOVED: {
     severity: "error",
-    text: "a change that removes most of the zones, or all of a folder, is not applied automatically; use `azimuth reload` to apply it",
+    text: "a change that removes most of the zones, or all of a folder, is not applied automatically; use `azimuth reload --force` to apply it",
     see: "docs/run.md",
   },
   CONFIG_SHARED: {
@@ -918,6 +918,11 @@ export const faults = {
     severity: "warning",
     text: "NSEC3 records that match no NSEC3PARAM of the apex are ignored",
     see: "RFC 5155 §7.1",
+  },
+  ZONE_NAMES_REMOVED: {
+    severity: "error",
+    text: "a file that was written in place and has lost most of its names may be unfinished; use `azimuth reload --force` to serve it",
+    see: "docs/changes.md",
   },
   ZONE_BOGUS: {
     severity: "error",

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the file of the C++ addon. src/runtime/dataplane/native.ts loads and checks it. */
+/** Finds and opens the C++ addon. src/runtime/dataplane/native.ts checks its exports, and words the refusals. */
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, resolve } from "node:path";
+import { FINGERPRINT } from "../layout/gen/enums.ts";
 
 /**
  * Paths of a built addon, relative to the package root: in a checkout, then in a container image.
@@ -14,6 +15,24 @@ export const ADDON_PATHS = ["native/build/azimuth.node", "native/prebuilt/azimut
  * (docs/internals/packaging.md). It exists only for glibc.
  */
 export const PLATFORM_PACKAGE = `@azimuth-dns/native-${process.platform}-${process.arch}-gnu`;
+
+type OpenedAddon =
+  | { readonly kind: "open"; readonly exported: object }
+  | { readonly kind: "unloadable"; readonly reason: string }
+  | { readonly kind: "foreign" | "other-layout" };
+
+/** Never throws. Of an addon with another memory layout, only the fingerprint is read. */
+export function openAddon(file: string): OpenedAddon {
+  try {
+    const exported = createRequire(import.meta.url)(file);
+    if (typeof exported.layoutFingerprint !== "function") return { kind: "foreign" };
+    if (exported.layoutFingerprint() !== FINGERPRINT) return { kind: "other-layout" };
+    return { kind: "open", exported };
+  } catch (error) {
+    // For example, it was built for another C library or processor, or the file is missing.
+    return { kind: "unloadable", reason: (error as Error).message.split("\n")[0]! };
+  }
+}
 
 /** Null if there is no addon, or it is turned off. `choice` is the value of AZIMUTH_NATIVE. */
 export function locateAddon(choice = process.env["AZIMUTH_NATIVE"] ?? ""): string | null {

@@ -7,9 +7,8 @@
  * the processes of the same user, and all of them to root.
  */
 import { type BigIntStats, constants, fstatSync, lstatSync, readdirSync, statSync } from "node:fs";
-import { createRequire } from "node:module";
 import { BEING_WRITTEN, reasonOf } from "../common/reason.ts";
-import { locateAddon } from "./addon-file.ts";
+import { locateAddon, openAddon } from "./addon-file.ts";
 
 interface WriterCalls {
   hasWriter(descriptor: number): boolean;
@@ -42,14 +41,10 @@ let calls: WriterCalls | null | undefined;
 
 function loadCalls(): WriterCalls | null {
   if (calls !== undefined) return calls;
-  calls = null;
-  try {
-    const file = locateAddon();
-    const addon = file === null ? {} : createRequire(import.meta.url)(file);
-    if ("hasWriter" in addon) calls = addon as WriterCalls;
-  } catch {
-    // The server reports why it has no addon.
-  }
+  const file = locateAddon();
+  const addon = file === null ? null : openAddon(file);
+  const isUsable = addon?.kind === "open" && "hasWriter" in addon.exported;
+  calls = isUsable ? (addon.exported as WriterCalls) : null;
   return calls;
 }
 

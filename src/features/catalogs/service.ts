@@ -24,7 +24,7 @@ import { openLossGuard } from "./loss.ts";
 const RETRY_MS = 2000;
 
 const HELD_BACK_TEXT =
-  "is held back: the store was lost, so the catalog would lack the zones that were made by API, and secondaries would delete them. Restore a backup, or add these zones again and confirm with `azimuth reload`";
+  "is held back: the store was lost, so the catalog would lack the zones that were made by API, and secondaries would delete them. Restore a backup, or add these zones again and confirm with `azimuth reload --force`";
 
 export const service = defineService("catalogs", (host): Service => {
   const { configuration, storedZones } = host;
@@ -62,7 +62,6 @@ export const service = defineService("catalogs", (host): Service => {
       for (const catalog of listHeldBack())
         host.log.warn({ catalog }, `a catalog ${HELD_BACK_TEXT}`);
     },
-    /** Called when the operator reloads. */
     confirmed() {
       if (listHeldBack().length === 0) return;
       loss.confirm();

@@ -34,6 +34,10 @@ export function sizeOfStamp(stamp: string): number {
     : Number.parseInt(stamp.slice(sizeAt, sizeAt + 12), 10);
 }
 
+export function inodeOf(stamp: string): string {
+  return stamp.slice(stamp.lastIndexOf("-") + 1);
+}
+
 /** Whether two stamps show the same file with the same text. The ctime is ignored, since a rename changes it. */
 export function isSameText(a: string, b: string): boolean {
   const withoutChange = (stamp: string): string => stamp.replace(/-\d+(-\d+)$/, "$1");
@@ -41,8 +45,8 @@ export function isSameText(a: string, b: string): boolean {
 }
 
 /**
- * Whether a later stamp shows the same file (the same inode, its fourth part) with a greater size.
+ * Whether a later stamp shows the same file (the same inode) with a greater size.
  */
 export function hasGrown(before: string, after: string): boolean {
-  return before.split("-")[3] === after.split("-")[3] && sizeOfStamp(after) > sizeOfStamp(before);
+  return inodeOf(before) === inodeOf(after) && sizeOfStamp(after) > sizeOfStamp(before);
 }

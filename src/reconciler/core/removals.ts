@@ -5,8 +5,9 @@
  *
  * Why there is a limit: a truncated file, a folder that is not mounted and a generator that failed
  * half way all look like a configuration with fewer zones. A resolver that gets REFUSED stays away
- * for longer than the file is broken. An operator confirms the removal with SIGHUP or `azimuth
- * reload`. A change that was only noticed on disk confirms nothing.
+ * for longer than the file is broken. An operator confirms the removal with `azimuth reload
+ * --force`. A plain reload or SIGHUP may come from a certificate hook, and confirms it only with
+ * `requireForce: false`. A change that was only noticed on disk confirms nothing.
  *
  * Zones that were created by API do not count, because their number is no evidence that the files
  * are complete.
@@ -26,7 +27,7 @@ const NAMED_MAX = 5;
  * zones decides.
  */
 const MASS_REMOVAL_MIN = 2;
-export const HOW_TO_CONFIRM = "If this is intended, run `azimuth reload` or send SIGHUP";
+export const HOW_TO_CONFIRM = "If this is intended, run `azimuth reload --force`";
 
 /** Apexes that are in `before` and not in `after`, in the order of `before`. */
 export function listRemovedApexes(before: Zones, after: Zones): readonly string[] {
@@ -54,10 +55,12 @@ export function countGuarded({ zones }: Zones): number {
  * allowed.
  */
 export function describeMassRemoval(gone: readonly string[], total: number): string | null {
-  const isMajority = gone.length >= MASS_REMOVAL_MIN && gone.length > total / 2;
-  if (gone.length === 0 || (!isMajority && gone.length < total)) return null;
+  if (gone.length === 0 || (!isMajority(gone.length, total) && gone.length < total)) return null;
   return `${gone.length} of ${total} zones would be removed: ${formatApexes(gone)}. ${HOW_TO_CONFIRM}`;
 }
+
+export const isMajority = (goneCount: number, total: number): boolean =>
+  goneCount >= MASS_REMOVAL_MIN && goneCount > total / 2;
 
 /**
  * Returns one log note for all removed zones. It is the only record of why queries for them are

@@ -67,8 +67,8 @@ export interface CatalogState {
   unsaved: boolean;
   /** Why the last write failed. It is tried again at each check, and logged once. */
   failure: string | null;
-  /** The catalogs for which an operator has confirmed a mass removal (G5), until the next check. */
-  readonly confirmed: Set<string>;
+  /** The held catalogs that the next check reads again, and whether they may remove most zones (G5). */
+  readonly retries: Map<string, { readonly isConfirmed: boolean }>;
 }
 
 /** Null for a zone that is no catalog. */

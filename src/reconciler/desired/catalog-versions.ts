@@ -53,10 +53,11 @@ function readCatalogIfNew(
   const { serial, shardDigests } = header;
   const before = seen.get(apex);
   const isSeen = before?.serial === serial && sameOctets(before.digests, shardDigests);
-  // An operator's confirmation is used up here. It holds only for the version that was held, and
-  // makes that version be read again.
-  const isConfirmed = tracker.confirmed.delete(apex) && isSeen;
-  if (isSeen && !isConfirmed) return false;
+  // An operator's confirmation is used up here. It holds only for the version that was held.
+  const retry = tracker.retries.get(apex);
+  tracker.retries.delete(apex);
+  if (isSeen && retry === undefined) return false;
+  const isConfirmed = isSeen && retry?.isConfirmed === true;
 
   const version = { serial, digests: shardDigests.slice() };
   const lastGood = lists.get(apex);

@@ -68,10 +68,10 @@ export interface Catalogs {
    */
   handedOn(): readonly string[];
   /**
-   * Confirms a mass removal (G5): the next check removes the members that the current versions no
-   * longer list.
+   * Makes the next check read the held versions again. With `isConfirmed` it removes the members
+   * that they no longer list (G5).
    */
-  confirm(): void;
+  retryHeld(isConfirmed: boolean): void;
   /** The apexes of the catalogs. */
   apexes(): readonly string[];
   /** The catalogs of which no check has seen a version yet. */
@@ -116,7 +116,7 @@ export function createCatalogs(
     counts: new Map(),
     unsaved: false,
     failure: null,
-    confirmed: new Set(),
+    retries: new Map(),
   };
   const catalogsIn = createFilter<Zone>(apexOf, ({ transfer }) => Boolean(transfer.catalog));
   return {
@@ -161,9 +161,9 @@ export function createCatalogs(
       saveIfChanged(tracker);
       return files;
     },
-    confirm() {
+    retryHeld(isConfirmed) {
       for (const [apex, { isHeld }] of tracker.seen)
-        if (isHeld === true) tracker.confirmed.add(apex);
+        if (isHeld === true) tracker.retries.set(apex, { isConfirmed });
     },
     apexes: () => tracker.apexes,
     memberOf: (apex) => findMembership(tracker, apex),

@@ -41,6 +41,7 @@ import { NEVER } from "../core/zone-work.ts";
 import { findValidVersion, refuseBogusFile, type ValidVersion } from "../review/valid-version.ts";
 import { takeBuildResult } from "./build-results.ts";
 import type { Edits } from "./edits.ts";
+import { refuseLostNames } from "./lost-names.ts";
 import { sourceInForce } from "./parts.ts";
 import { type Work } from "./queue.ts";
 import { commonStoreJob, hasCommonJob, makeStoreJob, type RowParts } from "./wanted-rows.ts";
@@ -84,11 +85,20 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
     const unsaved = isSecondary(zone) ? builds.unsaved.get(apex) : undefined;
     return unsaved === undefined ? zone : { ...zone, unsaved };
   };
-  const acceptResult = (work: Work, zone: ZoneToCompile, result: CompiledZone): void => {
+  const guardsNames = (): boolean => parts.guardsNames?.() ?? false;
+  const acceptResult = (
+    work: Work,
+    zone: ZoneToCompile,
+    result: CompiledZone,
+    isGuarded: boolean,
+  ): void => {
     edits.keep(result, zone);
+    const loss = isGuarded ? refuseLostNames(parts, zone, result) : null;
+    // An edit of steered names would take the refused file for the served one.
+    if (loss !== null) edits.retain((apex) => apex !== work.apex);
     const bogus = findBogusRefusal(parts, zone, result);
     const refusal =
-      bogus?.fault ?? (result.built && builds.admit(work.apex, result.built.policies));
+      bogus?.fault ?? loss ?? (result.built && builds.admit(work.apex, result.built.policies));
     takeBuildResult(parts, work, zone, result, refusal);
     if (bogus !== null) work.blocked = { by: "validity", retryAt: parts.now() + bogus.retryMs };
   };
@@ -108,7 +118,7 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
       const result = checkedResult ?? (findValid(parts, zone) ? null : edits.ofFiles(zone));
       // Without a result the zone stays outdated, and its next job is a build.
       work.isEditRefused = work.isOutdated = result === null;
-      if (result !== null) acceptResult(work, zone, result);
+      if (result !== null) acceptResult(work, zone, result, guardsNames());
     },
     build(work) {
       if (!parts.queue.begin(work, "build")) return false;
@@ -116,11 +126,14 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
       // This build is the retry of a blocked zone, so no further one is due.
       if (work.blocked !== null) work.blocked.retryAt = NEVER;
       const zone = findWantedZone(work);
+      // A large build may outlast the reload that has confirmed it.
+      const wasGuarded = guardsNames();
       // A null result means that a later change has interrupted the build. `queue.end` is false if
       // the job was cancelled.
       const done: Build["done"] = (result) => {
         work.restarts = result === null ? work.restarts + 1 : 0;
-        if (parts.queue.end(work) && result !== null) acceptResult(work, zone, result);
+        if (parts.queue.end(work) && result !== null)
+          acceptResult(work, zone, result, wasGuarded && guardsNames());
       };
 
       const result = compileWithoutJob(parts, zone);

@@ -31,6 +31,8 @@ export interface Surroundings {
   readonly revision?: () => number | undefined;
   /** The files that this revision may read. */
   readonly bounds?: () => FileBounds | undefined;
+  /** Whether a zone file that has lost most of its names is refused now (lost-names.ts). */
+  readonly guardsNames?: () => boolean;
   /** Null if tracing is off. */
   readonly tracer?: () => Tracer | null;
   /** Called when the table or its plans have changed, so that they must be saved. */

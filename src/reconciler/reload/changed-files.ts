@@ -41,7 +41,7 @@ const GROUP_MS = 100;
  */
 const GONE_SHARE_MAX = 1 / 20;
 /** No operator has asked for the reloads of this file, so they may not remove most zones. */
-const UNASKED = false;
+const UNCONFIRMED = false;
 /** The number of a revision ends within this many octets of the list of its files. */
 const REVISION_END_MAX = 12;
 
@@ -258,7 +258,7 @@ function createBackgroundReload({ configuration }: ChangedFilesOptions) {
       while (isWanted && !isClosed) {
         isWanted = false;
         const members = await findChangedMembers(configuration().state.loaded);
-        if (!isClosed) configuration().reload(UNASKED, members);
+        if (!isClosed) configuration().reload(UNCONFIRMED, members);
       }
       isRunning = false;
     },
@@ -275,7 +275,7 @@ function createBackgroundReload({ configuration }: ChangedFilesOptions) {
 function retryTransient({ state, reload, refresh }: Configuration): void {
   const hasTransient = (faults: readonly Fault[]) =>
     faults.some(({ detail }) => isTransient(detail));
-  if (state.isRefused && hasTransient(state.faults)) reload(UNASKED);
+  if (state.isRefused && hasTransient(state.faults)) reload(UNCONFIRMED);
   else if (hasTransient(state.credentialFaults)) refresh();
 }
 
@@ -297,9 +297,9 @@ function handleChangedFiles(
     // The changed members are unknown, and listing large folders here would block the thread.
     void backgroundReload.request();
   } else if (needsReload) {
-    isReloaded = reload(UNASKED, members);
+    isReloaded = reload(UNCONFIRMED, members);
     // A reload that was refused for a lack of memory is repeated once.
-    if (!isReloaded) void reloadAfterShortage({ state, reload }, UNASKED);
+    if (!isReloaded) void reloadAfterShortage({ state, reload }, UNCONFIRMED);
   }
 
   // Without a successful reload, the configuration in force still needs its renewed certificates.

@@ -28,19 +28,17 @@ export function findRefusal(
   { composer, data }: ConfigurationOptions,
   desired: () => DesiredState,
   next: LastGood,
-  asked: boolean,
+  isConfirmed: boolean,
 ): Fault | null {
   const [before, after] = [desired(), composer.extend(next.state)];
   // The members of catalogs count too: removing a catalog removes them, and their saved data.
-  const removal = asked
+  const removal = isConfirmed
     ? null
     : (refuseRemoval(before, after, data.configFile) ??
       refuseEmptiedFolder(() => before, { ...next, state: after }, next.faults ?? []));
-  // `apply` has reviewed a revision, and its operator may have forced it.
-  const isUnreviewed = next.node.requireForce && !next.node.cluster;
   const refusal =
     removal ??
-    (isUnreviewed ? refuseEndOfTransfers(before, after, data.configFile) : null) ??
+    (guardsFiles(next.node) ? refuseEndOfTransfers(before, after, data.configFile) : null) ??
     refuseSteeringGrowth(before, after, data.configFile) ??
     refuseZoneGrowth(before, after, data.configFile) ??
     refuseUnequalShares(before, after, next, data.configFile);
@@ -57,6 +55,10 @@ export function findRefusal(
     ? excess
     : null;
 }
+
+/** Whether harmful edits of files need an order. In a cluster, `apply` has reviewed them. */
+export const guardsFiles = ({ requireForce, cluster }: LastGood["node"]): boolean =>
+  requireForce && !cluster;
 
 function refuseEndOfTransfers(before: DesiredState, after: DesiredState, file: string) {
   const cutOff = diffZones(before, after).put.filter((zone) => {

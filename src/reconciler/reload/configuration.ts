@@ -8,7 +8,7 @@
  *
  * The previous configuration stays in force in three cases:
  * - The new one has an error, or its plans do not fit into memory.
- * - It removes most of the zones, or all of a folder, and no operator has requested the reload. A
+ * - It removes most of the zones, or all of a folder, and no operator has confirmed that. A
  *   truncated file, or a folder that is not mounted, looks the same.
  * - A server of a cluster has lost its revisions. It serves what it has until it gets a revision again.
  */
@@ -53,10 +53,10 @@ export interface Configuration {
   begin(): void;
   /**
    * Reads the file and applies it. Returns false if it was refused, and true also if it only waits
-   * for the cluster. `asked` is true if an operator has requested the reload. `members` are the
+   * for the cluster. With `isConfirmed` it may remove most zones. `members` are the
    * files of zone folders that may have changed; without them the folders are listed.
    */
-  reload(asked: boolean, members?: Members): boolean;
+  reload(isConfirmed: boolean, members?: Members): boolean;
   /** Reads certificates and secrets of the configuration in force again, and not its file. */
   refresh(): void;
   /** Applies the configuration again if one of its periods has begun or ended. Called at each tick. */
@@ -123,7 +123,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       if (state.isRefused) recorder.refused(state, startRefusal);
       apply();
     },
-    reload(asked, members) {
+    reload(isConfirmed, members) {
       state.readAt = Date.now();
       // The folders of a refused configuration are not watched, so they are listed in full (null).
       const next = read(state.isRefused ? null : members);
@@ -131,7 +131,8 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       if (state.isHeld) return true;
 
       const refusal =
-        next.value && findRefusal(options, desired, { ...next.value, faults: next.faults }, asked);
+        next.value &&
+        findRefusal(options, desired, { ...next.value, faults: next.faults }, isConfirmed);
       state.faults = refusal === null ? next.faults : [...next.faults, refusal];
       for (const fault of state.faults) log.warn(faultLine(fault));
       state.isRefused = next.value === null || refusal !== null;
@@ -160,11 +161,11 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
 /** A reload cannot wait for memory. If it was refused for that, this repeats it once after a collection. */
 export async function reloadAfterShortage(
   { state, reload }: Pick<Configuration, "state" | "reload">,
-  asked: boolean,
+  isConfirmed: boolean,
 ): Promise<boolean> {
   if (!state.faults.some(lacksMemory)) return false;
   await awaitCollection();
-  return reload(asked);
+  return reload(isConfirmed);
 }
 
 function readCredentials(

@@ -6,7 +6,8 @@
 
 import { dirname } from "node:path";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
-import { endsLine, inodeOf, type Known, type WatchState } from "./watch-state.ts";
+import { inodeOf, sizeOfStamp } from "../compile/stamps.ts";
+import { endsLine, type Known, type WatchState } from "./watch-state.ts";
 
 /**
  * How long a file that is written in place must stay unchanged (W2). A copy from a slow disk or a
@@ -15,15 +16,15 @@ import { endsLine, inodeOf, type Known, type WatchState } from "./watch-state.ts
 export const QUIET_MS = 500;
 
 /**
- * How long a file with an incomplete last line is held back (W3). Some editors leave out the last
- * line end on purpose.
+ * How long a file that looks cut off must stay unchanged (W3). It may also be whole: records are
+ * removed, and some editors leave out the last line end.
  */
 export const CUT_MS = 5000;
 
 /**
  * How long to wait before a changed file is reported; zero if it is complete. A deleted file, or
  * one that was renamed into place, is complete (W1). One that is written in place must be quiet for
- * QUIET_MS (W2), or for CUT_MS if it has lost its last line end (W3).
+ * QUIET_MS (W2), or for CUT_MS if it was seen shorter or has lost its last line end (W3).
  */
 export function computeWaitMs(
   state: WatchState,
@@ -43,11 +44,14 @@ export function computeWaitMs(
   const before = state.pending.get(file);
   const seenAt = before?.stamp === stamp ? before.since : (writtenAt ?? now);
   const since = Math.max(seenAt, writtenAt ?? 0);
-  state.pending.set(file, { stamp, since });
+  // A script that has begun the file anew may still be appending when it passes the old size.
+  const wasShorter =
+    isSameInode && (before?.wasShorter === true || sizeOfStamp(stamp) < sizeOfStamp(known.stamp));
+  state.pending.set(file, { stamp, since, wasShorter });
 
   const quietMs = now - since;
   if (quietMs < QUIET_MS) return QUIET_MS - quietMs;
-  const isCut = known.endsLine && quietMs < CUT_MS && !endsLine(file);
+  const isCut = quietMs < CUT_MS && (wasShorter || (known.endsLine && !endsLine(file)));
   return isCut ? CUT_MS - quietMs : 0;
 }
 

@@ -6,10 +6,10 @@
 
 import { lstatSync } from "node:fs";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
-import type { FileStamp } from "../compile/stamps.ts";
+import { type FileStamp, inodeOf } from "../compile/stamps.ts";
 import { CUT_MS, computeWaitMs } from "./half-written.ts";
 import { SLICE_FILES, sweepFileStamps } from "./sweep.ts";
-import { AWAITED, inodeOf, readKnown, type WatchState } from "./watch-state.ts";
+import { AWAITED, readKnown, type WatchState } from "./watch-state.ts";
 
 /** The values of `careful`: whether a check holds back files that may be half written. */
 const CAREFUL = true;

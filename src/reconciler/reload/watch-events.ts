@@ -6,8 +6,9 @@
 
 import { join } from "node:path";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
+import { inodeOf } from "../compile/stamps.ts";
 import { QUIET_MS } from "./half-written.ts";
-import { AWAITED, inodeOf, type Known, readKnown, type WatchState } from "./watch-state.ts";
+import { AWAITED, type Known, readKnown, type WatchState } from "./watch-state.ts";
 import { QUIET_RENAME_MS } from "./watch-timers.ts";
 
 const WRITTEN_MAX = 1000;

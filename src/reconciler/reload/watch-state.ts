@@ -32,6 +32,8 @@ interface Pending {
   readonly stamp: string;
   /** When this stamp was first seen, or the file was last written to. */
   readonly since: number;
+  /** It was written in place, and has been shorter than what was reported (W3). */
+  readonly wasShorter: boolean;
 }
 
 export interface WatchState {
@@ -83,11 +85,6 @@ export interface WatchState {
 
 export function readKnown(file: string, stamp: string, isFolder: boolean): Known {
   return { stamp, endsLine: !isFolder && stamp !== "" && endsLine(file) };
-}
-
-/** A stamp is "mtime-size-ctime-inode", with times in nanoseconds. */
-export function inodeOf(stamp: string): string {
-  return stamp.slice(stamp.lastIndexOf("-") + 1);
 }
 
 /** Milliseconds of UNIX time; NaN for a file that is not there. */

@@ -18,7 +18,8 @@
  *   W2  A file that is written in place is reported when its modification time and size have not
  *       changed for QUIET_MS, since several programs may append to it in turn. If a writer only
  *       pauses, the reading fails and is repeated (src/base/system/writers.ts).
- *   W3  A text with an incomplete last line is held back until it changes again, or for CUT_MS.
+ *   W3  It must rest for CUT_MS instead if its last line is incomplete, or if it has been shorter than
+ *       the known version: a script that writes by `>` and then `>>` closes the file in between.
  *   W4  `check` reports everything that differs, without waiting.
  *   W5  A file that is in use and was renamed into place does not wait for W1, if there was no
  *       other such file within QUIET_RENAME_MS: a single edit is served at once, and a thousand
@@ -42,7 +43,7 @@ import { dirname, sep } from "node:path";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { createFolderWatch } from "../../base/system/folder-watch.ts";
 import { CLOCK_LAG_MS } from "../../base/system/writers.ts";
-import type { FileStamp } from "../compile/stamps.ts";
+import { type FileStamp, inodeOf } from "../compile/stamps.ts";
 import { createFolderEvents } from "./folder-events.ts";
 import { checkLateStamps, checkOnRequest, checkOnTimer } from "./watch-checks.ts";
 import { onEvent } from "./watch-events.ts";
@@ -50,7 +51,6 @@ import {
   AWAITED,
   AWAITED_FILE,
   changeTimeOf,
-  inodeOf,
   type OnChange,
   readKnown,
   type WatchState,

@@ -74,7 +74,7 @@ export interface Lifecycle {
   /** A configuration has come into force. `state` has the zones of the store and of catalogs too. */
   configured?(loaded: LastGood, state: DesiredState): void;
   /**
-   * An operator has reloaded. That confirms removals that were held back, as when a catalog drops
+   * An operator's reload has confirmed the removals that were held back, as when a catalog drops
    * most of its zones.
    */
   confirmed?(): void;
@@ -196,10 +196,10 @@ export interface Sources {
   /** Reads all files again; resolves when they are in force or refused. */
   readonly reloadFiles: () => Promise<ReloadResult>;
   /**
-   * The same on an operator's request. It also confirms a catalog's removal of most of its zones,
-   * which is otherwise held back.
+   * The same on an operator's request. With `force`, or `requireForce: false`, it confirms the
+   * removals that are held back: most zones of the files or of a catalog, or most names of a zone.
    */
-  readonly reload: () => Promise<ReloadResult>;
+  readonly reload: (force: boolean) => Promise<ReloadResult>;
 }
 
 /** The served state and its history. */

@@ -25,6 +25,7 @@ import {
 import type { Loop } from "../jobs/loop.ts";
 import type { EditReview } from "../live-review/edits.ts";
 import type { ChangedFiles } from "../reload/changed-files.ts";
+import { guardsFiles } from "../reload/config-refusals.ts";
 import { type Configuration, reloadAfterShortage } from "../reload/configuration.ts";
 import { findChangedMembers, hasLargeFolders } from "../reload/large-folders.ts";
 
@@ -63,12 +64,10 @@ interface Reloading {
 }
 
 /** Reads all files again. The result is `ok` only if all of them are served. */
-export async function reloadAll({
-  configuration,
-  files,
-  loop,
-  review,
-}: Reloading): Promise<ReloadResult> {
+export async function reloadAll(
+  { configuration, files, loop, review }: Reloading,
+  isForced = false,
+): Promise<ReloadResult> {
   const { state } = configuration;
   const { core } = loop;
   // `finishReport` returns the warnings of harms that the review finds from now on.
@@ -79,10 +78,10 @@ export async function reloadAll({
   const changedZoneFiles = hasLargeFolders(state.loaded)
     ? await findChangedMembers(state.loaded)
     : null;
-  const isAskedByOperator = true;
+  const isConfirmed = isForced || !guardsFiles(state.loaded.node);
   const isLoaded =
-    configuration.reload(isAskedByOperator, changedZoneFiles) ||
-    (await reloadAfterShortage(configuration, isAskedByOperator));
+    configuration.reload(isConfirmed, changedZoneFiles) ||
+    (await reloadAfterShortage(configuration, isConfirmed));
   // A running job may have read a file before or after its edit, so the files are checked again
   // once it has ended.
   const wasCompiling = isCompiling(core);

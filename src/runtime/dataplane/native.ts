@@ -16,10 +16,13 @@
  * Other side: native/src/addon/addon.cc.
  */
 import { existsSync } from "node:fs";
-import { createRequire } from "node:module";
 import { join } from "node:path";
-import { FINGERPRINT } from "../../base/layout/gen/enums.ts";
-import { ADDON_PATHS, locateAddon, PLATFORM_PACKAGE } from "../../base/system/addon-file.ts";
+import {
+  ADDON_PATHS,
+  locateAddon,
+  openAddon,
+  PLATFORM_PACKAGE,
+} from "../../base/system/addon-file.ts";
 import type { NativeAddon } from "./native-addon.ts";
 
 /** The loaded addon, or the reason why there is none. */
@@ -41,13 +44,12 @@ export function loadNative(choice = process.env["AZIMUTH_NATIVE"] ?? ""): Loaded
     return { addon: null, reason: explainMissingAddon(import.meta.dirname) };
   }
 
-  try {
-    return checkAddon(createRequire(import.meta.url)(file), file);
-  } catch (error) {
-    // For example, it was built for another C library or processor, or the file is missing.
-    const firstLine = (error as Error).message.split("\n")[0];
-    return refuseAddon(`${file} cannot be loaded: ${firstLine}`);
-  }
+  const opened = openAddon(file);
+  if (opened.kind === "unloadable")
+    return refuseAddon(`${file} cannot be loaded: ${opened.reason}`);
+  if (opened.kind === "other-layout")
+    return refuseAddon(`${file} was built for another version of the program: ${describeRemedy()}`);
+  return checkAddon(opened.kind === "open" ? opened.exported : {}, file);
 }
 
 /** Builds the result for an addon that exists but cannot be used. */
@@ -75,7 +77,7 @@ function explainMissingAddon(folder: string): string {
   return `neither ${builtAddon} nor the package ${PLATFORM_PACKAGE} exists`;
 }
 
-/** Accepts a module only if it has every export and the memory layout of this version (A2). */
+/** Accepts a module only if it has every export. */
 function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative {
   const { layoutFingerprint, cpuAt, pinThread, slabSize, slowAt, slowMax, Pump, Kernel } = exported;
   const { layMemory, packShard, sendNotice, startProgram, trimMemory, waitForRuns, Xdp } = exported;
@@ -113,11 +115,6 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
     return refuseAddon(
       `${file} is not the addon of this program, or it is too old: ${describeRemedy()}`,
     );
-  }
-
-  const fingerprint = layoutFingerprint();
-  if (fingerprint !== FINGERPRINT) {
-    return refuseAddon(`${file} was built for another version of the program: ${describeRemedy()}`);
   }
 
   return {

@@ -44,7 +44,7 @@ export interface ControlView {
   /** Returns the latest `limit` changes made through the API, oldest first. */
   audit(limit: number, query?: AuditQuery): Promise<readonly AuditDocument[]>;
   /** Reads the configuration again; resolves when it is in force or refused. */
-  reload(): Promise<ReloadResult>;
+  reload(force: boolean): Promise<ReloadResult>;
   /** Ends the server as SIGTERM does, soon after the reply. */
   stop(): void;
 }

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readFileSync } from "node:fs";
+import { appendFileSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { soaSerial } from "../../../src/dns/zone/serial.ts";
@@ -91,10 +91,8 @@ test("files and serials under default settings", { skip }, async (t) => {
 
   await t.test("half a zone waits, and the whole gets the next serial", async () => {
     const finish = await beginWriting("plain", zoneText(5));
-    await until("the status has the reason", async () =>
-      BUSY.test((await runVerb(site, "zone", "status", "plain.test")).out),
-    );
     await fails(BUSY, "reload");
+    assert.match((await runVerb(site, "zone", "status", "plain.test")).out, BUSY);
     await fails(BUSY, "backup", site.path("backup.tar"));
     assert.equal(await served("www.plain"), "192.0.2.1");
 
@@ -192,4 +190,79 @@ test("the first edit without a new serial is noticed across a restart", async (t
     assert.deepEqual(found, [[address], serial]);
     await stop();
   }
+});
+
+test("only a forced reload confirms the loss of most names or zones", async (t) => {
+  const sections = { node: { requireForce: undefined }, zoneFolders: ["mounted"] };
+  const site = createSite(t, { ...sections, zones: { "a.test": { file: "zone" } } });
+  const records = ["www", "b", "c", "d"].map((name) => `${name} A 192.0.2.1`);
+  const [head, whole] = [zoneText(1), zoneText(1, ...records)];
+  site.write("zone", whole);
+  site.write("mounted/m.test.zone", whole);
+  const server = await startTestDaemon(site);
+  const has = async (zone: string) => (await ask(server.v4, `www.${zone}.test.`)).length === 1;
+  const reload = async (refusal: RegExp | null, ...flags: string[]) => {
+    const { code, out, err } = await runVerb(site, "reload", ...flags);
+    assert.match(out + err, refusal ?? /in force/);
+    assert.equal(code, refusal ? 1 : 0, out + err);
+  };
+  await reload(null);
+
+  await t.test("a script has stopped after the head of a zone", async () => {
+    const LOST = /ZONE_NAMES_REMOVED.* 4 of its 6 names.*reload --force/;
+    site.write("zone", head);
+    await reload(LOST);
+    assert.equal((await runVerb(site, "zone", "reload", "a.test")).code, 1);
+    assert.ok(await has("a"));
+    appendFileSync(site.path("zone"), whole.slice(head.length));
+    await reload(null);
+
+    // This writer is seen, and then ends without another write.
+    const writer = spawn("sh", ["-c", 'cat >"$0"', site.path("zone")]);
+    site.atEnd(async () => writer.kill());
+    writer.stdin.write(head);
+    await until("it is written", () => readFileSync(site.path("zone"), "utf8") === head);
+    await reload(BUSY);
+    await once(writer.stdin.end() && writer, "exit");
+    await until("it is refused", async () => LOST.test((await runVerb(site, "reload")).err));
+    assert.ok(await has("a"));
+    await reload(null, "--force");
+    assert.ok(!(await has("a")));
+  });
+
+  await t.test("a rename needs no confirmation, and force covers an unread edit", async () => {
+    for (const [write, flags] of [
+      [site.replace, []],
+      [site.write, ["--force"]],
+    ]) {
+      site.write("zone", whole);
+      await reload(null);
+      write("zone", head);
+      await reload(null, ...flags);
+      assert.ok(!(await has("a")));
+    }
+  });
+
+  await t.test("a folder is unmounted, and comes back", async () => {
+    const unmount = async () => {
+      renameSync(site.path("mounted"), site.path("away"));
+      mkdirSync(site.path("mounted"));
+      await reload(/CONFIG_ZONES_REMOVED.*reload --force/);
+      assert.ok(await has("m"));
+    };
+    const mount = async () => {
+      rmSync(site.path("mounted"), { recursive: true });
+      renameSync(site.path("away"), site.path("mounted"));
+      await until("it is served without a fault", async () => {
+        const { faults } = (await server.api("/api/v1/status")).body;
+        return !/ error /.test(faults.join()) && has("m");
+      });
+    };
+    await unmount();
+    await mount();
+    await unmount();
+    await reload(null, "--force");
+    assert.ok(!(await has("m")));
+    await mount();
+  });
 });

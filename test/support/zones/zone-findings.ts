@@ -192,6 +192,7 @@ export const CASES: Record<
   ZONE_RRSET_TOO_LARGE: "is what the API makes of ZONE_RRSET_CUT",
   ZONE_TOO_LARGE: "needs more than a request can carry",
   ZONE_RRSIG_EXPIRED: "depends on the clock; a server lists it among its troubles",
+  ZONE_NAMES_REMOVED: "needs a served version to replace",
   ZONE_BOGUS: "needs a valid version to replace",
   ZONE_RRSIG_EARLY: "depends on the clock",
   ZONE_SIGNED_SERIAL: "depends on the version before",

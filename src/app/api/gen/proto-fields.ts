@@ -274,6 +274,7 @@ export const protoFields: Readonly<Record<string, readonly string[]>> = {
   RedirectRequest: "name path scheme client".split(" "),
   RefreshZoneRequest: "zone".split(" "),
   RelearnRequest: "policy region pop".split(" "),
+  ReloadRequest: "force".split(" "),
   ReloadZoneRequest: "zone".split(" "),
   RemoveMachineRequest: "address dryRun force".split(" "),
   RemoveRecordsRequest: "zone name type dryRun data force".split(" "),

@@ -134,7 +134,7 @@ export interface Operations {
   listTransitions: { input: { readonly params?: never; readonly query?: { readonly limit?: number; readonly after?: number; readonly kinds?: string }; readonly body?: never; readonly ifMatch?: never }; reply: ReadonlyArray<Documents["Transition"]> };
   listAudit: { input: { readonly params?: never; readonly query?: { readonly limit?: number; readonly before?: string; readonly after?: string; readonly who?: string; readonly result?: "done" | "failed"; readonly find?: string }; readonly body?: never; readonly ifMatch?: never }; reply: ReadonlyArray<Documents["AuditEntry"]> };
   stop: { input: { readonly params?: never; readonly query?: never; readonly body?: never; readonly ifMatch?: never }; reply: Documents["Condition"] };
-  reload: { input: { readonly params?: never; readonly query?: never; readonly body?: never; readonly ifMatch?: never }; reply: Documents["Condition"] };
+  reload: { input: { readonly params?: never; readonly query?: { readonly force?: boolean }; readonly body?: never; readonly ifMatch?: never }; reply: Documents["Condition"] };
 }
 
 export interface Documents {

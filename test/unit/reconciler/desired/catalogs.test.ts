@@ -249,8 +249,10 @@ test("G5: a version that drops most zones removes none until that is confirmed",
   assert.match(broken()!, /^10 of 14 zones would be removed/);
   bench.restart();
   bench.put("catalog.example.", V2, ...members.slice(0, 2), "new.zones PTR new.example.");
+  bench.catalogs.retryHeld(false);
+  bench.handOn();
   assert.deepEqual([bench.zones().length, existsSync(file)], [15, true]);
-  bench.catalogs.confirm();
+  bench.catalogs.retryHeld(true);
   bench.handOn();
   assert.deepEqual([bench.zones().length, existsSync(file), broken()], [5, false, null]);
   bench.put("catalog.example.", V2);

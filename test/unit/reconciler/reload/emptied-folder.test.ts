@@ -11,7 +11,7 @@ import { createTransitionRing } from "../../../../src/runtime/telemetry/transiti
 import { loadConfig } from "../../../../src/state/config/load.ts";
 import { writeFormat } from "../../../../src/state/files/format.ts";
 
-test("an emptied folder keeps its zones until a reload, also at a start, and fails a backup", async (t) => {
+test("an emptied folder keeps its zones until a confirmation, also at a start, and fails a backup", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-emptied-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const write = (name: string, text: string): string => {

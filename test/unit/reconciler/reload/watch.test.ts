@@ -211,6 +211,24 @@ test("W3: a file with a truncated last line is held until complete; W4: unless a
   assert.deepEqual(seen, [file]);
 });
 
+test("W3: a file that was begun anew in place is held, also once it has passed its old size", async (t) => {
+  const { write } = createFolder(t);
+  const [file, neighbour] = [write("a", "1\n2\n"), write("b", "")];
+  const { seen, watcher } = watching(t);
+  watcher.setFiles([unread(file), unread(neighbour)], []);
+  // The neighbour is written later, so its report shows that the usual wait has passed.
+  const awaitNeighbour = async () => {
+    appendFileSync(neighbour, "1\n");
+    await until("the neighbour", () => seen.includes(neighbour));
+    assert.deepEqual(seen.splice(0), [neighbour]);
+  };
+  write("a", "1\n");
+  await awaitNeighbour();
+  appendFileSync(file, "2\n3\n");
+  await awaitNeighbour();
+  await until("it has rested", () => seen.includes(file));
+});
+
 for (const isBack of [false, true]) {
   test(`a ${isBack ? "returning" : "new"} member of a folder is not reported while it is written`, async (t) => {
     const { folder, write } = createFolder(t);

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Refuses a zone that was written in place and has lost most of its names. A script that has failed,
+ * or pauses between `>` and `>>`, leaves such a file, and has closed it. A file that was renamed into
+ * place is whole.
+ */
+import { type Fault, fault, hasError } from "../../base/common/faults.ts";
+import { sourceOf } from "../../serving/table/table-image.ts";
+import { hasOwnFile } from "../../steering/resource/roles.ts";
+import type { Zone } from "../../steering/resource/types.ts";
+import type { CompiledZone } from "../compile/batches.ts";
+import { type FileStamp, inodeOf } from "../compile/stamps.ts";
+import { HOW_TO_CONFIRM, isMajority } from "../core/removals.ts";
+import type { ZoneRecord } from "../core/state.ts";
+import type { LoopParts } from "./parts.ts";
+
+export function refuseLostNames(
+  { core, filesRead, table }: LoopParts,
+  zone: Zone,
+  { built, files }: CompiledZone,
+): Fault | null {
+  const { apex, file } = zone;
+  const before = filesRead.zones.get(apex);
+  if (built === null || before === undefined || !hasOwnFile(zone)) return null;
+
+  const served = table.zoneOf(apex);
+  const total = served === null ? 0 : sourceOf(served.header).ownerCount;
+  const goneCount = total - built.ownerCount;
+  if (!isMajority(goneCount, total)) return null;
+
+  // If unchanged files are served already, the API or the configuration has removed the names.
+  const change = findChange(before, files);
+  const isUnserved = change === "none" && hasError(core.zones.get(apex)?.faults ?? []);
+  if (change !== "in-place" && !isUnserved) return null;
+
+  const detail = `${apex} would lose ${goneCount} of its ${total} names. ${HOW_TO_CONFIRM}`;
+  return fault("ZONE_NAMES_REMOVED", { file, line: 0, column: 0 }, detail);
+}
+
+export const hasLostNames = ({ faults }: Pick<ZoneRecord, "faults">): boolean =>
+  faults.some(({ key }) => key === "ZONE_NAMES_REMOVED");
+
+function findChange(before: readonly FileStamp[], after: readonly FileStamp[]) {
+  if (before[0]?.file !== after[0]?.file) return "replaced";
+
+  const stamps = new Map(before.map(({ file, stamp }) => [file, stamp]));
+  const changed = after.filter(({ file, stamp }) => (stamps.get(file) ?? stamp) !== stamp);
+  if (changed.length === 0) return "none";
+
+  // A script may also remove the file first.
+  const isInPlace = changed.some(({ file, stamp }) =>
+    ["", inodeOf(stamp)].includes(inodeOf(stamps.get(file)!)),
+  );
+  return isInPlace ? "in-place" : "replaced";
+}
