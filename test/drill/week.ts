@@ -195,9 +195,14 @@ async function change(week: Week, ...[meant, words, mayRefuse]: Parameters<Week[
   const act = () => week.expect(meant, () => week.run(words), mayRefuse);
   if (week.dice.chance(0.3)) return act();
   const serial = () => answerOf(week.world.servers[0].host.v4, "cdn.example SOA");
-  const before = await serial();
-  const preview = await week.expect({}, () => week.run(`${words} --dry-run`), mayRefuse);
-  const after = await serial();
+  const runDry = async () => {
+    const before = await serial();
+    const preview = await week.expect({}, () => week.run(`${words} --dry-run`), mayRefuse);
+    return { before, preview, after: await serial() };
+  };
+  // An earlier `apply` of steering raises the serial once more, when all servers have its revision.
+  const first = await runDry();
+  const { before, preview, after } = first.after === first.before ? first : await runDry();
   if (after !== before) week.object("a dry run changes nothing", `serial ${before} is ${after}`);
   const done = await act();
   const [told, seen] = [preview, done].map((one) =>
