@@ -143,14 +143,19 @@ export async function stop(server: Server, how: "SIGKILL" | "SIGTERM"): Promise<
 }
 
 /** Runs the command line on the host of the server. */
-export function command(
+export async function command(
   world: World,
   server: Server,
   args: readonly string[],
   program = server.program,
 ): Promise<Outcome> {
   const line = commandLine(world, server, [...args, "--config", server.config], program);
-  return runCommand(world, line, `${server.name}: azimuth ${args.join(" ")}`, server.env);
+  const what = `${server.name}: azimuth ${args.join(" ")}`;
+  const outcome = await runCommand(world, line, what, server.env);
+
+  // The drill's files are meant to replace its rollbacks, so it follows the advice of the refusal.
+  const base = /To apply them as they are, use --base (\d+)/.exec(outcome.text)?.[1];
+  return base === undefined ? outcome : command(world, server, [...args, "--base", base], program);
 }
 
 /** Runs the command line on another host, which has only the server's address, a token and the certificate. */

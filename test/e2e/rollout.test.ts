@@ -107,7 +107,7 @@ test("a revision is rolled out in stages, promoted and withdrawn", { skip: skipT
   const noA = /cdn\.example\.org\.: all clients get no IPv4 address/;
   steer({ a, b });
   assert.doesNotMatch(
-    await apply(0, 6),
+    await apply(0, 6, "--base", "5"),
     /warning: after|cannot tell|could not be checked|not known/,
   );
   steer({ c });

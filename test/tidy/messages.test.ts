@@ -17,7 +17,6 @@ const EXCEPTIONS: Readonly<Record<string, string>> = {
   "src/runtime/sources/shapes.ts": "JSON.parse gives the position only in its text",
   "src/features/dnssec/stepping/look.ts":
     "a failed write to the store has only a text as its reason",
-  "src/cluster/git.ts": "only the stored reason of a revision names its commit",
   "src/state/revision/revision.ts": "only the stored reason marks a return to revision 0",
 };
 

@@ -60,8 +60,9 @@ spec:
                 for host in {{ include "azimuth.voters" . | fromYaml | values | sortAlpha | join " " }}; do
                   export AZIMUTH_SERVER="https://$host:{{ .Values.api.port }}"
                   # It fails until this voter belongs to a majority.
-                  azimuth revision > /dev/null || continue
-                  azimuth apply /etc/azimuth/azimuth.yaml --yes --reason "Helm release {{ .Release.Name }}, revision {{ .Release.Revision }}" && exit
+                  base=$(azimuth revision) || continue
+                  # The values of the release replace any revision, also one that was made by hand.
+                  azimuth apply /etc/azimuth/azimuth.yaml --yes --base "$base" --reason "Helm release {{ .Release.Name }}, revision {{ .Release.Revision }}" && exit
                   [ $((tries -= 1)) -gt 0 ] || exit
                   sleep 10
                 done

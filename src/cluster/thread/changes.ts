@@ -24,7 +24,12 @@ import {
   type ClusterQuestion,
   type RevisionFiles,
 } from "../../state/revision/documents.ts";
-import { type FileDigest, parseTree, treeText } from "../../state/revision/revision.ts";
+import {
+  type FileDigest,
+  parseTree,
+  pickFilesOrigin,
+  treeText,
+} from "../../state/revision/revision.ts";
 import {
   checkRolloutStages,
   type RolloutMove,
@@ -186,7 +191,7 @@ async function buildCommands(
     for (const part of splitIntoParts(digest, octets)) commands.push(part);
   }
 
-  const origin = { author, reason, atMs: Date.now(), request };
+  const origin = { author, reason, atMs: Date.now(), request, ...pickFilesOrigin(options) };
   const staged = plan && { plan };
   return [...commands, { kind: "change", base, tree: digestOf(treeOctets), ...origin, ...staged }];
 }

@@ -1,71 +1,76 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps `apply` from undoing a revision that the author of its files has not seen. Exported files
- * record their revision (src/state/config/revision-line.ts), and `apply` renews that record.
+ * Keeps `apply` from undoing a revision that the author of its files has not seen. Files can show in
+ * three ways that they are based on the revision in force:
  *
- * A pipeline discards its clone, and the renewed record with it. So files that are committed to git
- * stay as they are, and the revision names their commit instead: whoever has that commit in their
- * history has seen the revision.
+ * - They record its number (src/state/config/revision-line.ts), which `export` and `apply` write.
+ * - They have its commit in their history. A pipeline discards its clone, and a record with it, so
+ *   files that are committed to git stay as they are.
+ * - They record no number, and it came from their folder. A generator overwrites the record, and a
+ *   read-only folder takes none. The host is not compared, since a container has a new name at each
+ *   run.
  */
+import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { dirname } from "node:path";
+import { basename, dirname, resolve } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
 import { textOf } from "../../base/common/text.ts";
 import { readTextFile } from "../../base/system/text-file.ts";
-import {
-  addCommitToReason,
-  findCommitOf,
-  hasRevisionInHistory,
-  isInGit,
-  readCommitInReason,
-} from "../../cluster/git.ts";
+import { findCommitOf, hasCommitInHistory } from "../../cluster/git.ts";
 import { printable } from "../../runtime/terminal/table.ts";
 import { isCheckoutFile } from "../../state/config/checkout.ts";
 import { CONFIG_SIZE_MAX } from "../../state/config/read-text.ts";
 import { readRevisionLine, withRevisionLine } from "../../state/config/revision-line.ts";
 import { writeConfig } from "../../state/config/write-text.ts";
 import type { RevisionFiles } from "../../state/revision/documents.ts";
-import { SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
+import { type FilesOrigin, SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
 import { askClusterOrExit, type ClusterContext } from "./run-context.ts";
 import type { Files } from "./show-changes.ts";
 
 export interface Checkout {
   /** Why the files may lack changes of the revision in force; null if they are based on it. */
   readonly outdated: string | null;
-  /** Returns the reason to store with the new revision. */
-  completeReason(reason: string): string;
+  /** To be stored with the new revision. */
+  readonly origin: FilesOrigin;
   /** Notes that the revision with this number has the files. */
   record(revision: number): void;
 }
 
-/** Returns null for files that were written by hand and are not in git, since nothing dates them. */
+interface Folder {
+  readonly path: string;
+  readonly id: string;
+  /** The revision that its configuration records. */
+  readonly recorded: number | null;
+}
+
 export async function openCheckout(
   context: ClusterContext,
   config: string,
   files: Files,
   inForce: RevisionFiles,
-): Promise<Checkout | null> {
-  const text = readTextFile(config, CONFIG_SIZE_MAX);
-  const recorded = typeof text === "string" ? (readRevisionLine(text)?.number ?? null) : null;
+): Promise<Checkout> {
+  const read = readTextFile(config, CONFIG_SIZE_MAX);
+  const text = typeof read === "string" ? read : "";
+  const recorded = readRevisionLine(text)?.number ?? null;
   const isForGit = isCheckoutFile(config);
-  const folder = dirname(config);
-  const isHandWritten = recorded === null && !isForGit;
-  if (isHandWritten && !isInGit(folder)) return null;
+  const path = dirname(config);
+  const folder = { path, id: identifyFolder(context.terminal.user(), path), recorded };
+  const outdated = await explainOutdated(context, folder, inForce);
 
-  // Hand-written files can be compared only with a revision that names a commit.
-  const isComparable =
-    !isHandWritten || readCommitInReason(inForce.revision?.reason ?? "") !== null;
-  const outdated = isComparable ? await explainOutdated(context, folder, recorded, inForce) : null;
-  const paths = new Set([...files, ...inForce.files].map(([path]) => path));
-  const commit = isForGit || isHandWritten ? findCommitOf(folder, paths) : null;
+  // These are the files with which `init --cluster` or `invite` founds a cluster.
+  const isFounding = inForce.revision === null && recorded === 0 && !isForGit;
+  const paths = [basename(config), ...[...files, ...inForce.files].map(([name]) => name)];
+  const commit = isFounding ? null : findCommitOf(path, new Set(paths));
+  const origin = commit === null ? { folderId: folder.id } : { commit };
 
   return {
     outdated,
-    completeReason: (reason) => (commit === null ? reason : addCommitToReason(reason, commit)),
+    origin: isFounding ? {} : origin,
     record(number) {
       // Without a new revision, none names the commit.
       const isKnown = number === inForce.revision?.number ? outdated === null : commit !== null;
-      if (isKnown || isHandWritten) return;
+      // A comment would make JSON unreadable for other programs.
+      if (isKnown || text.trimStart().startsWith("{")) return;
 
       const digest = isForGit ? undefined : new Map(files).get(SHARED_CONFIG_NAME)?.slice(0, 12);
       try {
@@ -73,6 +78,9 @@ export async function openCheckout(
         const renewed = withRevisionLine(textOf(readFileSync(config)), { number, digest });
         writeConfig(config, Buffer.from(renewed), true);
       } catch (error) {
+        // The new revision names the folder, which is enough for files without a record.
+        if (recorded === null && number !== inForce.revision?.number) return;
+
         const warning = `${config} cannot record revision ${number}, so its next apply needs --base ${number}: ${reasonOf(error)}`;
         context.terminal.err(`azimuth: warning: ${printable(warning)}\n`);
       }
@@ -80,16 +88,23 @@ export async function openCheckout(
   };
 }
 
+export function identifyFolder(user: string, path: string): string {
+  return hash("sha256", `${user}\n${resolve(path)}`).slice(0, 16);
+}
+
 async function explainOutdated(
   context: ClusterContext,
-  folder: string,
-  recorded: number | null,
+  { path, id, recorded }: Folder,
   { revision }: RevisionFiles,
 ): Promise<string | null> {
   if (revision === null || revision.number === recorded) return null;
 
-  const { number, author, reason } = revision;
-  if (hasRevisionInHistory(folder, reason)) return null;
+  const { number, author, commit, folderId } = revision;
+  if (hasCommitInHistory(path, commit)) return null;
+
+  // The revision that has founded the cluster is nobody's change.
+  const isFounding = number === 1 && commit === undefined && folderId === undefined;
+  if (recorded === null && (folderId === id || isFounding)) return null;
 
   // A later revision is being rolled out or was withdrawn, and is itself based on the one in force.
   if (recorded !== null && recorded > number) {
@@ -98,9 +113,8 @@ async function explainOutdated(
   }
 
   const basis = recorded === null ? "record no revision" : `are based on revision ${recorded}`;
-  const commit = readCommitInReason(reason);
   const update =
-    commit === null
+    commit === undefined
       ? "Export again, and repeat your edits"
       : `Pull commit ${commit} (in CI: clone with the whole history), or export again`;
   return `these files ${basis}, and may undo revision ${number} by ${author}, which \`azimuth diff ${number}\` shows. Nothing was changed. ${update}. To apply them as they are, use --base ${number}`;

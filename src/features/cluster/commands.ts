@@ -55,7 +55,7 @@ const numberCheck = must(
 const base: OptionRow = {
   flags: "--base <revision>",
   check: numberCheck,
-  doc: "Refuse the change if another revision is in force. It overrides the revision that exported files record.",
+  doc: "Refuse the change if another revision is in force. It overrides the revision that the files record.",
 };
 
 const revisionCheck = must(

@@ -52,7 +52,7 @@ interface Proposal {
   /** The findings of `check` that the operator has seen. */
   readonly printed?: readonly Fault[];
   /** For `apply`: compares the folder of the files with the revision in force. */
-  readonly openCheckout?: (inForce: RevisionFiles) => Promise<Checkout | null>;
+  readonly openCheckout?: (inForce: RevisionFiles) => Promise<Checkout>;
 }
 
 export async function propose(
@@ -66,7 +66,7 @@ export async function propose(
   const before = await askClusterOrExit(context, { kind: "files", revision: null });
   const base = before.revision?.number ?? 0;
   const { files, contents, staged, ends } = next;
-  const checkout = (await next.openCheckout?.(before)) ?? null;
+  const checkout = await next.openCheckout?.(before);
   const outdated = requiredBase === undefined ? checkout?.outdated : checkBase(base, requiredBase);
   // The files in force undo nothing, so a script can repeat a command that has succeeded.
   if (outdated && treeText(new Map(files)) !== treeText(new Map(before.files))) {
@@ -116,7 +116,7 @@ export async function propose(
   const request = { kind: "change", base, author, reason, files } as const;
   const result = await askClusterOrExit(context, {
     ...request,
-    reason: checkout?.completeReason(reason) ?? reason,
+    ...checkout?.origin,
     contents: newContents,
     staged,
     ...decision,

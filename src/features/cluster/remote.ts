@@ -10,6 +10,7 @@ import { type ApiCall, apiCall } from "../../base/common/api.ts";
 import { askRemote, type RemoteServer, type ServerReply } from "../../runtime/terminal/client.ts";
 import { PART_MAX } from "../../state/revision/changes.ts";
 import type {
+  ChangeRequest,
   ChangeResult,
   ClusterQuestion,
   ClusterReply,
@@ -17,7 +18,7 @@ import type {
   RevisionDocument,
   RevisionFiles,
 } from "../../state/revision/documents.ts";
-import type { FileDigest, Revision } from "../../state/revision/revision.ts";
+import { type FileDigest, pickFilesOrigin, type Revision } from "../../state/revision/revision.ts";
 
 type Ask = <T>(call: ApiCall<T>) => Promise<ServerReply<T>>;
 
@@ -122,8 +123,10 @@ function parseReply<T>(reply: ServerReply<T>): T {
  * The API does not show the id of the request or the digest of the list of files (`tree`), so they
  * stay empty.
  */
-function documentToRevision({ number, at, author, reason }: RevisionDocument): Revision {
-  return { number, atMs: Date.parse(at ?? ""), author, reason, request: "", tree: "" };
+function documentToRevision(document: RevisionDocument): Revision {
+  const { number, at, author, reason } = document;
+  const origin = { author, reason, ...pickFilesOrigin(document) };
+  return { number, atMs: Date.parse(at ?? ""), ...origin, request: "", tree: "" };
 }
 
 function documentToHistoryRow(document: RevisionDocument): HistoryRow {
@@ -156,19 +159,11 @@ async function sendFile(ask: Ask, octets: Uint8Array): Promise<void> {
   }
 }
 
-async function postRevision(
-  ask: Ask,
-  {
-    base,
-    author,
-    reason,
-    files,
-    staged,
-    force,
-  }: Extract<ClusterQuestion, { readonly kind: "change" }>,
-): Promise<ChangeResult> {
+async function postRevision(ask: Ask, change: ChangeRequest): Promise<ChangeResult> {
+  const { base, author, reason, files, staged, force } = change;
+  const origin = { author, reason, ...pickFilesOrigin(change) };
   const rows = files.map(([path, digest]) => ({ path, digest }));
-  const body = { author, reason, files: rows, ...(staged && { staged }), ...(force && { force }) };
+  const body = { ...origin, files: rows, ...(staged && { staged }), ...(force && { force }) };
   const reply = await ask(apiCall("createRevision", { body, ifMatch: `"${base}"` }));
   // 412: `base` is no longer the latest revision.
   if (reply.kind === "problem" && reply.status === 412) {

@@ -3,6 +3,7 @@
  * Helpers for the cluster's HTTP routes: common fields of requests, and functions that turn answers
  * of the cluster thread into HTTP replies.
  */
+
 import * as z from "zod";
 import {
   codeReply,
@@ -20,6 +21,7 @@ import type {
   HistoryRow,
   RevisionDocument,
 } from "../../state/revision/documents.ts";
+import { pickFilesOrigin } from "../../state/revision/revision.ts";
 import { describeBusyRollout } from "../../state/revision/rollout.ts";
 import { AUTHOR_MAX, isPlainText, REASON_MAX } from "../../steering/planning/forced-order.ts";
 import type { ClusterAccess } from "./service.ts";
@@ -75,14 +77,10 @@ export function formatAuthor(name: string, caller: string): string {
   return name === "" ? caller : `${name} (${caller})`;
 }
 
-export function historyRowToDocument({
-  number,
-  atMs,
-  author,
-  reason,
-  rollout,
-}: HistoryRow): RevisionDocument {
-  const summary = { number, at: new Date(atMs).toISOString(), author, reason };
+export function historyRowToDocument(row: HistoryRow): RevisionDocument {
+  const { number, atMs, author, reason, rollout } = row;
+  const at = new Date(atMs).toISOString();
+  const summary = { number, at, author, reason, ...pickFilesOrigin(row) };
   if (rollout === undefined) return summary;
   return { ...summary, rollout: { percent: rollout.percent, why: rollout.why } };
 }

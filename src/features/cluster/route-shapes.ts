@@ -60,6 +60,16 @@ export const fleetQuery = deferStrictObject(() => ({
 export const revisionBody = deferStrictObject(() => ({
   author,
   reason,
+  commit: z
+    .string()
+    .regex(/^[\da-f]{7,64}$/, "must be 7 to 64 hexadecimal digits in lower case")
+    .optional()
+    .describe("The git commit that has these files. Its descendants may `apply` next."),
+  folderId: z
+    .string()
+    .regex(/^[\da-f]{16}$/, "must be 16 hexadecimal digits in lower case")
+    .optional()
+    .describe("Set by `apply`, to recognise the folder of files that are in no commit."),
   staged: stagedBody.optional(),
   files: z
     .array(z.strictObject({ path: filePath, digest }))

@@ -13,6 +13,7 @@ import * as z from "zod";
 import { fieldReply, jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
 import { list, noQuery, one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
 import type { FilePart, PreviewDocument, RevisionFiles } from "../../state/revision/documents.ts";
+import { pickFilesOrigin } from "../../state/revision/revision.ts";
 import { createFailedReview } from "../../state/revision/rollout.ts";
 import { idField } from "../../steering/resource/fields.ts";
 import { buildFleetPage } from "./fleet-page.ts";
@@ -288,7 +289,11 @@ async function createRevision(
     return replyWithBreakages(review.broken);
 
   const proposeOnBase = (base: number): Promise<Reply> => {
-    const origin = { author: formatAuthor(body.author, caller), reason: body.reason };
+    const origin = {
+      author: formatAuthor(body.author, caller),
+      reason: body.reason,
+      ...pickFilesOrigin(body),
+    };
     const options = { staged: body.staged, ...(body.force && { force: true as const }) };
     // `contents` is empty, because the files were sent before.
     const request = { kind: "change", base, ...origin, files, contents: [], ...options } as const;

@@ -95,13 +95,15 @@ export function formatRevisionHistory(revisions: readonly HistoryRow[], colour: 
   if (revisions.length === 0) return "There is no revision yet.\n";
 
   const hasRollouts = revisions.some(({ rollout }) => rollout !== undefined);
+  const hasCommits = revisions.some(({ commit }) => commit !== undefined);
   const rows = revisions
     .toReversed()
-    .map(({ number, atMs, author, reason, rollout }): Cell[] => [
+    .map(({ number, atMs, author, reason, commit = "", rollout }): Cell[] => [
       cell(number, "bold"),
       cell(formatIsoSeconds(new Date(atMs).toISOString())),
       cell(author),
       cell(reason),
+      ...(hasCommits ? [cell(commit)] : []),
       ...(hasRollouts ? [formatRolloutCell(rollout)] : []),
     ]);
   const columns = [
@@ -109,6 +111,7 @@ export function formatRevisionHistory(revisions: readonly HistoryRow[], colour: 
     { heading: "TIME" },
     { heading: "AUTHOR" },
     { heading: "REASON" },
+    ...(hasCommits ? [{ heading: "COMMIT" }] : []),
     ...(hasRollouts ? [{ heading: "ROLLOUT" }] : []),
   ];
   return tableText(columns, rows, colour);

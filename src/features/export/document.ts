@@ -20,7 +20,7 @@ export const exportShape = deferLooseObject(() => ({
   files: z
     .array(z.looseObject({ path: z.string(), data: z.string().describe("The file in base64.") }))
     .describe("`azimuth.yaml`, zone files and geofeeds."),
-  reason: z.string().describe("That of the revision; empty if there is none."),
+  commit: z.string().optional().describe("The git commit that the revision was applied from."),
 }));
 
 export type ExportDocument = z.infer<typeof exportShape>;

@@ -19,7 +19,7 @@ export function saveDownload(document: unknown, folder: string): ExportReport | 
 
   files.delete(SHARED_CONFIG_NAME);
   const config = join(folder, SHARED_CONFIG_NAME);
-  const content = { text: textOf(configOctets), files, removed: data.removed, reason: data.reason };
+  const content = { text: textOf(configOctets), files, removed: data.removed, commit: data.commit };
   const written = writeCheckout(config, content);
   if ("error" in written) return written;
 

@@ -21,7 +21,7 @@ import {
 } from "node:fs";
 import { basename, dirname, isAbsolute, join, relative } from "node:path";
 import { makeFolder } from "../../base/system/folder.ts";
-import { hasRevisionInHistory } from "../../cluster/git.ts";
+import { hasCommitInHistory } from "../../cluster/git.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { isUsedStateFolder } from "../../state/config/checkout.ts";
 import { type Loaded, loadConfig } from "../../state/config/load.ts";
@@ -38,8 +38,8 @@ export interface ExportContent {
    * back.
    */
   readonly removed: readonly string[];
-  /** That of the revision on which the export is based; "" if there is none. */
-  readonly reason: string;
+  /** The git commit of the revision on which the export is based. */
+  readonly commit: string | undefined;
 }
 
 export function refuseFullFolder(folder: string, force: boolean): Refusal | null {
@@ -94,9 +94,9 @@ export function writeCheckout(
  * Returns the exported text. If the revision was applied from the history of this folder, it keeps
  * the folder's revision line: a pipeline must not see a change after each of its own revisions.
  */
-function keepRevisionLine(config: string, { text, reason }: ExportContent): string {
+function keepRevisionLine(config: string, { text, commit }: ExportContent): string {
   const recorded = existsSync(config) ? readRevisionLine(readFileSync(config, "utf8")) : null;
-  if (recorded === null || !hasRevisionInHistory(dirname(config), reason)) return text;
+  if (recorded === null || !hasCommitInHistory(dirname(config), commit)) return text;
   return withRevisionLine(text, { number: recorded.number });
 }
 

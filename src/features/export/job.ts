@@ -30,7 +30,7 @@ export async function buildExportReply(config: string): Promise<ExportReply> {
     };
   }
 
-  const { revision, resources, zones, warnings, removed, reason } = content;
+  const { revision, resources, zones, warnings, removed, commit } = content;
   const text = JSON.stringify({
     revision,
     resources,
@@ -41,7 +41,7 @@ export async function buildExportReply(config: string): Promise<ExportReply> {
       path,
       data: Buffer.from(octets).toString("base64"),
     })),
-    reason,
+    commit,
   } satisfies ExportDocument);
 
   // The JSON is escaped to ASCII, so that no piece ends inside a character.

@@ -119,8 +119,8 @@ export function readExport(config: string, form: Form, needsMerged: boolean): Ex
   if (needsMerged && isUnsettled && findServerPid(stateFolder) !== null) return MERGING;
 
   const { revision = 0 } = loaded;
-  const reason = readRevisions(stateFolder).find(({ number }) => number === revision)?.reason ?? "";
-  return { ...rest, loaded, revision, reason };
+  const commit = readRevisions(stateFolder).find(({ number }) => number === revision)?.commit;
+  return { ...rest, loaded, revision, commit };
 }
 
 /**

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The comment line in which a configuration records the revision that its files are based on.
- * `export` writes it, and `apply` checks and renews it. It is not part of a revision.
+ * `export` and `apply` write it, and `apply` checks it. It is not part of a revision.
  */
 import { octetsDigest } from "./text-digest.ts";
 

@@ -7,7 +7,7 @@ import type * as z from "zod";
 import type { Plain } from "../../base/common/plain.ts";
 import type { LocalForced } from "../../steering/planning/forced.ts";
 import type { SharedForced } from "./changes.ts";
-import type { FileDigest, Revision } from "./revision.ts";
+import type { FileDigest, FilesOrigin, Revision } from "./revision.ts";
 import type * as schemas from "./schemas.ts";
 
 /** One server, as seen by the server that was asked. */
@@ -66,7 +66,7 @@ export type ChangesDocument = Plain<z.infer<typeof schemas.changesShape>>;
 export type RollbackDocument = Plain<z.infer<typeof schemas.rollbackShape>>;
 
 /** A change that is proposed: all files by path, and the content of those that are new. */
-export interface ChangeRequest {
+export interface ChangeRequest extends FilesOrigin {
   /**
    * The number of the revision that the author has seen. If another is in force, the result is a
    * conflict.

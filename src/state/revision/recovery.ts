@@ -2,8 +2,10 @@
 /**
  * Builds the state with which one surviving server continues a cluster that has lost its majority.
  */
+
 import type { SnapshotMeta } from "../raft/types.ts";
 import { currentRevision, pruneRevisions, type SavedCluster, stagedRevision } from "./changes.ts";
+import { pickFilesOrigin } from "./revision.ts";
 import { moveRollout } from "./rollout.ts";
 
 /**
@@ -89,6 +91,7 @@ function buildRecoveredRevisions(
       reason,
       request,
       tree: current.tree,
+      ...pickFilesOrigin(current),
     },
   ]);
 }

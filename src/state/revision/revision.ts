@@ -10,7 +10,23 @@ import type { Rollout } from "./rollout.ts";
 /** SHA-256 of a file, hexadecimal. */
 export type FileDigest = string;
 
-export interface Revision {
+/**
+ * Where `apply` has taken the files of a revision from (src/features/cluster/checkout.ts). A
+ * rollback has neither field.
+ */
+export interface FilesOrigin {
+  /** The git commit that has exactly these files. */
+  readonly commit?: string | undefined;
+  /** For files that are in no commit: a digest of the user's name and the path of the folder. */
+  readonly folderId?: string | undefined;
+}
+
+/** Leaves out the fields without a value, since the encoding would turn them into null. */
+export function pickFilesOrigin({ commit, folderId }: FilesOrigin) {
+  return { ...(commit && { commit }), ...(folderId && { folderId }) };
+}
+
+export interface Revision extends FilesOrigin {
   /** 1, 2, 3 …, the same on all servers. */
   readonly number: number;
   /** Milliseconds of UNIX time, by the clock of the server that accepted the change. */

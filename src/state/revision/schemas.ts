@@ -262,6 +262,10 @@ export const revisionShape = deferLooseObject(() => ({
   at: time.nullable(),
   author: text,
   reason: text,
+  commit: text.optional().describe("The git commit that it was applied from."),
+  folderId: text
+    .optional()
+    .describe("Identifies the folder that it was applied from, without a commit."),
   rollout: z
     .looseObject({
       percent: percent.describe(

@@ -225,7 +225,7 @@ async function revision({ api, answer }: World): Promise<void> {
 }
 
 async function exported({ api, answer, verb }: World): Promise<void> {
-  await verb("ns1", "apply azimuth.yaml --yes");
+  await verb("ns1", "apply azimuth.yaml --yes --base 2");
   const path = `${SERVER}/zones/made.example.`;
   const content = dynamicContent("A", { rest: poolOf("192.0.2.20") }, [{ pool: "rest" }]);
   const rrsets = ["x", "y"].map((label) => replace(`${label}.made.example.`, "LUA", content));

@@ -55,10 +55,10 @@ async function openFleet(t: TestContext) {
     cluster,
     site,
     verb,
-    apply(last: number, more: object = {}) {
+    apply(last: number, more: object = {}, ...words: readonly string[]) {
       site.configure(sectionsOf(last, more));
       site.write("zone", zoneText(last, `www A 192.0.2.${last}`));
-      return verb("ns1", "apply", "azimuth.yaml", "--yes");
+      return verb("ns1", "apply", "azimuth.yaml", "--yes", ...words);
     },
     answer: async (name: string, owner = "www") =>
       (await ask({ host: "127.0.0.1", port: cluster.port(name) }, `${owner}.example.org.`)).join(),
@@ -196,7 +196,8 @@ test("the reports of a cluster match what its servers serve", { skip: skipTls },
       await succeeds(verb("ns2", "acme", action, ...challenge));
     await succeeds(verb("ns1", "rollback", "1", "--yes"));
     for (const name of ALL) assert.equal(await answer(name), "192.0.2.1");
-    await succeeds(apply(10));
+    const base = (await verb("ns1", "revision")).out.trim();
+    await succeeds(apply(10, {}, "--base", base));
     await isSound();
   });
 

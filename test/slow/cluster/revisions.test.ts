@@ -132,7 +132,8 @@ async function overrides(world: World): Promise<void> {
   }
   await verb("ns1", "zone flush a.example");
   const before = await serialOf(world);
-  assert.doesNotMatch(await apply(world, 2, 1), /override/);
+  const base = (await verb("ns1", "revision")).trim();
+  assert.doesNotMatch(await apply(world, 2, 1, ` --base ${base}`), /override/);
   assert.equal(await everywhere(world, "www"), "192.0.2.7");
   assert.equal(await serialOf(world), before + 1);
   const listed = /made at run time:\n {2}www\.a\.example\. A \(192\.0\.2\.7\)\n(?! )/;

@@ -2,7 +2,15 @@
 /** With default settings, no command loses or ignores something and still succeeds. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { appendFileSync, cpSync, globSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  cpSync,
+  globSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { createNewcomer } from "../../support/cluster/newcomers.ts";
@@ -31,6 +39,12 @@ test("nothing is lost or ignored silently", async (t) => {
     appendFileSync(path(file), `${label} 60 A 192.0.2.9\n`);
 
   await server.run(`init --cluster ${server.options}`);
+
+  await t.test("files from elsewhere may follow the founding revision", async () => {
+    mkdirSync(path("imported"));
+    writeFileSync(path("imported/azimuth.yaml"), "zones: {}\n");
+    await run(`${apply("imported")} --dry-run`);
+  });
 
   await t.test("a reload of what only apply changes fails, until the first apply", async () => {
     writeFileSync(path("spf.inc"), '@ TXT "v=spf1 -all"\n');
@@ -89,6 +103,8 @@ test("nothing is lost or ignored silently", async (t) => {
     addHost("first/net", "late");
     git("first", "commit -am edit");
     await fails(apply("first"), /Pull commit/);
+    const commit = git("main", "rev-parse --short=12 HEAD").trim();
+    assert.match(await run("history"), RegExp(`COMMIT\\n.* ${commit}\\n`));
 
     await run("export main --force");
     assert.equal(git("main", "status --short"), "");
@@ -140,7 +156,7 @@ test("nothing is lost or ignored silently", async (t) => {
     replace("hand/azimuth.yaml", /^#.*\n/gm, "");
     addHost("hand/org", "one");
     for (const line of ["init", "add --all", "commit -m start"]) git("hand", line);
-    await run(`${apply("hand")} --force`);
+    await run(`${apply("hand")} --force --base ${await run("revision")}`);
     git(".", "clone hand stale");
     addHost("hand/org", "two");
     git("hand", "commit -am edit");
@@ -149,6 +165,28 @@ test("nothing is lost or ignored silently", async (t) => {
 
     addHost("stale/org", "three");
     await fails(apply("stale"), /Pull commit/);
+  });
+
+  await t.test("a stale copy of hand-written files outside git is refused", async () => {
+    const generate = (folder: string): void => replace(`${folder}/azimuth.yaml`, /^#.*\n/gm, "");
+    for (const name of ["ann", "bob"])
+      cpSync(path("hand"), path(name), { recursive: true, filter: (one) => !one.endsWith(".git") });
+    addHost("ann/org", "ann");
+    await run(`${apply("ann")} --base ${await run("revision")}`);
+    assert.match(server.read("ann/azimuth.yaml"), /^# azimuth revision/);
+
+    addHost("bob/org", "bob");
+    await fails(apply("bob"), OUTDATED);
+    assert.deepEqual(await server.ask("ann.example.org"), ["192.0.2.9"]);
+
+    generate("ann");
+    addHost("ann/org", "generated");
+    await run(apply("ann"));
+
+    await run(`rollback ${Number(await run("revision")) - 1} --yes --force`);
+    await fails(apply("ann"), OUTDATED);
+    generate("ann");
+    await fails(apply("ann"), OUTDATED);
   });
 
   await t.test("a backup that lacks a key fails, and replaces no other", async () => {

@@ -327,16 +327,19 @@ longTest(
     await untilPasses("its files are kept", () => on("rollback 0 --yes"));
     assert.deepEqual(await www(), ["192.0.2.1"]);
 
+    // The files are applied over rollbacks.
+    const base = async () => `--base ${(await on("revision")).trim()}`;
     write(filesOf({}));
-    await on("apply azimuth.yaml --yes");
+    await on(`apply azimuth.yaml --yes ${await base()}`);
 
     // The test of one server has them all.
     for (const harm of HARMS) {
       const files = filesOf(harm);
       write(files);
       const isLoss = /^(cdn|img)\./.test(harm.finding) && !harm.more;
-      names(await on("apply azimuth.yaml --dry-run"), harm.finding, "apply");
-      names(await on("apply azimuth.yaml --dry-run --staged", +isLoss), harm.finding, "rollout");
+      const dryRun = `apply azimuth.yaml --dry-run ${await base()}`;
+      names(await on(dryRun), harm.finding, "apply");
+      names(await on(`${dryRun} --staged`, +isLoss), harm.finding, "rollout");
       const rows = Object.entries(files).map(([path, text]) => ({
         path,
         text,
@@ -364,7 +367,7 @@ longTest(
 
     const [records, ...others] = [HARMS[0], HARMS[7], HARMS[9]];
     write(filesOf({ line: records.line, edit: (all) => others.map(({ edit }) => edit(all)) }));
-    await on("apply azimuth.yaml --yes");
+    await on(`apply azimuth.yaml --yes ${await base()}`);
     cluster.start("ns2");
     await untilPasses("ns2 serves its own files", () => on("record get a.example www A", 0, "ns2"));
     const joined = await on(`fleet add ns2 ${cluster.address("ns2")}`);

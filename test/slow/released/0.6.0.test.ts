@@ -194,7 +194,7 @@ testSample(
       assert.match(history, RegExp(`stored ${reason}`));
 
     cpSync(join(SAMPLES, "d6b5e6c1/applied"), voter.folder, { recursive: true });
-    await voter.run("apply --yes");
+    await voter.run(`apply --yes --base ${(await voter.run("revision")).trim()}`);
     await assertAnswers(voter, STORED, LATE);
 
     await voter.run("rollback 1 --yes --force");

@@ -283,7 +283,8 @@ test("a cluster stores and serves changes of records", { skip: skipTls }, async 
   await t.test("changes go on during a rollout", async () => {
     site.configure(sections("198.51.100.2"));
     site.write("zone", zoneText(1, "www A 192.0.2.1"));
-    await verb("ns1", "apply", "azimuth.yaml", "--yes", "--staged", "--stage-time", "1h");
+    const base = ["--base", (await verb("ns1", "revision")).trim()];
+    await verb("ns1", "apply", "azimuth.yaml", "--yes", "--staged", "--stage-time", "1h", ...base);
     await allServe("app", "192.0.2.5", await put("ns3", "app", "192.0.2.5"));
     await verb("ns1", "rollout", "abort");
     await allServe("app", "192.0.2.6", await put("ns1", "app", "192.0.2.6"));

@@ -156,11 +156,12 @@ export function RevisionPage(props: { number: string; cluster: ClusterDocument |
   );
 }
 
-function About({ revision: { author, at, rollout } }: { revision: RevisionDocument }) {
+function About({ revision: { author, at, commit, rollout } }: { revision: RevisionDocument }) {
   return (
     <Facts
       facts={{
         Author: author,
+        Commit: commit,
         Made: at && timeText(at),
         Rollout: rollout && isRunning(rollout) && (
           <a href={href(["cluster", "rollout"])}>at {rollout.percent} % of the clients</a>

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A cluster that answers the command line without servers. */
+
 import { hash } from "node:crypto";
+import { identifyFolder } from "../../../../src/features/cluster/checkout.ts";
 import type {
   ClusterDocument,
   ClusterQuestion,
@@ -25,7 +27,9 @@ const member = (name: string, revision: number) => ({
   reasons: [],
 });
 export const revisionOf = (number: number): Revision => {
-  return { number, atMs: 0, author: "ada", reason: "more", request: "", tree: "" };
+  // The user and the folder of the fake terminal.
+  const folderId = identifyFolder("ops", "/etc/here");
+  return { number, atMs: 0, author: "ada", reason: "more", folderId, request: "", tree: "" };
 };
 
 const noRollout: RolloutDocument = {

@@ -34,7 +34,7 @@ function createDownload(files: Readonly<Record<string, string>>, removed: readon
   const rows = Object.entries({ "azimuth.yaml": "zones: {}\n", ...files }).map(([path, text]) => {
     return { path, data: Buffer.from(text).toString("base64") };
   });
-  return { revision: 1, resources: 0, zones: 0, warnings: [], removed, files: rows, reason: "" };
+  return { revision: 1, resources: 0, zones: 0, warnings: [], removed, files: rows };
 }
 
 test("the checkout of a revision gives that revision again, with its geofeed", (t) => {
