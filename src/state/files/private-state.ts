@@ -6,7 +6,7 @@
  * The folder itself keeps its mode: it may belong to somebody else, as a volume does, and clients
  * read `api.crt` in it. Only the server's own names are touched, since the folder may have other uses.
  */
-import { chmodSync, existsSync, lstatSync, readdirSync } from "node:fs";
+import { chmodSync, existsSync, lstatSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
 
@@ -21,7 +21,8 @@ const OF_OTHERS = 0o077;
 
 /** Returns a line for the log for each file that stays open. */
 export function closeStateFiles(folder: string): string[] {
-  if (!existsSync(folder)) return [];
+  // The caller reports a folder that cannot be created.
+  if (!existsSync(folder) || !statSync(folder).isDirectory()) return [];
 
   const names = readdirSync(folder).filter((name) => PRIVATE_NAMES.some((own) => own.test(name)));
   return names.flatMap((name) => {

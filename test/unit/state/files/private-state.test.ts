@@ -23,3 +23,7 @@ for (const sample of ["single", "cluster", "follower"]) {
     );
   });
 }
+
+test("a file in the place of the folder is left to the error of the start", () => {
+  assert.deepEqual(closeStateFiles(import.meta.filename), []);
+});
