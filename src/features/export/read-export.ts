@@ -5,9 +5,10 @@
  */
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
+import { isTransientCode } from "../../base/common/reason.ts";
 import { requireText, textOf } from "../../base/common/text.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
-import { readRegular } from "../../base/system/file.ts";
+import { tryReadRegular } from "../../base/system/file.ts";
 import { readRevisions } from "../../cluster/saved-revisions.ts";
 import {
   readStoredConfiguration,
@@ -186,6 +187,7 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader, nodeFile
 
   // A whole export of a single server links its geofeeds instead, like its databases.
   const feeds = isCheckout || hasRevision ? readFeeds(loaded, folder) : [];
+  if ("error" in feeds) return feeds;
   const files = new Map([...zones.files, ...feeds]);
   const removed = listDeletedZoneFiles(loaded, stored, folder).filter((path) => !files.has(path));
 
@@ -287,14 +289,16 @@ function findLastExportedVersion(reader: StoreReader): number {
  * Reads the geofeeds that `azimuth apply` sends with the configuration. A server downloads the
  * others itself.
  */
-function readFeeds({ state, node }: Loaded, folder: string): [string, Uint8Array][] {
+function readFeeds({ state, node }: Loaded, folder: string): [string, Uint8Array][] | Refusal {
   const downloaded = new Set(node.databases?.map(({ file }) => file));
-  return state.maps
-    .flatMap(({ feedFiles = [] }) => feedFiles)
-    .flatMap((file) => {
-      const path = relative(folder, file);
-      // A string stands for a file that is skipped or cannot be read.
-      const octets = isSafeRelativePath(path) && !downloaded.has(file) ? readRegular(file) : "";
-      return typeof octets === "string" ? [] : [[path, octets]];
-    });
+  const feeds: [string, Uint8Array][] = [];
+  for (const file of state.maps.flatMap(({ feedFiles = [] }) => feedFiles)) {
+    const path = relative(folder, file);
+    if (!isSafeRelativePath(path) || downloaded.has(file)) continue;
+
+    const read = tryReadRegular(file);
+    if (read instanceof Uint8Array) feeds.push([path, read]);
+    else if (isTransientCode(read.code)) return { error: `${file}: ${read.reason}` };
+  }
+  return feeds;
 }

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
 import {
   chmodSync,
+  closeSync,
   existsSync,
+  openSync,
   readdirSync,
   readFileSync,
   statSync,
@@ -60,6 +63,19 @@ test("the checkout of a revision gives that revision again, with its geofeed", (
   assert.ok("files" in shared);
   const texts = shared.files.map(({ path, octets }) => [path, Buffer.from(octets).toString()]);
   assert.deepEqual(Object.fromEntries(texts), revision);
+});
+
+test("a geofeed that is being written is not left out of a checkout", (t) => {
+  const { folder, write } = createFolder(t);
+  const maps = "maps: { world: { default: EU, geofeeds: [feed.csv] } }\n";
+  const config = write("azimuth.yaml", `${maps}zones: {}\n`);
+  const feed = openSync(write("feed.csv", "192.0.2.0/24,DE\n"), "a");
+  const writer = spawn("sleep", ["60"], { stdio: ["ignore", feed, "ignore"] });
+  t.after(() => writer.kill());
+  closeSync(feed);
+
+  const report = exportFiles(config, join(folder, "out"), false, CHECKOUT);
+  assert.match(report.error, /feed\.csv: a program still has it open for writing/);
 });
 
 test("a download writes nothing outside its folder, or into .git", (t) => {
