@@ -16,6 +16,7 @@ import {
 import {
   type Answerer,
   createAnswerer,
+  raiseInliningLimit,
   type TimedAnswerer,
 } from "../src/runtime/dataplane/answerer.ts";
 import {
@@ -59,6 +60,7 @@ export async function bootReader(
   const memory = mapMemory(data.memory);
   const counters = counterBlock(data.memory, data.reader);
 
+  if (data.dataPlane.kernel === "ts") raiseInliningLimit();
   const baseAnswerer = createAnswerer(
     data.dataPlane.kernel,
     {

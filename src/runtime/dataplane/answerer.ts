@@ -70,7 +70,6 @@ export function createAnswerer(
 ): TimedAnswerer {
   if (kind === "native") return createNativeAnswerer(memory, options);
 
-  raiseInliningLimit();
   const kernel = createKernel(memory, options);
 
   const answerer: TimedAnswerer = {
@@ -105,7 +104,8 @@ export function createAnswerer(
 /**
  * Lets V8 inline more code, in the whole process. An answer of the TypeScript kernel calls many
  * small functions, and needs more than the default limit of 920 bytes of inlined bytecode per
- * function. Only that kernel sets the flag, because it slows the compilation of all other code.
+ * function. Call it only if that kernel answers all queries: the flag slows the compilation of all
+ * other code, and makes V8 reject the cached code of Node.js in each new thread.
  */
 export function raiseInliningLimit(): void {
   setFlagsFromString("--max-inlined-bytecode-size-cumulative=4000");
