@@ -13,7 +13,7 @@ import { move, transferableSymbol, valueSymbol } from "piscina";
 import { fault } from "../src/base/common/faults.ts";
 import { FINGERPRINT } from "../src/base/layout/gen/enums.ts";
 import { readFileStamp } from "../src/base/system/file-stamp.ts";
-import { collectGarbage } from "../src/base/system/garbage.ts";
+import { collectGarbage, collectIfGrown } from "../src/base/system/garbage.ts";
 import { lowerThreadPriority, NICE_COMPILE } from "../src/base/system/priority.ts";
 import type { RevisionTask } from "../src/features/cluster/revision-jobs.ts";
 import { compileMap, type MapJob, type MapResult } from "../src/reconciler/compile/map.ts";
@@ -191,13 +191,17 @@ export async function signHelper(link: WorkLink): Promise<void> {
 /** Reviews the zones of a revision for its preview. */
 export async function revisionZones(job: RevisionZonesJob): Promise<RevisionZones> {
   if (isOtherProgram) throw new Error(PROGRAM_UPDATED);
-  return (await import("../src/reconciler/compile/revision-zones.ts")).reviewRevisionZones(job);
+  const { reviewRevisionZones } = await import("../src/reconciler/compile/revision-zones.ts");
+  return reviewRevisionZones(job).finally(collectIfGrown);
 }
 
 /** Compares a staged zone, for the changes that are made during a rollout. */
 export async function stagedZone(job: StagedZoneJob): Promise<StagedZone> {
   if (isOtherProgram) throw new Error(PROGRAM_UPDATED);
-  return (await import("../src/reconciler/compile/staged-zone.ts")).compareStagedZone(job);
+  const { compareStagedZone } = await import("../src/reconciler/compile/staged-zone.ts");
+  const result = compareStagedZone(job);
+  collectIfGrown();
+  return result;
 }
 
 /** Reads the configuration of a revision that is not made yet. */

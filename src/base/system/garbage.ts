@@ -173,6 +173,15 @@ export function collectIfLarge(size: number, done?: () => void): void {
   if (size >= WORTH_SIZE_MIN) collectLater(WORTH_AFTER_MS, done);
 }
 
+/** A thread that has done only small jobs holds fewer bytes than this. */
+const GROWN_SIZE_MIN = 32 * 1024 * 1024;
+
+/** Collects at once if a job of unknown size has left much behind. */
+export function collectIfGrown(): void {
+  const { used_heap_size, external_memory } = getHeapStatistics();
+  if (used_heap_size + external_memory >= GROWN_SIZE_MIN) collectGarbage();
+}
+
 /** Frees large arrays without a collection. All views of their buffers are empty afterwards. */
 export function freeBuffers(...views: readonly ArrayBufferView[]): void {
   for (const { buffer } of views) if (buffer.byteLength > 0) (buffer as ArrayBuffer).transfer(0);

@@ -4,6 +4,7 @@
  * it.
  */
 
+import type { Piscina } from "piscina";
 import type { Memory } from "../../runtime/dataplane/memory.ts";
 import { releaseHold, takeHold } from "../../runtime/dataplane/publisher.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
@@ -18,19 +19,32 @@ export interface ReviewHost {
 }
 
 /**
- * Calls the export `name` of workers/compiler.ts with `job`, `stateFolder` and the served table.
- * The table is held until it returns.
+ * The pool of the last review. An `apply` needs several reviews, and a small one takes less time
+ * than the start of its thread. That thread ends when it is idle (idle-ends in pool.ts).
  */
-export function reviewInThread<T>(
+const idlePools = new WeakMap<Loop, Piscina>();
+
+/**
+ * Calls the export `name` of workers/compiler.ts with `job`, `stateFolder` and the served table.
+ * The table is held until it returns. No review waits for another.
+ */
+export async function reviewInThread<T>(
   { entries, loop, memory, stateFolder }: ReviewHost,
   name: "revisionZones" | "stagedZone",
   job: object,
 ): Promise<T> {
-  const [pool, hold] = [createPool(entries.compiler), takeHold(loop.publisher)];
+  const pool = idlePools.get(loop) ?? createPool(entries.compiler);
+  idlePools.delete(loop);
+  const hold = takeHold(loop.publisher);
   const served = { views: memory.table, root: currentRoot(memory.control) };
   const task = { ...job, stateFolder, served };
-  return runInPool<T>(pool, name, task, "the review of changed zones").finally(() => {
+
+  try {
+    const result = await runInPool<T>(pool, name, task, "the review of changed zones");
+    if (!idlePools.has(loop)) idlePools.set(loop, pool);
+    return result;
+  } finally {
     releaseHold(loop.publisher, hold);
-    void pool.destroy();
-  });
+    if (idlePools.get(loop) !== pool) void pool.destroy();
+  }
 }
