@@ -13,7 +13,7 @@ import type {
   ClusterDocument,
   ClusterQuestion,
 } from "../../src/state/revision/documents.ts";
-import { ENGINE_FLAGS } from "./engine.ts";
+import { ROOMY_FLAGS } from "./engine.ts";
 import { freePort } from "./ports.ts";
 
 export interface ClusterOptions {
@@ -123,7 +123,7 @@ export async function createCluster(
     },
     start(name, version = launcher) {
       // Benchmarks use this cluster too, and measure the program as it is.
-      const flags = process.env["NODE_TEST_CONTEXT"] === undefined ? [] : ENGINE_FLAGS;
+      const flags = process.env["NODE_TEST_CONTEXT"] === undefined ? [] : ROOMY_FLAGS;
       const command = [process.execPath, ...flags, version, "serve", config(name)];
       const [program = "", ...args] = options.inside?.(name, command) ?? command;
       const child = spawn(program, args, { stdio: ["ignore", "ignore", "inherit"] });

@@ -18,7 +18,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { stringify } from "yaml";
 import type { Daemon } from "../../src/app/server/supervisor.ts";
 import type { BoundAddress } from "../../src/base/system/address.ts";
-import { ENGINE_FLAGS } from "./engine.ts";
+import { ENGINE_FLAGS, ROOMY_FLAGS } from "./engine.ts";
 import { LAUNCHER, start } from "./program.ts";
 import { type MmdbValue, writeMmdb } from "./steering/mmdb-writer.ts";
 
@@ -288,7 +288,9 @@ export function runAzimuth(
   stdin: "ignore" | "pipe" = "ignore",
   under: readonly string[] = [],
 ): TestProcess {
-  const [command, ...words] = [...under, process.execPath, ...ENGINE_FLAGS, LAUNCHER, ...args];
+  // `under` may limit the memory.
+  const flags = under.length === 0 ? ROOMY_FLAGS : ENGINE_FLAGS;
+  const [command, ...words] = [...under, process.execPath, ...flags, LAUNCHER, ...args];
   const child = spawn(command!, words, {
     stdio: [stdin, "pipe", "pipe"],
     cwd,

@@ -8,3 +8,9 @@ export const ENGINE_FLAGS = [
   "--no-memory-reducer",
   "--single-threaded-gc",
 ];
+
+/**
+ * For servers whose memory no test looks at. V8's default stays in force, so that the cached code of Node.js is valid in
+ * the threads that start later.
+ */
+export const ROOMY_FLAGS = [...ENGINE_FLAGS, "--heap-growing-percent=0"];

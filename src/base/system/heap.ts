@@ -47,7 +47,10 @@ export function sizeHeap(kind: ThreadKind): ResourceLimits {
 /**
  * Limits the growth of all heaps, from their next collection on. Call it after the start: once a
  * flag is changed, V8 rejects the cached code of Node.js, which costs each new thread 20 ms.
+ * A value on the command line of Node.js stays in force.
  */
 export function limitHeapGrowth(): void {
-  setFlagsFromString(`--heap-growing-percent=${chooseBounds().growthPercent}`);
+  const flag = "--heap-growing-percent=";
+  if (process.execArgv.some((word) => word.startsWith(flag))) return;
+  setFlagsFromString(`${flag}${chooseBounds().growthPercent}`);
 }

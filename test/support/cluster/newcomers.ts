@@ -9,6 +9,7 @@ import type { TestContext } from "node:test";
 import { findServerPid } from "../../../src/runtime/threads/claim.ts";
 import { launcherEnv, type Site, until } from "../daemon.ts";
 import { ask } from "../daemon-client.ts";
+import { ROOMY_FLAGS } from "../engine.ts";
 import { freePort } from "../ports.ts";
 import { LAUNCHER } from "../program.ts";
 import { runVerb } from "../verbs.ts";
@@ -27,6 +28,7 @@ export async function createNewcomer(t: TestContext, name: string, enter: readon
       const [program, ...words] = [
         ...enter,
         process.execPath,
+        ...ROOMY_FLAGS,
         LAUNCHER,
         ...line.split(" "),
         "--config",
@@ -61,7 +63,7 @@ export async function createNewcomer(t: TestContext, name: string, enter: readon
     callHere,
     kill,
     serve(): void {
-      const [program, ...words] = [...enter, process.execPath, LAUNCHER, "serve"];
+      const [program, ...words] = [...enter, process.execPath, ...ROOMY_FLAGS, LAUNCHER, "serve"];
       spawn(program, words, { cwd: folder, env: launcherEnv(), stdio: "ignore" }).unref();
     },
     async run(line: string): Promise<string> {

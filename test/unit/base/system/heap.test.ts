@@ -62,3 +62,14 @@ test("garbage stays in proportion to live data", () => {
   const ratio = Number(execFileSync(process.execPath, [...flags, "-e", script]));
   assert.ok(ratio < 4, `${ratio}; without the limit it is above 5`);
 });
+
+test("a growth that is given on the command line stays, and so does cached code", () => {
+  const script = `
+    const { limitHeapGrowth } = await import("${import.meta.resolve("../../../../src/base/system/heap.ts")}");
+    const before = v8.cachedDataVersionTag();
+    limitHeapGrowth();
+    console.log(String(v8.cachedDataVersionTag() === before));`;
+  const keepsFlags = (...flags: string[]): string =>
+    String(execFileSync(process.execPath, [...flags, "-e", script])).trim();
+  assert.deepEqual([keepsFlags(), keepsFlags("--heap-growing-percent=0")], ["false", "true"]);
+});
