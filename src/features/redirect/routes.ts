@@ -21,16 +21,14 @@ import {
   routeOf,
 } from "../../runtime/http/route.ts";
 import type { SelectDocument } from "../../state/documents/documents.ts";
-import { covers, type Prefix, parseAddress, parsePrefix } from "../../steering/geo/prefix.ts";
-import { privatePrefixes } from "../../steering/geo/private.ts";
-import { service } from "./service.ts";
+import { parseAddress } from "../../steering/geo/prefix.ts";
+import { type SelectService, service } from "./service.ts";
 
 const route = routeOf(service);
 
 /** For requests over the control socket, which have no address. */
 const CLIENT_DEFAULT = "127.0.0.1";
 
-const PRIVATE_BLOCKS = privatePrefixes.map((text) => parsePrefix(text) as Prefix);
 const PRIVATE_CLIENT = problemReply(
   403,
   "A request for a client with a private address needs a token.",
@@ -81,7 +79,7 @@ export const routes: readonly RouteRow[] = [
       one("Problem", "The name is not steered, or has no endpoint for this client.", 404),
     ],
     handle: (selector, { name, client, type }, request) => {
-      if (isPrivateToCaller(client, request)) return PRIVATE_CLIENT;
+      if (isPrivateToCaller(selector, client, request)) return PRIVATE_CLIENT;
 
       const selection = selector.select(name, client, type, chooseCallerAddress(request));
       if (selection !== null && selection.endpoints.length > 0) return jsonReply(selection);
@@ -106,7 +104,7 @@ export const routes: readonly RouteRow[] = [
     ],
     handle(selector, { name, path, scheme, client }, request) {
       const address = client === "" ? (request.peer ?? CLIENT_DEFAULT) : client;
-      if (isPrivateToCaller(address, request)) return PRIVATE_CLIENT;
+      if (isPrivateToCaller(selector, address, request)) return PRIVATE_CLIENT;
 
       const selection = selector.select(name, address, "", chooseCallerAddress(request));
       const host = selection === null ? null : chooseRedirectHost(selection, address);
@@ -126,12 +124,12 @@ const chooseCallerAddress = ({ caller, peer }: RouteRequest): string | null =>
   caller === ANONYMOUS ? "0.0.0.0" : peer;
 
 /** The endpoints of a private network, such as an office, are not for strangers who name it. */
-function isPrivateToCaller(client: string, { caller, peer }: RouteRequest): boolean {
-  if (caller !== ANONYMOUS || client === peer) return false;
-
-  const address = parseAddress(client)!;
-  const host = { ...address, length: address.octets.length * 8 };
-  return PRIVATE_BLOCKS.some((block) => covers(block, host));
+function isPrivateToCaller(
+  selector: SelectService,
+  client: string,
+  { caller, peer }: RouteRequest,
+): boolean {
+  return caller === ANONYMOUS && client !== peer && selector.isPrivate(client);
 }
 
 /**

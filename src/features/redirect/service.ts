@@ -19,6 +19,7 @@ export interface SelectService extends Service {
    * only from a caller that may send private subnets. Any other gets its own endpoints.
    */
   select(name: string, client: string, type: string, caller: string | null): SelectDocument | null;
+  isPrivate(client: string): boolean;
 }
 
 /** The interface behind a link-local address, as in `fe80::1%eth0`. */
@@ -36,17 +37,19 @@ export const service = defineService("redirect", ({ memory, loop, explainer }): 
   const { buffer, byteOffset, byteLength } = memory.settings;
   const settings = new Uint8Array(buffer, byteOffset, byteLength);
   const located: Client = { family: 4, high: 0, low: 0, scopeBase: 0 };
-  const isForged = (client: string, caller: string): boolean => {
-    const [named, sender] = [parseAddress(client)!, parseAddress(caller)!];
+  const isPrivate = (client: string): boolean => {
+    const { octets, family } = parseAddress(client)!;
     // This finds an IPv4 address that is embedded in IPv6.
-    setClient(located, named.octets, 0, named.family, named.octets.length * 8);
-    return (
-      isPrivateAddress(located.family, located.high) &&
-      !maySendPrivateSubnet(settings, sender.octets, 0, sender.family)
-    );
+    setClient(located, octets, 0, family, octets.length * 8);
+    return isPrivateAddress(located.family, located.high);
+  };
+  const isForged = (client: string, caller: string): boolean => {
+    const { octets, family } = parseAddress(caller)!;
+    return isPrivate(client) && !maySendPrivateSubnet(settings, octets, 0, family);
   };
 
   return {
+    isPrivate,
     select(name, client, type, caller) {
       if (caller === null) return select(name, client, type);
 

@@ -77,9 +77,11 @@ test("nobody gets in, or sees private data, by default", async (t) => {
       select("hidden.example", "192.0.2.9"),
       "/api/v1/redirect?name=www.hidden.example&client=192.0.2.9",
       select("example.org", "10.20.1.1"),
+      select("example.org", "::ffff:10.20.1.1"),
+      select("example.org", "::ffff:192.0.2.9"),
     ];
     const statuses = await Promise.all(paths.map(async (path) => (await server.api(path)).status));
-    assert.deepEqual(statuses, [200, 404, 404, 403]);
+    assert.deepEqual(statuses, [200, 404, 404, 403, 403, 200]);
     for (const path of [paths[1], paths[3]]) assert.equal((await send(path, SECRET)).status, 200);
 
     const full = await (await send("/metrics", SECRET)).text();
