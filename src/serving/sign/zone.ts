@@ -70,9 +70,11 @@ function planZone(input: SignInput, tools: Tools, spend: Spend): Finish {
   // Without keys nothing is signed, but the serial offset and the ZONEMD still apply.
   if (spec.keys.length === 0) {
     // After a handover to another signer, our signatures may only be replaced by a source that is
-    // signed too. A published zone has our signatures if it has windows.
-    const wasSignedByUs = !!inForce?.header.signing?.facts.windows.length;
-    if (spec.isHandedOver && wasSignedByUs && !source.built.signed) refuseUnsigned(apex);
+    // signed too. A published zone has our signatures if it has windows. Without a published
+    // version, other servers may still have them.
+    const hasData = !!inForce?.header.negativeSoa.length;
+    const mayHaveDs = !hasData || !!inForce?.header.signing?.facts.windows.length;
+    if (spec.isHandedOver && mayHaveDs && !source.built.signed) refuseUnsigned(apex);
     const result = addZonemdIfWanted(buildZoneWithoutKeys(start, tools, spend), null);
     return () => result;
   }

@@ -152,6 +152,15 @@ test("an operator can recover from each key state", {
   await own.reaches("away.test", "awaiting-ds");
   assert.deepEqual(await dsOf("away.test"), [], "it is delegated to other servers");
   await own.verified("test");
+
+  await t.test("without its signed version, a zone that was handed over fails", async () => {
+    await own.run("dnssec forget undone.test --force");
+    await own.restart(() => rmSync(site.path("state/table.azimuth")));
+    await own.serial("test");
+    assert.equal((await own.ask("undone.test", "SOA")).rcode, "SERVFAIL");
+    signElsewhere("undone");
+    await own.serves("undone.test", "www.undone.test", "192.0.2.9");
+  });
 });
 
 test("keys missing from a backup are reported, and the parent is queried right after the restore", async (t) => {
