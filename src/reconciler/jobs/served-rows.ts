@@ -136,10 +136,14 @@ function describeLag(parts: RowParts, work: Work): Lag {
   // and the reply to this one must wait.
   if (!rows!.isExhausted || parts.core.zones.compiling.has(apex)) return lag;
   const reason = findFailure(parts, work) ?? refusal;
-  if (reason === null) return lag;
+  if (reason === null || awaitsPlaceholder(parts, apex)) return lag;
   // `isOfDisk` blames this server's disk, and not the change.
   return { ...lag, reason, ...(blocked?.by === "store" && { isOfDisk: true }) };
 }
+
+/** Until a failed zone has its placeholder, clients get REFUSED or the answers of its parent. */
+const awaitsPlaceholder = ({ core }: RowParts, apex: string): boolean =>
+  core.zones.absent.has(apex) && core.needsPlaceholders && core.refusal.length === 0;
 
 /**
  * Why the rows are not served: the recorded failure, or that they belong to another file than this

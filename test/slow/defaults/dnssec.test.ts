@@ -145,17 +145,11 @@ test("signed zones stay valid", { skip: noSigner }, async (t) => {
     });
     assert.match(await verb("zone add lost.example.net --file zone", 1), /its parent has a DS/);
     await verb("zone add lost.example.net --file zone --dnssec on", 1);
-    // The command reports the failure before the next table is published.
-    await until("the parent's referral ends", async () => {
-      const { authorities } = await askSigned(v4, "www.lost.example.net", "SOA");
-      return authorities.every(({ type }) => type !== "NS");
-    });
     assert.equal(await rcodeOf("www.lost.example.net"), "SERVFAIL");
   });
 
   await t.test("a silent parent delays the first keys until it is confirmed", async () => {
     assert.match(await verb("zone add far.test --file zone --dnssec far", 1), /confirm no-ds/);
-    await until("the zone is in the table", async () => (await rcodeOf("far.test")) !== "REFUSED");
     assert.equal(await rcodeOf("far.test"), "SERVFAIL");
     await verb("dnssec confirm no-ds far.test");
     await until("it is signed", async () => (await ask(v4, "far.test", "DNSKEY")).length === 1);
