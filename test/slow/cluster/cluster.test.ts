@@ -22,11 +22,12 @@ import {
   createCluster,
   isWhole,
 } from "../../support/cluster.ts";
-import { createSite, until, zoneText } from "../../support/daemon.ts";
+import { createSite, until, untilPasses, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
 import { longTest } from "../../support/long.ts";
 import { netnsReason } from "../../support/netns.ts";
 import { createStar, type Star } from "../../support/netns-star.ts";
+import { startWeb } from "../../support/steering/daemon-web.ts";
 import { runVerb } from "../../support/verbs.ts";
 
 const NAME = "www.example.org.";
@@ -60,7 +61,25 @@ async function start(
   await cluster.until("ns1", isWhole);
   const begun = await apply("ns2", 1);
   assert.equal(begun.code, 0, begun.err);
-  return { cluster, apply, serves, verb };
+  return { cluster, site, apply, serves, verb };
+}
+
+const WORKING = ["127.0.3.1", "127.0.3.2"];
+
+/** A pool that gives way to a spare one if one of three machines fails. */
+function poolOf(port: number, addresses: readonly string[]) {
+  const endpoints = Object.fromEntries(addresses.map((v4, i) => [`e${i}`, { pop: "fra", v4 }]));
+  return {
+    pops: { fra: { latitude: 50, longitude: 8 } },
+    maps: { world: { default: "EU" } },
+    probes: { web: { kind: "tcp", port, intervalMs: 500, timeoutMs: 20_000, retries: 0, rise: 1 } },
+    pools: {
+      own: { probes: ["web"], minUpRatio: 0.7, endpoints },
+      spare: { endpoints: { one: { pop: "fra", v4: "192.0.2.200" } } },
+    },
+    policies: { app: { pools: ["own", "spare"], picker: "all", slowStartSecs: 0 } },
+    zones: { "example.org": { file: "zone", steer: { app: "app" } } },
+  };
 }
 
 /** The leader, and the two others. */
@@ -73,7 +92,11 @@ async function rolesOf(cluster: Cluster, by = "ns1"): Promise<readonly [string, 
 test("a cluster survives a frozen leader, new certificates and a lost server", {
   skip: skipTls,
 }, async (t) => {
-  const { cluster, apply, serves, verb } = await start(t, {}, ["ns4"]);
+  const { port } = await startWeb(t, WORKING[0]);
+  await startWeb(t, WORKING[1], port);
+  const { cluster, site, apply, serves, verb } = await start(t, {}, ["ns4"], poolOf(port, WORKING));
+  // The next revision adds a machine that never works.
+  site.configure(poolOf(port, [...WORKING, "127.0.3.3"]));
 
   await t.test("a frozen leader is replaced, and follows when it thaws", async () => {
     const [leader, first, second] = await rolesOf(cluster);
@@ -121,6 +144,17 @@ test("a cluster survives a frozen leader, new certificates and a lost server", {
     await cluster.until("ns4", ({ trouble }) => trouble === "");
     assert.equal((await apply("ns4", 6)).code, 0);
     for (const name of ["ns2", "ns4"]) await serves(name, 6);
+  });
+
+  await t.test("a later voter does not count a machine that was never up either", async () => {
+    for (const name of ["ns2", "ns4"]) {
+      await untilPasses(`${name} keeps the first pool`, async () => {
+        const { out } = await verb(name, "explain", "app.example.org");
+        assert.match(out, /own\/e2 .*down: connection refused/);
+        const server = { host: "127.0.0.1", port: cluster.port(name) };
+        assert.deepEqual((await ask(server, "app.example.org.")).sort(), WORKING);
+      });
+    }
   });
 });
 
