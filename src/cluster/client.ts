@@ -37,6 +37,7 @@ import {
   isSafeRelativePath,
   SHARED_CONFIG_NAME,
 } from "../state/revision/revision.ts";
+import { findUndecidedCatalogs } from "../steering/resource/catalog-membership.ts";
 import { findFamilyFaults } from "../steering/rules/families.ts";
 import { IDENTITY_FOLDER } from "./identity/files.ts";
 import type { InviteQuestion } from "./identity/invitations.ts";
@@ -114,7 +115,10 @@ export function collectSharedFiles(config: string, distrust?: Distrust): SharedF
   const checkoutBounds = findCheckoutBounds(file, distrust);
   const loaded = loadConfig(file, { ...options, bounds: checkoutBounds });
   if (loaded.value === null) return { error: `${config} has errors`, faults: loaded.faults };
-  const faults = findFamilyFaults(loaded.value.state, loaded.value.placeOf);
+  const faults = [
+    ...findFamilyFaults(loaded.value.state, loaded.value.placeOf),
+    ...findUndecidedCatalogs(loaded.value.state, file),
+  ];
   if (faults.length > 0) return { error: `${config} has errors`, faults };
 
   const octets = readConfig(file);

@@ -17,6 +17,7 @@ import {
 } from "./model.ts";
 import { ANYCAST, ANYCAST_PREFIXES, ETCD, OUTSIDE, PEERS } from "./network.ts";
 import { SOURCE_PORT } from "./outside.ts";
+import { PRIVATE } from "./primaries.ts";
 import { REPORTED, writeReported } from "./reported.ts";
 import type { Server } from "./server.ts";
 import type { World } from "./world.ts";
@@ -111,7 +112,7 @@ export function sharedSections(world: World, config: Config): string {
       : undefined,
     zones: zones(world, config),
     catalogs: world.shape.hasManyZones
-      ? { [PRODUCED_CATALOG]: { allowTransfer: ["192.0.2.0/24"] } }
+      ? { [PRODUCED_CATALOG]: { allowTransfer: ["192.0.2.0/24"], exceptZones: [PRIVATE] } }
       : undefined,
   };
   for (const [name, entries] of Object.entries(outsideSections(world, config))) {

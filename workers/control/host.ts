@@ -18,7 +18,7 @@ import { readHistory } from "../../src/features/overview/saved-history.ts";
 import { createKnownZones } from "../../src/reconciler/jobs/known-zones.ts";
 import { createLoop, type Loop } from "../../src/reconciler/jobs/loop.ts";
 import { createSaver } from "../../src/reconciler/jobs/saver.ts";
-import { guardsFiles } from "../../src/reconciler/reload/config-refusals.ts";
+import { guardsFiles } from "../../src/reconciler/reload/config-state.ts";
 import { createAccessKeeper } from "../../src/reconciler/reload/saved-access.ts";
 import { createServices } from "../../src/reconciler/service-host/create-services.ts";
 import { createExplainer, type Explainer } from "../../src/reconciler/service-host/explainer.ts";

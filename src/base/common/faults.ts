@@ -59,6 +59,11 @@ export const faults = {
     text: "the first steered name of a zone would end the transfers to its secondaries; set `transferSteered: flatten`, or empty `allowTransfer`",
     see: "docs/transfers.md",
   },
+  CONFIG_CATALOG_PRIVATE: {
+    severity: "error",
+    text: "a catalog whose wildcards match a private zone needs `includePrivate`",
+    see: "docs/transfers.md",
+  },
   CONFIG_ZONES_REMOVED: {
     severity: "error",
     text: "a change that removes most of the zones, or all of a folder, is not applied automatically; use `azimuth reload --force` to apply it",

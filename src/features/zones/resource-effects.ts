@@ -16,7 +16,10 @@ import type { Hidden } from "../../reconciler/live-review/rollout.ts";
 import { createHiddenNames } from "../../reconciler/review/hidden-names.ts";
 import { NEEDS_FORCE } from "../../reconciler/review/records.ts";
 import { readServedNames } from "../../reconciler/review/served-names.ts";
-import { warnOfIneffectiveSettings } from "../../reconciler/review/zone-settings.ts";
+import {
+  warnOfDroppedMembers,
+  warnOfIneffectiveSettings,
+} from "../../reconciler/review/zone-settings.ts";
 import {
   describeHiddenNames,
   reviewZones,
@@ -33,6 +36,7 @@ import {
 } from "../../state/store/history-rows.ts";
 import { applySteeringRows, STEERING_SCOPE } from "../../state/store/steering-rows.ts";
 import type { Write } from "../../state/store/transaction.ts";
+import { findMembership, isPrivate } from "../../steering/resource/catalog-membership.ts";
 import { findEnclosingZone, findZoneByApex, parentOf } from "../../steering/resource/changes.ts";
 import { keyText, NO_OVERRIDES } from "../../steering/resource/overlay/keys.ts";
 import { writtenName } from "../../steering/resource/overlay/view.ts";
@@ -77,6 +81,12 @@ export function reviewZoneChange(
   const denial = holder?.rights ? checkRights(holder, change, served) : null;
   if (denial !== null) return denial;
 
+  if (after && needsCatalogChoice(host, before, after)) {
+    const detail = "a catalog covers the zone, and must first get `includePrivate`";
+    const errors = [{ field: "settings.allowQuery", detail }];
+    return makeZoneRefusal("The zone cannot be private yet", errors);
+  }
+
   const old = { zones: before ? [before] : [] };
   const changes = after
     ? { removed: [], put: [{ ...after, steered: before?.steered ?? [] }] }
@@ -93,6 +103,12 @@ export function reviewZoneChange(
     NEEDS_FORCE,
     harms.map((detail) => ({ field: "force", detail })),
   );
+}
+
+function needsCatalogChoice({ loop }: Host, before: Zone | undefined, after: Zone): boolean {
+  if (before !== undefined && isPrivate(before)) return false;
+  const { catalogs = [] } = loop.core.desired;
+  return catalogs.some((catalog) => findMembership(catalog, after) === "undecided");
 }
 
 /** One change of a zone in the form that the reviews of whole configurations take. */
@@ -118,6 +134,7 @@ function listHarms(
   const isDemoted = before && after && isPrimary(before) && !isPrimary(after);
 
   const harms = reviewZones(old, changes, served);
+  harms.push(...warnOfDroppedMembers(old, changes.put, loop.core.desired.catalogs));
   if (before === undefined && records)
     harms.push(...reviewHiddenRecords(loop.core.desired, apex, records, isShown));
   if (staged && typeof staged !== "string")

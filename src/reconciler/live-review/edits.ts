@@ -39,7 +39,7 @@ import { isNoLongerHidden } from "../review/hidden-names.ts";
 import { readTypesInTable } from "../review/name-types.ts";
 import { readServedNames } from "../review/served-names.ts";
 import { reviewAddedZones, reviewBuilt } from "../review/versions.ts";
-import { warnOfIneffectiveSettings } from "../review/zone-settings.ts";
+import { warnOfDroppedMembers, warnOfIneffectiveSettings } from "../review/zone-settings.ts";
 import { reviewZones, warnOfStaleSecondaries } from "../review/zones.ts";
 import { readStateBeforeStart, type StartHost } from "./before-start.ts";
 import { type ConfigEdit, prepareAddressReview, readFormerNames } from "./edited-addresses.ts";
@@ -197,6 +197,7 @@ class EditReviewer {
 
     report.addHarms([
       ...reviewZones(before, changes, served),
+      ...warnOfDroppedMembers(before, changes.put, after.catalogs),
       ...warnOfIneffectiveSettings(before, changes.put, served),
       ...warnOfStaleSecondaries(listZonesToResend(before, after), served),
     ]);
@@ -309,11 +310,11 @@ class EditReviewer {
     this.#isJoining = false;
   }
 
-  /** Reports the new DNSSEC warnings of the edited zones. No other code finds them, so it logs them. */
+  /** Reports the new DNSSEC findings of the edited zones. No other code finds them, so it logs them. */
   #finishSigning(): void {
     const finished = this.#signing.take().then(
       ({ before, after }) =>
-        logFaults(this.#host.log, "signing", this.report.addNewWarnings(before, after)),
+        logFaults(this.#host.log, "signing", this.report.addNewFindings(before, after)),
       (error) => this.report.logFailure(error),
     );
     this.#pending = this.#pending.then(() => finished);

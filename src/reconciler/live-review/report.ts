@@ -55,12 +55,16 @@ export class EditReport {
 
   /** Adds the warnings of `after` that `before` lacks, and returns them. */
   addNewWarnings(before: readonly Fault[], after: readonly Fault[], apex?: string): Fault[] {
+    const warnings = after.filter((fault) => severityOf(fault) === "warning");
+    return this.addNewFindings(before, warnings, apex);
+  }
+
+  /** Adds errors too. It is for those that do not keep a zone from being served. */
+  addNewFindings(before: readonly Fault[], after: readonly Fault[], apex?: string): Fault[] {
     const known = new Set(before.map(({ detail }) => detail));
-    const newWarnings = after.filter(
-      (fault) => severityOf(fault) === "warning" && !known.has(fault.detail),
-    );
-    for (const fault of newWarnings) this.addLine(faultLine(fault), apex);
-    return newWarnings;
+    const newFindings = after.filter(({ detail }) => !known.has(detail));
+    for (const fault of newFindings) this.addLine(faultLine(fault), apex);
+    return newFindings;
   }
 
   /** Adds harms to the report, and logs them. */

@@ -4,12 +4,14 @@
  * that has just started and has not probed anything yet.
  */
 
+import { resolve } from "node:path";
 import { isHidden } from "../../base/common/alias-id.ts";
 import type { Fault } from "../../base/common/faults.ts";
 import { computeSignatureBudget } from "../../serving/sign/budget.ts";
 import { listZonesSignedElsewhere } from "../../serving/table/find-zone.ts";
 import { type Distrust, findCheckoutBounds } from "../../state/config/bounds.ts";
 import { byPlace } from "../../state/config/load.ts";
+import { findUndecidedCatalogs } from "../../steering/resource/catalog-membership.ts";
 import { isToBeSigned } from "../../steering/resource/signing.ts";
 import type { GeoMap } from "../../steering/resource/types.ts";
 import { listAdvice } from "../jobs/advice.ts";
@@ -77,7 +79,8 @@ export async function checkConfig(
   // has bounds. A checkout without strategy files leaves them to the servers.
   const skipsStrategies = bounds !== undefined || (anywhere && !hasStrategies(loaded));
   const faultsOfStrategies = skipsStrategies ? [] : await checkStrategies(compiled);
-  const allFaults = [...faults, ...signingFaults, ...faultsOfStrategies];
+  const faultsOfCatalogs = findUndecidedCatalogs(state, resolve(config));
+  const allFaults = [...faults, ...faultsOfCatalogs, ...signingFaults, ...faultsOfStrategies];
 
   const coarseMaps = state.maps.filter(isCoarseMap).map(({ id }) => id);
   let leftToServers: readonly string[] | undefined;

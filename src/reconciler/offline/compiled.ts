@@ -30,6 +30,7 @@ import { addStoredLookups, createStoredLookupFinder } from "../desired/stored-lo
 import { applyStoredChanges } from "../desired/stored-steering.ts";
 import { type Aliases, createAliases } from "../jobs/aliases.ts";
 import { listCredentialFaults } from "../reload/certificates.ts";
+import { refuseEndOfSavedTransfers } from "../reload/ended-transfers.ts";
 import { expiryFaults } from "../reload/expiries.ts";
 import { findPresentFileFaults, withoutAbsentFiles } from "./checkout-check.ts";
 import { runEffect } from "./run-effect.ts";
@@ -121,6 +122,11 @@ export function compileAll(
     ? []
     : checkSignatureBudget(loaded.state, variantsMax, loaded.placeOf);
 
+  const endOfTransfers =
+    options.isCheck && !isCheckout
+      ? refuseEndOfSavedTransfers(loadResult.value, resolve(config), mergedState)
+      : null;
+
   return {
     /** The caller gets the maps as they are configured, with their missing files. */
     compiled: anywhere ? { ...compiled, loaded } : compiled,
@@ -129,6 +135,7 @@ export function compileAll(
       ...(storedChanges?.faults ?? []),
       ...(anywhere ? [] : withLookups.faults),
       ...faultsOfBudget,
+      ...(endOfTransfers ? [endOfTransfers] : []),
       ...faultsOfFiles,
       ...(isCheckout ? [] : expiryFaults(loaded.node, faultsOfFiles)),
       ...faults,

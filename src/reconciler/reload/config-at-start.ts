@@ -20,13 +20,14 @@ import {
   holdForJoining,
 } from "./config-state.ts";
 import { refuseEmptiedFolder } from "./emptied-folder.ts";
+import { refuseEndOfSavedTransfers } from "./ended-transfers.ts";
 import { openLastGood, readLastGood } from "./last-good.ts";
 
 interface FirstChoice {
   readonly first: ReturnType<ReturnType<typeof createConfigReader>>;
   /** The configuration to use; null if only the saved table can serve. */
   readonly good: LastGood | null;
-  /** Why a file without errors is refused: it removes zones, or is too large for the memory. */
+  /** Why a file without errors is refused: it removes zones, ends transfers, or is too large. */
   readonly refusal: Fault | null;
 }
 
@@ -43,7 +44,8 @@ export function chooseFirst(
   // After a reboot, a zone folder may not be mounted yet.
   const findSaved = () => (servesSaved ? readSaved(options)?.state : undefined);
   const emptied = first.value && refuseEmptiedFolder(findSaved, first.value, first.faults);
-  if (emptied) return { good: readSaved(options), first, refusal: emptied };
+  const harm = emptied ?? (first.value && refuseEndOfSavedTransfers(first.value, data.configFile));
+  if (harm) return { good: readSaved(options), first, refusal: harm };
 
   // After a restart of this thread alone, no operator has asked for the present file, so it may not
   // remove most zones.

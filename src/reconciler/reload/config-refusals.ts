@@ -5,24 +5,25 @@
  */
 
 import { type Fault, fault } from "../../base/common/faults.ts";
-import { listText } from "../../base/common/list-text.ts";
 import { estimateZones } from "../../base/system/budget/estimates.ts";
 import { explainShortage } from "../../base/system/budget/room.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
 import { checkSignatureBudget, computeSignatureBudget } from "../../serving/sign/budget.ts";
-import { apexOf, diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
+import { findUndecidedCatalogs, isPrivate } from "../../steering/resource/catalog-membership.ts";
+import { findZoneByApex } from "../../steering/resource/changes.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import { createFamilyFault, listNewUnequalShares } from "../../steering/rules/families.ts";
 import { refuseRemoval } from "../core/removals.ts";
 import { explainSteeringShortage } from "../desired/steering-budget.ts";
-import { endsTransfers, NAMED_MAX } from "../review/zone-settings.ts";
 import { type ConfigurationOptions, findPlaces } from "./config-state.ts";
 import { refuseEmptiedFolder } from "./emptied-folder.ts";
+import { refuseEndOfTransfers } from "./ended-transfers.ts";
 
 /**
  * Returns the fault for which a configuration without errors is refused, or null. The checks
  * include what catalogs and the API add to it. In this order: it removes most zones unasked, it ends
- * transfers as a side effect, its plans or its new zones do not fit into memory, or its steered answers need too many signatures.
+ * transfers as a side effect, a catalog lacks `includePrivate`, its plans or its new zones do not
+ * fit into memory, or its steered answers need too many signatures.
  */
 export function findRefusal(
   { composer, data }: ConfigurationOptions,
@@ -38,7 +39,8 @@ export function findRefusal(
       refuseEmptiedFolder(() => before, { ...next, state: after }, next.faults ?? []));
   const refusal =
     removal ??
-    (guardsFiles(next.node) ? refuseEndOfTransfers(before, after, data.configFile) : null) ??
+    refuseEndOfTransfers(next, before, after, data.configFile) ??
+    refuseUndecidedCatalog(after, next, data.configFile) ??
     refuseSteeringGrowth(before, after, data.configFile) ??
     refuseZoneGrowth(before, after, data.configFile) ??
     refuseUnequalShares(before, after, next, data.configFile);
@@ -56,19 +58,14 @@ export function findRefusal(
     : null;
 }
 
-/** Whether harmful edits of files need an order. In a cluster, `apply` has reviewed them. */
-export const guardsFiles = ({ requireForce, cluster }: LastGood["node"]): boolean =>
-  requireForce && !cluster;
-
-function refuseEndOfTransfers(before: DesiredState, after: DesiredState, file: string) {
-  const cutOff = diffZones(before, after).put.filter((zone) => {
-    const old = findZoneByApex(before, zone.apex);
-    return old !== undefined && endsTransfers(old, zone);
-  });
-  if (cutOff.length === 0) return null;
-
-  const apexes = listText(cutOff.map(apexOf), NAMED_MAX);
-  return fault("CONFIG_ENDS_TRANSFERS", { file, line: 0, column: 0 }, apexes);
+/** `after` also has the members of received catalogs, which no produced catalog lists. */
+function refuseUndecidedCatalog(after: DesiredState, { node, state }: LastGood, file: string) {
+  // A cluster's revision is stored, and so is served as it is.
+  if (node.cluster || state.catalogs === undefined) return null;
+  const zones = Iterator.from(after.zones)
+    .filter((zone) => isPrivate(zone) && (zone.isFromApi || findZoneByApex(state, zone.apex)))
+    .toArray();
+  return findUndecidedCatalogs({ zones, catalogs: state.catalogs }, file)[0] ?? null;
 }
 
 /** A cluster's revision is stored, and so is served as it is. */

@@ -85,3 +85,7 @@ export function findPlaces(
 ): PlaceOf {
   return loaded.placeOf ?? placeNowhere(file);
 }
+
+/** Whether harmful edits of files need an order. In a cluster, `apply` has reviewed them. */
+export const guardsFiles = ({ requireForce, cluster }: LastGood["node"]): boolean =>
+  requireForce && !cluster;

@@ -19,6 +19,7 @@ import { awaitCollection } from "../../base/system/budget/admission.ts";
 import { lacksMemory } from "../../base/system/budget/room.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import type { LastGood, Packed } from "../../runtime/threads/messages.ts";
+import { findUndecidedCatalogs } from "../../steering/resource/catalog-membership.ts";
 import { applyPeriods } from "../../steering/resource/periods.ts";
 import type { PlaceOf } from "../../steering/resource/place.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
@@ -116,6 +117,9 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       const lacksKey = state.credentialFaults.some(({ key }) => key === "SECRET_FILE_ABSENT");
       if (lacksKey) state.credentialFaults = listCredentialFaults(state.loaded, wanted);
       for (const fault of state.credentialFaults) logFault(log, fault);
+      // A start is not refused for this, since a zone that was made private would stay public.
+      for (const fault of findUndecidedCatalogs(state.loaded.state, data.configFile))
+        logFault(log, fault);
       // The findings are logged here if the file was refused, or if no other thread has read all of
       // it and printed its warnings, as with large folders.
       const isUnreported = state.isRefused || passedLastGood === null;

@@ -7,11 +7,17 @@
 import { listText } from "../../base/common/list-text.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { listUncoveredRules } from "../../steering/resource/access-rules.ts";
+import { findMembership, isPrivate } from "../../steering/resource/catalog-membership.ts";
 import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { findQueryRules } from "../../steering/resource/query-rules.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
 import { isToBeSigned, replacesSignatures } from "../../steering/resource/signing.ts";
-import type { AccessRule, DesiredState, Zone } from "../../steering/resource/types.ts";
+import type {
+  AccessRule,
+  DesiredState,
+  ProducedCatalog,
+  Zone,
+} from "../../steering/resource/types.ts";
 import type { ServedNames } from "./served-names.ts";
 
 /** The most zones or names that one line lists. */
@@ -21,6 +27,8 @@ export const SECONDARIES_REFUSED =
   "secondaries are refused, because a zone with steered names is transferred only with `transferSteered: flatten`";
 
 const BECOMES_PRIVATE = "the zone becomes private, so clients outside allowQuery are refused";
+
+const LEAVES_CATALOG = "the private zone leaves its catalog, so secondaries drop it";
 
 const BECOMES_PUBLIC = "the zone is no longer private, so everybody may query it";
 
@@ -69,6 +77,20 @@ export function warnOfIneffectiveSettings(
   });
 }
 
+/** Finds the zones that leave a produced catalog because they become private. */
+export function warnOfDroppedMembers(
+  before: Pick<DesiredState, "zones">,
+  put: readonly Zone[],
+  catalogs: readonly ProducedCatalog[] = [],
+): string[] {
+  return groupFindings(before, put, (old, zone) => {
+    if (old === undefined || isPrivate(old) || !isPrivate(zone)) return [];
+    const isDropped = (catalog: ProducedCatalog): boolean =>
+      findMembership(catalog, old) === "listed" && findMembership(catalog, zone) === "omitted";
+    return catalogs.some(isDropped) ? [LEAVES_CATALOG] : [];
+  });
+}
+
 /** One line for each text that `find` returns, with the zones that it was found for. */
 function groupFindings(
   before: Pick<DesiredState, "zones">,
@@ -89,11 +111,12 @@ function groupFindings(
 const refusesTransfers = ({ steered, transfer }: Zone): boolean =>
   steered.length > 0 && transfer.steered === "refuse";
 
+export const refusesSecondaries = (zone: Zone): boolean =>
+  zone.transfer.allowTransfer.length > 0 && refusesTransfers(zone);
+
 /** Whether the zone's first steered name ends the transfers to its secondaries. */
 export const endsTransfers = (old: Zone, zone: Zone): boolean =>
-  old.steered.length === 0 &&
-  refusesTransfers(zone) &&
-  [old, zone].every(({ transfer }) => transfer.allowTransfer.length > 0);
+  old.steered.length === 0 && old.transfer.allowTransfer.length > 0 && refusesSecondaries(zone);
 
 function findQueryHarms(old: Zone | undefined, zone: Zone): string[] {
   if (old === undefined) return [];

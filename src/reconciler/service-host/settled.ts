@@ -25,7 +25,7 @@ import {
 import type { Loop } from "../jobs/loop.ts";
 import type { EditReview } from "../live-review/edits.ts";
 import type { ChangedFiles } from "../reload/changed-files.ts";
-import { guardsFiles } from "../reload/config-refusals.ts";
+import { guardsFiles } from "../reload/config-state.ts";
 import { type Configuration, reloadAfterShortage } from "../reload/configuration.ts";
 import { findChangedMembers, hasLargeFolders } from "../reload/large-folders.ts";
 

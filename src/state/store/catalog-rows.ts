@@ -8,7 +8,7 @@ import { Type } from "../../dns/protocol/iana.ts";
 import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { rdatasFromText } from "../../dns/protocol/rdata-text.ts";
 import { serialNewer } from "../../dns/zone/serial.ts";
-import { createZoneTest, hasWildcard, nameToLabels } from "../../steering/resource/name-pattern.ts";
+import { findMembership } from "../../steering/resource/catalog-membership.ts";
 import type { ProducedCatalog, Zone } from "../../steering/resource/types.ts";
 import type { StoreReader } from "./reader.ts";
 import { nextCount, type Write } from "./transaction.ts";
@@ -98,29 +98,6 @@ export function memberId(zone: string): string {
   return hash("sha1", nameFromText(zone)!);
 }
 
-/** `createZoneTest` is fast only for a list that it has seen before. */
-const nameLists = new WeakMap<readonly string[], readonly string[]>();
-
-function selectNames(patterns: readonly string[]): readonly string[] {
-  const names = nameLists.get(patterns) ?? patterns.filter((text) => !hasWildcard(text));
-  nameLists.set(patterns, names);
-  return names;
-}
-
-/**
- * Whether the catalog lists the zone. Forwarded zones are left out because they have no data, and
- * received catalogs because a secondary would serve them as plain zones. It would also serve a
- * private zone to everybody, since a catalog does not carry `allowQuery`.
- */
-function isMember({ zones, exceptZones, privateByName }: ProducedCatalog, zone: Zone): boolean {
-  if (zone.forward !== undefined || zone.transfer.catalog !== null) return false;
-
-  const needsName = privateByName === true && zone.transfer.allowQuery !== undefined;
-  const patterns = needsName ? selectNames(zones) : zones;
-  const labels = nameToLabels(nameFromText(zone.apex)!);
-  return createZoneTest(patterns)(labels) && !createZoneTest(exceptZones)(labels);
-}
-
 /**
  * Returns the writes that bring the catalog's records for the zone `name` up to date. `zone` is
  * that zone, if it exists.
@@ -131,9 +108,12 @@ export function writesOfMember(
   name: string,
   zone: Zone | undefined,
 ): Write[] {
+  const membership = zone && findMembership(catalog, zone);
+  if (membership === "undecided") return [];
+
   const scope = zoneScope(catalog.apex);
   const owner = nameFromText(`${memberId(name)}.zones.${catalog.apex}`)!;
-  const isListed = zone !== undefined && isMember(catalog, zone);
+  const isListed = zone !== undefined && membership === "listed";
   const groups = isListed ? (zone.transfer.catalogGroups ?? []) : [];
   const texts = groups.map((group) => Uint8Array.of(group.length, ...Buffer.from(group)));
 

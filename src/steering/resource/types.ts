@@ -616,8 +616,8 @@ export interface ProducedCatalog {
   /** Name patterns that select the member zones. */
   readonly zones: readonly string[];
   readonly exceptZones: readonly string[];
-  /** A private zone is a member only if `zones` has its name. */
-  readonly privateByName?: true;
+  /** Whether wildcards match private zones. Absent until the operator has chosen. */
+  readonly includePrivate?: boolean;
   readonly transfer: ZoneTransfer;
 }
 

@@ -70,7 +70,7 @@ test("nothing is lost without an order", async (t) => {
   const site = createSite(t, sections());
   site.write("zone", zoneText(1, ...RECORDS));
   site.write("large", zoneText(1, "www A 192.0.2.1", ...LARGE));
-  const server = await startTestDaemon(site);
+  let server = await startTestDaemon(site);
   const run = runnerAt(site);
   const dig = async (name: string, type = "A") => (await ask(server.v4, name, type)).join();
   const readRecords = async (zone: string) =>
@@ -123,6 +123,10 @@ test("nothing is lost without an order", async (t) => {
     assert.match((await server.api(`${PDNS}/shop.example.`, "PATCH", { rrsets })).text, advice);
 
     site.configure(sections({ steer: { app: "near" } }));
+    for (const verb of ["reload", "check"])
+      assert.match(await run(verb, 1), /CONFIG_ENDS_TRANSFERS/);
+    await server.stop();
+    server = await startTestDaemon(site);
     assert.match(await run("reload", 1), /CONFIG_ENDS_TRANSFERS/);
     assert.equal(await dig("app.shop.example."), "");
 

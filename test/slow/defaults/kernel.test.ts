@@ -10,6 +10,7 @@ import { memberId } from "../../../src/state/store/catalog-rows.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { exchange, parse, rdataOf } from "../../support/daemon-client.ts";
 import { freePort } from "../../support/ports.ts";
+import { runVerb } from "../../support/verbs.ts";
 
 const [STRANGER, SECONDARY, RESOLVER] = ["198.51.100.1", "198.51.100.2", "198.51.100.3"];
 
@@ -35,7 +36,7 @@ async function startUpstream(t) {
 test("a server with default settings", async (t) => {
   const proxy = { host: "127.0.0.1", port: await freePort() };
   const upstream = await startUpstream(t);
-  const sections = (late = {}, node = {}) => ({
+  const sections = (late = {}, node = {}, includePrivate?: boolean) => ({
     node: {
       watch: false,
       proxy: { listen: [`127.0.0.1:${proxy.port}`], allow: ["127.0.0.1/32"] },
@@ -50,7 +51,7 @@ test("a server with default settings", async (t) => {
     },
     policies: { www: { match: { "net/office": ["in"], default: ["out"] } } },
     zoneDefaults: { allowTransfer: [SECONDARY] },
-    catalogs: { "catalog.test": { zones: ["**", "named.test"] } },
+    catalogs: { "catalog.test": { zones: ["**", "named.test"], includePrivate } },
     zones: {
       "out.test": { file: "zone", steer: { www: "www" } },
       "in.test": { file: "zone", allowQuery: [] },
@@ -128,6 +129,39 @@ test("a server with default settings", async (t) => {
       assert.equal((await askMember(STRANGER, "out.test.")).rcode, Rcode.REFUSED);
     },
   );
+
+  await t.test("a catalog that covers a private zone needs a choice", async () => {
+    const run = async (line: string, expected: number) => {
+      const { code, out, err } = await runVerb(site, ...line.split(" "));
+      assert.equal(code, expected, `${line}: ${out}${err}`);
+      return out + err;
+    };
+    const isListed = async (zone: string) =>
+      (await ask(SECONDARY, `${memberId(zone)}.zones.catalog.test`, "PTR")).answers.length > 0;
+    const makePrivate = () =>
+      server.api("/api/v1/zones/made.test/settings", "POST", { settings: { allowQuery: [] } });
+
+    await run("zone add made.test --file zone", 0);
+    await until("it is listed", () => isListed("made.test."));
+
+    for (const verb of ["check", "reload"])
+      assert.match(await run(verb, 1), /CONFIG_CATALOG_PRIVATE.*private zones \(in\.test\.\)/s);
+    assert.match((await makePrivate()).text, /must first get `includePrivate`/);
+
+    site.configure(sections({}, {}, false));
+    await run("reload", 0);
+    assert.match((await makePrivate()).text, /leaves its catalog, so secondaries drop it/);
+    await until("it is dropped", async () => !(await isListed("made.test.")));
+
+    site.configure(sections());
+    assert.match(await run("check", 1), /private zones \(in\.test\., made\.test\.\)/);
+    site.configure(sections({}, {}, true));
+    await run("reload", 0);
+    await until(
+      "both are listed",
+      async () => (await isListed("in.test.")) && isListed("made.test."),
+    );
+  });
 
   await t.test(
     "refuses from the first query if a zone was made private during a stop",

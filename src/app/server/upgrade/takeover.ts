@@ -9,10 +9,13 @@
 import { errorsOf, type Fault, severityOf } from "../../../base/common/faults.ts";
 import { listText } from "../../../base/common/list-text.ts";
 import { refuseRemoval } from "../../../reconciler/core/removals.ts";
+import { applyStoredChanges } from "../../../reconciler/desired/stored-steering.ts";
 import { faultText } from "../../../reconciler/desired/unserved-text.ts";
 import { listCredentialFaults } from "../../../reconciler/reload/certificates.ts";
+import { refuseEndOfSavedTransfers } from "../../../reconciler/reload/ended-transfers.ts";
 import { findLastGood } from "../../../reconciler/reload/find-last-good.ts";
 import type { LastGood } from "../../../runtime/threads/messages.ts";
+import { findUndecidedCatalogs } from "../../../steering/resource/catalog-membership.ts";
 
 const ERRORS_NAMED_MAX = 5;
 
@@ -32,8 +35,17 @@ export function checkTakeover(
 
   const obstacle =
     listCredentialFaults(loaded).find((fault) => severityOf(fault) === "error") ??
-    findRefusedRemoval(file, loaded);
+    findRefusedRemoval(file, loaded) ??
+    findUndecidedCatalog(file, loaded) ??
+    refuseEndOfSavedTransfers(loaded, file);
   if (obstacle !== null) throw new Error(`${obstacle.place.file}: ${obstacle.detail}`);
+}
+
+/** A cluster's revision is stored, and so is served as it is. */
+function findUndecidedCatalog(file: string, loaded: LastGood): Fault | null {
+  if (loaded.node.cluster || loaded.state.catalogs === undefined) return null;
+  const { state } = applyStoredChanges(file, loaded, loaded.node.stateFolder);
+  return findUndecidedCatalogs(state, file)[0] ?? null;
 }
 
 /**

@@ -20,7 +20,10 @@ import {
   withChildren,
 } from "../../../reconciler/review/signed-zones.ts";
 import { findValidVersion } from "../../../reconciler/review/valid-version.ts";
-import { warnOfIneffectiveSettings } from "../../../reconciler/review/zone-settings.ts";
+import {
+  warnOfDroppedMembers,
+  warnOfIneffectiveSettings,
+} from "../../../reconciler/review/zone-settings.ts";
 import {
   listZonesWithUnknownRecords,
   reviewZones,
@@ -203,6 +206,7 @@ export async function reviewZoneList(
   const removed = [...new Set([...ended, ...withApi.ended])].sort();
   const harmsHere = [
     ...reviewZones(before, { removed, put }, served),
+    ...warnOfDroppedMembers(before, put, state.catalogs),
     ...warnOfRemovedCatalogs(
       before,
       { removed, put },

@@ -12,7 +12,6 @@
 import { fault } from "../../../base/common/faults.ts";
 import { nameFromText } from "../../../dns/protocol/names.ts";
 import { findZoneByApex } from "../changes.ts";
-import { hasWildcard } from "../name-pattern.ts";
 import type { Path } from "../place.ts";
 import type {
   CatalogFields,
@@ -118,13 +117,6 @@ export function decodeProducedCatalogs(
       continue;
     }
 
-    // A catalog that is empty by mistake makes its secondaries drop all zones.
-    const losesAll = lists.allowQuery !== undefined && includePrivate === undefined;
-    if (losesAll && members.some(hasWildcard)) {
-      const detail = `zoneDefaults.allowQuery makes the zones private, so ${apex} needs includePrivate: true if its secondaries may serve them, or else false`;
-      context.faults.push(fault("CONFIG_KEY_MISSING", place, detail));
-    }
-
     // This server generates the catalog, so it accepts neither NOTIFY nor updates for it.
     const accessDefaults = { allowTransfer: lists.allowTransfer, allowNotify: [], allowUpdate: [] };
     const transfer = decodeTransfer(
@@ -138,7 +130,7 @@ export function decodeProducedCatalogs(
       apex,
       zones: members,
       exceptZones,
-      ...(includePrivate !== true && { privateByName: true }),
+      ...(includePrivate !== undefined && { includePrivate }),
       transfer: { ...keepOpenList(transfer, fields.allowQuery), isProduced: true },
     });
   }

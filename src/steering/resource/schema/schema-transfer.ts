@@ -259,7 +259,7 @@ export const producedCatalogFields = deferStrictObject(() => ({
   ).default(["**"]),
   exceptZones: patternList("Zones that the catalog omits, in the same form.").optional(),
   includePrivate: flag(
-    "Let `*` and `**` match zones with `allowQuery` too. The secondaries must keep them private themselves.",
+    "Whether `*` and `**` list zones with `allowQuery`; required if they match one. Secondaries must keep them private themselves.",
   ).optional(),
   notify: transferShape.notify,
   allowQuery: accessList(

@@ -149,3 +149,16 @@ test("a store that replaces another one goes on after the serial of its catalog"
     assert.deepEqual(writesOfLaterSerial(reader, old.reader, APEX), []);
   }
 });
+
+test("until `includePrivate` is written, a private zone neither enters nor leaves a catalog", (t) => {
+  const { settle, listed } = openStore(t);
+  const zones = ["a.", "b."].map((apex) => zone(apex, { allowQuery: [] }));
+  settle(start(), [A]);
+  settle(start(), zones);
+  assert.deepEqual(listed(), ["a."]);
+
+  settle(start(), zones, [{ ...ALL, includePrivate: true }]);
+  assert.deepEqual(listed().sort(), ["a.", "b."]);
+  settle(start(), zones, [{ ...ALL, zones: ["**", "b."], includePrivate: false }]);
+  assert.deepEqual(listed(), ["b."]);
+});

@@ -26,4 +26,10 @@ test("a takeover is refused if the new program would serve less than the running
   assert.throws(() => check(load("zones: {}")), /2 of 2 zones would be removed/);
   const keys = "keys: { edge: { algorithm: hmac-sha256, secretFile: gone } }";
   assert.throws(() => check(load(`${zones}\n${keys}`)), /gone: key edge/);
+
+  const catalog = (row: string) =>
+    load(`${zones}\nzoneDefaults: { allowQuery: [] }\ncatalogs: { c.example: ${row} }`);
+  assert.throws(() => check(catalog("{}")), /covers private zones \(a.example., b.example.\)/);
+  check(catalog("{ includePrivate: false }"));
+  check(catalog("{ zones: [a.example] }"));
 });

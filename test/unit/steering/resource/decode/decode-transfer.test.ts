@@ -205,12 +205,3 @@ test("a catalog that is followed is closed unless its list opens it, and its mem
     undefined,
   ]);
 });
-
-test("where all zones are private, a catalog must say whether it lists them", () => {
-  const findFaults = (row: string) =>
-    load(
-      `zoneDefaults: { allowQuery: [] }\nzones: {}\ncatalogs: { c.example: ${row} }\n`,
-    ).faults.map(({ key }) => key);
-  assert.deepEqual(findFaults("{}"), ["CONFIG_KEY_MISSING"]);
-  assert.deepEqual(findFaults("{ includePrivate: true }"), []);
-});
