@@ -258,7 +258,8 @@ async function tryRevisions(world: Guarded): Promise<void> {
     findSecrets(world.echo.requests.join()).filter((place) => place.includes("signing")),
     [],
   );
-  await world.run(voter, "apply next.yaml --yes --force");
+  const base = (await world.run(voter, "revision")).trim();
+  await world.run(voter, `apply next.yaml --yes --force --base ${base}`);
 }
 
 async function tryPullRequest(world: Guarded): Promise<void> {
