@@ -15,7 +15,7 @@ peers=(
   pdns-server pdns-backend-bind pdns-backend-geoip ldnsutils unbound dnsperf
   nghttp2-client openssl curl nginx-light haproxy prometheus prometheus-node-exporter
   bird2 gobgpd exabgp etcd-server etcd-client
-  libfaketime iproute2 iputils-ping util-linux ethtool nftables iptables chromium fonts-inter valgrind
+  libfaketime iproute2 iputils-ping util-linux ethtool nftables iptables chromium-headless-shell fonts-inter valgrind
 )
 clients=(
   pdns-backend-sqlite3 pdns-recursor knot-resolver knot-dnssecutils dnsdist

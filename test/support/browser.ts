@@ -12,12 +12,12 @@ import { PATIENCE_MS, type Site, until } from "./daemon.ts";
 
 const executablePath = (process.env["PATH"] ?? "")
   .split(delimiter)
-  .map((folder) => join(folder, "chromium"))
+  .map((folder) => join(folder, "chromium-headless-shell"))
   .find((path) => existsSync(path));
 
 /** Why tests with it are skipped, or false. */
 export const skipBrowser: string | false =
-  executablePath === undefined ? "chromium is not installed" : false;
+  executablePath === undefined ? "chromium-headless-shell is not installed" : false;
 
 const WAIT_MS = Number(process.env["BROWSER_WAIT_MS"] ?? PATIENCE_MS);
 
