@@ -34,6 +34,7 @@ import {
   listChallengeRecords,
   putChallenge,
 } from "../../state/store/challenge-rows.ts";
+import { isPrivate } from "../../steering/resource/catalog-membership.ts";
 import {
   type AcmeState,
   catchUp,
@@ -76,7 +77,10 @@ export const service = defineService("acme", (host): ChallengeService => {
       listAll().flatMap((challenge) =>
         challenge.zone === zone ? listChallengeRecords(challenge) : [],
       ),
-    add: (request) => addChallenge(state, request).catch(errorToReply),
+    add: (request) =>
+      addChallenge(state, request)
+        .then((reply) => warnOfPrivateZone(state, reply))
+        .catch(errorToReply),
     remove: (request) => removeChallenge(state, request).catch(errorToReply),
     onStore: (changes) => readRows(state, changes),
     onCommand(command) {
@@ -139,6 +143,17 @@ async function addChallenge(state: AcmeState, request: ChallengeRequest): Promis
       records: listChallengeRecords(challenge),
     });
   });
+}
+
+/** It is no refusal, since an internal authority or a public secondary may get the record. */
+function warnOfPrivateZone({ host }: AcmeState, reply: ChallengeReply): ChallengeReply {
+  if (!("challenge" in reply)) return reply;
+  const { challenge } = reply;
+  const zone = host.loop.core.zones.get(challenge.zone)?.zone;
+  if (zone === undefined || !isPrivate(zone)) return reply;
+
+  const warning = `${zone.apex} is private, so the certificate authority sees the record only if allowQuery admits its resolvers`;
+  return { challenge: { ...challenge, warnings: [...(challenge.warnings ?? []), warning] } };
 }
 
 async function removeChallenge(

@@ -28,6 +28,7 @@ function acmeSite(t: TestContext): Site {
     zones: {
       "example.org": { file: "example.org.zone", steer: { www: "all", "*.shop": "all" } },
       "signed.example": { file: "signed.zone" },
+      "private.example": { file: "private.zone", allowQuery: ["10.0.0.0/8"] },
     },
   });
   site.write("country.mmdb", countryMmdb({ "203.0.64.0/18": "DE" }));
@@ -35,6 +36,7 @@ function acmeSite(t: TestContext): Site {
   site.write("example.org.zone", zoneText(1, ...wild));
   const alias = "_acme-challenge CNAME signed.acme.example.org.";
   site.write("signed.zone", zoneText(1, alias, "_acme-challenge.far CNAME x.example.", SIGNATURE));
+  site.write("private.zone", zoneText(1));
   return site;
 }
 
@@ -65,6 +67,16 @@ test("ACME challenges are served, also after a restart", async (t) => {
     );
     const { body: audit } = await server.api("/api/v1/audit");
     assert.deepEqual(audit.at(-1).parameters, { fqdn: name, value: A });
+  });
+
+  await t.test("a challenge in a private zone comes with a warning", async () => {
+    const addAndRemove = async (name: string) => {
+      const { out } = await runVerb(site, "acme", "add", name, C);
+      await runVerb(site, "acme", "remove", name, C);
+      return out;
+    };
+    assert.match(await addAndRemove("private.example"), /^warning: private\.example\. is private/m);
+    assert.doesNotMatch(await addAndRemove("example.org"), /warning/);
   });
 
   await t.test("a wildcard still answers the name, and all below it", async () => {
