@@ -5,9 +5,9 @@
  * zone's serial rises.
  */
 import { listText } from "../../base/common/list-text.ts";
-import { indexById } from "../../base/common/remembered.ts";
+import { indexById, remembered } from "../../base/common/remembered.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
-import type { ForcedResult } from "../../state/documents/documents.ts";
+import type { ForcedResult, ForcedStatus } from "../../state/documents/documents.ts";
 import { servingConfiguration } from "../../steering/planning/state.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
 import { listSteeredPolicyIds } from "../../steering/resource/steered-names.ts";
@@ -26,18 +26,7 @@ export function warnOfSecondaries(
   // A state that holds on only one server of a cluster is not transferred. A dry run does not know
   // yet whether that will be so.
   const isLocal = done && Boolean(data.node.cluster) && forced.shared !== true;
-  const reachesSecondaries = (zone: Zone): boolean =>
-    !isLocal && (isPrimary(zone) || loop.signing.factsOf(zone.apex) !== null);
-
-  const { desired } = servingConfiguration(loop.core);
-  const isConcerned = createPolicyTest(desired, new Map(endpoints.map((id) => [id, "down"])));
-  const apexes = [...desired.zones]
-    .filter((zone) => isFlattened(zone) && zone.transfer.allowTransfer.length > 0)
-    .filter(
-      (zone) =>
-        !reachesSecondaries(zone) && [...listSteeredPolicyIds(zone.steered)].some(isConcerned),
-    )
-    .map(({ apex }) => apex);
+  const apexes = listUnreachedZones(loop, endpoints, isLocal);
   if (apexes.length === 0) return [];
 
   const why = isLocal
@@ -46,6 +35,46 @@ export function warnOfSecondaries(
   return [
     `the secondaries of ${listText(apexes, NAMED_MAX)} keep answering with ${subject}, because ${why}`,
   ];
+}
+
+/** Returns a line for the trouble of a forced state, or null if it reaches all secondaries. */
+export function describeUnreachedSecondaries(
+  { loop, data }: Pick<Host, "loop" | "data">,
+  { subject, state, source, shared }: ForcedStatus,
+): string | null {
+  if (state === "up") return null;
+
+  const isLocal = source === "verb" && Boolean(data.node.cluster) && shared !== true;
+  const apexes = listUnreachedZones(loop, [subject], isLocal);
+  if (apexes.length === 0) return null;
+
+  const how = isLocal
+    ? "do not follow, because this state holds on one server only"
+    : "follow only with the next serial of the zone's primary";
+  return `the secondaries of ${listText(apexes, NAMED_MAX)} ${how}`;
+}
+
+const listFlattenedZones = remembered((zones: DesiredState["zones"]) =>
+  [...zones].filter((zone) => isFlattened(zone) && zone.transfer.allowTransfer.length > 0),
+);
+
+/** Lists the zones that send endpoints of these subjects, and get no new serial without them. */
+function listUnreachedZones(
+  loop: Host["loop"],
+  subjects: readonly string[],
+  isLocal: boolean,
+): string[] {
+  const reachesSecondaries = (zone: Zone): boolean =>
+    !isLocal && (isPrimary(zone) || loop.signing.factsOf(zone.apex) !== null);
+
+  const { desired } = servingConfiguration(loop.core);
+  const isConcerned = createPolicyTest(desired, new Map(subjects.map((id) => [id, "down"])));
+  return listFlattenedZones(desired.zones)
+    .filter(
+      (zone) =>
+        !reachesSecondaries(zone) && [...listSteeredPolicyIds(zone.steered)].some(isConcerned),
+    )
+    .map(({ apex }) => apex);
 }
 
 /**

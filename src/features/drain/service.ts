@@ -101,7 +101,7 @@ export const service = defineService("drain", (host): DrainService => {
     tick: local.tick,
     stopping: local.close,
     statusPart: () => ({ forced: listStatuses() }),
-    symptoms: () => listForcedSymptoms(host.loop.core, listStatuses(), Date.now()),
+    symptoms: () => listForcedSymptoms(host, listStatuses(), Date.now()),
     local,
     forced: listStatuses,
     async force(request) {

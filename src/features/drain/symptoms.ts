@@ -2,11 +2,13 @@
 /** Turns forced states, such as drains, into symptoms for the list of troubles. */
 
 import type { CoreView } from "../../reconciler/core/state.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
 import type { ForcedStatus } from "../../state/documents/documents.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
 import { subjectText } from "../../steering/planning/forced.ts";
 import { listAnsweredEndpoints } from "../../steering/planning/in-service.ts";
 import { writtenId } from "../../steering/rules/endpoints.ts";
+import { describeUnreachedSecondaries } from "./secondaries.ts";
 
 /** A state without an expiry is reported as possibly forgotten after this time. */
 const LONG_MS = 86_400_000;
@@ -19,9 +21,11 @@ const ORIGINS: Readonly<Record<ForcedStatus["source"], string>> = {
 };
 
 const STILL_ANSWERED = "Some clients still get drained endpoints. Do not switch them off yet.";
+const STILL_TRANSFERRED =
+  "Secondaries may still answer with these endpoints. Check them before you switch any off.";
 
 export function listForcedSymptoms(
-  core: CoreView,
+  host: Pick<Host, "loop" | "data">,
   statuses: readonly ForcedStatus[],
   nowMs: number,
 ): readonly Symptom[] {
@@ -31,9 +35,10 @@ export function listForcedSymptoms(
     ({ subject, endpoints }) => endpoints > 0 || !/[:/]/.test(subject),
   );
   const hasDrains = effective.some(({ state }) => state === "draining");
-  const answered = hasDrains ? listAnsweredSubjects(core) : new Set();
+  const answered = hasDrains ? listAnsweredSubjects(host.loop.core) : new Set();
 
-  return effective.map(({ subject, state, source, author, reason, since, until }) => {
+  return effective.map((status) => {
+    const { subject, state, source, author, reason, since, until } = status;
     const sinceMs = since === null ? undefined : Date.parse(since);
     const isForgotten = until === null && nowMs - (sinceMs ?? nowMs) > LONG_MS;
     const isDrain = state === "draining";
@@ -43,13 +48,18 @@ export function listForcedSymptoms(
       until === null ? "" : `until ${until}`,
     ];
     const text = words.filter((word) => word !== "").join(" ");
+    const unreached = describeUnreachedSecondaries(host, status);
+    const effectOnSecondaries = unreached === null ? undefined : STILL_TRANSFERRED;
 
     return {
       kind: isForgotten ? "forced-long" : isDrain ? "drained" : "forced",
       subject,
-      details: [reason === "" ? text : `${text}: ${reason}`],
+      details: [
+        reason === "" ? text : `${text}: ${reason}`,
+        ...(unreached === null ? [] : [unreached]),
+      ],
       sinceMs,
-      effect: isDrain && answered.has(subject) ? STILL_ANSWERED : undefined,
+      effect: isDrain && answered.has(subject) ? STILL_ANSWERED : effectOnSecondaries,
     };
   });
 }

@@ -113,13 +113,20 @@ test("a drain names the secondary zones whose serial it cannot raise", { skip },
     remotes: { up: { addresses: [`127.0.0.1:${v4.port}`] } },
     zones: { "a.test": { ...zone, allowTransfer: ["127.0.0.1"] } },
   });
-  await startTestDaemon(site);
+  const { api } = await startTestDaemon(site);
 
   const warning = /the secondaries of a\.test\.? keep answering with www\/a/;
   const { out, err } = await runVerb(site, "drain", "www/a");
   assert.match(out + err, warning);
   const office = await runVerb(site, "drain", "staging/a", "--force");
   assert.doesNotMatch(office.out + office.err, /secondaries/);
+
+  const findDrain = async (id: string) =>
+    (await api("/api/v1/troubles")).body.troubles.find((one) => one.id === `drained:${id}`);
+  assert.match((await until("it is listed", () => findDrain("staging/a"))).effect, /elsewhere/);
+  const { effect, details } = await findDrain("www/a");
+  assert.match(effect, /^Secondaries may still answer/);
+  assert.match(details[1], /secondaries of a\.test\. follow only with the next serial/);
 });
 
 test("a secondary that is refused raises a trouble until it is fixed", {
