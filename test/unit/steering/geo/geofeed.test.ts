@@ -17,6 +17,7 @@ test("a geofeed is read in its common formats", () => {
     clean,
     `prefix,country,region,city\r\n\r\n# ours\r\n${clean.replaceAll("\n", "\r\n")}`,
     clean.replaceAll(",", ";").replace("US;US-CA", "us;us-ca"),
+    clean.replace("US-CA", "US CA"),
     `${clean.replace("San Jose", '"San Jose"')}192.0.2.0/24,FR\n203.0.113.0/24,,,,\n,,,,\n`,
   ]) {
     assert.deepEqual(rowsOf(text), rows);
