@@ -20,6 +20,16 @@ groups:
         expr: azimuth_zones_failed > 0
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.instance }} answers SERVFAIL for {{ $value }} zones: run azimuth zone status" }
+      - alert: AzimuthSecondaryBehind
+        expr: azimuth_secondary_serials{state="behind"} > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "The secondary {{ $labels.secondary }} is behind {{ $labels.instance }} in {{ $value }} zones: run azimuth troubles" }
+      - alert: AzimuthSecondaryUnknown
+        expr: azimuth_secondary_serials{state="unknown"} > 0
+        for: 1h
+        labels: { severity: info }
+        annotations: { summary: "The secondary {{ $labels.secondary }} gives {{ $labels.instance }} no serial for {{ $value }} zones: run azimuth troubles" }
       - alert: AzimuthFileRefused
         expr: azimuth_file_refused > 0
         labels: { severity: warning }

@@ -20,6 +20,7 @@ import { createNotifyHandler } from "../../src/features/transfers/notify-in.ts";
 import { createOutgoing } from "../../src/features/transfers/out.ts";
 import { createSecondaries } from "../../src/features/transfers/secondaries.ts";
 import { createSentLog } from "../../src/features/transfers/sent-log.ts";
+import { SerialWatch } from "../../src/features/transfers/serial-watch.ts";
 import { createUpdateForwarding } from "../../src/features/transfers/update-forwarding.ts";
 import { createZoneVersions } from "../../src/features/transfers/zone-versions.ts";
 import { createUpdates } from "../../src/features/zones/changes/update-in.ts";
@@ -56,7 +57,15 @@ export function createHandlers(
   const { memory, udpSizeMax } = context;
   const secondaries = createSecondaries(context, keyOfId);
   const notifier = createNotifier(context);
-  const versions = createZoneVersions(context, notifier.announce);
+  const versions = createZoneVersions(context, (apex, serial) => {
+    notifier.announce(apex, serial);
+    serialWatch.changed(apex);
+  });
+  const serialWatch: SerialWatch = new SerialWatch(context, {
+    notifier,
+    serialOf: versions.serialOf,
+    keyOfId,
+  });
   const query = createQueryHandler(context, counters, secondaries.expireOf);
   const sentLog = createSentLog();
   const updates = createUpdates(context);
@@ -88,7 +97,16 @@ export function createHandlers(
     },
   });
 
-  return { secondaries, notifier, versions, updates, forwarder, sentLog, handleRequest };
+  return {
+    secondaries,
+    notifier,
+    serialWatch,
+    versions,
+    updates,
+    forwarder,
+    sentLog,
+    handleRequest,
+  };
 }
 
 /** Wraps a handler so that it also reports the names that browsers query to the control thread. */

@@ -76,8 +76,8 @@ function handleOrder(thread: Thread, order: TransferOrder): void {
 }
 
 function configure(thread: Thread, changes: WantedChanges): void {
-  const { context, versions, notifier, secondaries, forwarder } = thread;
-  for (const part of [forwarder, versions, notifier, secondaries])
+  const { context, versions, notifier, serialWatch, secondaries, forwarder } = thread;
+  for (const part of [forwarder, versions, notifier, serialWatch, secondaries])
     runGuarded(context.log, () => part.wanted(changes));
   thread.readers.wanted(changes);
   thread.configured.resolve();
@@ -91,7 +91,11 @@ function actOnZone(thread: Thread, apex: string, action: TransferAction): void {
       void work.counted<string>((zone) => flushUpdates(thread, zone))(apex);
       break;
     case "report": {
-      const exchange = { notified: notifier.resultsOf(apex), sent: thread.sentLog.of(apex) };
+      const exchange = {
+        notified: notifier.resultsOf(apex),
+        sent: thread.sentLog.of(apex),
+        checked: thread.serialWatch.resultsOf(apex),
+      };
       context.report({ kind: "exchange", apex, exchange });
       break;
     }

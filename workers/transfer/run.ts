@@ -82,10 +82,10 @@ function hasClients({ work, context }: Thread): boolean {
  * the table.
  */
 async function windDown(
-  { work, secondaries, notifier, context }: Thread,
+  { work, secondaries, notifier, serialWatch, context }: Thread,
   finishMs: number,
 ): Promise<void> {
   await work.finish(finishMs);
-  for (const part of [secondaries, notifier]) part.close();
+  for (const part of [secondaries, notifier, serialWatch]) part.close();
   context.watch.release();
 }

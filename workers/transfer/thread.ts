@@ -72,6 +72,7 @@ export function createThread(data: TransferData): Thread {
     watch: createTableWatch(memory.control, data.reader),
     stateFolder: data.stateFolder,
     udpSizeMax: data.udpSizeMax,
+    isFollower: data.isFollower === true,
     listen: data.listen ?? [],
     ...state.lookups,
     count: (counter, by = 1) => {

@@ -26,8 +26,15 @@ import { createVerifier, type StreamVerifier, signRequest } from "../../dns/prot
 import type { ZoneExchange } from "../../runtime/dataplane/transfer-link.ts";
 import { tsigCrypto } from "../../runtime/net/tsig.ts";
 import type { TransferContext, WantedChanges } from "../../runtime/threads/transfer/context.ts";
-import { createNameServers, isNameServer } from "../../runtime/threads/transfer/name-servers.ts";
+import {
+  createNameServers,
+  isNameServer,
+  type NameServers,
+} from "../../runtime/threads/transfer/name-servers.ts";
 import { createNotifyPlan, type NotifyTask } from "../../serving/transfer/notify.ts";
+import type { NotifyOutcome } from "../../serving/transfer/serial-checks.ts";
+import { remoteFromAddressId } from "../../steering/resource/address-remote.ts";
+import { printServer } from "../../steering/resource/server-address.ts";
 import type { Remote, ZoneTransfer } from "../../steering/resource/types.ts";
 import { createTlsSender, isNotifiedOverTls } from "./notify-tls.ts";
 
@@ -43,6 +50,14 @@ export interface Notifier {
   wanted(changes: WantedChanges): void;
   /** Returns the state of the last NOTIFY to each server of a zone. */
   resultsOf(apex: string): ZoneExchange["notified"];
+  /** Sums up the last NOTIFY for a zone to the remotes of one secondary. */
+  outcomeOf(apex: string, remotes: readonly string[]): NotifyOutcome;
+  /** Notifies only these remotes. */
+  notify(apex: string, serial: number, remotes: readonly string[]): void;
+  /** Resolves to the secondaries that a zone notifies: the ids of their remotes, by name. */
+  listSecondaries(apex: string): Promise<ReadonlyMap<string, readonly string[]>>;
+  /** Finds a configured remote, or one that stands for an address of a name server. */
+  findRemote(id: string): Remote | undefined;
   close(): void;
 }
 
@@ -66,10 +81,7 @@ export function createNotifier(context: TransferContext): Notifier {
   const lastAnswering = new Map<string, number>();
   // With `notifyNs`, it looks up the servers of a zone's NS records, and calls back with the id of
   // each.
-  const nameServers = createNameServers(context, (apex, serial, id) => {
-    plan.announce(apex, serial, [id], performance.now());
-    runSoon();
-  });
+  const nameServers = createNameServers(context, (apex, serial, id) => notify(apex, serial, [id]));
   const findRemote = (id: string) => nameServers.remoteOf(id) ?? context.remoteOf(id);
   let timer: NodeJS.Timeout | undefined;
   let isRunQueued = false;
@@ -161,13 +173,17 @@ export function createNotifier(context: TransferContext): Notifier {
     });
   };
 
+  const notify: Notifier["notify"] = (apex, serial, remotes) => {
+    plan.announce(apex, serial, remotes, performance.now());
+    runSoon();
+  };
+
   return {
     announce(apex, serial) {
       const zone = context.zoneOf(apex);
       if (zone?.transfer.notifyNs !== undefined) nameServers.find(apex, serial);
       if (zone === undefined || zone.transfer.notify.length === 0) return;
-      plan.announce(apex, serial, zone.transfer.notify, performance.now());
-      runSoon();
+      notify(apex, serial, zone.transfer.notify);
     },
     wanted({ removed, put }) {
       for (const apex of removed) plan.retain(apex, []);
@@ -177,6 +193,10 @@ export function createNotifier(context: TransferContext): Notifier {
     },
     resultsOf: (apex) =>
       plan.tasksOf(apex).flatMap((task) => describeTask(task, findRemote(task.remote))),
+    outcomeOf: (apex, remotes) => sumUpTasks(remotes.map((id) => plan.findTask(apex, id))),
+    notify,
+    listSecondaries: (apex) => listSecondaries(context, nameServers, apex),
+    findRemote,
     close() {
       isClosed = true;
       nameServers.close();
@@ -184,6 +204,41 @@ export function createNotifier(context: TransferContext): Notifier {
       closeSockets();
     },
   };
+}
+
+/**
+ * A server of the NS records is named by its addresses, since each zone may have another name for it.
+ * So is a remote that is given by address, since each zone may have another key for it.
+ */
+async function listSecondaries(
+  context: TransferContext,
+  nameServers: NameServers,
+  apex: string,
+): Promise<Map<string, readonly string[]>> {
+  const printAddresses = (remotes: readonly Remote[]): string =>
+    remotes
+      .flatMap(({ addresses }) => addresses.map(printServer))
+      .sort()
+      .join(", ");
+
+  const secondaries = new Map<string, readonly string[]>();
+  for (const remotes of await nameServers.listFurther(apex))
+    secondaries.set(
+      printAddresses(remotes),
+      remotes.map(({ id }) => id),
+    );
+  for (const id of context.zoneOf(apex)?.transfer.notify ?? []) {
+    const byAddress = remoteFromAddressId(id);
+    secondaries.set(byAddress === undefined ? id : printAddresses([byAddress]), [id]);
+  }
+  return secondaries;
+}
+
+function sumUpTasks(tasks: readonly (NotifyTask | undefined)[]): NotifyOutcome {
+  const states = tasks.map((task) => task?.state);
+  if (states.includes("acknowledged")) return "acknowledged";
+  if (states.includes("waiting") || states.includes("asked")) return "open";
+  return states.every((state) => state === "failed") ? "failed" : "none";
 }
 
 function describeTask(task: NotifyTask, remote: Remote | undefined): ZoneExchange["notified"] {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Describes the transfers of one zone for the API: its primaries, NOTIFY targets and access rules,
- * with the results of the last NOTIFYs and outgoing transfers. The settings come from the
+ * with the results of the last NOTIFYs, outgoing transfers and queries for serials. The settings come from the
  * configuration; the results are requested from the transfer thread.
  */
 
@@ -9,6 +9,7 @@ import { rcodeText } from "../../dns/protocol/iana.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { ZoneExchange } from "../../runtime/dataplane/transfer-link.ts";
 import { needsTransfer } from "../../runtime/dataplane/transfer-wanted.ts";
+import type { ZoneStatus } from "../../state/documents/documents.ts";
 import { remoteFromAddressId } from "../../steering/resource/address-remote.ts";
 import { findResource } from "../../steering/resource/changes.ts";
 import { printServer } from "../../steering/resource/server-address.ts";
@@ -20,6 +21,8 @@ import type { TransfersDocument } from "./schemas.ts";
  * Milliseconds.
  */
 const ANSWER_MS = 3000;
+
+export type SecondarySerials = NonNullable<ZoneStatus["secondaries"]>;
 
 export function createExchanges({ transfer, configuration }: Host) {
   /**
@@ -47,8 +50,15 @@ export function createExchanges({ transfer, configuration }: Host) {
       // A request would start the transfer thread, so a zone without transfers makes none.
       const exchange = needsTransfer([zone])
         ? await requestResults(zone.apex)
-        : { notified: [], sent: [] };
+        : { notified: [], sent: [], checked: [] };
       return buildTransfersDocument(zone, configuration.desired().remotes, exchange);
+    },
+    async listSerials({ apex, transfer: { notify, notifyNs } }: Zone): Promise<SecondarySerials> {
+      const exchange = notify.length > 0 || notifyNs ? await requestResults(apex) : null;
+      return (exchange?.checked ?? []).map(({ askedAtMs, ...checked }) => ({
+        ...checked,
+        askedAt: askedAtMs === null ? null : new Date(askedAtMs).toISOString(),
+      }));
     },
   };
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The metrics of single zones and of catalogs. */
+/** The metrics of single zones, of catalogs and of notified secondaries. */
 
 import { nameToText } from "../../dns/protocol/names.ts";
 import type { CatalogStatus } from "../../reconciler/desired/catalogs.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
-import type { SecondaryStatus } from "../../runtime/dataplane/transfer-link.ts";
+import type { SecondaryStatus, SecondarySummary } from "../../runtime/dataplane/transfer-link.ts";
 import type { MetricName } from "../../runtime/telemetry/metric-rows/index.ts";
 import { type Family, family } from "../../runtime/telemetry/metrics.ts";
 
@@ -38,6 +38,13 @@ export function collectZoneMetrics(
       return expiresAt ? Math.floor(expiresAt / 1000) : null;
     }),
   ];
+}
+
+export function collectSerialMetrics(secondaries: readonly SecondarySummary[]): Family {
+  const samples = secondaries.flatMap(({ name: secondary, counts }) =>
+    Object.entries(counts).map(([state, value]) => ({ labels: { secondary, state }, value })),
+  );
+  return family("azimuth_secondary_serials", samples);
 }
 
 export function collectCatalogMetrics({ catalogs }: Host): readonly Family[] {

@@ -222,19 +222,28 @@ function answerZoneList(
   return longPageReply(rows, page, "/api/v1/zones");
 }
 
-function answerZoneStatus(zones: ZoneService, request: RouteRequest, steeredMax?: number): Reply {
+async function answerZoneStatus(
+  zones: ZoneService,
+  request: RouteRequest,
+  steeredMax?: number,
+): Promise<Reply> {
   const text = request.params["zone"] ?? "";
   const name = nameFromText(text);
   if (name === null) return fieldReply("zone", `${JSON.stringify(text)} is not a domain name.`);
 
   const apex = nameToText(lowerName(name));
+  const secondaries = await zones.secondarySerials(apex);
   const status = zones.zoneStatus(apex, steeredMax);
   if (status === null) return problemReply(404, `There is no zone ${text}.`);
 
   // A signed zone serves its serial with an offset, but If-Match is compared with the serial
   // without it.
   const etag = (status.dnssec && readSerialTag(zones, apex)) ?? `"${status.serial}"`;
-  const extraFields = { access: accessTo(request, apex), unicode: punycodeToUnicode(apex) };
+  const extraFields = {
+    access: accessTo(request, apex),
+    unicode: punycodeToUnicode(apex),
+    ...(secondaries.length > 0 && { secondaries }),
+  };
   const shown = zones.limitStatus(status, request.rights);
   return { ...jsonReply({ ...shown, ...extraFields }), headers: { etag } };
 }

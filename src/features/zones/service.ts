@@ -13,7 +13,7 @@ import { listChangedTypes } from "../../reconciler/live-review/rollout.ts";
 import { listAliasTargets } from "../../reconciler/review/aliases.ts";
 import { concernsSigning } from "../../reconciler/review/signed-zones.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
-import type { SecondaryStatus } from "../../runtime/dataplane/transfer-link.ts";
+import type { SecondaryStatus, SecondarySummary } from "../../runtime/dataplane/transfer-link.ts";
 import type { ZoneChange } from "../../runtime/dataplane/zone-change.ts";
 import { createReadTest } from "../../runtime/http/rights.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
@@ -33,13 +33,13 @@ import type { Rights, SteeredName } from "../../steering/resource/types.ts";
 import { TEMPLATE_TTL_SECS } from "../../steering/resource/zone-settings.ts";
 import { createZoneActions } from "./actions.ts";
 import { createClusterSecondaries } from "./cluster-secondaries.ts";
-import { createExchanges } from "./exchange.ts";
+import { createExchanges, type SecondarySerials } from "./exchange.ts";
 import { watchForeignSignatures } from "./foreign-signatures.ts";
 import { limitStatusToRights } from "./foreign-zones.ts";
 import { createHandover } from "./handover.ts";
 import type { ImportPlan, ImportRequest } from "./import-plan.ts";
 import { answerLacksSurvey } from "./lacks.ts";
-import { collectCatalogMetrics, collectZoneMetrics } from "./metrics.ts";
+import { collectCatalogMetrics, collectSerialMetrics, collectZoneMetrics } from "./metrics.ts";
 import { createRebases } from "./rebases.ts";
 import type { Found, Search } from "./records/record-search.ts";
 import { dumpZoneFile, readRecordState, readRecords } from "./records/records.ts";
@@ -54,7 +54,7 @@ import {
   type ZoneResource,
 } from "./resource.ts";
 import type { RecordState, TransfersDocument } from "./schemas.ts";
-import { listSecondarySymptoms } from "./secondary-symptoms.ts";
+import { listSecondarySymptoms, listSerialSymptoms } from "./secondary-symptoms.ts";
 import { findFailingAliases, logServedFindings, watchSigningWarnings } from "./served-findings.ts";
 import { createSettingsLags } from "./settings-lags.ts";
 import { createStatuses } from "./statuses.ts";
@@ -74,6 +74,8 @@ export interface ZoneService extends Service {
   steeredIn(zone: string): Iterable<SteeredName> | null;
   /** Null if there is no such zone. */
   transfers(zone: string): Promise<TransfersDocument | null>;
+  /** The serials of the secondaries that a zone notifies. */
+  secondarySerials(zone: string): Promise<SecondarySerials>;
 
   /** Lists the settings of the zones by name, beginning after `after`. */
   resources(after?: string): Iterable<ZoneResource>;
@@ -136,6 +138,7 @@ export const service = defineService("zones", (host): ZoneService => {
   const secondaries = new Map<string, SecondaryStatus>();
   // By apex: the last client that was refused a transfer because the zone has steered names.
   const refusedSecondaries = new Map<string, string>();
+  let notifiedSecondaries: readonly SecondarySummary[] = [];
   const clusterSecondaries = hasCluster ? createClusterSecondaries(host, secondaries) : null;
   const exchanges = createExchanges(host);
   const startDueRebases = createRebases(host);
@@ -172,6 +175,7 @@ export const service = defineService("zones", (host): ZoneService => {
       if (report.kind === "repointed") logRepointed(host, report.apex, report.names);
       if (report.kind === "updated") logServedFindings(host, report.apex, report.targets);
       if (report.kind === "steered-refused") refusedSecondaries.set(report.apex, report.client);
+      if (report.kind === "serials-checked") notifiedSecondaries = report.list;
       if (report.kind === "secondaries") {
         for (const apex of report.removed) secondaries.delete(apex);
         for (const status of report.list) secondaries.set(status.apex, status);
@@ -188,11 +192,16 @@ export const service = defineService("zones", (host): ZoneService => {
     surveyPart: (question) =>
       clusterSecondaries?.surveyPart(question) ?? answerLacksSurvey(host, question),
     reportPart: () => clusterSecondaries?.reportPart() ?? {},
-    metrics: () => [...collectCatalogMetrics(host), ...collectZoneMetrics(host, secondaries)],
+    metrics: () => [
+      ...collectCatalogMetrics(host),
+      ...collectZoneMetrics(host, secondaries),
+      collectSerialMetrics(notifiedSecondaries),
+    ],
     warnings: () => [...catalogs.warnings(), ...host.storedZones.warnings()],
     *symptoms() {
       yield* listZoneSymptoms(host, secondaries, foreignSignatures(Date.now()));
       yield* listSecondarySymptoms(host, refusedSecondaries);
+      yield* listSerialSymptoms(host, notifiedSecondaries);
       yield* clusterSecondaries?.listSymptoms() ?? [];
     },
 
@@ -208,6 +217,7 @@ export const service = defineService("zones", (host): ZoneService => {
       finishInSlices((await import("./zone-search.ts")).searchZones(host, secondaries, ...args)),
     steeredIn: (apex) => (zoneAt(apex) ? iterateSteeredNames(zoneAt(apex)!.steered) : null),
     transfers: async (apex) => (zoneAt(apex) ? exchanges.describe(zoneAt(apex)!) : null),
+    secondarySerials: async (apex) => (zoneAt(apex) ? exchanges.listSerials(zoneAt(apex)!) : []),
 
     *resources(after = "") {
       for (const zone of listZonesAfter(after)) yield describeZone(host, zone);

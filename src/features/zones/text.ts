@@ -8,6 +8,7 @@ import type { ChangeFlags } from "../../runtime/terminal/confirm.ts";
 import { faultLines, state } from "../../runtime/terminal/state-text.ts";
 import { type Cell, cell, listText, printable, tableText } from "../../runtime/terminal/table.ts";
 import type { ZoneStatus } from "../../state/documents/documents.ts";
+import { describeSecondaryAnswer } from "./secondary-text.ts";
 
 /** Formats the details of one zone. `now` is the UNIX time in milliseconds, for relative times. */
 export function formatZoneDetails(zone: ZoneStatus, now: number, colour: boolean): string {
@@ -25,8 +26,29 @@ export function formatZoneDetails(zone: ZoneStatus, now: number, colour: boolean
   if (zone.steered.length > 0) rows.push(["steered", cell(formatSteeredNames(zone))]);
   if (zone.dnssec !== undefined) rows.push(["dnssec", makeDnssecCell(zone.dnssec, now)]);
   for (const alias of zone.aliases ?? []) rows.push(["alias", makeAliasCell(alias)]);
+  for (const secondary of zone.secondaries ?? [])
+    rows.push(["secondary", makeSecondaryCell(secondary, zone.serial, now)]);
 
   return listText(rows, colour) + faultLines("faults of the last load", zone.faults, colour);
+}
+
+const SECONDARY_STYLES = {
+  current: "plain",
+  late: "warn",
+  unknown: "warn",
+  behind: "bad",
+} as const;
+
+function makeSecondaryCell(
+  secondary: NonNullable<ZoneStatus["secondaries"]>[number],
+  ours: number,
+  now: number,
+): Cell {
+  const { name, state, askedAt } = secondary;
+  if (state === "waiting") return cell(`${name}: not asked since the last change`);
+  const answer = describeSecondaryAnswer(secondary, ours);
+  const asked = formatTimeWithAge(askedAt, now);
+  return cell(`${name}: ${state}, ${answer}; asked ${asked}`, SECONDARY_STYLES[state]);
 }
 
 function makeAliasCell(alias: NonNullable<ZoneStatus["aliases"]>[number]): Cell {

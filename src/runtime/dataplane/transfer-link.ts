@@ -139,6 +139,30 @@ export interface ZoneExchange {
     readonly sentAtMs: number | null;
   })[];
   readonly sent: readonly SentTransfer[];
+  readonly checked: readonly CheckedSerial[];
+}
+
+/** The last answer of a notified secondary to the query for its serial of one zone. */
+export interface CheckedSerial {
+  /** The id of its remote, or its addresses. */
+  readonly name: string;
+  /** `waiting`: it has not been asked since the last change. serial-checks.ts explains the others. */
+  readonly state: "waiting" | "current" | "late" | "behind" | "unknown";
+  readonly serial: number | null;
+  readonly error: string | null;
+  /** UNIX time; null while it is `waiting`. */
+  readonly askedAtMs: number | null;
+}
+
+/** The serials of one notified secondary, over all its zones. */
+export interface SecondarySummary {
+  readonly name: string;
+  /** The number of its zones in each state. */
+  readonly counts: Readonly<Record<CheckedSerial["state"], number>>;
+  /** A few of the zones that are `behind` or `unknown`. */
+  readonly examples: readonly (Pick<CheckedSerial, "state" | "serial" | "error"> & {
+    readonly apex: string;
+  })[];
 }
 
 /** Transfer → control. */
@@ -174,6 +198,8 @@ export type TransferReport =
   | { readonly kind: "flushed"; readonly apex: string; readonly reason: string | null }
   /** The answer to the action `report`. */
   | { readonly kind: "exchange"; readonly apex: string; readonly exchange: ZoneExchange }
+  /** All notified secondaries, or the worst of very many. It is sent whenever it changes. */
+  | { readonly kind: "serials-checked"; readonly list: readonly SecondarySummary[] }
   /** For the audit log: the rights of a key have refused an UPDATE, or one from a follower has changed the zone. */
   | {
       readonly kind: "update-audited";

@@ -56,6 +56,7 @@ export interface NotifyPlan {
   retain(apex: string, remotes: readonly string[], isKept?: (remote: string) => boolean): void;
   /** The last task of a zone for each server, also those that have ended. */
   tasksOf(apex: string): readonly NotifyTask[];
+  findTask(apex: string, remote: string): NotifyTask | undefined;
   /** False if a newer serial has replaced the task, or it was dropped. */
   isCurrent(task: NotifyTask): boolean;
 }
@@ -131,6 +132,7 @@ export function createNotifyPlan(inFlightMax: number): NotifyPlan {
     },
     tasksOf: (apex) =>
       [...queues.keys()].flatMap((remote) => tasks.get(taskKey(apex, remote)) ?? []),
+    findTask: (apex, remote) => tasks.get(taskKey(apex, remote)),
     isCurrent: (task) => tasks.get(taskKey(task.apex, task.remote)) === task,
   };
 }

@@ -78,4 +78,20 @@ export const zoneShape = deferLooseObject(() => ({
       "Only when one zone is asked for: what the caller may do. `write`: change records, as far as its rights go. `manage`: all records, the settings and the keys.",
     ),
   unicode: text.optional().describe("Only when one zone is asked for: its international name."),
+  secondaries: z
+    .array(
+      z.looseObject({
+        name: text.describe("The id of its remote, or its addresses."),
+        state: z
+          .enum(["waiting", "current", "late", "behind", "unknown"])
+          .describe(
+            "`waiting`: not asked since the last change. `late`: it lacks the serial, and `behind`: for a minute. `unknown`: it acknowledges NOTIFY, but answers no query.",
+          ),
+        serial: count.nullable(),
+        error: text.nullable(),
+        askedAt: time.nullable(),
+      }),
+    )
+    .optional()
+    .describe("Only when one zone is asked for: the serials of the servers that it notifies."),
 }));

@@ -21,6 +21,7 @@ export const subjectKinds = [
   "policy",
   "source",
   "zone",
+  "secondary",
   "file",
   "forced",
 ] as const;
@@ -241,6 +242,14 @@ const warning = {
     effect: "The last version is served until it expires.",
     advice: "Check the primaries, then run `azimuth zone refresh`.",
     afterSecs: 5,
+  },
+  "secondary-behind": {
+    of: "secondary",
+    title: "Secondary {id} is behind in {count} of {total} zones",
+    many: "{n} secondaries are behind",
+    effect: "Its clients get other answers than those of this server, or none.",
+    advice:
+      "Read its log, and compare keys and access lists on both sides. Then run `azimuth zone notify`. If its serial is ahead, make it transfer the zone.",
   },
   "secondary-refused": {
     of: "zone",
@@ -634,6 +643,13 @@ const notice = {
     many: "{n} zones wait for a change of their DS records",
     effect: "The next step of the keys waits for it.",
     advice: "Change the DS record at the registrar.",
+  },
+  "secondary-unknown": {
+    of: "secondary",
+    title: "Secondary {id} gives no serial for {count} of {total} zones",
+    many: "{n} secondaries give no serial",
+    effect: "It acknowledges NOTIFY, but failed transfers would go unnoticed.",
+    advice: "Let this server query it over TCP, or watch its serials in another way.",
   },
   "restart-needed": {
     title: "Some settings wait for a restart",

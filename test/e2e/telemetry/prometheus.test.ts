@@ -234,6 +234,12 @@ test("promtool accepts the alert rules, and they fire as expected", { skip }, (t
       summary: "c.pem, for DNS over TLS and HTTPS on ns1, expires in 6d 23h 59m 0s",
     },
   };
+  const behind = {
+    exp_labels: { severity: "warning", secondary: "ns2", state: "behind", instance: "ns1" },
+    exp_annotations: {
+      summary: "The secondary ns2 is behind ns1 in 3 zones: run azimuth troubles",
+    },
+  };
   site.write(
     "rules.test.json",
     JSON.stringify({
@@ -260,11 +266,19 @@ test("promtool accepts the alert rules, and they fire as expected", { skip }, (t
               "605280x20",
             ),
             series('azimuth_table_bytes{state="used",instance="ns1"}', "80x20"),
+            ...["late", "behind"].map((state) =>
+              series(
+                `azimuth_secondary_serials{secondary="ns2",state="${state}",instance="ns1"}`,
+                "3x20",
+              ),
+            ),
           ],
           alert_rule_test: [
             firing("AzimuthEndpointDown", 4, []),
             firing("AzimuthEndpointDown", 8, [down]),
             firing("AzimuthTableNearlyFull", 8, [full]),
+            firing("AzimuthSecondaryBehind", 4, []),
+            firing("AzimuthSecondaryBehind", 8, [behind]),
             firing("AzimuthSlowAnswers", 8, []),
             firing("AzimuthTlsCertificateExpires", 7, []),
             firing("AzimuthTlsCertificateExpires", 9, [expiring]),

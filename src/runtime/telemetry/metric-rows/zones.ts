@@ -21,6 +21,10 @@ export const zoneRows = {
     ["zone"],
     "UNIX time at which a secondary zone expires. Only for zones with their own series of answers.",
   ),
+  azimuth_secondary_serials: gauge(
+    ["secondary", "state"],
+    "Zones of each notified secondary by the state of its serial: `waiting`, `current`, `late`, `behind` or `unknown`. Of more than 100 secondaries only the worst.",
+  ),
   azimuth_catalog_members: gauge(
     ["catalog"],
     "Zones that are served because the catalog lists them.",

@@ -31,6 +31,7 @@ export interface TransferContext extends Asked {
   readonly storeLog: StoreLog;
   readonly stateFolder: string;
   readonly udpSizeMax: number;
+  readonly isFollower: boolean;
   /** The addresses on which this server answers. */
   readonly listen: readonly ListenAddress[];
   /**

@@ -48,9 +48,23 @@ export interface NameServers {
   find(apex: string, serial: number): void;
   /** Resolves to the same servers by NS name, with each address as a remote. */
   list(apex: string): Promise<ReadonlyMap<string, readonly Remote[]>>;
+  /**
+   * Like `list`, without the names that have an address of this server or of the zone's `notify`.
+   * Their other addresses belong to a known server.
+   */
+  listFurther(apex: string): Promise<readonly (readonly Remote[])[]>;
   /** A server that was found, in the form of a remote. */
   remoteOf(id: string): Remote | undefined;
   close(): void;
+}
+
+interface FoundName {
+  readonly name: string;
+  /** One for each address that is to be notified, and that no earlier name has. */
+  readonly remotes: Remote[];
+  readonly hasAddress: boolean;
+  /** One of its addresses is this server's, or in the zone's `notify`. */
+  isKnown: boolean;
 }
 
 interface Context extends Pick<TransferContext, "memory" | "log" | "listen" | "remoteOf"> {
@@ -76,13 +90,9 @@ export function createNameServers(
   let nextTurn: NodeJS.Immediate | undefined;
 
   /**
-   * Calls `onServer` for each server of a zone. Returns the resolver lookups that are still
-   * running.
+   * Calls `onName` for each NS name of a zone. Returns the resolver lookups that are still running.
    */
-  const search = (
-    apex: string,
-    onServer: (name: string, server: Remote) => void,
-  ): Promise<void>[] => {
+  const search = (apex: string, onName: (found: FoundName) => void): Promise<void>[] => {
     const { primary, resolvers } = readNotifySettings(context, apex);
     // `primary` tells whether the primary of the SOA is notified too. It is undefined if the zone
     // does not notify its NS servers at all.
@@ -93,15 +103,18 @@ export function createNameServers(
       // Read again, because the configuration may have changed during a lookup.
       const transfer = context.zoneOf(apex)?.transfer;
       if (transfer?.notifyNs === undefined) return;
-      if (hosts.length === 0) log.warn({ zone: apex, name }, "no address for NOTIFY was found");
-      for (const host of hosts.slice(0, ADDRESSES_MAX)) {
-        if (seen.has(host) || !isUnicast(host) || isOwn(host, transfer.notifyNs.port)) continue;
+
+      const found: FoundName = { name, remotes: [], hasAddress: hosts.length > 0, isKnown: false };
+      for (const host of hosts.slice(0, ADDRESSES_MAX).filter(isUnicast)) {
+        const isOwnAddress = isOwn(host, transfer.notifyNs.port);
+        const server = isOwnAddress ? null : buildNotifyRemote(context, host, transfer);
+        found.isKnown ||= server === null;
+        if (server === null || seen.has(host)) continue;
         seen.add(host);
-        const server = buildNotifyRemote(context, host, transfer);
-        if (server === null) continue;
         servers.set(server.id, server);
-        onServer(name, server);
+        found.remotes.push(server);
       }
+      onName(found);
     };
 
     const names = context.watch.read((root) =>
@@ -122,10 +135,19 @@ export function createNameServers(
     let left = ZONES_PER_TURN;
     for (const [apex, serial] of waiting) {
       waiting.delete(apex);
-      void search(apex, (_, { id }) => onFound(apex, serial, id));
+      void search(apex, ({ name, remotes, hasAddress }) => {
+        if (!hasAddress) log.warn({ zone: apex, name }, "no address for NOTIFY was found");
+        for (const { id } of remotes) onFound(apex, serial, id);
+      });
       left -= 1;
       if (left === 0) break;
     }
+  };
+
+  const listNames = async (apex: string): Promise<FoundName[]> => {
+    const names: FoundName[] = [];
+    await Promise.all(search(apex, (found) => names.push(found)));
+    return names.filter(({ remotes }) => remotes.length > 0);
   };
 
   return {
@@ -133,13 +155,10 @@ export function createNameServers(
       waiting.set(apex, serial);
       nextTurn ??= setImmediate(searchBatch);
     },
-    async list(apex) {
-      const serversByName = new Map<string, Remote[]>();
-      const add = (name: string, server: Remote) =>
-        serversByName.set(name, [...(serversByName.get(name) ?? []), server]);
-      await Promise.all(search(apex, add));
-      return serversByName;
-    },
+    list: async (apex) =>
+      new Map((await listNames(apex)).map(({ name, remotes }) => [name, remotes])),
+    listFurther: async (apex) =>
+      (await listNames(apex)).filter(({ isKnown }) => !isKnown).map(({ remotes }) => remotes),
     remoteOf: (id) => servers.get(id),
     close() {
       clearImmediate(nextTurn);

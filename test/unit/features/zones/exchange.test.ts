@@ -20,7 +20,7 @@ test("NOTIFY targets are those of the settings, and name servers that were found
     { remote, state: "refused", serial: 7, tries: 1, rcode: 5, sentAtMs: 0 } as const,
   ];
   const { notify } = transfersDocument.shape.parse(
-    buildTransfersDocument(zone, [], { notified, sent: [] }),
+    buildTransfersDocument(zone, [], { notified, sent: [], checked: [] }),
   );
   assert.deepEqual(
     notify.map(({ remote, addresses, key, last }) => [remote, addresses, key, last?.rcode]),
