@@ -369,6 +369,7 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
     transfers: async () => null,
     servedSerial: () => undefined,
     zoneStatus: (apex) => (apex === zone.zone ? zone : null),
+    secondarySerials: async () => [],
     limitStatus: (status) => status,
     endpoints: () => [
       {
