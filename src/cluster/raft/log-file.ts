@@ -11,7 +11,8 @@
  *   D1  A write resolves when it and all earlier ones are on disk. Writes that arrive while the
  *       disk is busy are combined into one record, so only the last record can be incomplete.
  *   D2  An incomplete last record is dropped: a crash leaves one. It may also have been acknowledged
- *       and damaged later (H3 of history.ts). A log with damage anywhere else is refused.
+ *       and damaged later (H3 of history.ts). A log with damage anywhere else is refused. A full
+ *       disk leaves no such record, because a failed write is cut off.
  *   D3  After a disk error the kernel may drop the data that it could not write, and report success
  *       the next time. So the whole record is written again until that succeeds (disk.ts), and the
  *       whole log is rewritten when it is opened. After any other error nothing more is written.

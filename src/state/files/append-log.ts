@@ -81,7 +81,8 @@ export interface AsyncAppendLog {
   readonly size: number;
   /**
    * Resolves when the record is on disk, with the milliseconds that the disk took to confirm it. One
-   * call at a time. Nothing is truncated, so after a failure only the same record may follow (A1).
+   * call at a time. A failed write is cut off, or the next start would take its remains for damage.
+   * That may fail too, so only the same record may follow (A1).
    */
   append(record: Uint8Array): Promise<number>;
   close(): Promise<void>;
@@ -94,20 +95,35 @@ export async function openAsyncAppendLog(
 ): Promise<AsyncAppendLog> {
   const handle = await open(path, "r+");
   let size = sizeAtStart;
+
+  const write = async (record: Uint8Array): Promise<number> => {
+    for (let written = 0; written < record.length; ) {
+      written += (await handle.write(record, written, record.length - written, size + written))
+        .bytesWritten;
+    }
+
+    const syncStartMs = performance.now();
+    await handle.datasync();
+    size += record.length;
+    return performance.now() - syncStartMs;
+  };
+
+  const cutBack = async (): Promise<void> => {
+    await handle.truncate(size);
+    await handle.datasync();
+  };
+
   return {
     get size() {
       return size;
     },
     async append(record) {
-      for (let written = 0; written < record.length; ) {
-        written += (await handle.write(record, written, record.length - written, size + written))
-          .bytesWritten;
+      try {
+        return await write(record);
+      } catch (error) {
+        await cutBack().catch(() => {});
+        throw error;
       }
-
-      const syncStartMs = performance.now();
-      await handle.datasync();
-      size += record.length;
-      return performance.now() - syncStartMs;
     },
     close: () => handle.close(),
   };

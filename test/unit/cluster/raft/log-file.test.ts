@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -100,4 +101,28 @@ test("D3: after an error nothing more is written", async (t) => {
   await log.close();
   await assert.rejects(log.write(put(entry(1)))!);
   await assert.rejects(log.write(put(entry(2)))!);
+});
+
+test("D2: a write that the disk has taken in part leaves no incomplete record", async (t) => {
+  const folder = newFolder(t);
+  const module = import.meta.resolve("../../../../src/cluster/raft/log-file.ts");
+  const code = `
+    const log = await (await import("${module}")).openLogFile(process.argv[1]);
+    const put = (index, size) => log.write({
+      hardState: null,
+      restored: null,
+      entries: [{ index, term: 1, kind: "data", data: new Uint8Array(size).fill(1) }],
+    });
+    await put(1, 10);
+    await put(2, 100_000).catch((error) => console.log(error.code));`;
+  const node = [process.execPath, "--input-type=module", "-e", code, folder];
+  const said = execFileSync("sh", ["-c", 'ulimit -f 8; exec "$@"', "sh", ...node], {
+    // The limit would also cut the files of caches and of coverage.
+    env: { PATH: process.env["PATH"] },
+  });
+  assert.equal(String(said), "EFBIG\n");
+
+  const log = await openLogFile(folder, undefined, () => assert.fail("the log has lost its end"));
+  await log.close();
+  assert.equal(log.content.entries.length, 1);
 });
