@@ -26,6 +26,7 @@ import {
 import { checkChangeServed } from "../../state/store/progress.ts";
 import type { Write } from "../../state/store/transaction.ts";
 import { zoneScope } from "../../state/store/zone-rows.ts";
+import type { Expiries } from "./expiries.ts";
 
 /** A change that conflicts with those of other servers is retried for this long. Milliseconds. */
 const CONFLICTS_MS_MAX = 20_000;
@@ -39,15 +40,14 @@ export interface AcmeState {
    * Runs the changes of one zone one after the other, so that those of this server do not conflict.
    */
   readonly inTurn: ReturnType<typeof createTurns>;
-  /** How far the clock of the cluster is ahead of this server's. */
-  offsetMs: number;
+  readonly expiries: Expiries;
 }
 
 /** One attempt at a change, based on the store version `base`. It returns null after a conflict. */
 type Attempt = (base: number) => Promise<ChallengeReply | null>;
 
 /** Applies changes of the store to `rows`. With null it reads all rows again. */
-export function readRows({ host, rows }: AcmeState, changes: StoreChanges): void {
+export function readRows({ host, rows, expiries }: AcmeState, changes: StoreChanges): void {
   if (changes === null) rows.clear();
   try {
     for (const { scope, key, value } of changes ?? host.store.reader.list(CHALLENGE_SCOPE)) {
@@ -58,7 +58,10 @@ export function readRows({ host, rows }: AcmeState, changes: StoreChanges): void
     }
   } catch (error) {
     host.log.error({ reason: reasonOf(error) }, "the challenges cannot be read");
+    return;
   }
+
+  if (changes?.some(({ scope }) => scope === CHALLENGE_SCOPE) ?? true) expiries.follow(rows);
 }
 
 export function endChallenge(

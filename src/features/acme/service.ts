@@ -11,6 +11,7 @@
  *   A2  A record is removed when its own time is over or a client removes it, independently of
  *       others at the same name. Copies of wildcard records are removed with the last challenge
  *       that needs them. For that, each change reads all challenges of its zone.
+ *   A3  A challenge keeps its remaining time when the system clock is set (expiries.ts).
  */
 
 import { reasonOf } from "../../base/common/reason.ts";
@@ -44,6 +45,7 @@ import {
   readRows,
   retryOnConflict,
 } from "./challenge-store.ts";
+import { createExpiries } from "./expiries.ts";
 import { type NoPlace, placeChallenge } from "./place.ts";
 
 /** The pause after expired challenges could not be removed. Milliseconds. */
@@ -65,14 +67,19 @@ export interface ChallengeService extends Service {
 export const service = defineService("acme", (host): ChallengeService => {
   const { cluster = null } = host.data.node;
   const isFollower = cluster !== null && "follow" in cluster;
-  const state: AcmeState = { host, rows: new Map(), inTurn: createTurns(), offsetMs: 0 };
+  const expiries = createExpiries(host.now, Date.now);
+  const state: AcmeState = { host, rows: new Map(), inTurn: createTurns(), expiries };
   const listAll = (): Challenge[] => [...state.rows.values()];
 
   readRows(state, null);
   // The earliest time of the next removal. Infinity while one runs.
   let nextTryAt = 0;
   return {
-    list: () => listAll().map(challengeToStatus),
+    list: () =>
+      listAll().map((challenge) => ({
+        ...challengeToStatus(challenge),
+        until: expiries.endOf(challenge),
+      })),
     temporary: (zone) =>
       listAll().flatMap((challenge) =>
         challenge.zone === zone ? listChallengeRecords(challenge) : [],
@@ -84,14 +91,12 @@ export const service = defineService("acme", (host): ChallengeService => {
     remove: (request) => removeChallenge(state, request).catch(errorToReply),
     onStore: (changes) => readRows(state, changes),
     onCommand(command) {
-      if (command.kind === "cluster-clock") state.offsetMs = command.offsetMs;
+      if (command.kind === "cluster-clock") expiries.setClusterOffset(command.offsetMs);
     },
     tick() {
       if (performance.now() < nextTryAt || !host.configuration.state.isConfigured) return;
 
-      const expired = isFollower
-        ? []
-        : [...state.rows.values()].filter((challenge) => isExpired(state, challenge));
+      const expired = isFollower ? [] : listAll().filter(expiries.isExpired);
       if (expired.length === 0) return;
       nextTryAt = Number.POSITIVE_INFINITY;
       void removeExpired(state, expired).then((isDone) => {
@@ -114,11 +119,7 @@ async function addChallenge(state: AcmeState, request: ChallengeRequest): Promis
     const place = findPlace(state, fqdn, request);
     if ("refusal" in place) return place;
 
-    const newChallenge = createChallenge(
-      place,
-      value,
-      new Date(readClusterTimeMs(state) + forMs).toISOString(),
-    );
+    const newChallenge = createChallenge(place, value, state.expiries.timeAfter(forMs));
     const deniedNow = checkRights(request, newChallenge);
     if (deniedNow !== null) return deniedNow;
 
@@ -133,6 +134,7 @@ async function addChallenge(state: AcmeState, request: ChallengeRequest): Promis
     // removed with it.
     const challenge = {
       ...newChallenge,
+      forMs,
       beside: [...(existing?.beside ?? []), ...newChallenge.beside],
     };
     const writes = [putChallenge(challenge)];
@@ -161,7 +163,7 @@ async function removeChallenge(
   request: Omit<ChallengeRequest, "forMs">,
 ): Promise<ChallengeReply> {
   const { fqdn, value, by } = request;
-  const now = new Date(readClusterTimeMs(state)).toISOString();
+  const now = state.expiries.timeAfter(0);
   // The name as it was given, and its other form. Each gives a challenge to look for, or a refusal.
   const candidates = [fqdn, toggleChallengeLabel(fqdn)].map((name) => {
     const place = findPlace(state, name, request);
@@ -199,9 +201,7 @@ async function removeExpired(state: AcmeState, expired: readonly Challenge[]): P
   // The expiry is checked again, because the challenge may have been renewed meanwhile. "its end"
   // is the author in the log.
   const removals = expired.map((challenge) =>
-    endChallenge(state, challenge, "its end", (current) => isExpired(state, current)).catch(
-      errorToReply,
-    ),
+    endChallenge(state, challenge, "its end", state.expiries.isExpired).catch(errorToReply),
   );
   const replies = await Promise.all(removals);
   return replies.every((reply) => "challenge" in reply);
@@ -234,11 +234,6 @@ function toggleChallengeLabel(fqdn: string): string {
   const bare = fqdn.replace(CHALLENGE_LABEL, "");
   return bare === fqdn ? toChallengeOwner(fqdn) : bare;
 }
-
-const readClusterTimeMs = ({ offsetMs }: AcmeState): number => Date.now() + offsetMs;
-
-const isExpired = (state: AcmeState, { until }: Challenge): boolean =>
-  Date.parse(until) <= readClusterTimeMs(state);
 
 function errorToReply(error: unknown): ChallengeReply {
   return { refusal: reasonOf(error), outcome: "unavailable" };

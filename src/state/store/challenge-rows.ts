@@ -44,6 +44,7 @@ export const challengeShape = z.object({
   zone: z.string(),
   value: z.string(),
   until: z.iso.datetime(),
+  forMs: z.number().optional().describe("Its duration. Without it, only `until` limits it."),
   beside: z.array(recordShape).describe("Records that go with the last challenge below them."),
 });
 

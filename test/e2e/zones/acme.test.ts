@@ -2,17 +2,20 @@
 /** Records of ACME challenges: added and removed over the API and by command, and ended in time. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { canShiftClock, shiftedClock } from "../../drill/system.ts";
 import {
   countryMmdb,
   createSite,
+  httpRequest,
   type Site,
+  startProcess,
   startTestDaemon,
   type TestDaemon,
   until,
   zoneText,
 } from "../../support/daemon.ts";
 import { ask, askUdp } from "../../support/daemon-client.ts";
-import { skipUnlessLong } from "../../support/long.ts";
+import { longTest, skipUnlessLong } from "../../support/long.ts";
 import { runVerb } from "../../support/verbs.ts";
 
 const [A, B, C] = ["a", "b", "c"].map((letter) => letter.repeat(43)) as [string, string, string];
@@ -189,3 +192,49 @@ test("ACME challenges are served, also after a restart", async (t) => {
     },
   );
 });
+
+const noClock = canShiftClock ? false : "needs faketime";
+
+longTest(
+  "challenges keep their remaining time when the clock jumps",
+  { skip: noClock },
+  async (t) => {
+    const zones = { "example.org": { file: "zone" } };
+    const site = createSite(t, { node: { log: { level: "info" } }, zones });
+    site.write("zone", zoneText(1));
+    site.replace("clock/offset", "+0d\n");
+    const { FAKETIME: _, ...fake } = shiftedClock("");
+    const settings = {
+      ...fake,
+      FAKETIME_TIMESTAMP_FILE: site.path("clock/offset"),
+      FAKETIME_CACHE_DURATION: "1",
+    };
+    const under = ["env", ...Object.entries(settings).map((pair) => pair.join("="))];
+    const { url, v4 } = await startProcess(site, 3, under);
+
+    const fqdn = "_acme-challenge.example.org";
+    const add = (value: string, duration: string) =>
+      until("it is added", async () => {
+        const body = { fqdn, value, for: duration };
+        return (
+          (await httpRequest(`${url}/api/v1/acme/present`, "POST", undefined, body)).status === 200
+        );
+      });
+    const setClock = async (days: number): Promise<void> => {
+      site.replace("clock/offset", `+${days}d\n`);
+      await until("the lasting challenge ends by the new clock", async () => {
+        const { body } = await httpRequest(`${url}/api/v1/acme`);
+        const { until: end } = body.find(({ value }) => value === A);
+        return Math.round((Date.parse(end) - Date.now()) / 86_400_000) === days;
+      });
+    };
+
+    await add(A, "30m");
+    await setClock(400);
+    await add(B, "5s");
+    await setClock(0);
+    await until("only the short one has ended", async () => {
+      return String(await ask(v4, fqdn, "TXT")) === String(quoted(A));
+    });
+  },
+);
