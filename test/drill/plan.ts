@@ -28,6 +28,7 @@ import { createDice, type Dice } from "./dice.ts";
 import { identityActions } from "./identities.ts";
 import type { Row } from "./row.ts";
 import { keyActions } from "./signatures.ts";
+import { acknowledgedTroubles } from "./troubles/acknowledged.ts";
 import { addressTroubles } from "./troubles/addresses.ts";
 import { machineTroubles } from "./troubles/machine.ts";
 import { otherTroubles } from "./troubles/others.ts";
@@ -68,6 +69,7 @@ export const TROUBLES: readonly Row[] = [
   ...outsideTroubles,
   ...addressTroubles,
   ...restartTroubles,
+  ...acknowledgedTroubles,
 ];
 
 export interface Shape {

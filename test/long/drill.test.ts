@@ -50,7 +50,16 @@ const nested = planOf({ kind: "raft", isSigned: true }, [
   [CHILD, "partition"],
 ]);
 
+const acknowledged = planOf({ kind: "raft" }, [
+  ["SIGKILL just after a change", "put a record by API"],
+  ["voter returns from a full disk", "put a record by API"],
+]);
+
 testPlans([
+  [
+    "a cluster keeps its changes through a crash, and its majority through a full disk",
+    acknowledged,
+  ],
   ["a DS goes with its zone after a crash", nested],
   ["a single server changes its address", moved],
   ["the servers of a cluster change their addresses", movedInCluster],

@@ -10,7 +10,6 @@ import { service as probeService } from "../../src/features/probes/service.ts";
 import { removeFormerCopies } from "../../src/reconciler/desired/former-copies.ts";
 import { findOtherAccess } from "../../src/reconciler/jobs/publish.ts";
 import type { ConfigurationOptions } from "../../src/reconciler/reload/config-state.ts";
-import type { AccessKeeper } from "../../src/reconciler/reload/saved-access.ts";
 import {
   createNodeSettings,
   createZoneKinds,
@@ -37,7 +36,6 @@ import { checkCatalogMembers } from "./sources.ts";
 export function createApply(
   host: ControlHost,
   rules: RulesKeeper,
-  access: AccessKeeper,
   restored: () => Restored,
 ): ConfigurationOptions["onApply"] {
   const { catalogs, configuration, data, files, log, loop, memory, post, services, transfer } =
@@ -80,7 +78,7 @@ export function createApply(
 
     // Changed probes do not change the table, but the rules that are saved with it must follow.
     if (rules.isOutdated()) host.saver.soon();
-    if (access.configured(loaded, loop.core.accessChanges) && root !== 0) host.saver.soon();
+    if (host.access.configured(loaded, loop.core.accessChanges) && root !== 0) host.saver.soon();
     // Saving the configuration must not delay a small zone, which is compiled at once.
     setImmediate(() => post({ kind: "configured", lastGood: keep() }));
 

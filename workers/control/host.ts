@@ -38,6 +38,7 @@ import { createTransitionRing } from "../../src/runtime/telemetry/transitions.ts
 import type { ControlData, KnownHealth } from "../../src/runtime/threads/messages.ts";
 import { currentRoot } from "../../src/serving/table/publish.ts";
 import { findRevisionBounds } from "../../src/state/config/bounds.ts";
+import { syncStoreLog } from "../../src/state/store/database.ts";
 import type { ProberReport } from "../../src/steering/health/types.ts";
 import { createApply, resumeSteering } from "./apply.ts";
 import type { ControlHost, WithSources } from "./control-host.ts";
@@ -84,17 +85,19 @@ export function openHost(
     ...parts,
     loop,
     saver,
+    access,
     firstTable,
     earlierPoints,
     explainer: () => (explainer ??= createExplainer(memory, loop.core, udpPayloadSizeMax)),
     unsaved: saver.problem,
     hurrySave: saver.hurry,
+    awaitSaved: () => access.awaitSaved(saver),
     reportProbes: (report) => reportProbes(host, report),
   };
 
   services.open(definitions, host);
   for (const transition of sinceStart()) services.onTransition(transition);
-  const apply = createApply(host, rules, access, resumeSteering(host, knownHealth));
+  const apply = createApply(host, rules, resumeSteering(host, knownHealth));
   return host;
 }
 
@@ -144,7 +147,8 @@ function openLoop(host: WithSources) {
   const access = createAccessKeeper(stateFolder, () => loop.core.changedAccess.size === 0, log);
   const onSaving = () => {
     const [saveRules, saveAccess] = [rules.take(), access.take()];
-    return () => saveRules().then(saveAccess);
+    const storeSynced = data.node.cluster ? syncStoreLog(stateFolder) : null;
+    return () => Promise.all([saveRules(), storeSynced]).then(saveAccess);
   };
   const saver = createSaver(publisher, stateFolder, log, { historyMiB, onSaved, onSaving });
 

@@ -24,12 +24,13 @@ import {
 import { withTimeout } from "../../src/base/system/timeout.ts";
 import { services as featureServices } from "../../src/features/gen/service.ts";
 import { migrationService } from "../../src/migrations/service.ts";
+import { CATCH_UP_MS_MAX } from "../../src/reconciler/reload/saved-access.ts";
 import {
   defineService,
   type Host,
   type ThreadEntries,
 } from "../../src/reconciler/service-host/service.ts";
-import { reloadAll } from "../../src/reconciler/service-host/settled.ts";
+import { reloadAll, waitUntil } from "../../src/reconciler/service-host/settled.ts";
 import { trimMemory } from "../../src/runtime/dataplane/spare-memory.ts";
 import { TICK_MS } from "../../src/runtime/failover/runner.ts";
 import type {
@@ -100,6 +101,7 @@ export async function runControl(
     if (failover.silentMs() < FAILOVER_SILENCE_MS_MAX) sendHeartbeat();
   });
   post({ kind: "ready", api: api.addresses, task: readOwnTaskId() });
+  void catchUp(host).then(() => post({ kind: "caught-up" }));
 
   // The start leaves some 50 MiB of garbage, which a process that is busy with queries would never return.
   void host.firstTable.then(() => collectWhenCalm(releaseMemory));
@@ -135,6 +137,28 @@ function beginCompiling({ data, files, configuration, saver }: ControlHost): voi
   // `isClaimed` is false if the state folder could not be written at the start. Until a save
   // succeeds, status and metrics show what is wrong with it.
   if (!data.isClaimed) saver.soon();
+}
+
+/**
+ * Waits until a saved table that was behind has all that can be served (saved-access.ts). Without a
+ * configuration nothing will be compiled, so the table stays marked for the next start.
+ */
+async function catchUp({
+  access,
+  configuration,
+  loop,
+  saver,
+  services,
+}: ControlHost): Promise<void> {
+  if (!access.isCatchingUp() || !configuration.state.isConfigured) return;
+
+  // A lag with a reason has failed, and would not end.
+  const isServed = (): boolean =>
+    loop.serving.awaited() === null &&
+    services.storeLags().every(({ reason }) => reason !== undefined);
+  await waitUntil(isServed, { ms: CATCH_UP_MS_MAX, ref: false });
+  access.caughtUp();
+  saver.soon();
 }
 
 /**

@@ -11,7 +11,12 @@ import { service as telemetryService } from "../../src/features/opentelemetry/se
 import { createCatalogs } from "../../src/reconciler/desired/catalogs.ts";
 import { createComposer } from "../../src/reconciler/desired/compose.ts";
 import { createJoining } from "../../src/reconciler/desired/joining.ts";
-import { createControlStore, delayShortLivedLags } from "../../src/reconciler/desired/store.ts";
+import {
+  type ControlStore,
+  createControlStore,
+  delayShortLivedLags,
+  delayUntilSaved,
+} from "../../src/reconciler/desired/store.ts";
 import { withStoredKeys } from "../../src/reconciler/desired/stored-keys.ts";
 import { createStoredZones, type StoredZones } from "../../src/reconciler/desired/stored-zones.ts";
 import {
@@ -42,6 +47,7 @@ import { allHeaders, findHeaderRef } from "../../src/serving/table/table-image.t
 import { decodeAccess } from "../../src/serving/table/zone-access.ts";
 import { SAVED_ZONES_FOLDER } from "../../src/state/config/load-sections.ts";
 import type { ReloadResult } from "../../src/state/documents/documents.ts";
+import type { Progress } from "../../src/state/store/progress.ts";
 import { listOrders } from "../../src/steering/rules/orders.ts";
 import type { Basics, ControlHost, WithSources } from "./control-host.ts";
 
@@ -51,7 +57,7 @@ export function openSources(
   host: () => ControlHost,
   onApply: ConfigurationOptions["onApply"],
 ): WithSources {
-  const { data, stateFolder, log, memory, services, post } = basics;
+  const { data, stateFolder, log, memory, post } = basics;
   const savedZonesFolder = join(stateFolder, SAVED_ZONES_FOLDER);
   const catalogs = createCatalogs({ state: stateFolder, zones: savedZonesFolder }, log);
   const storedZones = withStoredKeys(
@@ -87,7 +93,7 @@ export function openSources(
     review,
     rollout: createRolloutReview(host),
     forcedReloads: { running: 0 },
-    reloadFiles: createReloads(() => reloadAll(host())),
+    reloadFiles: createReloads(() => reloadAndSave(host())),
     reload: (force) => reloadOnRequest(host(), force),
     checkCatalogs() {
       if (configuration.state.isConfigured && checkCatalogMembers(host())) configuration.apply();
@@ -100,24 +106,36 @@ export function openSources(
       configuration: () => configuration,
       loop: () => host().loop,
     }),
-    store: createControlStore({
-      ...sources,
-      services: {
-        storeLags: services.storeLags,
-        onStore(changes) {
-          // Zones first: their records may have come in the same transaction.
-          if (composer.read(changes)) configuration.apply();
-          services.onStore(changes);
-        },
-      },
-      transfer: () => transfer,
-      isServing: () => configuration.state.isConfigured,
-      onProgress: delayShortLivedLags((progress) => {
-        transfer.progressed(progress);
-        if (data.node.cluster) post({ kind: "store-progress", progress });
-      }),
-    }),
+    store: openStore(sources, host),
   };
+}
+
+function openStore(
+  sources: Basics & Pick<Host, "composer" | "configuration" | "joining" | "transfer">,
+  host: () => Host,
+): ControlStore {
+  const { data, services, post, composer, configuration, transfer } = sources;
+  const store = createControlStore({
+    ...sources,
+    services: {
+      storeLags: services.storeLags,
+      onStore(changes) {
+        // Zones first: their records may have come in the same transaction.
+        if (composer.read(changes)) configuration.apply();
+        services.onStore(changes);
+      },
+    },
+    transfer: () => transfer,
+    isServing: () => configuration.state.isConfigured,
+    onProgress: delayShortLivedLags((progress) => sendWhenSaved(progress)),
+  });
+
+  const send = (progress: Progress): void => {
+    transfer.progressed(progress);
+    if (data.node.cluster) post({ kind: "store-progress", progress });
+  };
+  const sendWhenSaved = delayUntilSaved(send, () => host().awaitSaved(), store.head().version);
+  return store;
 }
 
 /** Reads the catalogs in the table, and returns whether their members have changed. */
@@ -211,6 +229,12 @@ async function reloadOnRequest(host: ControlHost, force: boolean): Promise<Reloa
   return { ...result, ok: false, reasons, ...(result.ok && { isPartial: true }) };
 }
 
+async function reloadAndSave(host: ControlHost, isForced = false): Promise<ReloadResult> {
+  const result = await reloadAll(host, isForced);
+  await host.awaitSaved();
+  return result;
+}
+
 /** It is not combined with other reloads, because they confirm nothing. */
 async function reloadByForce(host: ControlHost): Promise<ReloadResult> {
   const { loop, forcedReloads } = host;
@@ -220,7 +244,7 @@ async function reloadByForce(host: ControlHost): Promise<ReloadResult> {
     const refused = [...loop.core.zones.faulty.values()].filter(hasLostNames);
     const zones = refused.map(({ zone }) => zone.apex);
     if (zones.length > 0) loop.feed({ kind: "files-changed", now: nowMs(), zones, maps: [] });
-    return await reloadAll(host, true);
+    return await reloadAndSave(host, true);
   } finally {
     forcedReloads.running -= 1;
   }

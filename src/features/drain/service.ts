@@ -90,7 +90,11 @@ export const service = defineService("drain", (host): DrainService => {
   const local = createRestartableService(
     { ...host, hasAnycast: Boolean(data.node.anycast) },
     data.forced,
-    post,
+    (report) => {
+      post(report);
+      // The states of a cluster also change by commands on other servers, which do not wait for this one.
+      host.hurrySave();
+    },
   );
   let force: Force = local.order;
   // Sources of discovery drain endpoints by the hundred, so those are left to `azimuth endpoints`.
@@ -106,9 +110,11 @@ export const service = defineService("drain", (host): DrainService => {
     forced: listStatuses,
     async force(request) {
       const reply = addSecondaryWarnings(host, await force(request));
-      return request.dryRun
-        ? completeDryRun(host, request, reply, listForcedStatuses(loop.core))
-        : reply;
+      if (request.dryRun)
+        return completeDryRun(host, request, reply, listForcedStatuses(loop.core));
+
+      await host.awaitSaved();
+      return reply;
     },
     delegate(other) {
       force = other;

@@ -44,6 +44,7 @@ export interface ZoneActionsOptions {
    * served.
    */
   readonly review: Pick<EditReview, "beginReport">;
+  readonly awaitSaved: () => Promise<void>;
   readonly now: () => number;
   readonly hasCluster: boolean;
   readonly configFile: string;
@@ -83,6 +84,7 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
     const finishReport = options.review.beginReport();
     loop.feed({ kind: "files-changed", now: now(), zones: [apex], maps: [] });
     await waitUntil(() => loop.serving.ofZone(apex).kind !== "pending");
+    await options.awaitSaved();
 
     const serving = loop.serving.ofZone(apex);
     if (serving.kind === "pending") return refuse(STILL_COMPILING);

@@ -129,6 +129,7 @@ export const service = defineService("zones", (host): ZoneService => {
     loop,
     transfer,
     review: host.review,
+    awaitSaved: host.awaitSaved,
     now,
     hasCluster,
     configFile: data.configFile,

@@ -217,6 +217,33 @@ export function delayShortLivedLags(send: (progress: Progress) => void): typeof 
 }
 
 /**
+ * Holds each report back until its changes would outlast a crash, because all acknowledgements follow
+ * from it. A report of the store as it was at the start, `startVersion`, acknowledges nothing new, and
+ * must not wait for the first save.
+ */
+export function delayUntilSaved(
+  send: (progress: Progress) => void,
+  awaitSaved: () => Promise<void>,
+  startVersion: number,
+): typeof send {
+  let count = 0;
+  let lastSent = 0;
+
+  return (progress) => {
+    count += 1;
+    const number = count;
+    const sendUnlessOvertaken = (): void => {
+      if (number < lastSent) return;
+      lastSent = number;
+      send(progress);
+    };
+
+    if (progress.version === startVersion) sendUnlessOvertaken();
+    else void awaitSaved().then(sendUnlessOvertaken);
+  };
+}
+
+/**
  * Returns the rows written since `seen`. `changes` is null if they cannot be listed: the store was
  * replaced, `seen` is too old, or they are too many.
  */

@@ -16,10 +16,13 @@
  *   S3  A failed save is repeated automatically, so after a full disk no edit is needed.
  *   S4  A failover is saved without the usual pause. After a crash the saved plans answer, and would
  *       send clients back to the dead endpoint.
+ *   S5  A change that awaits its acknowledgement is saved without any pause, so the first answer after
+ *       a crash has it. Changes that come during a save share the next one.
  */
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
+import { withTimeout } from "../../base/system/timeout.ts";
 import type { Publisher } from "../../runtime/dataplane/publisher.ts";
 import { keepTable } from "../../runtime/dataplane/saved/history.ts";
 import { SAVED_TABLE_NAME } from "../../runtime/dataplane/saved/saved-name.ts";
@@ -44,12 +47,22 @@ const RATE_MIN = 20_000;
 const HURRY_MS = 1000;
 /** The time from a failed save to the next attempt. */
 const RETRY_MS = 10_000;
+/**
+ * The longest delay of an acknowledgement. An increment takes milliseconds, but a whole table of a
+ * gigabyte takes longer than a client of UPDATE waits.
+ */
+const FLUSH_MS_MAX = 500;
 
 export interface Saver {
   /** Schedules a save, because the table has changed. */
   soon(): void;
   /** Shortens the pause, because an endpoint has left the answers or is about to (S4). */
   hurry(): void;
+  /**
+   * Saves the changes made so far (S5). Resolves to false if that fails, or takes longer than
+   * FLUSH_MS_MAX.
+   */
+  flush(): Promise<boolean>;
   /** Why the last save failed; null if it did not. */
   readonly problem: () => string | null;
   /** Saves what is not saved yet; nothing is saved afterwards. */
@@ -58,6 +71,7 @@ export interface Saver {
 
 export interface SaverOptions {
   readonly retryMs?: number;
+  readonly flushMs?: number;
   /** The room for earlier tables, which `azimuth explain --at` reads. */
   readonly historyMiB?: number;
   /** Writes what belongs to a table that was saved. Never rejects. */
@@ -75,8 +89,10 @@ export function createSaver(
   publisher: Publisher,
   folder: string,
   log: Log,
-  { retryMs = RETRY_MS, historyMiB = 0, onSaved = async () => {}, onSaving }: SaverOptions = {},
+  options: SaverOptions = {},
 ): Saver {
+  const { retryMs = RETRY_MS, flushMs = FLUSH_MS_MAX, historyMiB = 0 } = options;
+  const { onSaved = async () => {}, onSaving } = options;
   const file = join(folder, SAVED_TABLE_NAME);
   const table = createTableFile(file, publisher);
   let timer: NodeJS.Timeout | null = null;
@@ -129,11 +145,25 @@ export function createSaver(
   };
 
   const beginSave = (): void => {
+    if (timer !== null) clearTimeout(timer);
     timer = null;
     running = save().finally(() => {
       running = null;
       scheduleSave();
     });
+  };
+
+  // The running save may have begun before the last change. If it ends after `deadline`, nobody waits
+  // any more, and the pause applies: a large table must not be saved constantly.
+  const saveChanges = async (deadline: number): Promise<boolean> => {
+    const needsSave = dirty;
+    if (running !== null) await running;
+    if (!needsSave || closed || problem !== null) return problem === null;
+    if (performance.now() > deadline) return false;
+
+    if (dirty && running === null) beginSave();
+    await running;
+    return problem === null;
   };
 
   return {
@@ -153,6 +183,10 @@ export function createSaver(
       clearTimeout(timer);
       timer = null;
       scheduleSave();
+    },
+    async flush() {
+      if (!dirty && running === null) return true;
+      return (await withTimeout(saveChanges(performance.now() + flushMs), flushMs)) === true;
     },
     problem: () => problem,
     async close() {

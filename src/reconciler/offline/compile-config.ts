@@ -18,7 +18,7 @@ import { STORE_FILE } from "../../state/store/database.ts";
 import { isToBeSigned } from "../../steering/resource/signing.ts";
 import {
   digestAccessSettings,
-  removeSavedAccess,
+  markSavedTableBehind,
   SAVED_ACCESS_NAME,
   writeSavedAccess,
 } from "../reload/saved-access.ts";
@@ -56,7 +56,7 @@ export async function compileConfig(config: string, output: string | null): Prom
   const octets = (await saveTable(file, publisher, Math.floor(Date.now() / 1000)))?.octets ?? 0;
   if (octets > 0 && dirname(file) === loaded.node.stateFolder) {
     chownToFolderOwner(file);
-    noteAccessLists(loaded);
+    vouchForTable(loaded);
   }
 
   const digest = publisher.image.directory?.digest;
@@ -78,15 +78,11 @@ function refuseSignedZones({ node, state }: Loaded): void {
   throw Object.assign(new Error(text), { code: "ZONES_SIGNED" });
 }
 
-/** The table has only the access lists of the files, and a store may hold others. */
-function noteAccessLists(loaded: Loaded): void {
+/** The table has only what the files have, and lacks the changes in a store. */
+function vouchForTable(loaded: Loaded): void {
   const folder = loaded.node.stateFolder;
-  if (existsSync(join(folder, STORE_FILE))) {
-    removeSavedAccess(folder);
-    return;
-  }
-
-  writeSavedAccess(folder, digestAccessSettings(loaded));
+  if (existsSync(join(folder, STORE_FILE))) markSavedTableBehind(folder);
+  else writeSavedAccess(folder, digestAccessSettings(loaded));
   chownToFolderOwner(join(folder, SAVED_ACCESS_NAME));
 }
 

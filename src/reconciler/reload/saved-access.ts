@@ -1,14 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tells a start whether the saved table has the right access lists. If that is not certain, the
- * server answers only when the control thread has put them in force.
+ * Tells a start whether it may answer from the saved table at once. A small file beside the table
+ * vouches for it:
  *
- * A small file beside the table has a digest of the settings that the lists come from. It is removed
- * whenever a list changes, and written when the table has been saved. So it is missing after a crash
- * in between, and differs after an edit while the server was stopped.
+ *   a digest     The table has the access lists of the settings with this digest, and every
+ *                acknowledged change. After an edit of those settings, the start waits for the lists.
+ *   no file      A list has changed since the last save. The start waits for the lists.
+ *   empty        The table is "behind": it may lack an acknowledged change. The start waits until the
+ *                store and the files are served.
+ *
+ * A change is acknowledged when the table has been saved with it. So the file is emptied only if that
+ * fails or takes long, which needs no room on the disk. A later save writes the digest again.
  */
 import { hash } from "node:crypto";
-import { rmSync } from "node:fs";
+import { rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
 import { readFileStart } from "../../base/system/file.ts";
@@ -18,6 +23,8 @@ import { syncToDisk, writePieces } from "../../state/files/write-file.ts";
 
 export const SAVED_ACCESS_NAME = "table.access";
 const DIGEST_LENGTH = 64;
+/** The longest wait of a start for a table that is behind. Silence beyond it would be an outage. */
+export const CATCH_UP_MS_MAX = 60_000;
 
 type Configuration = Pick<LastGood, "state" | "digest">;
 
@@ -50,7 +57,20 @@ export function writeSavedAccess(folder: string, digest: string): void {
   writePieces(join(folder, SAVED_ACCESS_NAME), [Buffer.from(digest)]);
 }
 
-export function removeSavedAccess(folder: string): void {
+export function isSavedTableBehind(folder: string): boolean {
+  try {
+    return statSync(join(folder, SAVED_ACCESS_NAME)).size === 0;
+  } catch {
+    return false;
+  }
+}
+
+export function markSavedTableBehind(folder: string): void {
+  writeFileSync(join(folder, SAVED_ACCESS_NAME), "", { mode: 0o600, flush: true });
+  syncToDisk(folder);
+}
+
+function removeSavedAccess(folder: string): void {
   rmSync(join(folder, SAVED_ACCESS_NAME), { force: true });
   syncToDisk(folder);
 }
@@ -63,6 +83,20 @@ export interface AccessKeeper {
   configured(configuration: Configuration, changes: number): boolean;
   /** Call it when a save begins, and its result when that has succeeded. */
   take(): () => void;
+  /**
+   * Resolves when no crash can bring back an older table than the one in force: that one is saved,
+   * or the saved one is marked as behind. Never rejects.
+   */
+  awaitSaved(saver: TableSaver): Promise<void>;
+  /** The thread began with a table that was behind, and `caughtUp` has not been called. */
+  isCatchingUp(): boolean;
+  caughtUp(): void;
+}
+
+interface TableSaver {
+  /** Saves the table now. Resolves to false if that fails or takes long. */
+  flush(): Promise<boolean>;
+  soon(): void;
 }
 
 /** `isPublished` returns whether the table has all changed lists. */
@@ -72,34 +106,60 @@ export function createAccessKeeper(
   log: Pick<Log, "error">,
 ): AccessKeeper {
   let saved = readSavedAccess(folder);
+  let isBehind = isSavedTableBehind(folder);
+  let isCatchingUp = isBehind;
   let last: Configuration | null = null;
   let digest = "";
   let knownChanges = 0;
+  /** The digest that the running save will write; "" if it will write none. */
+  let taken = "";
+  let hasFailed = false;
 
-  const forget = (): void => {
+  // Returns false if the file could not be changed.
+  const withdraw = (change: (folder: string) => void): boolean => {
     saved = "";
     try {
-      removeSavedAccess(folder);
+      change(folder);
+      hasFailed = false;
     } catch (error) {
-      log.error({ reason: reasonOf(error) }, `${SAVED_ACCESS_NAME} could not be removed`);
+      const reason = reasonOf(error);
+      if (!hasFailed) log.error({ reason }, `${SAVED_ACCESS_NAME} could not be changed`);
+      hasFailed = true;
     }
+    return !hasFailed;
   };
 
   return {
     configured(configuration, changes) {
       if (configuration !== last) digest = digestAccessSettings(configuration);
       last = configuration;
-      if (changes !== knownChanges && saved !== "") forget();
+      if (changes !== knownChanges) {
+        taken = "";
+        if (saved !== "") withdraw(removeSavedAccess);
+      }
       knownChanges = changes;
       return saved !== digest;
     },
     take() {
-      const [taken, changes] = [isPublished() ? digest : "", knownChanges];
+      taken = isPublished() && !isCatchingUp ? digest : "";
       return () => {
-        if (taken === "" || taken === saved || changes !== knownChanges) return;
+        if (taken === "" || taken === saved) return;
         writeSavedAccess(folder, taken);
         saved = taken;
+        isBehind = false;
       };
+    },
+    async awaitSaved(saver) {
+      // The mark covers this change too, unless a running save is about to remove it.
+      if ((isBehind && taken === "") || (await saver.flush())) return;
+
+      taken = "";
+      isBehind ||= withdraw(markSavedTableBehind);
+      saver.soon();
+    },
+    isCatchingUp: () => isCatchingUp,
+    caughtUp() {
+      isCatchingUp = false;
     },
   };
 }

@@ -220,6 +220,8 @@ export interface Results {
   readonly unsaved: () => string | null;
   /** Saves the table soon, without the usual pause between saves. */
   readonly hurrySave: () => void;
+  /** Resolves when a crash cannot bring back an older table. Await it before acknowledging a change. */
+  readonly awaitSaved: () => Promise<void>;
   /** Passes a report to the services and to the core. */
   readonly reportProbes: (report: ProberReport) => void;
 }

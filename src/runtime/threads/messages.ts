@@ -191,6 +191,8 @@ export type ControlReport =
    * `ready`.
    */
   | { readonly kind: "takes-transfers" }
+  /** The table has the acknowledged changes that the saved one may have lacked. It follows `ready`. */
+  | { readonly kind: "caught-up" }
   /** A heartbeat. One is sent at once when the first table is in force. */
   | { readonly kind: "alive"; readonly serving: boolean }
   | { readonly kind: "reload" }

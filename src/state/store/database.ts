@@ -12,6 +12,7 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { pathToFileURL } from "node:url";
 import { hasTemporaryFolder } from "../../base/system/scratch.ts";
 import { loadSqlite } from "../../base/system/sqlite.ts";
+import { syncToDiskAsync } from "../files/write-file.ts";
 import type { Head } from "./transaction.ts";
 
 /** Below the state folder. */
@@ -123,6 +124,15 @@ export function checkpointStore(stateFolder: string, name = STORE_FILE): void {
   } finally {
     connection.close();
   }
+}
+
+/**
+ * Forces the write-ahead log to disk, for a store that is not durable. After a power failure it would be
+ * older than the saved table, and the start would take changes back. SQLite has no locks on this file.
+ * Never rejects: there may be no log, and the writer reports the faults of the disk.
+ */
+export function syncStoreLog(stateFolder: string): Promise<void> {
+  return syncToDiskAsync(join(stateFolder, `${STORE_FILE}-wal`)).catch(() => {});
 }
 
 /** SQLite would let everybody read a new file. Its log files get the mode of this one. */

@@ -15,7 +15,7 @@ import { aimed } from "./process.ts";
 const RECONNECT_MS = 1000;
 
 /** Appends line ends until a file system or a pipe takes no more. */
-function fill(path: string): void {
+export function fill(path: string): void {
   const { O_WRONLY, O_CREAT, O_APPEND, O_NONBLOCK } = constants;
   const descriptor = openSync(path, O_WRONLY | O_CREAT | O_APPEND | O_NONBLOCK);
   for (const size of [1 << 20, 1]) {

@@ -34,6 +34,7 @@ import {
 import { STORE_USED_FILE } from "../../../state/store/database.ts";
 
 export interface RaftThread {
+  /** A second call has no effect. */
   start(): void;
   /**
    * Call it when the control thread is ready for commands. That thread then gets the cached
@@ -101,6 +102,7 @@ export function createRaftThread(
   return {
     start() {
       if (cluster === null) return forgetCluster(stateFolder);
+      if (thread !== null) return;
       thread = supervised.add("raft", create);
       supervised.run(thread);
     },

@@ -63,6 +63,8 @@ export interface ControlThread {
     /** A thread that was started in advance, and waits for its data (entries.ts). */
     spare?: Worker | null,
   ): Promise<readonly string[]>;
+  /** Resolves when the table has the acknowledged changes that the saved one may have lacked. */
+  readonly caughtUp: Promise<void>;
   /**
    * Describes what the thread could not save when it was stopped; null if it has saved everything.
    */
@@ -116,6 +118,7 @@ export function createControlThread(
   let watchdog: NodeJS.Timeout | null = null;
   let closed = false;
   let unsaved: string | null = null;
+  const { promise: caughtUp, resolve: onCaughtUp } = Promise.withResolvers<void>();
   /**
    * The silence after which the thread is restarted. It is doubled each time, so that a
    * configuration that takes long to load is loaded in the end.
@@ -214,6 +217,7 @@ export function createControlThread(
         } else if (report.kind === "probes") needProber();
         else if (report.kind === "needs-failover") failover.need();
         else if (report.kind === "forced") saved.forced = report.states;
+        else if (report.kind === "caught-up") onCaughtUp();
         else if (report.kind === "stopped") unsaved = report.unsaved;
         else dispatchReport(report, handlers);
       });
@@ -253,6 +257,7 @@ export function createControlThread(
       watchdog.unref();
       return api;
     },
+    caughtUp,
     unsaved: () => unsaved,
     close() {
       closed = true;

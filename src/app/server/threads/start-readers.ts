@@ -12,6 +12,7 @@ import type { Worker } from "node:worker_threads";
 import type { BoundAddress } from "../../../base/system/address.ts";
 import { lowerEnginePriority } from "../../../base/system/priority.ts";
 import { withTimeout } from "../../../base/system/timeout.ts";
+import { CATCH_UP_MS_MAX, isSavedTableBehind } from "../../../reconciler/reload/saved-access.ts";
 import { reservePorts } from "../../../runtime/dataplane/reserve.ts";
 import { publishTable, type TableRead } from "../../../runtime/dataplane/saved/saved.ts";
 import { startSpareThread } from "../../../runtime/threads/entries.ts";
@@ -19,6 +20,8 @@ import type { SupervisedThreads } from "../../../runtime/threads/supervised-thre
 import type { Listeners } from "../listeners.ts";
 import { type Loading, verifySavedTable, withdrawSavedTable } from "../loading.ts";
 import type { DaemonOptions } from "../options.ts";
+import type { RaftThread } from "./cluster.ts";
+import type { ControlThread } from "./control.ts";
 import type { ReaderThreads } from "./readers.ts";
 
 /**
@@ -31,6 +34,8 @@ const OTHERS_AFTER_MS = 1000;
 interface Threads {
   readonly readers: ReaderThreads;
   readonly supervised: SupervisedThreads;
+  readonly control: Pick<ControlThread, "caughtUp">;
+  readonly raft: Pick<RaftThread, "start">;
   /** Resolves when a table is in force. */
   readonly serving: Promise<void>;
 }
@@ -46,16 +51,18 @@ export interface StartedReaders {
  * answers, and that table is verified or withdrawn. Without a saved table it resolves as soon as
  * the ports are known. `isTakingOver` is true in an upgrade, where the previous server answers
  * meanwhile. The order is: publish the saved table, start stream-0 and udp-0, and then verify the
- * table while the other threads start. With `mayAnswer`, no thread starts before that resolves.
+ * table while the other threads start. With `mayAnswer`, no thread starts before that resolves
+ * and the table has all acknowledged changes.
  */
 export async function startReaders(
   options: DaemonOptions,
   listeners: Listeners,
   loading: Loading,
-  { readers, serving, supervised }: Threads,
+  threads: Threads,
   isTakingOver: boolean,
   mayAnswer: Promise<unknown> | null,
 ): Promise<StartedReaders> {
+  const { readers, serving, supervised } = threads;
   const { workers, streamWorkers } = options.node;
   const names = [...listThreadNames("udp", workers), ...listThreadNames("stream", streamWorkers)];
   readers.expect(names);
@@ -75,7 +82,8 @@ export async function startReaders(
 
   // The thread that has read the saved table becomes udp-0.
   const startFirst = (): Promise<void> => start("stream-0", firstStream);
-  const firstThreadsUp = (mayAnswer?.then(startFirst) ?? startFirst())
+  const isCurrent = mayAnswer?.then(() => awaitAcknowledgedChanges(options, threads));
+  const firstThreadsUp = (isCurrent?.then(startFirst) ?? startFirst())
     .finally(reserved?.releaseTcp)
     .then(supervised.throwIfStopping)
     .then(() => start("udp-0", loading.reader))
@@ -112,6 +120,18 @@ export async function startReaders(
 
   await verified;
   return { udp: listBound("udp"), others };
+}
+
+async function awaitAcknowledgedChanges(
+  { node, log }: DaemonOptions,
+  { control, raft }: Threads,
+): Promise<void> {
+  if (!isSavedTableBehind(node.stateFolder)) return;
+
+  log.warn("the saved table may lack acknowledged changes; answers begin when they are compiled");
+  // A server without keys gets its signed zones from the cluster.
+  raft.start();
+  await withTimeout(control.caughtUp, CATCH_UP_MS_MAX);
 }
 
 type ThreadStarter = (name: string, spare: Worker) => Promise<void>;

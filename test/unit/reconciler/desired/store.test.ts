@@ -4,6 +4,7 @@ import { type TestContext, test } from "node:test";
 import {
   createControlStore,
   delayShortLivedLags,
+  delayUntilSaved,
 } from "../../../../src/reconciler/desired/store.ts";
 import type { StoreCall } from "../../../../src/runtime/dataplane/transfer-link.ts";
 import { createLog } from "../../../../src/runtime/telemetry/log.ts";
@@ -76,4 +77,19 @@ test("a repeated change writes nothing, and names the servers that do not serve 
   file.commit([put("a", "1")]);
   const result = await store.commit(() => ({ repeats: { version: 1, scopes: ["s"] } }));
   assert.deepEqual([result.unserved, store.head().version], [late, 1]);
+});
+
+test("a report waits until the table is saved, and never follows a later one", async () => {
+  const sent: number[] = [];
+  const saves: (() => void)[] = [];
+  const report = delayUntilSaved(
+    ({ version }) => sent.push(version),
+    () => new Promise((resolve) => saves.push(resolve)),
+    7,
+  );
+  for (const version of [7, 8, 9, 10]) report({ version, lagging: [] });
+  assert.deepEqual(sent, [7]);
+
+  for (const i of [0, 2, 1]) await saves[i]!();
+  assert.deepEqual(sent, [7, 8, 10]);
 });

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -149,4 +149,44 @@ test("S4: a failover is saved without the pause, before or after its plans are w
     await saver.close();
   }
   assert.deepEqual(begun, [false, true, true]);
+});
+
+test("S5: a flush saves without a pause, and changes during a save share the next one", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { folder } = createFolder(t);
+  const publisher = published(join(folder, "example.org.zone"));
+  const log = createLog({ thread: "test", level: "silent" });
+  let saves = 0;
+  const onSaved = async () => void (saves += 1);
+  const saver = createSaver(publisher, folder, log, { onSaved, flushMs: Number.MAX_VALUE });
+  assert.deepEqual([await saver.flush(), saves], [true, 0]);
+
+  const flushes = [10, 11, 12].map((revision) => {
+    const file = join(folder, "example.org.zone");
+    writeFileSync(file, zoneText(revision));
+    const { built } = compileZone({ apex: "example.org.", file, steered: [], known: null });
+    publish(publisher, { revision, put: [built!] });
+    saver.soon();
+    return saver.flush();
+  });
+  assert.deepEqual([await Promise.all(flushes), saves], [[true, true, true], 2]);
+  assert.equal(createPublisher(loaded(folder).memory).image.revision, 12);
+
+  const failing = createSaver(publisher, join(folder, "gone"), log);
+  failing.soon();
+  assert.equal(await failing.flush(), false);
+});
+
+test("S5: a flush does not wait for a slow save", async (t) => {
+  const { folder } = createFolder(t);
+  const publisher = published(join(folder, "example.org.zone"));
+  const disk = Promise.withResolvers<void>();
+  const saver = createSaver(publisher, folder, createLog({ thread: "test", level: "silent" }), {
+    flushMs: 1,
+    onSaved: () => disk.promise,
+  });
+  saver.soon();
+  assert.equal(await saver.flush(), false);
+  disk.resolve();
+  await saver.close();
 });

@@ -4,6 +4,8 @@ import { test } from "node:test";
 import {
   createAccessKeeper,
   digestAccessSettings,
+  isSavedTableBehind,
+  markSavedTableBehind,
   readSavedAccess,
 } from "../../../../src/reconciler/reload/saved-access.ts";
 import { createSite } from "../../../support/daemon.ts";
@@ -27,4 +29,51 @@ test("from a changed list until a table with it is saved, the folder vouches for
 
   keeper.take()();
   assert.equal(readSavedAccess(folder), digestAccessSettings(configuration));
+});
+
+test("a change is acknowledged when it is saved, or when the saved table is marked as behind", async (t) => {
+  const { folder } = createSite(t, {});
+  const configuration = { state: { zones: [], remotes: [] }, digest: "" };
+  const keeper = createAccessKeeper(folder, () => true, console);
+  const saver = {
+    works: true,
+    flushes: 0,
+    soon() {},
+    flush: async () => ++saver.flushes && saver.works,
+  };
+  keeper.configured(configuration, 0);
+  keeper.take()();
+  await keeper.awaitSaved(saver);
+  assert.equal(isSavedTableBehind(folder), false);
+
+  // A slow save lacks the change, and a changed list does not lift the mark.
+  const finishSlowSave = keeper.take();
+  saver.works = false;
+  await keeper.awaitSaved(saver);
+  finishSlowSave();
+  keeper.configured(configuration, 1);
+  assert.equal(isSavedTableBehind(folder), true);
+
+  // Further changes do not wait, until a save begins that will lift it.
+  await keeper.awaitSaved(saver);
+  assert.equal(saver.flushes, 2);
+  const finishSave = keeper.take();
+  saver.works = true;
+  await keeper.awaitSaved(saver);
+  assert.equal(saver.flushes, 3);
+  finishSave();
+  assert.equal(readSavedAccess(folder), digestAccessSettings(configuration));
+});
+
+test("after a start the mark stays until the table has caught up", (t) => {
+  const { folder } = createSite(t, {});
+  markSavedTableBehind(folder);
+  const keeper = createAccessKeeper(folder, () => true, console);
+  keeper.configured({ state: { zones: [], remotes: [] }, digest: "" }, 0);
+  keeper.take()();
+  assert.equal(isSavedTableBehind(folder), true);
+
+  keeper.caughtUp();
+  keeper.take()();
+  assert.equal(isSavedTableBehind(folder), false);
 });

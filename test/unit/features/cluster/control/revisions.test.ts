@@ -191,7 +191,14 @@ test("a reload in a cluster names `apply`, and the files whose edits it ignores"
   const desired = () => ({ zones: [{ apex: "example.org.", file }] });
   const places = { configFile: join(folder, "azimuth.yaml"), stateFolder: join(folder, "state") };
   const loop = { ...parts.loop, feed() {} };
-  const actions = createZoneActions({ ...parts, desired, loop, now: () => 0, ...places } as never);
+  const actions = createZoneActions({
+    ...parts,
+    desired,
+    loop,
+    now: () => 0,
+    awaitSaved() {},
+    ...places,
+  } as never);
   setZone({});
   utimesSync(own, 0, 0);
   assert.equal((await actions.order("example.org.", "reload"))?.ok, true);
