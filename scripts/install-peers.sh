@@ -6,6 +6,7 @@
 #   (no option)   the servers and tools that benchmarks and differential tests compare with
 #   --clients     these, and everything else that the tests of CI need; also needs micromamba
 #   --kubernetes  only what the long test with real nodes needs; also needs micromamba
+#   --terraform   only OpenTofu, for the long test of the PowerDNS API; also needs micromamba
 #   --compiler    only what builds the addon
 set -euo pipefail
 
@@ -91,10 +92,11 @@ case "${1:-}" in
     from_conda /opt/azimuth-helm helm "kubernetes-helm<4"
     ln -sf /opt/azimuth-helm/bin/helm /usr/local/bin/
     ;;
+  --terraform) from_conda /opt/azimuth-terraform tofu opentofu ;;
   --clients)
     from_debian "${peers[@]}" "${clients[@]}"
     install_clients
     install_nodes
     ;;
-  *) fail "unknown option $1; use --clients, --kubernetes or --compiler" ;;
+  *) fail "unknown option $1; use --clients, --kubernetes, --terraform or --compiler" ;;
 esac

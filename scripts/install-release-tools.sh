@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Installs what only `npm run release` needs: compilers for x64 and arm64 that link with the oldest
-# supported C library, emulators for test/long/kernels.test.ts and the arm64 package, and the nodes of
-# test/long/kubernetes.test.ts.
+# supported C library, emulators for test/long/kernels.test.ts and the arm64 package, the nodes of
+# test/long/kubernetes.test.ts, and OpenTofu.
 # Needs root on Debian for x64, and micromamba.
 set -euo pipefail
 
@@ -15,3 +15,4 @@ micromamba create -q -y -p "${AZIMUTH_RELEASE_TOOLS:-/opt/azimuth-release}" -c c
   gxx_impl_linux-{64,aarch64}=14.3 sysroot_linux-{64,aarch64}=2.28
 
 "$(dirname "$0")/install-peers.sh" --kubernetes
+"$(dirname "$0")/install-peers.sh" --terraform

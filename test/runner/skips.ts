@@ -10,6 +10,7 @@ const ALLOWED_SKIPS = [
   /^otelcol is not installed$/,
   /^needs acme\.sh$/,
   /^no kubeconform here$/,
+  /^needs a release of the provider mmianl\/powerdns$/,
   // The long test on Kubernetes nodes. Most systems mount only version 2, and nothing installs the other.
   /^needs cgroups of version 1$/,
 ];

@@ -5,7 +5,8 @@
  *
  * Tools that manage a whole zone delete every record that they do not know. So steered names and
  * the records of ACME challenges are left out. The exception is a dynamic record of octoDNS
- * (steering.ts), which is shown as the LUA record that was sent.
+ * (steering.ts), which is shown as the LUA record that was sent. NS records of the apex that the
+ * client has deleted or never written are left out too, since PowerDNS would not have them.
  */
 
 import { requireRoom } from "../../base/system/budget/room.ts";
@@ -19,7 +20,14 @@ import { copiedRRsets, sourceZone, zoneNode } from "../../serving/table/zone-rec
 import { measureZone } from "../../serving/table/zone-volume.ts";
 import { service as acmeService } from "../acme/service.ts";
 import { reserveNames } from "./copies.ts";
-import { extraKey, listDisabledRecords, listRecordTexts, NO_EXTRA, readExtras } from "./extras.ts";
+import {
+  extraKey,
+  isUnlisted,
+  listDisabledRecords,
+  listRecordTexts,
+  NO_EXTRA,
+  readExtras,
+} from "./extras.ts";
 import { readSentDynamics } from "./steering.ts";
 
 /**
@@ -85,7 +93,7 @@ export async function readZoneContents(
       const ownerText = nameToText(servedSet.owner);
       const key = extraKey(ownerText, servedSet.type);
       const rrset = withoutRdatas(servedSet, challengeRdatas.get(key));
-      if (rrset.rdatas.length === 0) continue;
+      if (rrset.rdatas.length === 0 || isUnlisted(rrset, extras.get(key))) continue;
       const extra = takeExtra(key);
       const records = listSortedRecords(
         listRecordTexts(rrset, extra),

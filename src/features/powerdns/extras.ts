@@ -9,8 +9,10 @@
  *   X1  A stored text is shown only for a record whose RDATA it parses to. So a change by other
  *       means, which ignores these rows, cannot make a text wrong.
  *   X2  A record that is served is never shown as disabled, however it was added.
+ *   X3  NS records are unlisted only while they are exactly the stored ones. So a change by other
+ *       means is listed.
  */
-import { nameToText } from "../../dns/protocol/names.ts";
+import { lowerName, nameToText } from "../../dns/protocol/names.ts";
 import { rdataToText } from "../../dns/protocol/rdata.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import { readContent } from "../../runtime/powerdns/content.ts";
@@ -35,6 +37,16 @@ export interface Extra {
   readonly isAlone?: true;
   /** The disabled records. Their TTL is shown while the RRset has no served record. */
   readonly disabled?: { readonly ttl: number; readonly contents: readonly string[] };
+  /**
+   * The name servers of the apex that the client has deleted or never written. They are served,
+   * because a zone needs some, but not listed: Terraform refuses to create a listed RRset.
+   */
+  readonly unlisted?: string;
+}
+
+/** An edit, with the NS records that stay although it deletes them. */
+export interface ExtraEdit extends Edit {
+  readonly keptRdatas?: readonly Uint8Array[];
 }
 
 export const NO_EXTRA: Extra = { texts: [], comments: [] };
@@ -72,7 +84,7 @@ export function* readExtras(
 export function* planExtraWrites(
   reader: StoreReader | null,
   apex: string,
-  edits: readonly Edit[],
+  edits: readonly ExtraEdit[],
   hasRecords: (edit: Edit) => boolean,
 ): Generator<void, Write[]> {
   const writes: Write[] = [];
@@ -85,8 +97,7 @@ export function* planExtraWrites(
     const after = applyEdit(before, edit, hasRecords);
     const json = JSON.stringify(after);
     if (json !== JSON.stringify(before)) {
-      const isEmpty =
-        after.texts.length + after.comments.length === 0 && after.disabled === undefined;
+      const isEmpty = json === JSON.stringify(NO_EXTRA);
       writes.push({ kind: "put", ...key, value: isEmpty ? null : new TextEncoder().encode(json) });
     }
     yield;
@@ -95,8 +106,8 @@ export function* planExtraWrites(
 }
 
 /** Returns the extras of an RRset after `edit`, with the fields in their stored order. */
-function applyEdit(before: Extra, edit: Edit, hasRecords: (edit: Edit) => boolean) {
-  const { type, records } = edit;
+function applyEdit(before: Extra, edit: ExtraEdit, hasRecords: (edit: Edit) => boolean) {
+  const { type, records, keptRdatas = [] } = edit;
   // Keep only the texts that Azimuth would print differently. An edit without records keeps the old
   // texts.
   const texts =
@@ -114,8 +125,16 @@ function applyEdit(before: Extra, edit: Edit, hasRecords: (edit: Edit) => boolea
     comments.length > 0 && (records === null ? !hasRecords(edit) : records.contents.length === 0);
 
   const disabled = records === null ? before.disabled : extractDisabled(records);
-  return { texts, comments, ...(isAlone && { isAlone }), disabled };
+  const unlisted = serversToText(keptRdatas) || undefined;
+  return { texts, comments, ...(isAlone && { isAlone }), disabled, unlisted };
 }
+
+const serversToText = (rdatas: readonly Uint8Array[]): string =>
+  [...new Set(rdatas.map((rdata) => nameToText(lowerName(rdata))))].sort().join(" ");
+
+/** Whether a served RRset has only the name servers that the client does not know of (X3). */
+export const isUnlisted = ({ rdatas }: RRset, { unlisted }: Extra = NO_EXTRA): boolean =>
+  unlisted !== undefined && unlisted === serversToText(rdatas);
 
 const extractDisabled = ({ ttl, disabled: contents }: Records): Extra["disabled"] =>
   contents.length === 0 ? undefined : { ttl, contents };

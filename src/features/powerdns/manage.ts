@@ -3,7 +3,8 @@
  * The operations of the PowerDNS API that create, change and delete a zone. They translate the
  * request (settings.ts, plan.ts), and pass it to the `zones` service.
  */
-import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { equalName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import type { Reply } from "../../runtime/http/problem.ts";
 import { refuseManage } from "../../runtime/http/rights.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
@@ -18,7 +19,7 @@ import {
   textsAt,
 } from "../../runtime/powerdns/fields.ts";
 import { NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
-import { readEdits } from "../../runtime/powerdns/rrsets.ts";
+import { DELETION, readEdits } from "../../runtime/powerdns/rrsets.ts";
 import {
   makeZoneRefusal,
   type ZoneFailure,
@@ -67,13 +68,19 @@ export async function createZone(call: Call): Promise<Reply> {
     throw new Refusal("nameservers: a Consumer zone takes none");
   }
 
-  const makePlan = () => planEdits(call, apex, edits, true);
+  const nameservers = isSecondary ? [] : readNameservers(document);
+  const hasNsEdit = edits.some(({ owner, type }) => type === Type.NS && equalName(owner, name));
+  const usesTemplate = !isSecondary && text === "" && nameservers.length === 0 && !hasNsEdit;
+  // The name servers of `zoneTemplate` count as deleted, so they are served but not listed.
+  const allEdits = usesTemplate ? [...edits, { ...DELETION, owner: name, type: Type.NS }] : edits;
+
+  const makePlan = () => planEdits(call, apex, allEdits, true);
   const firstPlan = await makePlan();
   const zone = {
     ...properties,
     sets: firstPlan.sets,
     text: text === "" ? undefined : text,
-    nameservers: isSecondary ? [] : readNameservers(document),
+    nameservers,
     mayLackNs: true,
     serialOf: (soaSerial: number | null) =>
       chooseFirstApiSerial(edited.attributes, soaSerial ?? readSerialField(document), new Date()),

@@ -7,7 +7,7 @@
  */
 
 import { Type, typeNumber, typeText } from "../../dns/protocol/iana.ts";
-import { nameToText } from "../../dns/protocol/names.ts";
+import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import { resourceService } from "../../reconciler/resources/service.ts";
 import type { ChangeOptions } from "../../reconciler/resources/types.ts";
@@ -29,7 +29,7 @@ import {
   typeToPowerDnsText,
   withoutRdatas,
 } from "./contents.ts";
-import { extraKey, planExtraWrites } from "./extras.ts";
+import { type ExtraEdit, extraKey, planExtraWrites } from "./extras.ts";
 import { listSteeredNamesOfZone, planSteering, type SteeringPlan } from "./steering.ts";
 
 /**
@@ -88,7 +88,11 @@ export async function planEdits(
   if (!isNew) checkDnames(apex, sets, servedAt);
 
   const reader = isNew ? null : host.store.reader;
-  const writes = await finishInSlices(planExtraWrites(reader, apex, edits, hasRecords));
+  const extraEdits = edits.map((edit): ExtraEdit => {
+    const keepsServers = edit.type === Type.NS && removesEssential(edit, apex);
+    return keepsServers ? { ...edit, keptRdatas: listKeptServers(host, apex, isNew) } : edit;
+  });
+  const writes = await finishInSlices(planExtraWrites(reader, apex, extraEdits, hasRecords));
   if (steering.changes.length === 0) {
     return { sets, also: { base, reads: [], writes }, steered: null };
   }
@@ -130,6 +134,16 @@ function removesEssential({ owner, type, records }: Edit, apex: string): boolean
   if (!isEssential || records?.contents.length !== 0) return false;
   if (records.disabled.length === 0) return true;
   throw new Refusal(`${apex} ${typeText(type)} cannot be disabled: the zone needs it`);
+}
+
+/** Lists the RDATA of the NS records that the apex has if the request gives none. */
+function listKeptServers(host: Call["host"], apex: string, isNew: boolean): readonly Uint8Array[] {
+  if (isNew) {
+    const names = host.configuration.desired().zoneTemplate?.nameservers ?? [];
+    return names.map((name) => nameFromText(name)!);
+  }
+  const served = readServedRRsets(host, apex, nameFromText(apex)!);
+  return served.find(({ type }) => type === Type.NS)?.rdatas ?? [];
 }
 
 export async function prepareSteering(

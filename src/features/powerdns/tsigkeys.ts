@@ -5,9 +5,8 @@
  * export under its name.
  *
  * Invariant
- *   G1  A secret is shown to the request that creates or sends it, and otherwise only to the role
- *       `admin` on a server that is not a follower. Secrets from the files are never shown. No
- *       error message contains a secret.
+ *   G1  A secret is shown only to the role `admin` and to the caller that has set it, and not on a
+ *       follower. Secrets from the files are never shown. No error message contains a secret.
  */
 import { randomBytes } from "node:crypto";
 import { isBase64 } from "../../base/common/text.ts";
@@ -15,6 +14,7 @@ import { nameToText } from "../../dns/protocol/names.ts";
 import { MAC_SIZES, parseTsigAlgorithm, tsigAlgorithms } from "../../dns/protocol/tsig-record.ts";
 import {
   putKey,
+  readStoredKey,
   type StoredKey,
   storedKeyId,
   TSIG_SCOPE,
@@ -32,7 +32,7 @@ import {
 import { documentReply, NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
 import type { Write } from "../../state/store/transaction.ts";
 import type { TsigKey, Zone } from "../../steering/resource/types.ts";
-import { type Call, parseSecretBody } from "./call.ts";
+import { type Call, parseSecretBody, readQueryParameter } from "./call.ts";
 
 /** The most characters of a secret, as in the configuration files. */
 const SECRET_MAX = 1024;
@@ -65,29 +65,55 @@ function requireApiKey(call: Call): TsigKey {
   throw new Refusal(`The key ${key.name} comes from section keys of the configuration`);
 }
 
-const makeKeyDocument = ({ name, algorithm, secret }: NamedKey, showsSecret: boolean) => ({
+const makeKeyDocument = ({ name, algorithm }: NamedKey, secret: string | null) => ({
   algorithm,
   id: nameToPowerDnsId(name),
-  key: showsSecret ? secret : "",
+  key: secret ?? "",
   /** PowerDNS shows the name without its final dot. */
   name: name.slice(0, -1),
   type: "TSIGKey",
 });
 
 /**
- * A follower shows no secrets, because its roles are granted by its own operator, who may not
- * change any zone (G1).
+ * Returns the secret if the caller may read it (G1), or null. A follower shows none, because its
+ * roles are granted by its own operator, who may not change any zone.
  */
-function mayReadSecrets({ host, request }: Call): boolean {
-  return request.role === "admin" && !("follow" in (host.data.node.cluster ?? {}));
+function findReadableSecret({ host, request }: Call, { name, isFromApi }: TsigKey): string | null {
+  if (!isFromApi || "follow" in (host.data.node.cluster ?? {})) return null;
+
+  const row = readStoredKey(host.store.reader, name);
+  const isSetter = request.role === "operate" && row?.setBy === request.caller;
+  return row !== null && (request.role === "admin" || isSetter) ? row.secret : null;
 }
 
-export const listTsigKeys = (call: Call): Reply =>
-  documentReply(requireKeyList(call).map((key) => makeKeyDocument(key, false)));
+/**
+ * An admin needs no entry. One on the control socket has the empty name, which it shares with every
+ * client of `loopbackRole`.
+ */
+const nameSetter = ({ request }: Call): string | undefined =>
+  request.role === "admin" ? undefined : request.caller;
 
+export const listTsigKeys = (call: Call): Reply =>
+  documentReply(requireKeyList(call).map((key) => makeKeyDocument(key, null)));
+
+/**
+ * Refuses a caller that may not read the secret, because Terraform would store an empty one from a
+ * data source or an import. It sends `algorithm` only for a key that it manages, and then keeps the
+ * secret that it has. So any token can make a plan.
+ */
 export function getTsigKey(call: Call): Reply {
   const key = requireKey(call);
-  return documentReply(makeKeyDocument(key, key.isFromApi === true && mayReadSecrets(call)));
+  const secret = findReadableSecret(call, key);
+  if (secret !== null || readQueryParameter(call, "algorithm") !== undefined)
+    return documentReply(makeKeyDocument(key, secret));
+
+  const reason = key.isFromApi
+    ? "needs the role admin or the token that has set it, and is not shown on a follower"
+    : "comes from the configuration, and is never shown";
+  throw new Refusal(
+    `The secret of ${key.name} ${reason}. The list of keys has the other fields.`,
+    403,
+  );
 }
 
 export async function createTsigKey(call: Call): Promise<Reply> {
@@ -102,13 +128,14 @@ export async function createTsigKey(call: Call): Promise<Reply> {
     algorithm,
     // A generated secret is as long as the hash (RFC 8945 §8).
     secret: secret ?? randomBytes(MAC_SIZES[algorithm]).toString("base64"),
+    setBy: nameSetter(call),
   };
 
   await commitKeyChange(call.host, () => {
     requireFreeName(call, name);
     return [putKey(name, key)];
   });
-  return documentReply(makeKeyDocument(key, true), 201);
+  return documentReply(makeKeyDocument(key, key.secret), 201);
 }
 
 export async function changeTsigKey(call: Call): Promise<Reply> {
@@ -117,16 +144,19 @@ export async function changeTsigKey(call: Call): Promise<Reply> {
   const { secret, ...publicFields } = fields;
   Object.assign(call.audited, publicFields, secret && { secret: "(replaced)" });
 
-  let key: NamedKey | undefined;
+  let key: (TsigKey & StoredKey) | undefined;
   await commitKeyChange(call.host, () => {
     const before = requireApiKey(call);
-    key = { ...before, ...fields };
+    const setBy = secret
+      ? nameSetter(call)
+      : readStoredKey(call.host.store.reader, before.name)?.setBy;
+    key = { ...before, ...fields, setBy };
     if (key.name === before.name) return [putKey(key.name, key)];
     requireFreeName(call, key.name);
     requireUnused(call.host, before);
     return [putKey(before.name, null), putKey(key.name, key)];
   });
-  return documentReply(makeKeyDocument(key!, secret !== undefined || mayReadSecrets(call)));
+  return documentReply(makeKeyDocument(key!, secret ?? findReadableSecret(call, key!)));
 }
 
 export async function deleteTsigKey(call: Call): Promise<Reply> {

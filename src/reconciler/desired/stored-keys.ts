@@ -20,13 +20,23 @@ import type { StoredZones } from "./stored-zones.ts";
 /** The key of a row is the name of the TSIG key. Its value has the secret, and must never be shown. */
 export const TSIG_SCOPE = "tsig-keys";
 
-export type StoredKey = Pick<TsigKey, "algorithm" | "secret">;
+export interface StoredKey extends Pick<TsigKey, "algorithm" | "secret"> {
+  /** The caller that has set the secret, and so knows it. Without one, only `admin` may read it. */
+  readonly setBy?: string | undefined;
+}
 
 export function putKey(name: string, key: StoredKey | null): Write {
-  const value =
-    key && Buffer.from(JSON.stringify({ algorithm: key.algorithm, secret: key.secret }));
+  const fields = key && { algorithm: key.algorithm, secret: key.secret, setBy: key.setBy };
+  const value = fields && Buffer.from(JSON.stringify(fields));
   return { kind: "put", scope: TSIG_SCOPE, key: name, value };
 }
+
+export function readStoredKey(reader: StoreReader, name: string): StoredKey | null {
+  const value = reader.get({ scope: TSIG_SCOPE, key: name })?.value;
+  return value ? decodeKey(value) : null;
+}
+
+const decodeKey = (value: Uint8Array): StoredKey => JSON.parse(Buffer.from(value).toString());
 
 /**
  * The id by which settings refer to the key with this absolute name. It is also valid as an id in
@@ -39,7 +49,7 @@ export function storedKeyId(name: string): string {
 
 function readKeys(reader: StoreReader): readonly TsigKey[] {
   return reader.list(TSIG_SCOPE).map(({ key: name, value }) => {
-    const { algorithm, secret }: StoredKey = JSON.parse(Buffer.from(value).toString());
+    const { algorithm, secret } = decodeKey(value);
     return { id: storedKeyId(name), name, algorithm, secret, secretFile: "", isFromApi: true };
   });
 }

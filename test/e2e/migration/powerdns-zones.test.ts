@@ -13,6 +13,7 @@ import { exportFiles } from "../../../src/features/export/export.ts";
 import { checkConfig } from "../../../src/reconciler/offline/check-config.ts";
 import {
   createSite,
+  httpRequest,
   type Site,
   startTestDaemon,
   type TestDaemon,
@@ -27,6 +28,7 @@ import {
   poolOf,
   replace,
   rrsetsOf,
+  SERVER,
 } from "../../support/migration/powerdns-client.ts";
 import { sendAll } from "../../support/migration/powerdns-requests.ts";
 import { UPDATE_SECRET, updatedZone } from "../../support/zones/dynamic-zone.ts";
@@ -45,6 +47,7 @@ interface World {
 test("zones can be managed through the PowerDNS API", async (t) => {
   const tokens = {
     tools: { role: "operate", sha256: hash("sha256", KEY) },
+    other: { role: "operate", sha256: hash("sha256", "other") },
     admin: { role: "admin", sha256: hash("sha256", "admin") },
   };
   const sections = {
@@ -148,10 +151,10 @@ async function wholeZones(t: TestContext, { server, pdns }: World): Promise<void
     assert.deepEqual(await ask(server.v4, WWW, "TXT"), []);
     await sendAll(pdns, [[204, `PUT ${ZONE}`, { rrsets }]]);
     assert.deepEqual([...(await rrsetsOf(pdns, "a.test.")).keys()].sort(), [
-      "a.test. NS",
       "a.test. SOA",
       `${WWW} TXT`,
     ]);
+    assert.deepEqual(await ask(server.v4, "a.test", "NS"), NEW.nameservers);
   });
 
   await t.test("a list with dnssec=false lacks only the fields of signing", async () => {
@@ -340,19 +343,34 @@ async function tsigKeys(t: TestContext, { site, server, pdns, configure }: World
   });
 
   await t.test(
-    "G1: only an admin can read a key's secret, and nobody can read that of a key from the files",
+    "G1: only an admin and its setter can read a secret, and nobody that of a key from the files",
     async () => {
       const admin = clientOf(server.daemon.api[0]!, "admin");
-      const replies = [
-        admin("GET /tsigkeys/dhcp."),
-        admin("GET /tsigkeys/own."),
-        pdns("GET /tsigkeys/dhcp."),
-        pdns("PUT /tsigkeys/dhcp.", {}),
-      ];
-      assert.deepEqual(
-        (await Promise.all(replies)).map(({ body }) => body.key),
-        [secret, "", "", ""],
+      const other = clientOf(server.daemon.api[0]!, "other");
+      const read = async (client: Ask, line = "GET /tsigkeys/dhcp.", sent?: object) => {
+        const { status, body } = await client(line, sent);
+        return status === 200 ? body.key : status;
+      };
+      assert.equal(await read(admin, "GET /tsigkeys/own."), 403);
+      assert.equal(await read(admin, "GET /tsigkeys/own.?algorithm=hmac-sha256"), "");
+      assert.equal(await read(other, "GET /tsigkeys/dhcp.?algorithm=hmac-sha256"), "");
+      assert.equal(await read(other, "PUT /tsigkeys/dhcp.", {}), "");
+      const readByAll = () => Promise.all([admin, pdns, other].map((client) => read(client)));
+      assert.deepEqual(await readByAll(), [secret, secret, 403]);
+      await read(other, "PUT /tsigkeys/dhcp.", { key: UPDATE_SECRET });
+      assert.deepEqual(await readByAll(), [UPDATE_SECRET, 403, UPDATE_SECRET]);
+
+      // Neither the control socket nor a client of `loopbackRole` has a name.
+      const made = { name: "root", algorithm: "hmac-sha256" };
+      const posted = await httpRequest(
+        `http://localhost${SERVER}/tsigkeys`,
+        "POST",
+        site.socket,
+        made,
       );
+      assert.equal(posted.status, 201);
+      assert.equal((await server.api(`${SERVER}/tsigkeys/root.`)).status, 403);
+
       await sendAll(pdns, [
         [200, "PUT /tsigkeys/dhcp.", { key: secret }],
         [400, "PUT /tsigkeys/dhcp.", `{"key": '${secret}'}`],

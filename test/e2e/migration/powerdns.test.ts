@@ -49,6 +49,7 @@ test("the server implements the PowerDNS API", async (t) => {
     maps: { world: { country: "country.mmdb", default: "EU" } },
     policies: { near: { pool: "web" } },
     keys: { xfr: { name: "xfr.example.net", secret: Buffer.alloc(32, 7).toString("base64") } },
+    zoneTemplate: { nameservers: ["ns1.example.net", "NS0.example.net"] },
     zones: { "example.org": { file: "zone", steer: { "@": "near" } } },
   });
   site.write("zone", zoneText(1, "*.shop A 192.0.2.9"));
@@ -72,7 +73,17 @@ test("the server implements the PowerDNS API", async (t) => {
   }
 });
 
-async function essentials(t: TestContext, { server, patch }: World): Promise<void> {
+async function essentials(t: TestContext, { server, pdns, patch }: World): Promise<void> {
+  await t.test("X3: name servers of the template are served, and listed once changed", async () => {
+    const isListed = async () => (await rrsetsOf(pdns, "plain.test.")).has("plain.test. NS");
+    await sendAll(pdns, [[201, "POST /zones", { name: "plain.test.", kind: "Native" }]]);
+    assert.equal((await ask(server.v4, "plain.test", "NS")).length, 2);
+    assert.equal(await isListed(), false);
+    const data = ["ns1.example.net."];
+    await server.api("/api/v1/zones/plain.test/records/plain.test./NS", "PUT", { data });
+    assert.equal(await isListed(), true);
+  });
+
   await t.test("the SOA and the apex NS records survive a request to delete them", async () => {
     const essential = () =>
       Promise.all(["SOA", "NS"].map((type) => ask(server.v4, "example.org", type)));
@@ -120,7 +131,8 @@ async function protocol(t: TestContext, { server, pdns }: World): Promise<void> 
     const { body, headers } = await pdns("GET /zones/big.test.");
     assert.deepEqual([body.rrsets.length, headers["transfer-encoding"]], [101, "chunked"]);
     const exported = await pdns("GET /zones/big.test./export");
-    assert.equal(exported.body.zone.trimEnd().split("\n").length, 101);
+    // An export also has the two name servers of the template.
+    assert.equal(exported.body.zone.trimEnd().split("\n").length, 103);
     assert.equal((await pdns("DELETE /zones/big.test.")).status, 204);
   });
 }

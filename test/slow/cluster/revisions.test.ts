@@ -60,7 +60,7 @@ test("revisions work together with changes made at run time", { skip: skipTls },
         await world.api("ns2", path, "POST", { name: "k2", algorithm: "hmac-sha256" })
       ).body;
       const read = async (name: string) => (await world.api(name, `${path}/k2.`)).body.key;
-      assert.deepEqual(await Promise.all(SERVERS.map(read)), [key, key, key, ""]);
+      assert.deepEqual(await Promise.all(SERVERS.map(read)), [key, key, key, undefined]);
       assert.equal((await world.api("edge", `${path}/k2.`, "DELETE")).status, 503);
     },
   );

@@ -85,6 +85,39 @@ const terraform: Scene = async (pdns, dns) => {
   ]);
 };
 
+/**
+ * Version 2 of the provider creates a zone without name servers, and refuses to create an RRset
+ * that is listed. It takes a generated secret from a later GET.
+ */
+const terraform2: Scene = async (pdns, dns) => {
+  const name = "terraform2.test.";
+  const key = "/tsigkeys/terraform2.?algorithm=hmac-sha256";
+  const made = await pdns("POST /tsigkeys", { name: "terraform2", algorithm: "hmac-sha256" });
+  assert.match(made.body.key, /^.{44,}$/);
+  assert.equal((await pdns(`GET ${key}`)).body.key, made.body.key);
+
+  const empty = { id: "", url: "", dnssec: false, serial: 0, account: "admin" };
+  const zone = { ...empty, name, kind: "Master", master_tsig_key_ids: [made.body.id] };
+  await sendAll(pdns, [[201, "POST /zones", zone]]);
+
+  const listed = () => contentsOf(pdns, `${name}?rrsets=true`, `${name} NS`);
+  const patch = (rrset: object) =>
+    sendAll(pdns, [[204, `PATCH /zones/${name}`, { rrsets: [{ name, type: "NS", ...rrset }] }]]);
+  // The second round is that of `-replace`.
+  for (const content of [...NS, ...NS]) {
+    assert.equal(await listed(), undefined);
+    const records = [{ name, type: "NS", content, ttl: 3600, disabled: false, "set-ptr": false }];
+    await patch({ changetype: "REPLACE", ttl: 3600, records });
+    assert.deepEqual(await listed(), [content]);
+    assert.deepEqual(await ask(dns, name, "NS"), [content]);
+    await patch({ changetype: "DELETE", ttl: 0 });
+  }
+  await sendAll(pdns, [
+    [204, `DELETE /zones/${name}`],
+    [204, `DELETE ${key}`],
+  ]);
+};
+
 /** It sends the entry of the list of zones back, with the RRsets in it. */
 const externalDns: Scene = async (pdns, dns) => {
   await create(pdns, "k8s.test.");
@@ -166,7 +199,8 @@ const proxmox: Scene = async (plain, dns) => {
 
 export const clientScenes: Readonly<Record<string, Scene>> = {
   DNSControl: dnscontrol,
-  Terraform: terraform,
+  "Terraform's provider 1": terraform,
+  "Terraform's provider 2": terraform2,
   "external-dns": externalDns,
   "acme.sh": acmeSh,
   "cert-manager": certManager,
