@@ -15,15 +15,15 @@ import {
   createLatencies,
   dropLatencies,
   findPairLatency,
-  isFasterThanLight,
   listKnownLatencies,
+  listPossiblePlaces,
   measureLatency,
   type ReportOutcome,
   SMOOTHING,
   settleLatencies,
 } from "../../steering/planning/latencies.ts";
 import type { SavedLatencies } from "./file.ts";
-import { AGENT_MS_MIN } from "./passing.ts";
+import { isTooFastForAgent } from "./passing.ts";
 import type { User } from "./users.ts";
 
 export function createEstimator(
@@ -50,11 +50,9 @@ export function createEstimator(
     if (atKnownPops.length === 0) return "unknown";
 
     const isOfAgent = agent !== undefined;
-    const isOwnNetwork = user.regions.some(({ region }) => region.startsWith("net/"));
-    if (isOfAgent && !isOwnNetwork && atKnownPops.some(({ ms }) => ms < AGENT_MS_MIN))
-      return "impossible";
-    if (user.regions.some((place) => isFasterThanLight(core, place, atKnownPops, isOfAgent)))
-      return "impossible";
+    if (isOfAgent && atKnownPops.some(({ ms }) => isTooFastForAgent(user, ms))) return "impossible";
+    const places = listPossiblePlaces(core, user.regions, atKnownPops, isOfAgent);
+    if (places === null) return "impossible";
 
     const source = isOfAgent ? "agents" : "browsers";
     // A browser reports all its POPs at once, so the short tag is enough. Agents report separately,
@@ -62,7 +60,7 @@ export function createEstimator(
     const network = isOfAgent ? user.checksum : user.tag;
     const at = now();
     if (isOfAgent) comparisons.noteAgentReport(atKnownPops[0]!.pop, at);
-    for (const { map, region } of user.regions) {
+    for (const { map, region } of places) {
       for (const { pop, ms } of atKnownPops) {
         measureLatency(table, { map, region, pop, source }, user.network || 1, ms, at);
         comparisons.add({ map, region, source }, network, { pop, ms, at, agent: agent ?? 0 });

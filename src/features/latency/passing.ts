@@ -5,10 +5,11 @@
  * that need the role `report`.
  */
 
+import { isRecordRegion } from "../../base/common/record-network.ts";
 import type { Loop } from "../../reconciler/jobs/loop.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { LocatedReport } from "../../runtime/threads/cluster-messages.ts";
-import { TAGS } from "./users.ts";
+import { TAGS, type User } from "./users.ts";
 
 /** The longest latency that is accepted. Anything longer does not measure the network. */
 export const MS_MAX = 10_000;
@@ -16,9 +17,15 @@ export const MS_MAX = 10_000;
  * An agent that reports less has measured a proxy in front of its machine, or uses another unit.
  * Only the operator's own networks can be so near. Milliseconds.
  */
-export const AGENT_MS_MIN = 0.3;
+const AGENT_MS_MIN = 0.3;
 /** An agent measures once a minute, and its clock may be wrong by some minutes. */
 export const REPORT_AGE_MAX_MS = 600_000;
+
+/** The subnets of a dynamic record are not the operator's own networks. */
+export function isTooFastForAgent({ regions }: Pick<User, "regions">, ms: number): boolean {
+  const isOwnNetwork = (region: string) => region.startsWith("net/") && !isRecordRegion(region);
+  return ms < AGENT_MS_MIN && !regions.some(({ region }) => isOwnNetwork(region));
+}
 
 export function createOutbox(post: Host["post"]) {
   const reports: LocatedReport[] = [];

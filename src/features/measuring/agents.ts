@@ -15,8 +15,8 @@ import type { CoreView } from "../../reconciler/core/state.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
 import { parsePrefix } from "../../steering/geo/prefix.ts";
 import type { LoadFigures, LoadReading } from "../../steering/health/types.ts";
-import { isFasterThanLight } from "../../steering/planning/latencies.ts";
-import { AGENT_MS_MIN, REPORT_AGE_MAX_MS } from "../latency/passing.ts";
+import { listPossiblePlaces } from "../../steering/planning/latencies.ts";
+import { isTooFastForAgent, REPORT_AGE_MAX_MS } from "../latency/passing.ts";
 import type { UserLocator } from "../latency/users.ts";
 import type { Uses } from "./uses.ts";
 
@@ -158,12 +158,10 @@ export class AgentWatch {
     const prefix = parsePrefix(network);
     if (typeof prefix === "string") return false;
 
-    const { regions } = this.#locateUser(addressText(prefix.octets));
-    // Only a region of the operator's own networks (`net/`) may have a time below AGENT_MS_MIN.
-    const isOwnNetwork = regions.some(({ region }) => region.startsWith("net/"));
-    if (ms < AGENT_MS_MIN && !isOwnNetwork) return false;
+    const user = this.#locateUser(addressText(prefix.octets));
+    if (isTooFastForAgent(user, ms)) return false;
     // true: the report is from an agent.
-    return !regions.some((place) => isFasterThanLight(this.#core, place, [{ pop, ms }], true));
+    return listPossiblePlaces(this.#core, user.regions, [{ pop, ms }], true) !== null;
   }
 
   #listEndpoints(key: string): readonly string[] {

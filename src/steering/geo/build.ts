@@ -97,6 +97,7 @@ export function foldMap(input: FoldInput): Result<FoldedMap> {
   const buildRegion = (name: string): Region => {
     const { parent, place } = byName.get(name)!;
     if (parent !== undefined) return { ...buildRegion(parent), name, parent };
+    if (place === "default") return { ...buildRegion(place), name, isUnplaced: true };
     if (place !== undefined) return { ...buildRegion(place), name };
 
     const alias = aliases.get(name);

@@ -41,10 +41,14 @@ export interface PlaceInput {
 export function placeRules(input: PlaceInput): ReadonlyMap<string, Region> {
   const { map, means, findings, slotPaths } = input;
   const placed = new Map<string, Region>();
-  const setPlacement = (name: string, place: Placement): void => {
+  const setPlacement = (
+    name: string,
+    place: Placement,
+    marks?: Pick<Region, "isUnplaced">,
+  ): void => {
     const latitude = place.point?.latitude ?? null;
     const longitude = place.point?.longitude ?? null;
-    placed.set(name, { name, location: place.location, latitude, longitude });
+    placed.set(name, { name, location: place.location, latitude, longitude, ...marks });
   };
 
   // The placement of `default`, and of rules for which no place is found.
@@ -77,7 +81,8 @@ export function placeRules(input: PlaceInput): ReadonlyMap<string, Region> {
     const location = byGeography.map((places) => places.get(name)).find((p) => p !== undefined);
     const inferred =
       location === undefined ? fallback : { location, point: pointOfPath(location, means) };
-    setPlacement(name, placeRule(name, rule, inferred, input));
+    const place = placeRule(name, rule, inferred, input);
+    setPlacement(name, place, place === fallback ? { isUnplaced: true } : {});
   }
   return placed;
 }

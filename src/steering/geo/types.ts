@@ -27,6 +27,8 @@ export interface Region {
   /** Degrees, or null if unknown. */
   readonly latitude: number | null;
   readonly longitude: number | null;
+  /** No place is known for this rule, so it has that of the region `default`. */
+  readonly isUnplaced?: true;
   /** Its IPv4 addresses, in units of 256: a first estimate of its number of clients. */
   readonly addresses?: number;
   /** Its distances follow the cables (routes.ts) instead of the great circle. */

@@ -22,7 +22,8 @@
  *   Y3  An agent's measurement of a network is clamped to between 1/JUMP and JUMP times its last
  *       figure.
  *   Y5  A report is refused whole if one of its figures is far below what the speed of light
- *       allows: it is false, or its user is not where the map places it.
+ *       allows: it is false, or its user is not where the map places it. If another map places the
+ *       user near enough, it is only left out of this one.
  */
 
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
@@ -145,23 +146,39 @@ const indexRegions = remembered(
   (regions: readonly Region[]) => new Map(regions.map((region) => [region.name, region])),
 );
 
-/** Whether a report has a round trip that is faster than light allows (Y5). */
-export function isFasterThanLight(
-  { maps, desired }: CompiledMaps,
-  { map, region }: Pick<LatencyPair, "map" | "region">,
-  report: readonly { readonly pop: string; readonly ms: number }[],
-  isOfAgent = false,
-): boolean {
-  // Clients that the map does not know can be anywhere.
-  if (region === "default") return false;
+type Place = Pick<LatencyPair, "map" | "region">;
+type Report = readonly { readonly pop: string; readonly ms: number }[];
 
+/**
+ * `places` are a user's regions in all maps. Returns those for which its report counts, or null if
+ * it is refused (Y5).
+ */
+export function listPossiblePlaces(
+  core: CompiledMaps,
+  places: readonly Place[],
+  report: Report,
+  isOfAgent: boolean,
+): readonly Place[] | null {
+  const verdicts = places.map((place) => isFasterThanLight(core, place, report, isOfAgent));
+  if (verdicts.includes(true) && !verdicts.includes(false)) return null;
+  return places.filter((_, i) => verdicts[i] !== true);
+}
+
+/** Null if the map does not know where the region's clients are: they can be anywhere. */
+function isFasterThanLight(
+  { maps, desired }: CompiledMaps,
+  { map, region }: Place,
+  report: Report,
+  isOfAgent: boolean,
+): boolean | null {
   const place = indexRegions(maps.get(map)?.regions ?? []).get(region);
-  const { latitude = null, longitude = null } = place ?? {};
-  if (latitude === null || longitude === null) return false;
+  if (place === undefined || region === "default" || place.isUnplaced) return null;
+  const { latitude, longitude } = place;
+  if (latitude === null || longitude === null) return null;
 
   // An agent reports for many networks, so it gets no such allowance in a state or a city (a
   // location with more than two labels).
-  const wideKm = isOfAgent && place!.location.split("/").length > 2 ? 0 : WIDE_REGION_KM;
+  const wideKm = isOfAgent && place.location.split("/").length > 2 ? 0 : WIDE_REGION_KM;
   return report.some(({ pop, ms }) => {
     const measuredPop = desired.pops.find(({ id }) => id === pop);
     if (measuredPop === undefined) return false;

@@ -56,6 +56,46 @@ test("a report with a latency faster than light is refused whole", (t) => {
   assert.equal(service.measured("203.0.113.1", [{ pop: "syd", ms: 1 }]), "taken", "place unknown");
 });
 
+test("a further map does not refuse reports that the operator's own map allows", (t) => {
+  const site = createSite(t, {
+    pops: { fra: { latitude: 50, longitude: 8 }, syd: { latitude: -34, longitude: 151 } },
+    pools: { web: { endpoints: { fra1: { pop: "fra", v4: "192.0.2.1" } } } },
+    maps: {
+      own: {
+        default: "EU/DE",
+        networks: { branch: { prefixes: ["85.1.0.0/16"], location: "syd" } },
+      },
+      // As for a dynamic record of octoDNS.
+      record: {
+        country: "country.mmdb",
+        default: "AN",
+        networks: {
+          "octodns-10.9.0.0-16": { prefixes: ["10.9.0.0/16"] },
+          "octodns-84.0.0.0-7": { prefixes: ["84.0.0.0/7"] },
+          office: { prefixes: ["10.8.0.0/16"] },
+        },
+      },
+    },
+    policies: { www: { pool: "web", map: "own" }, dyn: { pool: "web", map: "record" } },
+    zones: { "example.org": { file: "org", steer: { www: "www", dyn: "dyn" } } },
+  });
+  site.write("org", zoneText(1));
+  site.write("country.mmdb", countryMmdb({ "85.0.0.0/8": "DE" }));
+  const loop = compileAll(site.configFile).compiled!;
+  const log = createLog({ thread: "test", level: "silent" });
+  const service = createLatencyService({ loop, stateFolder: site.folder, log, now: () => 1 });
+  const report = (client: string, pop: string) => service.measured(client, [{ pop, ms: 20 }]);
+
+  assert.equal(report("85.1.0.1", "syd"), "taken");
+  assert.deepEqual(
+    service.latencies().map(({ map }) => map),
+    ["own"],
+  );
+  assert.equal(report("85.2.0.1", "syd"), "impossible");
+  for (const client of ["10.9.0.1", "10.8.0.1", "84.0.0.1"])
+    assert.equal(report(client, "fra"), "taken", client);
+});
+
 test("an agent's client latencies count once, for its own POP, and not if they are old", (t) => {
   const { folder } = trialFolder(t);
   const loop = compileAll(`${folder}/azimuth.yaml`).compiled!;
