@@ -26,7 +26,7 @@ export const NAMED_MAX = 5;
 export const SECONDARIES_REFUSED =
   "secondaries are refused, because a zone with steered names is transferred only with `transferSteered: flatten`";
 
-const BECOMES_PRIVATE = "the zone becomes private, so clients outside allowQuery are refused";
+const BECOMES_PRIVATE = "the zone becomes private, so clients that it does not list are refused";
 
 const LEAVES_CATALOG = "the private zone leaves its catalog, so secondaries drop it";
 
@@ -47,6 +47,14 @@ export function findSettingHarms(
     ...findTransferHarms(old, zone),
     ...findSigningHarms(old, zone, served),
   ]);
+}
+
+/** Finds the zones that lock out clients, or that become public. */
+export function findAccessHarms(
+  before: Pick<DesiredState, "zones">,
+  put: readonly Zone[],
+): string[] {
+  return groupFindings(before, put, findQueryHarms);
 }
 
 /**

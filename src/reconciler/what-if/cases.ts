@@ -4,16 +4,21 @@
  * form one case, because their results would be equal. asked-names.ts describes an exception.
  */
 
+import { getOrCompute } from "../../base/common/remembered.ts";
 import type { SteeredName } from "../../steering/resource/types.ts";
+import { type Admitted, createAdmittedFinder } from "./admitted.ts";
 import type { Case, Names, Pair } from "./compare.ts";
 import type { Trial } from "./trial.ts";
 import { resolveUnsteeredName } from "./trial-answers.ts";
 
 /**
- * Groups the steered names into cases with the same policies or records and the same types. Those
- * that are steered both before and after come first.
+ * Groups the steered names into cases with the same policies or records, the same types and, with
+ * `checksAccess`, the same admitted clients. Those that are steered both before and after come first.
  */
-export function findCases(trials: Pair<Trial>): readonly Names[] {
+export function findCases(trials: Pair<Trial>, checksAccess: boolean): readonly Names[] {
+  const states = trials.map(({ compiled }) => compiled.loaded.state);
+  const findAdmitted = createAdmittedFinder(checksAccess ? states : []);
+  const accessNumbers = new Map<Admitted | undefined, number>();
   const steered = trials.map(({ names }) => Map.groupBy(names, ({ owner }) => owner));
   const cases = new Map<string, Names & { readonly owners: string[] }>();
   for (const owner of new Set(steered.flatMap((byOwner) => [...byOwner.keys()]))) {
@@ -38,12 +43,15 @@ export function findCases(trials: Pair<Trial>): readonly Names[] {
     const types = [...new Set(versions.flat().flatMap((name) => name.types))].filter(
       (type) => !isNew(type),
     );
+    const admitted = findAdmitted(owner);
+    const access = getOrCompute(accessNumbers, admitted, () => accessNumbers.size);
     for (const [source, typesOfSource] of Map.groupBy(types, describeSource)) {
-      const key = `${source} ${typesOfSource.join()}`;
+      const key = `${source} ${typesOfSource.join()} ${access}`;
       const entry = cases.get(key) ?? {
         names: findSteering(typesOfSource[0]!),
         types: typesOfSource,
         owners: [],
+        admitted,
       };
       cases.set(key, entry);
       entry.owners.push(owner);

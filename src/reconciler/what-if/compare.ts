@@ -11,6 +11,7 @@ import type { MapNetworks } from "../../serving/table/map-networks.ts";
 import type { WhatIfCase, WhatIfMove } from "../../state/documents/databases.ts";
 import { SITE_REGION } from "../../steering/geo/location.ts";
 import type { SteeredName } from "../../steering/resource/types.ts";
+import { type Admitted, findRefusingTrial } from "./admitted.ts";
 import type { SampleClient } from "./samples.ts";
 import { createSampleAsker } from "./shared-samples.ts";
 import { type Trial, usesServerLocation } from "./trial.ts";
@@ -25,6 +26,8 @@ import {
 const MOVES_MAX = 20;
 /** Shown instead of a policy if a name is not steered. */
 const NO_POLICY = "(none)";
+/** The answer for a client that `allowQuery` does not admit. */
+const REFUSED = [{ endpoint: null, pop: null, data: "refused" }];
 
 /** Before and after the change. */
 export type Pair<T> = readonly [T, T];
@@ -35,6 +38,8 @@ export interface Names {
   readonly names: Pair<SteeredName | null>;
   readonly types: readonly string[];
   readonly owners: readonly string[];
+  /** Undefined if the names are public in both versions. */
+  readonly admitted?: Admitted | undefined;
 }
 
 export interface Case extends Names {
@@ -162,7 +167,7 @@ function sumAnswers(results: readonly Answered[], fullness: ReadonlyMap<string, 
  */
 function compareType(
   trials: Pair<Trial>,
-  { names, owners, types, maps, clients }: Case,
+  { names, owners, types, maps, clients, admitted }: Case,
   type: string,
 ) {
   const answerers = trials.map((trial, i) =>
@@ -181,6 +186,8 @@ function compareType(
   // the `parts` of an answer, its endpoints or records.
   for (const [client, { address, part }] of clients.entries()) {
     const answers = answerers.map((answer) => answer(address));
+    const refusing = admitted === undefined ? -1 : findRefusingTrial(admitted, address);
+    if (refusing >= 0) answers[refusing] = { ...answers[refusing]!, parts: REFUSED };
     for (const [i, { parts, scope }] of answers.entries()) {
       scopes[i]! += part * scope;
       for (const { pop } of parts) {

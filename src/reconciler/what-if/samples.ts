@@ -5,13 +5,15 @@
  * gets its own samples. So a network that changes its region is never missed, even if it is small.
  *
  * Addresses are not users, but they are good enough to compare two configurations. Operators with
- * better data can provide a list of clients (`query-list.ts`).
+ * better data can provide a list of clients (`query-list.ts`). The clients of a zone that is private
+ * in both configurations come from its listed networks.
  */
 
 import { getOrCompute } from "../../base/common/remembered.ts";
 import type { MapNetworks } from "../../serving/table/map-networks.ts";
-import { v4Octets } from "../../steering/geo/prefix.ts";
+import { keyHigh, v4Octets } from "../../steering/geo/prefix.ts";
 import { createUsedLeafTest } from "../../steering/geo/sizes.ts";
+import type { Admitted } from "./admitted.ts";
 
 export interface SampleClient {
   /** 4 or 16 octets. */
@@ -41,32 +43,40 @@ interface Cell {
  */
 export function createSampler(
   count: number,
-): (maps: readonly MapNetworks[]) => readonly SampleClient[] {
-  const byFirst = new Map<unknown, Map<unknown, readonly SampleClient[]>>();
-  return (maps) =>
-    getOrCompute(
-      getOrCompute(byFirst, maps[0], () => new Map()),
-      maps[1],
-      () => sampleClients(maps, count),
-    );
+): (maps: readonly MapNetworks[], admitted?: Admitted) => readonly SampleClient[] {
+  const byFirst = new Map<unknown, Map<unknown, Map<unknown, readonly SampleClient[]>>>();
+  return (maps, admitted) => {
+    const bySecond = getOrCompute(byFirst, maps[0], () => new Map());
+    const byAdmitted = getOrCompute(bySecond, maps[1], () => new Map());
+    return getOrCompute(byAdmitted, admitted, () => sampleClients(maps, count, admitted));
+  };
 }
+
+type Partition = Pick<MapNetworks, "starts" | "leaves">;
 
 /**
  * Picks about `count` clients. A first walk measures the cells, and a second picks addresses from
  * them.
  */
 export function sampleClients(
-  maps: readonly MapNetworks[],
+  placing: readonly MapNetworks[],
   count: number,
+  admitted: Admitted = [],
 ): readonly SampleClient[] {
   // A leaf is a map's entry for a network, with its region and the source of that region.
-  const isUsed = createUsedLeafTest(maps.map(({ leaves }) => leaves));
+  const isUsedLeaf = createUsedLeafTest(placing.map(({ leaves }) => leaves));
+  const listed = partitionByLists(admitted);
+  const maps = listed === null ? placing : [...placing, listed];
+  const isUsed = (leaves: readonly number[]): boolean =>
+    listed === null ? leaves.some(isUsedLeaf) : leaves.at(-1) !== 0;
+
   const cells = new Map<number, Cell>();
   let usedCount = 0;
   walkRanges(maps, (_, size, key, leaves) => {
+    if (listed !== null && !isUsed(leaves)) return;
     const cell = cells.get(key) ?? { size: 0, passed: 0, picked: 0, wanted: 1 };
     cells.set(key, cell);
-    if (!leaves.some(isUsed)) return;
+    if (!isUsed(leaves)) return;
     cell.size += size;
     usedCount += size;
   });
@@ -77,9 +87,9 @@ export function sampleClients(
 
   const samples: SampleClient[] = [];
   walkRanges(maps, (start, size, key, leaves) => {
-    const cell = cells.get(key)!;
+    const cell = cells.get(key);
     // Unused ranges are skipped, unless the cell has no others.
-    if (cell.size > 0 && !leaves.some(isUsed)) return;
+    if (cell === undefined || (cell.size > 0 && !isUsed(leaves))) return;
 
     // The samples are spread evenly through the cell. A cell without used addresses gets one of
     // weight 0, which still shows where it is sent.
@@ -97,11 +107,36 @@ export function sampleClients(
 }
 
 /**
+ * Divides the addresses by the lists that have them: bit i of a leaf stands for list i. Returns
+ * null if the zone is public in one trial, or if no list has an IPv4 network.
+ */
+function partitionByLists(admitted: Admitted): Partition | null {
+  if (admitted.includes(null)) return null;
+  const ranges = admitted.flatMap((list, i) =>
+    list!
+      .filter(({ family }) => family === 4)
+      .map(({ octets, length }) => {
+        const start = keyHigh(octets);
+        return { start, end: start + 2 ** (32 - length), bit: 1 << i };
+      }),
+  );
+  if (ranges.length === 0) return null;
+
+  // An end of 2 ** 32 wraps to 0, which is a start anyway.
+  const edges = ranges.flatMap(({ start, end }) => [start, end >>> 0]);
+  const starts = Uint32Array.from(new Set([0, ...edges])).sort();
+  const leaves = starts.map((at) =>
+    ranges.reduce((bits, { start, end, bit }) => (start <= at && at < end ? bits | bit : bits), 0),
+  );
+  return { starts, leaves };
+}
+
+/**
  * Calls `visit` for each range of IPv4 addresses that no map divides, in order. `key` identifies
  * its cell, and `leaves` has each map's entry for it.
  */
 function walkRanges(
-  maps: readonly MapNetworks[],
+  maps: readonly Partition[],
   visit: (start: number, size: number, key: number, leaves: readonly number[]) => void,
 ): void {
   // For each map, the index of the network that contains `start`.

@@ -40,16 +40,18 @@ interface Cell<T> {
 
 /** The plans of the trials must not change while the returned function is in use. */
 export function createSampleAsker<T>(trials: readonly Trial[]): SampleAsker<T> {
-  // The cache has three levels. `byOptions` is keyed by everything but the plans. Its `byPlans` has
-  // the whole result for the plans of all regions. Each cell has its own result for the plans of
-  // its regions.
-  const byOptions = new Map<string, { cells: Cell<T>[]; byPlans: Map<string, readonly T[]> }>();
+  // Each set of clients has a cache with three levels. `byOptions` is keyed by everything but the
+  // plans. Its `byPlans` has the whole result for the plans of all regions. Each cell has its own
+  // result for the plans of its regions.
+  type ByOptions = Map<string, { cells: Cell<T>[]; byPlans: Map<string, readonly T[]> }>;
+  const byClients = new Map<Clients, ByOptions>();
   const numberPlans = createPlanNumberer();
 
   return (question, ask) => {
     const options = describeQuestion(trials, question);
     if (options === null) return [ask(question.clients)];
 
+    const byOptions = getOrCompute(byClients, question.clients, (): ByOptions => new Map());
     const { cells, byPlans } = getOrCompute(byOptions, options, () => {
       return { cells: divideClients<T>(trials, question), byPlans: new Map() };
     });

@@ -7,7 +7,8 @@
  * compared. So the effects of a new geographic database, another weight or another pool are all
  * found in the same way.
  *
- * A client moves if it gets another endpoint, other data or no answer, for any of the steered types.
+ * A client moves if it gets another endpoint, other data, no answer or a refusal, for any of the
+ * steered types.
  */
 
 import { indexById } from "../../base/common/remembered.ts";
@@ -16,6 +17,7 @@ import type { Distrust } from "../../state/config/bounds.ts";
 import type { WhatIfReport } from "../../state/documents/databases.ts";
 import { collectPolicyReach } from "../../steering/resource/chain.ts";
 import { pickLookupWarnings } from "../desired/stored-lookups.ts";
+import { findAccessHarms } from "../review/zone-settings.ts";
 import { createCase, findCases } from "./cases.ts";
 import { type Case, createComparer, type Names, type Pair } from "./compare.ts";
 import {
@@ -116,13 +118,14 @@ async function compareTried(
   if ("error" in inputs) return inputs;
   const { queryList, trips: roundTrips } = inputs;
 
-  const nameSets = findCases(trials);
+  // A new database concerns the users behind the listed resolvers too, who can be anywhere.
+  const nameSets = findCases(trials, request.databases === undefined);
   const mapRefusal = refuseUnbuiltMaps([before, after], nameSets, request);
   if (mapRefusal !== null) return mapRefusal;
 
   const sample = createSampler(SAMPLES);
   const cases = nameSets.map((nameSet) =>
-    createCase(trials, nameSet, (maps) => queryList?.clients ?? sample(maps)),
+    createCase(trials, nameSet, (maps) => queryList?.clients ?? sample(maps, nameSet.admitted)),
   );
   const reusesResults = queryList === null && cases.length >= SHARED_CASES_MIN;
 
@@ -145,7 +148,10 @@ async function compareTried(
   }
 
   const { warnings: lookupLines = [] } = pickLookupWarnings([...before.faults, ...after.faults]);
-  const warnings = [...lookupLines, ...(roundTrips?.warnings ?? [])];
+  // The cases show neither names without steering, nor rules with keys.
+  const [old, next] = trials.map(({ compiled }) => compiled.loaded.state);
+  const accessLines = findAccessHarms(old!, next!.zones);
+  const warnings = [...lookupLines, ...accessLines, ...(roundTrips?.warnings ?? [])];
   const compare = createComparer(trials, popFullness, reusesResults);
   return {
     clients: queryList === null ? "networks" : "list",

@@ -15,6 +15,11 @@ export function listUncoveredRules(
   return rules.filter((rule) => !others.some((wide) => covers(wide, rule)));
 }
 
+/** Whether a list of queries refuses some clients. No list, and `[any]`, refuse none. */
+export function refusesSomeClients(rules: readonly AccessRule[] | undefined): boolean {
+  return rules?.some((rule) => covers(rule, { prefix: null, key: null, tls: false })) === false;
+}
+
 /** Whether `wide` allows every client of `rule`. */
 function covers(wide: AccessRule, rule: AccessRule): boolean {
   if ((wide.tls && !rule.tls) || (wide.key !== null && wide.key !== rule.key)) return false;

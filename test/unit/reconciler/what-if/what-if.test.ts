@@ -55,6 +55,33 @@ test("what-if reports shares by POP, clients that move, and newly steered names"
   );
 });
 
+test("a private zone has only its listed clients, and those that it locks out move", async (t) => {
+  const { write } = trialFolder(t);
+  const listing = (list: string) => TRIAL_CONFIG.replace("steer:", `allowQuery: [${list}], steer:`);
+  const compare = async (before: string, after: string, queries: string | null = null) => {
+    const files = { before: write("old.yaml", before), after: write("new.yaml", after) };
+    const report = await whatIf({ ...files, queries, load: null, down: [], atMs: null });
+    assert.ok(!("error" in report), JSON.stringify(report));
+    const moves = report.cases.flatMap((one) => one.moves);
+    return [
+      ...moves.map(({ part, from, to }) => `${part.toFixed(2)} ${from} > ${to}`),
+      ...(report.warnings ?? []),
+    ];
+  };
+  const [us, both] = [listing("44.1.0.0/24"), listing("44.1.0.0/24, 10.0.0.0/24")];
+  const withoutIad = (text: string) => text.replace("      iad1:", "      #iad1:");
+  assert.deepEqual(await compare(us, withoutIad(us)), ["1.00 iad > lhr"]);
+  assert.deepEqual(await compare(us, both), ["0.50 refused > fra"]);
+
+  const queries = write("clients.txt", "44.1.0.1\n44.2.0.1\n");
+  assert.deepEqual(await compare(TRIAL_CONFIG, us, queries), [
+    "0.50 iad > refused",
+    "example.org.: the zone becomes private, so clients that it does not list are refused",
+  ]);
+  // An unlisted client of a capture is a user behind a listed resolver.
+  assert.deepEqual(await compare(us, withoutIad(us), queries), ["1.00 iad > lhr"]);
+});
+
 test("clients move if they lose an address or get another one, in any type", async (t) => {
   const { write } = trialFolder(t);
   const both = TRIAL_CONFIG.replace(/v4: [\d.]+\.(\d)/g, '$&, v6: "2001:db8::$1"');
