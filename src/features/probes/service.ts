@@ -28,7 +28,7 @@ import { describeEndpointLoad, listEndpointResources } from "../../steering/plan
 import { servingConfiguration } from "../../steering/planning/state.ts";
 import type { Endpoint } from "../../steering/resource/types.ts";
 import { listVisibleEndpoints } from "../../steering/rules/endpoints.ts";
-import { createHistory, type HistoryOf } from "./history.ts";
+import { createFirstSeen, createHistory, type HistoryOf } from "./history.ts";
 import { buildEndpointMetrics, createStatusChangeCounter } from "./metrics.ts";
 import { createObserved, type Observed } from "./observed.ts";
 import { createSavedDelays } from "./saved-delays.ts";
@@ -61,7 +61,8 @@ export const service = defineService("probes", (host): ProbeService => {
   const plan = () => servingConfiguration(core).targets;
   const observed = createObserved({ plan, transitions, now, wallTime: Date.now });
   const changes = createStatusChangeCounter(core);
-  const startedAtMs = Date.now();
+  const firstSeen = createFirstSeen();
+  const noteEndpoints = () => firstSeen.note(servingConfiguration(core).endpoints.at, Date.now());
 
   return {
     onTransition(transition) {
@@ -77,6 +78,7 @@ export const service = defineService("probes", (host): ProbeService => {
       if (report.kind === "outcomes") observed.take(report.outcomes);
     },
     tick() {
+      noteEndpoints();
       delays.tick();
       health.tick();
     },
@@ -101,9 +103,10 @@ export const service = defineService("probes", (host): ProbeService => {
     stopping: delays.close,
     close: health.close,
     listEndpoints(filter) {
+      noteEndpoints();
       const hasHistory = filter.history === "true";
       const getHistory = hasHistory
-        ? createHistory(transitions.list(), startedAtMs, Date.now())
+        ? createHistory(transitions.list(), firstSeen.times, Date.now())
         : null;
       return listEndpoints(host, filter, createDocumentBuilder(host, observed, getHistory));
     },
