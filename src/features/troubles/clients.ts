@@ -164,19 +164,15 @@ export function* findAffectedClients(
     for (const [name, country] of countries) country.rate = ratesBefore.get(name) ?? 0;
   const rates = ratesBefore?.values() ?? countries.values().map(({ rate }) => rate);
   const total = rates.reduce((sum, rate) => sum + rate, 0);
-  // Answers without an endpoint are not counted, so zero traffic does not prove that there are no
-  // clients.
-  const areRatesKnown = total > 0;
 
-  // The busiest countries, each with the POPs that serve most of it now. A full POP is not listed
-  // as a replacement of itself.
+  // The busiest countries and then the largest, since a few queries do not show who is affected.
+  // Each has the POPs that serve most of it now. A full POP is not listed as a replacement of itself.
   const regions = [...countries]
-    .filter(([, { rate }]) => rate > 0 || !areRatesKnown)
     .sort(([, a], [, b]) => b.rate - a.rate || b.addresses - a.addresses)
     .slice(0, NAMED_MAX)
     .map(([region, { rate, pops }]) => ({
       region,
-      queriesPerSecond: areRatesKnown ? roundRate(rate) : null,
+      queriesPerSecond: rate > 0 ? roundRate(rate) : null,
       pops: [...pops]
         .filter(([pop]) => kind !== "pop-full" || !subjects.has(pop))
         .sort((a, b) => b[1] - a[1])
@@ -185,7 +181,9 @@ export function* findAffectedClients(
     }));
 
   const names = yield* listNamesCached(servingConfiguration(core).desired, policies);
-  const queriesPerSecond = areRatesKnown ? roundRate(total) : null;
+  // Answers without an endpoint are not counted, so zero traffic does not prove that there are no
+  // clients.
+  const queriesPerSecond = total > 0 ? roundRate(total) : null;
   return { queriesPerSecond, regions, regionCount: countries.size, ...names };
 }
 

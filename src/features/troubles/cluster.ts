@@ -108,10 +108,14 @@ function parseTrouble(text: string): Trouble | null {
 function sumClusterClients({ id, clients }: Trouble, { sums, notes }: Survey): Clients | null {
   const rate = sumOf(sums, TROUBLE_PREFIX + id);
   if (clients === null || rate === 0) return clients;
-  const regions = rankSumsByPrefix(sums, regionKey(id)).map(([region, regionRate]) => ({
+  const busiest = rankSumsByPrefix(sums, regionKey(id)).map(([region, regionRate]) => ({
     region,
     queriesPerSecond: roundRate(regionRate),
     pops: decodePops(notes.get(regionKey(id, region))?.text),
   }));
-  return { ...clients, queriesPerSecond: roundRate(rate), regions: regions.slice(0, NAMED_MAX) };
+  const others = clients.regions.filter(
+    ({ region }) => !busiest.some((row) => row.region === region),
+  );
+  const regions = [...busiest, ...others].slice(0, NAMED_MAX);
+  return { ...clients, queriesPerSecond: roundRate(rate), regions };
 }

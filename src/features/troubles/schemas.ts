@@ -29,7 +29,7 @@ const clientsShape = deferLooseObject(() => ({
         pops: texts.describe("Where these clients go now; empty if they get no healthy endpoint."),
       }),
     )
-    .describe("The busiest five; without known traffic, the largest."),
+    .describe("The busiest five, filled up with the largest."),
   regionCount: count.describe(
     "Affected countries and other areas, such as named networks. The states and cities of a country count as one.",
   ),
