@@ -5,8 +5,10 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
+import { apiCall } from "../../src/base/common/api.ts";
 import { askCluster } from "../../src/cluster/client.ts";
 import { makeSelfSigned } from "../../src/runtime/net/self-signed.ts";
+import { askServer } from "../../src/runtime/terminal/client.ts";
 import type { ClusterDocument } from "../../src/state/revision/documents.ts";
 
 const HERE = import.meta.dirname;
@@ -27,6 +29,7 @@ Change an address in examples/cluster/zones/example.org.zone, and give it to all
   az apply examples/cluster/azimuth.yaml -c examples/cluster/state/ns2/azimuth.yaml
 
 Here: "kill ns1" ends a server without warning, "start ns1" starts it again, "quit" ends all.
+"console ns2" prints a link to the console of that server.
 
 `;
 
@@ -45,7 +48,7 @@ function writeConfigurations(): void {
   name: ${name}
   listen: ["127.0.0.1:533${i + 1}"]
   workers: 1
-  api: off
+  api: 127.0.0.1:833${i + 1}
   log: { level: warn }
   cluster:
     servers: { ns1: "127.0.0.1:5341", ns2: "127.0.0.1:5342", ns3: "127.0.0.1:5343" }
@@ -69,9 +72,16 @@ function startServer(name: string): void {
   });
 }
 
+const socketOf = (name: string): string => join(FOLDER, name, "state/control.sock");
+
+async function printLink(name: string): Promise<void> {
+  const reply = await askServer(socketOf(name), apiCall("createLink"), null, "example");
+  const text = reply.kind === "document" ? reply.document.url : "it does not answer";
+  process.stdout.write(`The console of ${name}: ${text}\n`);
+}
+
 async function clusterOf(name: string): Promise<ClusterDocument | null> {
-  const socket = join(FOLDER, name, "state/control.sock");
-  const reply = await askCluster(socket, { kind: "fleet" });
+  const reply = await askCluster(socketOf(name), { kind: "fleet" });
   return reply.kind === "answer" ? (reply.value as ClusterDocument) : null;
 }
 
@@ -123,8 +133,10 @@ const first = [join(HERE, "azimuth.yaml"), "-c", configOf("ns1"), "--yes", "--re
 const applied = spawn(process.execPath, [AZIMUTH, "apply", ...first], { stdio: "inherit" });
 await new Promise((resolve) => applied.once("exit", resolve));
 process.stdout.write(WELCOME);
+await printLink("ns1");
 createInterface({ input: process.stdin }).on("line", (line) => {
   const [verb = "", name = ""] = line.trim().split(/\s+/);
   if (verb === "quit") void end(0);
+  else if (verb === "console") void printLink(name || "ns1");
   else process.stdout.write(`${obey(verb, name)}\n`);
 });

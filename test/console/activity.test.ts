@@ -136,6 +136,8 @@ async function auditLog(page: Page, cdn: Cdn): Promise<void> {
   await sees(view(page), /^(?![\s\S]*Reload the)[\s\S]*Drain nowhere/);
   await page.goto(`${cdn.url}/#/activity/audit?find=lhr`);
   await sees(view(page), /^(?![\s\S]*Drain nowhere)[\s\S]*Drain lhr/);
+  await cdn.api("/api/v1/forced/auto?subject=lhr", "POST");
+  await sees(view(page), /End the drain of lhr/);
   await row(page, "Drain lhr").locator("summary").click();
   await sees(view(page).getByRole("table"), /reason\s+<img src=x/);
   await assertView(page);

@@ -53,6 +53,7 @@ test("the Explain view shows why a client gets its answer", { skip: skipBrowser 
         verdictOf(page),
         /^Brazil goes to iad, 7,200 km away, because gru is down: 3 of 3 endpoints failed \(.*connection timed out\)\.$/,
       );
+      await sees(page.locator(".explain-answer"), /^Answer: \d+(\.\d+){3}/);
       await sees(
         page.getByRole("table", { name: /^POPs in the order/ }),
         /gru\s+down[\s\S]*iad\s+serves/,
@@ -108,9 +109,9 @@ async function ask(page: Page): Promise<void> {
   );
   const wrong = page.locator(".field:has([aria-invalid=true])");
   for (const [field, text, error] of [
-    ["Resolver", "44.0", /^Resolver\s+is not an IP address$/],
-    ["Client", NASTY, /^Client\s+the map world has no country or region "<img src=x/],
-    ["Name", "a..b", /^Name\s+is not a domain name$/],
+    ["Resolver", "44.0", /^Resolver\s+This is not an IP address\.$/],
+    ["Client", NASTY, /^Client\s+The map world has no country or region "<img src=x/],
+    ["Name", "a..b", /^Name\s+This is not a domain name\.$/],
   ] as const) {
     await enter(field, text);
     await sees(wrong, error);

@@ -94,6 +94,7 @@ async function drainAndUndo({ page, dialog, submit, field, ...does }: Driver) {
   await sees(does.messages, /POP lhr is no longer drained\./);
   assert.deepEqual(await does.forced(), []);
   await until("London serves", async () => LHR.test(await does.british()));
+  assert.doesNotMatch(await does.messages.textContent(), /lhr is drained/, "its Undo has gone");
 }
 
 async function undoExactly({ page, dialog, field, ...does }: Driver) {

@@ -8,7 +8,6 @@ import {
   assertSoundEverywhere,
   NASTY,
   openConsole,
-  questions,
   sees,
   settled,
   skipBrowser,
@@ -88,11 +87,20 @@ function createHands(page: Page, server: TestDaemon, url: string) {
       await page.goto(`${url}/#/zones/${zone}`);
       await page.getByRole("table", { name: "Records" }).waitFor();
     },
-    /** Sends the form, and waits for the message. */
-    async send(fields: Record<string, string>, said: RegExp, submit = /^(Add|Save)$/) {
+    /** Sends the form, accepts the `harm` that is expected, and waits for the message. */
+    async send(
+      fields: Record<string, string>,
+      said: RegExp,
+      submit = /^(Add|Save)$/,
+      harm?: RegExp,
+    ) {
       await dismiss();
       await fill(fields);
       await form.getByRole("button", { name: submit }).click();
+      if (harm !== undefined) {
+        await sees(page.getByRole("alertdialog"), harm);
+        await button("Change it anyway").click();
+      }
       await sees(messages, said);
     },
     async errorAt(input: Locator, wanted: RegExp) {
@@ -186,6 +194,7 @@ async function addByKeyboard({ page, button, open, form, field, messages, dig, t
   for (const name of ["*", "a/b", "a\\.b"]) {
     await button(`Delete ${name} A`).click();
     await button("Delete 1 record").click();
+    await button("Change it anyway").click();
     await form.waitFor({ state: "detached" });
     assert.deepEqual(await dig(name), []);
   }
@@ -261,11 +270,39 @@ async function meetErrors({ page, button, open, fill, field, errorAt, dig }: Han
   assert.deepEqual(await dig("x"), []);
 }
 
-async function changeAndUndo({ page, button, open, send, form, messages, dig, ttl, other }: Hands) {
+async function changeAndUndo({
+  page,
+  button,
+  open,
+  send,
+  form,
+  messages,
+  dig,
+  ttl,
+  other,
+  server,
+}: Hands) {
   await other("old", "A", "192.0.2.1", "192.0.2.2");
   await open("example.org");
   await button("Edit parts TXT").click();
-  await send({ Name: "moved", TTL: "1m" }, /Changed parts\.example\.org TXT to moved/);
+  await form.getByLabel("Name", { exact: true }).fill("moved");
+  await button("Save").click();
+  await button("Go back").waitFor();
+  await assertView(page);
+  await page.keyboard.press("Escape");
+  await sees(form, /Nothing was changed\./);
+  await send(
+    { TTL: "1m" },
+    /Changed parts\.example\.org TXT to moved/,
+    /^Save$/,
+    /no records are left/,
+  );
+  const audit = (await server.api("/api/v1/audit?limit=2")).body;
+  assert.deepEqual(
+    audit.map(({ status }) => status),
+    [200, 200],
+    "a question is no refusal",
+  );
   assert.deepEqual([await dig("parts", "TXT"), await dig("moved", "TXT")], [[], ['"one" "two"']]);
   await button("Undo").click();
   await sees(messages, /Undone/);
@@ -378,8 +415,7 @@ async function changeTwice({ page, button, open, send, field, messages, dig, oth
     await send({ "IPv4 address": `192.0.2.${last + 1}` }, /Changed twice/);
   }
   await button("Delete twice A").click();
-  await send({}, /Deleted twice/, /^Delete 1 record$/);
-  assert.match(questions.get(page)!.at(-1)!, /^twice.example.org.: no records are left/);
+  await send({}, /Deleted twice/, /^Delete 1 record$/, /twice.example.org.: no records are left/);
   assert.deepEqual(await dig("twice"), []);
   await button("Edit twice A").click();
   await sees(messages, /has no records any more/);
@@ -410,6 +446,23 @@ async function editSigned({ page, button, open, send, table, server }: Hands) {
   await assertView(page);
   await button("Undo").click();
   await until("it is gone", async () => (await ask(server.v4, "new.signed.test")).length === 0);
+}
+
+async function outwaitUndo({ page, button, open, send, messages, dig }: Hands) {
+  await page.clock.install();
+  await open("example.org");
+  await button("Add record").click();
+  await send({ Name: "first", "IPv4 address": "192.0.2.1" }, /Added first/);
+  await page.getByLabel("Name", { exact: true }).fill("spf");
+  await page.getByLabel("Type", { exact: true }).selectOption("TXT");
+  await page.getByLabel("Text", { exact: true }).fill("v=spf1 a \nmx");
+  await button("Add").click();
+  await sees(messages, /^Added spf/);
+  assert.deepEqual(await dig("spf", "TXT"), ['"v=spf1 a mx"']);
+  await until("the message has expired", async () => {
+    await page.clock.fastForward(30_000);
+    return (await button("Undo").count()) === 0;
+  });
 }
 
 async function readOnly({ page, button, open, send, fill, field, errorAt, table, dig }: Hands) {
@@ -464,6 +517,7 @@ test("records can be read, edited and restored in the console", {
     "an own change is no conflict, however late the table shows it": changeTwice,
     "the serial can be raised, but not lowered": changeSerial,
     "a signed zone is edited like any other": editSigned,
+    "only the last message has an Undo, and it expires": outwaitUndo,
     "only what may be changed is offered": readOnly,
   };
   const rare = [addEachType, changeTwice, changeSerial, editSigned];

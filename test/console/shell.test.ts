@@ -110,7 +110,9 @@ test("a token is offered only what it may do", { skip: skipBrowser }, async (t) 
   const changing = /^(Drain|Edit|Delete|Add|New|Create|Import|Reload|Save|Remove|Force)/;
   const reader = await open("read-secret");
   const refused: string[] = [];
-  reader.on("response", (reply) => reply.status() === 403 && refused.push(reply.url()));
+  reader.on("response", (reply) => {
+    if (reply.status() === 403 || reply.url().includes("/fleet")) refused.push(reply.url());
+  });
   const addresses = [
     ...["overview", "steering", "steering/pools/www", "steering/endpoints", "steering/pops/fra"],
     ...["zones", "zones/example.org.", "zones/example.org./steered", "zones/example.org./settings"],

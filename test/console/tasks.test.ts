@@ -106,6 +106,10 @@ test("the console does each routine task in one dialog", { skip: skipBrowser }, 
     await confirm(`Drain machine ${FRANKFURT}`);
     for (const label of ["www", "api"]) await serves(label, GERMAN, WASHINGTON);
     await look("machine");
+    await click("Undo");
+    await confirm(`End drain of machine ${FRANKFURT}`);
+    assert.deepEqual((await server.api("/api/v1/forced")).body, []);
+    await server.api(`/api/v1/forced/drain?subject=${FRANKFURT}`, "POST");
 
     await click(`Replace machine ${FRANKFURT}`);
     await preview({ "Address 1": SUCCESSOR });
@@ -113,11 +117,7 @@ test("the console does each routine task in one dialog", { skip: skipBrowser }, 
     for (const label of ["www", "api"]) await serves(label, GERMAN, SUCCESSOR);
     await undo("frankfurt-2");
     await serves("api", GERMAN, WASHINGTON);
-
-    const message = page.locator(".message", { hasText: `Machine ${FRANKFURT} is drained` });
-    await message.getByRole("button", { name: "Undo" }).click();
-    await confirm(`End drain of machine ${FRANKFURT}`);
-    assert.deepEqual((await server.api("/api/v1/forced")).body, []);
+    await server.api(`/api/v1/forced/undrain?subject=${FRANKFURT}`, "POST");
   });
 
   await t.test("a machine is removed with its POP", async () => {

@@ -127,7 +127,7 @@ async function createWithRecord({ page, main, open, click, send, wrongField, dig
   await send({ Name: "https://grün.test/" }, "Create zone");
   await wrongField(/not a URL/);
   await send({ Name: "Grün.test" }, "Create zone");
-  await wrongField(/Name servers.*is missing/s);
+  await wrongField(/Name servers.*This is required/s);
   await sees(page.locator(".field:has(:focus)"), /^Name servers/);
   await assertView(page);
   await send({ "Name servers": "ns1.example.org, ns2.example.org" }, "Create zone");
@@ -156,7 +156,7 @@ async function secondary({ page, main, server, open, click, send, wrongField, di
     { Name: "later.test", Primaries: server.primaryAddress, "TSIG key": "k" },
     "Create zone",
   );
-  await wrongField(/TSIG key.*there is no key "k"/s);
+  await wrongField(/TSIG key.*There is no key "k"/s);
   await send({ "TSIG key": "" }, "Create zone");
   await sees(main, /Serial 41.*Last success\s+(just now|\d+ s ago).*Expires\s+in 14 d/s);
   assert.equal(await dig("+short", "www.later.test"), "192.0.2.41\n");
@@ -219,6 +219,12 @@ async function importFiles(hands: Hands) {
   await click("Import zone");
   await sees(main, /Serial 10/);
   assert.equal(await dig("+short", "www.file.test"), "192.0.2.8\n");
+
+  await begin();
+  await send({ "Or paste its text": text.replace("192.0.2.9", "192.0.2.8") }, "Preview");
+  await sees(dialog, /there is nothing to import/);
+  assert.equal(await dialog.getByRole("button", { name: "Import zone" }).isDisabled(), true);
+  await click("Close");
 }
 
 async function importRareFiles(hands: Hands) {
@@ -366,6 +372,10 @@ async function settings(hands: Hands) {
     allowTransfer,
     strict: true,
   });
+  await server.api(`${path}/settings`, "POST", { settings: { allowQuery: ["127.0.0.1"] } });
+  await open("?find=set.test");
+  await sees(main, /set\.test\s+private/);
+  await open("/set.test/settings");
   await click("Edit settings");
   await send({ Primaries: "hidden" }, "Save");
   await sees(dialog, /Confirm that the records are deleted/);

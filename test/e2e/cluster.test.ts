@@ -31,6 +31,9 @@ longTest(
     });
     await until("the servers have started", () => said().includes("They agree"));
     await until("it says what to try", () => said().includes("Here: "));
+    await until("it gives a link", () =>
+      /console of ns1: http:\/\/127\.0\.0\.1:8331\//.test(said()),
+    );
     const site = createSite(t, {
       pops: { fra: { latitude: 50, longitude: 8 }, iad: { latitude: 39, longitude: -77 } },
       zones: { "example.org": { file: "zone" } },

@@ -43,8 +43,6 @@ export async function openBrowser(
 }
 
 const complaints = new WeakMap<Page, string[]>();
-/** What the browser has asked in its own dialogs. The answer is always yes. */
-export const questions = new WeakMap<Page, string[]>();
 
 /**
  * Opens an address of the console. With CONSOLE_SOURCES=1 its scripts and styles are made from the
@@ -58,10 +56,9 @@ export async function openConsole(
   const page = await openBrowser(site, options);
   const found: string[] = [];
   complaints.set(page, found);
-  questions.set(page, []);
   page.on("dialog", (dialog) => {
-    questions.get(page)!.push(dialog.message());
-    void dialog.accept();
+    found.push(`opens the browser's own box: ${dialog.message()}`);
+    void dialog.dismiss();
   });
   page.on("pageerror", (error) => found.push(error.stack ?? error.message));
   page.on("console", (line) => /Content Security/.test(line.text()) && found.push(line.text()));

@@ -6,7 +6,7 @@
  * can be trusted only as far as the token or certificate.
  */
 
-import type { Reply } from "../../runtime/http/problem.ts";
+import type { Problem, Reply } from "../../runtime/http/problem.ts";
 import { REPORTS, type RouteRow } from "../../runtime/http/route.ts";
 import { describeWho, fitClaim, VALUE_SIZE_MAX } from "../../runtime/telemetry/audit-entry.ts";
 import type { AuditDocument } from "../../state/documents/documents.ts";
@@ -18,7 +18,7 @@ type Fields = Readonly<Record<string, unknown>>;
 export interface AuditedRequest {
   readonly operation: string;
   /** Only the keys that the route knows are recorded of the query and the body. */
-  readonly row?: Pick<RouteRow, "query" | "body" | "hasSecrets">;
+  readonly row?: Pick<RouteRow, "query" | "body" | "hasSecrets" | "role">;
   readonly params: Readonly<Record<string, string>>;
   readonly query: Fields;
   readonly body?: unknown;
@@ -32,8 +32,8 @@ export interface AuditedRequest {
 }
 
 /**
- * Returns null for a dry run or a report, which change nothing. The log cuts an entry that is too
- * long.
+ * Returns null for a dry run, a report or a request for confirmation, which change nothing. The log
+ * cuts an entry that is too long.
  */
 export function buildAuditEntry(
   request: AuditedRequest,
@@ -43,6 +43,12 @@ export function buildAuditEntry(
   const { operation, row, params, caller, peer, follower } = request;
   const { author: _author, dryRun, ...query } = pickKnown(request.query, row?.query);
   if (dryRun === "true" || REPORTS.has(operation)) return null;
+
+  // The refusals of an admin's routes can show the contents of files. So each is recorded, like a
+  // preview of a revision, but without its reasons.
+  const isConfidential = row?.role === "admin" || row?.hasSecrets === true;
+  const problem = reply.status < 400 ? null : (JSON.parse(reply.body) as Problem);
+  if (problem !== null && !isConfidential && asksForConfirmation(problem)) return null;
 
   // The first source that has a name wins, so no query or body can replace a part of the path.
   const body = row?.hasSecrets ? {} : { ...pickKnown(request.body, row?.body), ...reply.audited };
@@ -61,7 +67,7 @@ export function buildAuditEntry(
     operation,
     parameters,
     status: reply.status,
-    detail: reply.status < 400 ? joinWarnings(reply) : readProblemDetail(reply),
+    detail: problem === null ? joinWarnings(reply) : describeProblem(problem, isConfidential),
   };
 }
 
@@ -116,6 +122,13 @@ function joinWarnings({ document }: Reply): string {
   return warnings.join("; ");
 }
 
-function readProblemDetail({ body }: Reply): string {
-  return (JSON.parse(body) as { readonly detail: string }).detail;
+/** Commands and the console ask the user, and then repeat the request with `force`. */
+function asksForConfirmation({ status, errors = [] }: Problem): boolean {
+  return status === 422 && errors.length > 0 && errors.every(({ field }) => field === "force");
+}
+
+/** Many causes have the same `detail`, and differ only in their reasons. */
+function describeProblem({ detail, reasons = [] }: Problem, isConfidential: boolean): string {
+  const causes = isConfidential ? [] : reasons.filter((reason) => !detail.includes(reason));
+  return [detail, causes.join("; ")].join(" ").trim();
 }

@@ -97,7 +97,8 @@ export const routes: readonly RouteRow[] = [
         .filter((row) => follows.length === 0 || !row.needsMember)
         .map(({ id }) => id);
       const force = view.requiresForce() && { requireForce: true };
-      const identity = { name: caller, role, server, isLimited, operations, follows };
+      const cluster = view.isInCluster() && { inCluster: true };
+      const identity = { name: caller, role, server, isLimited, operations, follows, ...cluster };
       return jsonReply({ ...identity, ...force, session, signInUrl: view.signInUrl?.() });
     },
   }),

@@ -72,6 +72,7 @@ export function createControlView(host: Host): Omit<ControlView, "audit"> {
     get: services.get,
     name: () => data.node.name,
     follows: () => (cluster && "follow" in cluster ? cluster.follow.map(({ name }) => name) : []),
+    isInCluster: () => Boolean(cluster),
     requiresForce: () => host.configuration.state.loaded.node.requireForce === true,
     signInUrl: () => findSignInUrl(services.get(sessionService).config()),
     ready: services.get(statusService).ready,

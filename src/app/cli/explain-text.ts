@@ -292,7 +292,7 @@ function buildPopRow(site: Site, hasLatency: boolean): Cell[] {
     serves ? cell("*", "good") : cell(idleMark, "warn"),
     cell(site.pop ?? "all POPs", serves ? "bold" : "plain"),
     cell(site.pool),
-    cell(distanceKm === null ? "by weight" : `${distanceKm} km`),
+    cell(distanceKm === null ? "by weight" : `${distanceKm} km${site.byCable ? " by cable" : ""}`),
     ...(hasLatency ? [cell(latencyText(site))] : []),
     buildHealthCell(site),
     cell(listPopNotes(site).join(", ")),

@@ -206,6 +206,7 @@ function buildForcedRoute(action: ForcedAction): RouteRow {
       // A dry run takes a moment, so its ETag is computed first: it must not be that of states that
       // the run has not seen.
       const tagged = query.dryRun === "true" && { headers: { etag: forcedTag(drains) } };
+      const before = action === "auto" ? drains.forced() : [];
       const outcome = await drains.force({
         action,
         subject,
@@ -216,7 +217,15 @@ function buildForcedRoute(action: ForcedAction): RouteRow {
         ...(query.scope === "cluster" && { scope: query.scope }),
       });
 
-      if ("result" in outcome) return { ...jsonReply(outcome.result), ...tagged };
+      if ("result" in outcome) {
+        const { result } = outcome;
+        const ended = before.find((row) => row.subject === result.subject && row.source === "verb");
+        return {
+          ...jsonReply(result),
+          ...tagged,
+          ...(ended && { audited: { ended: ended.state } }),
+        };
+      }
       // A refusal that ends with a question gets no full stop.
       const detail = outcome.refusal.endsWith("?") ? outcome.refusal : `${outcome.refusal}.`;
       if (!outcome.unknown) return problemReply(422, detail, outcome.reasons);

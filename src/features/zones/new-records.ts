@@ -207,7 +207,7 @@ function withTemplateRecords(
       names.map((name) => nameFromText(name)!),
     );
   if (ns.rdatas.length === 0 && !mayLackNs) {
-    const detail = "is missing, and neither the records nor zoneTemplate have name servers";
+    const detail = "is required, because a zone needs at least one name server";
     return refuse("nameservers", detail);
   }
   const withNs = givenNs === undefined && ns.rdatas.length > 0 ? [...sets, ns] : sets;

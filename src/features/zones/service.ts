@@ -297,7 +297,7 @@ function createRecordReaders({ memory, loop, configuration, data }: Host) {
     defaultTtl,
     records: (zone, query) => readRecords(memory, zone, query),
     searchRecords: async (search) =>
-      (await import("./records/record-search.ts")).searchRecords(memory, search),
+      (await import("./records/record-search.ts")).searchRecords(memory, search, loop.core.desired),
     recordState(apex) {
       const zone = loop.core.zones.get(apex)?.zone;
       const state = zone && readRecordState(memory, zone);

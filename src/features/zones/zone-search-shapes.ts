@@ -45,6 +45,7 @@ const summaryShape = deferLooseObject(() => ({
   state: shape.state,
   source: shape.source,
   origin: shape.origin,
+  private: z.boolean().optional().describe("Only some clients may query it."),
   serial: shape.serial,
   owners: shape.owners,
   steeredCount: count,

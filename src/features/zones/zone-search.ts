@@ -14,6 +14,8 @@ import { faultLine } from "../../reconciler/desired/unserved-text.ts";
 import type { Host, ZoneTrouble } from "../../reconciler/service-host/service.ts";
 import type { SecondaryStatus } from "../../runtime/dataplane/transfer-link.ts";
 import type { ZoneStatus } from "../../state/documents/documents.ts";
+import { refusesSomeClients } from "../../steering/resource/access-rules.ts";
+import { findQueryRules } from "../../steering/resource/query-rules.ts";
 import { isPrimary, isSecondary } from "../../steering/resource/roles.ts";
 import { isToBeSigned } from "../../steering/resource/signing.ts";
 import type { Zone } from "../../steering/resource/types.ts";
@@ -75,9 +77,10 @@ export function* searchZones(
     if (record === undefined) continue;
     const { zone } = record;
     const status = readStatus(zone.apex)!;
-    zones.push(
-      summarizeZone(status, findWorstTrouble(host, secondaries, zone), countWarnings(record)),
-    );
+    zones.push({
+      ...summarizeZone(status, findWorstTrouble(host, secondaries, zone), countWarnings(record)),
+      ...(refusesSomeClients(findQueryRules(zone.transfer)) && { private: true }),
+    });
   }
   return { ...counts, zones, next: cursors.length > query.limit ? cursors[query.limit - 1]! : "" };
 }

@@ -24,6 +24,7 @@ import { composeQuery } from "../../dns/protocol/compose.ts";
 import { Rcode, typeNumber, typeText } from "../../dns/protocol/iana.ts";
 import { isMessage, readMessage } from "../../dns/protocol/message.ts";
 import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { rdataToText } from "../../dns/protocol/rdata.ts";
 import { messageToText } from "../../dns/protocol/text.ts";
 import { countPlanMemoryRows, type Memory } from "../../runtime/dataplane/memory.ts";
 import { explain } from "../../serving/answer/explain.ts";
@@ -45,7 +46,7 @@ import { toShownEndpoint, withoutHidden } from "./hidden-ids.ts";
 import { findClientInRegion } from "./region-client.ts";
 
 export interface Explainer {
-  /** `allowQuery` is enforced if the query names a client, unless `ignoresAccess` is set. */
+  /** `allowQuery` is enforced if the query names a client or a region, unless `ignoresAccess` is set. */
   explain(query: ExplainQuery, options?: { ignoresAccess: true }): ExplainDocument | ExplainRefusal;
   /**
    * Returns the endpoints that a client gets at present. Returns null if no plan decides this, or
@@ -57,6 +58,8 @@ export interface Explainer {
 
 /** The client address of a query that names none. */
 const CLIENT_DEFAULT = "127.0.0.1";
+/** No host has this address, so only a zone that is open to the world admits it. */
+const CLIENT_UNLISTED = "0.0.0.0";
 /** The address families of ECS (RFC 7871 §6). */
 const ECS_FAMILY = { v4: 1, v6: 2 } as const;
 
@@ -93,32 +96,35 @@ export function createExplainer(
 ): Explainer {
   const kernel = createIsolatedKernel(memory, udpSizeMax);
   kernel.isToBeSigned = isToBeSigned;
-  const explainQuery = (query: ExplainQuery) => explainAnswer(kernel, memory, core, query);
   return {
     explain(query, options) {
       const { region = "" } = query;
-      const checksAccess = query.client !== "" && region === "" && !options?.ignoresAccess;
-      // With null, the kernel applies the zone's own `allowQuery`.
-      kernel.admitsToZone = checksAccess ? null : admitEverybody;
+      const checksAccess = (query.client !== "" || region !== "") && !options?.ignoresAccess;
       copyResolvers(memory, kernel);
-
-      const first = explainQuery(query);
-      if ("error" in first || region === "") return first;
+      const explainQuery = (client: Partial<ExplainQuery>, isChecked = checksAccess) => {
+        // With null, the kernel applies the zone's own `allowQuery`.
+        kernel.admitsToZone = isChecked ? null : admitEverybody;
+        return explainAnswer(kernel, memory, core, { ...query, ...client });
+      };
+      if (region === "") return explainQuery({});
 
       // A query for a region runs twice: the first run finds the map of the name's policy, and the
-      // second asks as a client in that region. Without a map, all clients get the same answer.
+      // second asks as a client in that region. For a name without a map, any map finds that client.
+      const first = explainQuery({}, false);
+      if ("error" in first) return first;
       const { map = "" } = first.steering ?? first.hints[0]?.steering ?? {};
-      if (map === "") return first;
+      for (const id of map === "" ? (core?.maps.keys() ?? []) : [map]) {
+        const known = core?.maps.get(id)?.regions;
+        const client = findClientInRegion(kernel.table, kernel.root, id, region, known);
+        if (client !== null) return explainQuery(client);
+      }
+      if (map !== "")
+        return { error: `the map ${map} has no country or region "${region}"`, field: "region" };
 
-      const regionClient = findClientInRegion(
-        kernel.table,
-        kernel.root,
-        map,
-        region,
-        core?.maps.get(map)?.regions,
-      );
-      if (regionClient !== null) return explainQuery({ ...query, ...regionClient });
-      return { error: `the map ${map} has no country or region "${region}"`, field: "region" };
+      const ofStranger = explainQuery({ client: CLIENT_UNLISTED });
+      if ("error" in ofStranger || !ofStranger.prohibited) return first;
+      const error = `the zone is private, and no map has an address in "${region}": give an address`;
+      return { error, field: "region" };
     },
     select: createSelect(memory, core, kernel),
   };
@@ -212,6 +218,9 @@ function explainAnswer(
     /** A REFLECT record has decided the answer. */
     ...(explained.reflected && { reflected: true }),
     ...(isRefusedByAccessRules && { prohibited: true }),
+    answers: isMessage(reply)
+      ? reply.answers.map(({ type, rdata }) => rdataToText(type, rdata))
+      : [],
     steering: steering && withoutHidden({ ...steering, ...explainPlanning(core, steering) }),
     hints: explained.hints.map((hint) => ({
       key: hint.key,

@@ -24,6 +24,7 @@ export interface ControlView {
   name(): string;
   /** The servers of the cluster that this one follows; empty if it is not a follower. */
   follows(): readonly string[];
+  isInCluster(): boolean;
   /** `node.requireForce` is set. */
   requiresForce(): boolean;
   /** Where a browser begins to sign in by OpenID Connect; undefined if that is off. */

@@ -203,6 +203,7 @@ export const callerShape = deferLooseObject(() => ({
   follows: z
     .array(text)
     .describe("On a follower: the servers that accept the changes which it refuses. Else empty."),
+  inCluster: z.boolean().optional().describe("This server is a voter or follower of a cluster."),
   requireForce: z
     .boolean()
     .optional()
@@ -408,6 +409,10 @@ export const steeringShape = deferLooseObject(() => ({
         pop: text.nullable(),
         rank: count,
         distanceKm: count.nullable(),
+        byCable: z
+          .boolean()
+          .optional()
+          .describe("The distance follows cables, and is much longer than the great circle."),
         latencyMs: z.number().optional().describe("If the policy compares latencies."),
         latencyBy: text.optional().describe("Who measured it; or `distance`."),
         standby: z.boolean(),
@@ -488,6 +493,7 @@ export const explainShape = deferLooseObject(() => ({
     .boolean()
     .optional()
     .describe("The zone is private, and `allowQuery` refuses the client."),
+  answers: texts.optional().describe("The data of each record in the answer section."),
   steering: steeringShape.nullable(),
   /**
    * For an answer whose address hints are filled in by steering: the explanation of each choice,

@@ -4,7 +4,10 @@
  * serve. It explains to an operator why a client gets its endpoint.
  */
 
+import { distanceKm } from "../geo/distance.ts";
+import type { Region } from "../geo/types.ts";
 import { policyOfBranch } from "../resource/shares.ts";
+import type { Pop } from "../resource/types.ts";
 import { iterateRanks, type PolicyStructure } from "./lines.ts";
 import type { MemberShare } from "./members.ts";
 import { measurePathKm } from "./reach.ts";
@@ -25,6 +28,8 @@ export interface ExplainedSite {
   readonly rank: number;
   /** Null if the region has no coordinates, or distance does not count. */
   readonly distanceKm: number | null;
+  /** The distance follows cables, and is much longer than the great circle. */
+  readonly byCable?: true;
   readonly standby: boolean;
   /** Whether the pool is named only by other rules of `match`, and so is a last resort. */
   readonly otherRow: boolean;
@@ -44,7 +49,6 @@ export function explainSites(
   strengths: readonly Strength[],
 ): readonly ExplainedSite[] {
   const line = structure.lines[structure.lineOf[region]!]!;
-  const { latitude, longitude } = structure.regions[region]!;
   const policyId = policyOfBranch(structure.policy.id);
 
   const sites: ExplainedSite[] = [];
@@ -62,10 +66,9 @@ export function explainSites(
             : { policy: section.by.id }),
           pop: pop?.id ?? null,
           rank,
-          distanceKm:
-            hasDistance && latitude !== null && longitude !== null
-              ? Math.round(measurePathKm(structure.regions[region]!, pop))
-              : null,
+          ...(hasDistance
+            ? describeDistance(structure.regions[region]!, pop)
+            : { distanceKm: null }),
           standby: section.standby,
           otherRow: !line.own.includes(section),
           group,
@@ -78,6 +81,18 @@ export function explainSites(
     }
   }
   return sites;
+}
+
+/** A smaller detour is within the error of a region's location. */
+const DETOUR_RATIO = 1.1;
+
+function describeDistance(region: Region, pop: Pop): Pick<ExplainedSite, "distanceKm" | "byCable"> {
+  const { latitude, longitude } = region;
+  if (latitude === null || longitude === null) return { distanceKm: null };
+
+  const km = measurePathKm(region, pop);
+  const isDetour = km > DETOUR_RATIO * distanceKm(latitude, longitude, pop.latitude, pop.longitude);
+  return { distanceKm: Math.round(km), ...(isDetour && { byCable: true }) };
 }
 
 /**

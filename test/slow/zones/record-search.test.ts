@@ -32,7 +32,7 @@ test("the API offers record search and conditional changes for editors", async (
   const site = createSite(t, {
     node: { resolvers: ["127.0.0.1:9"] },
     pops: { fra: { latitude: 50.11, longitude: 8.68 } },
-    pools: { web: { endpoints: { one: { pop: "fra", v4: "192.0.2.80", v6: "2001:db8::80" } } } },
+    pools: { web: { endpoints: { one: { pop: "fra", v4: "192.0.2.80", v6: "2001:DB8:0::80" } } } },
     maps: { world: { default: "EU" } },
     policies: { nearest: { pools: ["web"] } },
     signing: { hashed: { denial: "nsec3" } },
@@ -78,6 +78,8 @@ test("the API offers record search and conditional changes for editors", async (
       MAIL: ["@ MX", "flat ALIAS", "mail A", "mail AAAA"],
       "10 mail.example.org.": ["@ MX"],
       "0.2.25": ["mail A"],
+      "192.0.2.80": ["www A"],
+      "db8::80": ["www AAAA"],
       "db8::25": ["mail AAAA"],
       "example.net": ["shop CNAME", "sub NS"],
       "5060 sip._sip._tcp.ex": ["_sip._tcp SRV"],
@@ -102,6 +104,7 @@ test("the API offers record search and conditional changes for editors", async (
     const command = runAzimuth(site, words);
     await command.ended;
     assert.equal(command.stdout(), "mail.example.org. 300 IN AAAA 2001:db8::25\n");
+    assert.match(command.stderr(), /www\.example\.org\. AAAA matches too, and is steered/);
   });
 
   await t.test("DNSSEC records are listed only on request", async () => {

@@ -11,7 +11,7 @@ const OPERATION_TITLES: Readonly<Record<string, string>> = {
   resume: "Resume {subject}",
   forceDown: "Force {subject} down",
   forceUp: "Force {subject} up",
-  forceAuto: "End the forced state {subject}",
+  forceAuto: "End the forced state of {subject}",
   presentChallenge: "Add an ACME challenge for {fqdn}",
   cleanupChallenge: "Remove the ACME challenge for {fqdn}",
   sendVerdicts: "Report health to the probe {probe}",
@@ -76,6 +76,20 @@ const OPERATION_TITLES: Readonly<Record<string, string>> = {
   reload: "Reload the configuration",
 };
 
+/** The title of `forceAuto`, by the state that it has ended. */
+const ENDING_TITLES: Readonly<Record<string, string>> = {
+  draining: "End the drain of {subject}",
+  down: "Stop forcing {subject} down",
+  up: "Stop forcing {subject} up",
+};
+
+function findTitle(operation: string, { all, ended = "" }: Entry["parameters"]) {
+  if (operation !== "forceAuto") return OPERATION_TITLES[operation];
+  return all === "true"
+    ? "End all forced states"
+    : (ENDING_TITLES[ended] ?? OPERATION_TITLES[operation]);
+}
+
 const KIND_NOUNS: Readonly<Record<string, string>> = {
   pops: "the POP",
   pools: "the pool",
@@ -100,7 +114,7 @@ export function describeAuditEntry({ operation, parameters }: Entry): string {
   const spelledOut = name
     .replace(/[A-Z]/g, (capital) => ` ${capital.toLowerCase()}`)
     .replace(/^./, (initial) => initial.toUpperCase());
-  const text = (OPERATION_TITLES[name] ?? `${spelledOut} {zone}`).replace(
+  const text = (findTitle(name, parameters) ?? `${spelledOut} {zone}`).replace(
     /\{(\w+)\}/g,
     (_, key) => values[key] ?? "",
   );
@@ -137,6 +151,7 @@ export function groupRepeatedEntries(entries: readonly Entry[]): readonly (reado
       entry.follower,
       describeAuditEntry(entry),
       entry.status,
+      entry.detail,
       new Date(entry.at).toDateString(),
     ]);
 

@@ -8,7 +8,7 @@ import { useEffect, useState } from "preact/hooks";
 import { apiCall } from "../../../base/common/api.ts";
 import type { PastChangeDocument as Change } from "../../../features/undo/schemas.ts";
 import { useMay } from "../data/caller.ts";
-import { request } from "../data/client.ts";
+import { request, rewordUndoConflict } from "../data/client.ts";
 import { sendApiChange, useDocument } from "../data/documents.ts";
 import { openDialog, showMessage } from "../parts/dialog.tsx";
 import { Form, useAction } from "../parts/form.tsx";
@@ -78,10 +78,12 @@ function Undo({ past: { id, restores }, close }: { past: Change; close: () => vo
   const { run, error } = useAction();
   const buildUndo = (dryRun: boolean) =>
     apiCall("undoChange", { params: { change: id }, query: { dryRun } });
-  useEffect(() => run(async () => setDryRunResult((await request(buildUndo(true))).data)), []);
+  const makeDryRun = () =>
+    request(buildUndo(true)).then(({ data }) => setDryRunResult(data), rewordUndoConflict);
+  useEffect(() => run(makeDryRun), []);
 
   const undo = async (): Promise<void> => {
-    await sendApiChange(buildUndo(false));
+    await sendApiChange(buildUndo(false)).catch(rewordUndoConflict);
     showMessage(`Change ${id} is undone.`);
     close();
   };

@@ -5,6 +5,7 @@
  */
 import { apiCall } from "../../../base/common/api.ts";
 import { href, useQuery } from "../data/address.ts";
+import { useCaller } from "../data/caller.ts";
 import { useDocument } from "../data/documents.ts";
 import { Tabs, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
@@ -28,10 +29,10 @@ export function Cluster({ parts: [tab, number] }: { parts: readonly string[] }) 
   const find = current === "Servers" ? typed : "";
   const { cursor, pager } = useCursor(find);
   const call = apiCall("getFleet", { query: { find, cursor, limit: FOLLOWERS_PER_PAGE } });
-  const fleet = useDocument(call, POLL_INTERVAL_MS);
+  const { inCluster } = useCaller();
+  const fleet = useDocument(inCluster ? call : null, POLL_INTERVAL_MS);
 
-  // The error code is tested, because the status is also 404 if the cluster thread has failed.
-  if (fleet.error?.code === "no-cluster") {
+  if (!inCluster) {
     return (
       <View title="Cluster">
         <p class="soft">

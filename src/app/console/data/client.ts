@@ -37,6 +37,14 @@ export function errorToRefusal(error: unknown): Refusal {
   return new Refusal({ detail: error instanceof Error ? error.message : String(error) });
 }
 
+/** Rethrows the error of an undo. The API's advice on a conflict works only on the command line. */
+export function rewordUndoConflict(error: unknown): never {
+  const { status, reasons } = errorToRefusal(error);
+  if (status !== 409 || reasons.length === 0) throw error;
+  const detail = "Not undone: a later change would be lost. Undo that one first.";
+  throw new Refusal({ status, detail, reasons });
+}
+
 /** The query parameter that makes rates and troubles cover all servers of a cluster. */
 export const CLUSTER_SCOPE = { scope: "cluster" } as const;
 

@@ -12,7 +12,8 @@
 
 import { useEffect, useReducer, useRef } from "preact/hooks";
 import { type ApiCall, apiCall } from "../../../base/common/api.ts";
-import { type Answer, errorToRefusal, type Refusal, request } from "./client.ts";
+import { type Answer, errorToRefusal, Refusal, request } from "./client.ts";
+import { askForConsent } from "./consent.ts";
 
 const DEFAULT_INTERVAL_MS = 5000;
 /** The pause after a request is at least this many times as long as the request took (D2). */
@@ -130,13 +131,12 @@ export async function sendApiChange<T>(call: ApiCall<T>): Promise<Answer<T>> {
   } catch (error) {
     // If the server refuses a change of a zone as harmful, the user may confirm it and it is sent
     // with `force`. Steering and revisions have their own dialogs for that.
-    const objections = errorToRefusal(error).errors.flatMap(({ field, detail }) =>
-      field === "force" ? detail : [],
-    );
-    const question = `${objections.join("\n")}\n\nMake the change anyway?`;
+    const { status, errors } = errorToRefusal(error);
+    const harms = errors.flatMap(({ field, detail }) => (field === "force" ? detail : []));
     const { path } = call;
-    const isOfZone = path.startsWith(apiCall("listZones").path);
-    if (objections.length === 0 || !isOfZone || !confirm(question)) throw error;
+    if (harms.length === 0 || !path.startsWith(apiCall("listZones").path)) throw error;
+    if (!(await askForConsent(harms)))
+      throw new Refusal({ status, detail: "Nothing was changed." });
     return await request({ ...call, path: `${path}${path.includes("?") ? "&" : "?"}force=true` });
   } finally {
     void refreshDocuments();

@@ -23,7 +23,7 @@ import {
   queryToQuestionForm,
   questionFormToParameters,
 } from "./question.ts";
-import { buildExplainVerdict } from "./verdict.ts";
+import { buildExplainVerdict, describeAnswerData } from "./verdict.ts";
 
 const TYPES = ["A", "AAAA", "CNAME", "HTTPS", "MX", "NS", "SOA", "SRV", "TXT"];
 const TRANSPORTS = ["udp", "tcp"].map((value) => ({ value, title: value.toUpperCase() }));
@@ -173,9 +173,15 @@ function Question({ asked, error }: { asked: QuestionForm; error: Refusal | null
 
 function VerdictNotice({ story }: { story: ExplainDocument }) {
   const { text, tone } = buildExplainVerdict(story);
+  const answer = describeAnswerData(story);
   return (
     <Notice tone={tone}>
       <p class="explain-verdict">{text}</p>
+      {answer !== "" && (
+        <p class="explain-answer">
+          Answer: <code>{answer}</code>
+        </p>
+      )}
       {story.warnings?.map((warning) => (
         <p key={warning}>Warning: {warning}</p>
       ))}

@@ -237,7 +237,8 @@ function Sites({ steering: { sites, shared } }: { steering: Steering }) {
           {
             title: "Distance",
             kind: "number",
-            cell: ({ distanceKm: km }) => (km === null ? "by weight" : `${numberText(km)} km`),
+            cell: ({ distanceKm: km, byCable }) =>
+              km === null ? "by weight" : `${numberText(km)} km${byCable ? " by cable" : ""}`,
           },
         ]}
       />

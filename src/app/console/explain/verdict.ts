@@ -3,6 +3,7 @@
  * Sums up the API's explanation of an answer in one sentence, the verdict at the top of the tab
  * Explain. For a steered name it says which POP the client goes to, and why.
  */
+import { listText } from "../../../base/common/list-text.ts";
 import type { ExplainDocument, SteeringExplanation } from "../../../state/documents/documents.ts";
 import { isCause, movedTone, targetText } from "../overview/clients.ts";
 import { bareName, numberText, percentText, regionText, type Tone } from "../parts/words.ts";
@@ -31,7 +32,8 @@ export function buildExplainVerdict(story: ExplainDocument): Verdict {
   const steering = story.steering ?? story.hints[0]?.steering;
   if (zone === null) return { tone: "warn", text: `This server has no zone for ${question.name}` };
   if (story.prohibited) {
-    return { tone: "warn", text: `The zone ${zone} is private, and refuses this client.` };
+    const text = `The zone ${zone} is private, and refuses this client (${story.client}).`;
+    return { tone: "warn", text };
   }
   // No reply is sent. The text then has the reason, as a comment in the style of dig.
   if (replyBase64 === "") {
@@ -67,6 +69,13 @@ export function buildExplainVerdict(story: ExplainDocument): Verdict {
     tone: "",
     text: `No policy steers this query: all clients get ${result} from the zone ${zone}`,
   };
+}
+
+const ANSWERS_MAX = 4;
+
+/** The data of the reply's answer section, such as its addresses; "" if it has none. */
+export function describeAnswerData({ answers = [] }: ExplainDocument): string {
+  return listText(answers, ANSWERS_MAX);
 }
 
 function describeClient(region: string): string {
@@ -119,7 +128,8 @@ function buildNoEndpointVerdict(
 
 function describePops(pops: readonly string[], site: ExplainedPop | undefined): string {
   const km = pops.length === 1 ? (site?.distanceKm ?? null) : null;
-  return pops.join(" and ") + (km === null ? "" : `, ${kmText(km)} away`);
+  const way = site?.byCable ? " by cable" : "";
+  return pops.join(" and ") + (km === null ? "" : `, ${kmText(km)} away${way}`);
 }
 
 function describeBranchProblems({ shares = [] }: SteeringExplanation): string {

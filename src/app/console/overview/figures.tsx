@@ -9,6 +9,7 @@ import type { HistoryPoint, StatusDocument } from "../../../state/documents/docu
 import type { Coverage } from "../../../state/documents/survey.ts";
 import type { ClusterDocument } from "../../../state/revision/documents.ts";
 import { href } from "../data/address.ts";
+import { useCaller } from "../data/caller.ts";
 import { CLUSTER_SCOPE } from "../data/client.ts";
 import { type Loaded, useDocument } from "../data/documents.ts";
 import { countText, microsText, numberText, rateText, type Tone } from "../parts/words.ts";
@@ -45,13 +46,13 @@ interface FiguresProps {
 export function Figures({ status, pops, troubles }: FiguresProps) {
   const points =
     useDocument(apiCall("getHistory", { query: CLUSTER_SCOPE }), POLL_INTERVAL_MS).data ?? [];
-  // The servers of the cluster. A server without a cluster replies with 404.
-  const fleet = useDocument(apiCall("getFleet"), POLL_INTERVAL_MS);
+  const { inCluster } = useCaller();
+  const fleet = useDocument(inCluster ? apiCall("getFleet") : null, POLL_INTERVAL_MS);
   const figures = [
     queriesFigure(points, useTroubles().data?.coverage),
     ...(pops.length === 0 ? [] : [popsFigure(pops), endpointsFigure(status)]),
     zonesFigure(status, troubles),
-    serversFigure(fleet),
+    serversFigure(inCluster ? fleet : null),
     timeFigure(points),
   ];
 
@@ -185,9 +186,11 @@ function zonesFigure({ zones }: StatusDocument, troubles: readonly Trouble[]): F
   };
 }
 
-function serversFigure({ data, error }: Loaded<ClusterDocument>): Figure {
+function serversFigure(fleet: Loaded<ClusterDocument> | null): Figure {
   const figure = { title: "Servers", link: href(["cluster"]) };
-  if (error?.status === 404) return { ...figure, value: "1", note: "no cluster" };
+  if (fleet === null) return { ...figure, value: "1", note: "no cluster" };
+
+  const { data, error } = fleet;
   if (data === undefined) {
     return { ...figure, value: "–", note: error ? "not known" : "", tone: error ? "warn" : "" };
   }

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The single modal dialog, and the messages that confirm a change. Any code can show them with
- * `openDialog` and `showMessage`. The shell renders both, so they stay when the row that opened them is
- * redrawn or removed.
+ * The modal dialog, the question before a harmful change, and the messages that confirm a change.
+ * Any code can show them with `openDialog`, `askForConsent` and `showMessage`. The shell renders
+ * them, so they stay when the row that opened them is redrawn or removed.
  */
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { type ConsentQuestion, useConsentQuestion } from "../data/consent.ts";
 import { useAction } from "./form.tsx";
 import { Problem } from "./problem.tsx";
 
@@ -76,6 +77,50 @@ export function Dialogs() {
   );
 }
 
+/** It lies above the dialog with the form, which so keeps what was typed. */
+export function Consent() {
+  const question = useConsentQuestion();
+  return question === undefined ? null : <ConsentDialog {...question} />;
+}
+
+function ConsentDialog({ harms, answer }: ConsentQuestion) {
+  const element = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => {
+    element.current!.returnValue = "";
+    element.current!.showModal();
+  }, [answer]);
+
+  // Both buttons close the dialog as Escape does, so that the browser gives the focus back.
+  return (
+    <dialog
+      ref={element}
+      role="alertdialog"
+      aria-labelledby="consent-title"
+      aria-describedby="consent-harms"
+      onClose={({ currentTarget }) => answer(currentTarget.returnValue === "yes")}
+    >
+      <div class="form">
+        <div class="dialog-head">
+          <h2 id="consent-title">Make this change anyway?</h2>
+        </div>
+        <div id="consent-harms" class="notice notice-bad">
+          {harms.map((harm) => (
+            <p key={harm}>{harm}</p>
+          ))}
+        </div>
+        <div class="buttons">
+          <button type="button" onClick={() => element.current!.close()}>
+            Go back
+          </button>
+          <button type="button" class="danger" onClick={() => element.current!.close("yes")}>
+            Change it anyway
+          </button>
+        </div>
+      </div>
+    </dialog>
+  );
+}
+
 /**
  * Undoes a change. If it only opens a preview, it returns "asked" and calls `done` once the user
  * has confirmed.
@@ -86,27 +131,32 @@ interface Message {
   readonly id: number;
   readonly text: string;
   readonly undo: Undo | undefined;
+  readonly stays: boolean;
 }
 
 const MESSAGES_MAX = 3;
 const MESSAGE_MS = 8000;
+const UNDO_MS = 30_000;
 
 /** The state setter of the mounted `Messages` component. */
 let setMessages: (change: (all: readonly Message[]) => readonly Message[]) => void = () => {};
 
 /**
- * Shows a message about a completed change. With `undo` it has an Undo button, and stays until it
- * is dismissed or newer messages push it out.
+ * Shows a message about a completed change. With `undo` it has an Undo button, until the next
+ * message: that change may have replaced this one. A warning `stays` until it is dismissed or newer
+ * messages push it out.
  */
-export function showMessage(text: string, undo?: Undo, stays = undo !== undefined): void {
+export function showMessage(text: string, undo?: Undo, stays = false): void {
   lastId += 1;
-  const message = { id: lastId, text, undo };
-  setMessages((all) => [...all, message].slice(-MESSAGES_MAX));
-  if (!stays) setTimeout(() => dismiss(message), MESSAGE_MS);
+  const message = { id: lastId, text, undo, stays };
+  setMessages((all) => {
+    const kept = all.filter((old) => old.stays || old.undo === undefined);
+    return [...kept.map((old) => ({ ...old, undo: undefined })), message].slice(-MESSAGES_MAX);
+  });
 }
 
-function dismiss(message: Message): void {
-  setMessages((all) => all.filter((other) => other !== message));
+function dismiss({ id }: Message): void {
+  setMessages((all) => all.filter((other) => other.id !== id));
 }
 
 export function Messages() {
@@ -123,13 +173,25 @@ export function Messages() {
 
 function OneMessage({ message }: { message: Message }) {
   const { run, isBusy, error } = useAction();
-  const { text, undo } = message;
+  const { text, undo, stays } = message;
+  const element = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    if (stays || isBusy || error !== null) return undefined;
+    const expire = (): void => {
+      // An undo may wait for its confirmation in a dialog.
+      const isAsking = undo !== undefined && document.querySelector("dialog[open]") !== null;
+      if (!isAsking && !element.current!.matches(":hover, :focus-within")) dismiss(message);
+    };
+    const timer = setInterval(expire, undo ? UNDO_MS : MESSAGE_MS);
+    return () => clearInterval(timer);
+  }, [isBusy, error]);
+
   const runUndo = async (): Promise<void> => {
     const done = (): void => dismiss(message);
     if ((await undo?.(done)) !== "asked") done();
   };
   return (
-    <div class="message">
+    <div ref={element} class="message">
       <p>{text}</p>
       {undo && (
         <button type="button" class="small" aria-disabled={isBusy} onClick={() => run(runUndo)}>

@@ -7,6 +7,7 @@ import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { errorToRefusal, type Refusal } from "../data/client.ts";
 import { Problem } from "./problem.tsx";
+import { fieldErrorToSentence } from "./words.ts";
 
 export interface Action {
   /** Starts `work`, unless earlier work is still running. So a double click makes one change. */
@@ -158,7 +159,8 @@ export function Field(props: FieldProps) {
   // The field `a` owns the errors about `a` and about its parts, such as `a.b`.
   const owns = props.owns ?? ((field: string) => field === name || field.startsWith(`${name}.`));
   const apiErrors = useContext(LastRefusal)?.errors.filter(({ field }) => owns(field)) ?? [];
-  const error = props.error || apiErrors.map(({ detail }) => detail).join("; ");
+  const details = props.error ? [props.error] : apiErrors.map(({ detail }) => detail);
+  const error = details.map(fieldErrorToSentence).join(" ");
 
   // The field is a list if it has `choices`, a text area if it has `rows`, and otherwise a single
   // line.

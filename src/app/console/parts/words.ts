@@ -24,6 +24,7 @@ export const numberText = (value: number): string => plainFormat.format(value);
 
 export function rateText(perSecond: number | null): string {
   if (perSecond === null) return "–";
+  if (perSecond > 0 && perSecond < 0.05) return "< 0.1/s";
   return `${(perSecond < 10_000 ? plainFormat : compactFormat).format(perSecond)}/s`;
 }
 
@@ -230,3 +231,15 @@ export function idText(id: string): string {
 export const bareName = (name: string): string => name.replace(/(.)\.$/s, "$1");
 
 export const capitalised = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+
+/**
+ * Makes a sentence of an error about a field. Many of the API's errors continue the name of their
+ * field, as "is not a domain name" does. Only known first words are capitalised, so that ids keep
+ * their case.
+ */
+export function fieldErrorToSentence(detail: string): string {
+  const text = detail
+    .replace(/^(is|has|needs|must|cannot|can|may|does) /, "This $&")
+    .replace(/^(the|there|this|an?|no|it|only|give) /, capitalised);
+  return /[.?]$/.test(text) ? text : `${text}.`;
+}

@@ -91,13 +91,16 @@ export function Confirm({ subject, order, close, onDone, children }: ConfirmProp
       showMessage(
         doneText(order.action, ownForced, data),
         canUndo(order, states, data) ? undo : undefined,
+        !data.saved || data.shared === false || data.warnings.length > 0,
       );
     } catch (thrown) {
       const { status } = errorToRefusal(thrown);
       // 412: the forced states have changed (C2), so a new preview is shown with what has changed.
-      // 422: the order may need `force` by now, so a new preview is fetched, which has the checkbox
-      // for that, and the error is shown too. Any other error is only shown.
+      // 422: the order may need `force` by now, and the new preview then has the checkbox for that.
+      // Any other error is only shown.
       const next = status === 412 || status === 422 ? await ask() : null;
+      if (status === 422 && !needsForce && next !== null && next.result.lastLiving.length > 0)
+        return setStaleNotice("The preview was out of date.");
       if (status !== 412) throw thrown;
       if (next !== null) setStaleNotice(changesText(states, next.states));
     }

@@ -104,14 +104,18 @@ interface SavedChange extends Partial<ZoneVersion> {
  * Sends steps as one change. Resolves if the change was saved, even if not all servers serve it
  * yet.
  */
-async function sendSteps(zone: string, steps: readonly Step[]): Promise<SavedChange> {
+async function sendSteps(
+  zone: string,
+  steps: readonly Step[],
+  query: { force?: true } = {},
+): Promise<SavedChange> {
   const changes = steps.map(({ before, after: { name, type, ttl, data } }) => {
     // `ifTag` makes the change depend on the set's version (R1). "" means that the set must not
     // exist.
     return { name, type, ttl, data, ifTag: before.tag ?? "" };
   });
 
-  const call = apiCall("changeRecords", { params: { zone }, body: { changes } });
+  const call = apiCall("changeRecords", { params: { zone }, query, body: { changes } });
   const saved = await sendApiChange(call).then(
     ({ data }): SavedChange => ({ ...data, lacking: absentText(data) }),
     acceptIfSaved,
@@ -148,7 +152,7 @@ async function commitChange(zone: string, text: string, steps: readonly Step[]):
   const [id, at] = [(recentChanges[0]?.id ?? 0) + 1, new Date().toISOString()];
   const recordChange = { id, zone, text, at, steps, tags: tags!, isUndone: false };
   setRecentChanges([recordChange, ...recentChanges]);
-  showMessage(`${text}.${lacking}`, () => undoRecordChange(recordChange));
+  showMessage(`${text}.${lacking}`, () => undoRecordChange(recordChange), lacking !== "");
 }
 
 export async function undoRecordChange(recordChange: RecordChange): Promise<void> {
@@ -158,7 +162,8 @@ export async function undoRecordChange(recordChange: RecordChange): Promise<void
     return { before: { ...after, tag: recordChange.tags[i]! }, after: before };
   });
 
-  const { lacking } = await sendSteps(recordChange.zone, steps).catch((error) => {
+  // An undo is meant to remove what the change has added, so it needs no further consent.
+  const { lacking } = await sendSteps(recordChange.zone, steps, { force: true }).catch((error) => {
     const conflictingSet = steps[findConflictingStep(error)]?.after;
     if (conflictingSet === undefined) throw error;
 

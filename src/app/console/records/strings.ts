@@ -8,11 +8,9 @@ import type { InputError } from "./names.ts";
 /** The most octets in one character string (RFC 1035 §3.3). */
 const STRING_SIZE_MAX = 255;
 const QUOTED = /"((?:\\.|[^"\\])*)"/gs;
-/**
- * Matches a series of quoted strings, also as tools print a key: in brackets, over several lines,
- * with a comment at the end.
- */
-const ONLY_QUOTED = /^(\(?\s*(?:"(?:\\.|[^"\\])*"\s*)+)\)?\s*(?:;[^\n]*)?$/s;
+/** Matches a series of quoted strings, also in brackets, as tools print a key. */
+const ONLY_QUOTED = /^(\(?\s*(?:"(?:\\.|[^"\\])*"\s*)+)\)?\s*$/s;
+const QUOTED_OR_COMMENT = /("(?:\\.|[^"\\])*")|;[^\n]*/gs;
 const BEGINS_QUOTED = /^\(?\s*"/;
 
 const encode = (text: string): number[] => [...new TextEncoder().encode(text)];
@@ -45,12 +43,13 @@ function quote(octets: readonly number[]): string {
  * string is split into several.
  */
 export function quotedText(typed: string, isSplit: boolean): string | InputError {
-  const text = typed
-    .trim()
-    .replace(/\s*\n/g, "")
-    .replace(/^[“„](.*)[”“]$/s, '"$1"');
+  const lines = typed.trim().replace(/^[“„](.*)[”“]$/s, '"$1"');
+  const isQuoted = BEGINS_QUOTED.test(lines);
+  // Lines are joined as they are: a space at the end of one separates the words of SPF, and a key
+  // has none.
+  const text = (isQuoted ? lines.replace(QUOTED_OR_COMMENT, "$1") : lines).replace(/\r?\n/g, "");
 
-  const strings = BEGINS_QUOTED.test(text) ? parseQuotedStrings(text) : [encode(text)];
+  const strings = isQuoted ? parseQuotedStrings(text) : [encode(text)];
   if (strings === null)
     return { wrong: 'A quote is missing. Write the text without quotes, or \\" for one inside.' };
   if (!isSplit) return quote(strings.flat());

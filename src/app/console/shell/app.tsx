@@ -12,7 +12,7 @@ import { href, useAddress } from "../data/address.ts";
 import { Caller } from "../data/caller.ts";
 import type { Refusal } from "../data/client.ts";
 import { answeredAtMs, useDocument } from "../data/documents.ts";
-import { Dialogs, Messages } from "../parts/dialog.tsx";
+import { Consent, Dialogs, Messages } from "../parts/dialog.tsx";
 import { Empty, Notice, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { Entrance, SignIn } from "../parts/sign-in.tsx";
@@ -37,6 +37,7 @@ export function App({ linkFailure }: { linkFailure: string }) {
     <Caller.Provider value={caller.data}>
       <Frame caller={caller.data} error={caller.error} />
       <Dialogs />
+      <Consent />
     </Caller.Provider>
   );
 }

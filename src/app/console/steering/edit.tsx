@@ -196,5 +196,6 @@ function showDoneMessage(
   // `createUndo` gives the server's undo, if the result has a change id. Otherwise the old value
   // can be written back. That is not offered if the edit has replaced records (`replace`), or if
   // the old version was not served (`problem`), because neither would be restored.
-  showMessage(text, createUndo(result) ?? (replace || before?.problem ? undefined : undo));
+  const offered = createUndo(result) ?? (replace || before?.problem ? undefined : undo);
+  showMessage(text, offered, warnings.length > 0 || absentText(result) !== "");
 }

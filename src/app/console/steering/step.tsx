@@ -8,7 +8,7 @@
 import { type ApiCall, apiCall } from "../../../base/common/api.ts";
 import type { ProblemCode } from "../../../runtime/http/problem.ts";
 import type { ResultDocument } from "../../../state/documents/schema-resources.ts";
-import { Refusal, request } from "../data/client.ts";
+import { Refusal, request, rewordUndoConflict } from "../data/client.ts";
 import { sendApiChange } from "../data/documents.ts";
 import { showMessage } from "../parts/dialog.tsx";
 import { Field } from "../parts/form.tsx";
@@ -43,14 +43,16 @@ export async function commitStep<Result extends Pick<ResultDocument, "change" | 
 ): Promise<Result> {
   const { data } = await sendApiChange(step({ force: needsForce }));
   close();
-  showMessage(`${describe(data)}${absentText(data)}`, createUndo(data));
+  const absent = absentText(data);
+  showMessage(`${describe(data)}${absent}`, createUndo(data), absent !== "");
   return data;
 }
 
 export function createUndo({ change: id }: Pick<ResultDocument, "change">) {
   return id === undefined
     ? undefined
-    : () => sendApiChange(apiCall("undoChange", { params: { change: id } }));
+    : () =>
+        sendApiChange(apiCall("undoChange", { params: { change: id } })).catch(rewordUndoConflict);
 }
 
 /** Replacements for error texts whose advice works only on the command line. */

@@ -42,6 +42,7 @@ export function Preview({
     lines,
     types = [],
     rest = "",
+    isUnchanged = false,
   } = "created" in trial ? summariseNewZone(trial.created) : summariseDifferences(trial.changed);
   const top = useRef<HTMLParagraphElement>(null);
   useLayoutEffect(() => top.current!.focus(), []);
@@ -53,7 +54,13 @@ export function Preview({
 
   const { format, notes } = imported!;
   return (
-    <Form submit="Import zone" cancel="Back" onCancel={back} onSubmit={send}>
+    <Form
+      submit="Import zone"
+      cancel="Back"
+      isBlocked={isUnchanged}
+      onCancel={back}
+      onSubmit={send}
+    >
       <p ref={top} class="zones-lead" tabIndex={-1}>
         <strong>{bareName(zone)}</strong> {lead} Format: {format}.
       </p>
@@ -90,6 +97,7 @@ interface ImportSummary {
   readonly types?: readonly string[];
   /** A note below the lines, if they are truncated. */
   readonly rest?: string;
+  readonly isUnchanged?: boolean;
 }
 
 function summariseNewZone({ serial, contents }: ResourceDocument): ImportSummary {
@@ -113,6 +121,12 @@ function summariseDifferences({ removed = [], added = [] }: ImportDocument): Imp
   const [before, after] = [linesOf(removed), linesOf(added)];
   const removedLines = [...before].filter((line) => !after.has(line)).map((line) => `- ${line}`);
   const addedLines = [...after].filter((line) => !before.has(line)).map((line) => `+ ${line}`);
+  if (removedLines.length + addedLines.length === 0)
+    return {
+      lead: "already has these records, so there is nothing to import.",
+      lines: [],
+      isUnchanged: true,
+    };
   return {
     lead: `exists. It will lose ${countText(removedLines.length, "record")}, and gain ${numberText(addedLines.length)}.`,
     lines: [...removedLines, ...addedLines],

@@ -134,12 +134,13 @@ function columnsFor(rows: readonly Row[]): (Column<Row> | false)[] {
   ];
 }
 
-function Name({ row: { zone, unicode } }: { row: Row }) {
+function Name({ row: { zone, unicode, private: isPrivate } }: { row: Row }) {
   return (
     <>
       <a href={href(["zones", bareName(zone)])}>
         {zone === "." ? ". (root)" : bareName(unicode ?? zone)}
-      </a>
+      </a>{" "}
+      {isPrivate && <Badge>private</Badge>}
       {unicode && <span class="zones-aside">{bareName(zone)}</span>}
     </>
   );

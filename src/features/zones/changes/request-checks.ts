@@ -94,7 +94,7 @@ export function checkSteeredNames(
   return refuseSet(
     blockedChange,
     "name",
-    `${name} is answered by a policy (${types}), so these records cannot be changed: see \`azimuth steer\``,
+    `${name} is answered by a policy (${types}), so these records cannot be changed while it is steered`,
   );
 }
 

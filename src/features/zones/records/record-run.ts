@@ -56,6 +56,8 @@ async function printAllPages(
     const sets = reply.document;
 
     // A set without data is a steered name, which the search also returns.
+    for (const { name, type } of sets.filter(({ data }) => data.length === 0))
+      server.terminal.err(`azimuth: ${printable(name)} ${type} matches too, and is steered\n`);
     if (server.json) allSets.push(...sets.filter(({ data }) => data.length > 0));
     else server.terminal.out(sets.flatMap(formatRecordLines).join(""));
     cursor = reply.next;

@@ -29,13 +29,14 @@ import { ownerShard, servedZone, wholeNode } from "../../../serving/table/zone-r
 import { baseOf } from "../../../state/store/zone-rows.ts";
 import type { RecordRow } from "../schemas.ts";
 import { createFirstNames, type FirstNames } from "./first-names.ts";
+import { createPolicyDataTest, type Steering } from "./policy-data.ts";
 import { createMatcher, type Matcher, type OwnerPlace } from "./record-match.ts";
 import { rrsetToRecordSet } from "./records.ts";
 
 /** The parameters of a search. All names are in the zone, and in lower case. */
 export interface Search {
   readonly apex: Uint8Array;
-  /** The text to find in names, data and policies; "" for no filter. */
+  /** The text to find in names, data, policies and their endpoints; "" for no filter. */
   readonly find: string;
   /** Only this name, and only this type; null for any. */
   readonly name: Uint8Array | null;
@@ -71,6 +72,8 @@ interface Scan {
   readonly policies: readonly string[];
   /** Null if no text is searched. */
   readonly matcher: Matcher | null;
+  /** Whether the text is in the id of a policy, or in the data of its endpoints for this type. */
+  readonly inPolicy: (policy: string, type: number) => boolean;
   /** Whether the filters `type` and `dnssec` admit this type. */
   readonly isWanted: (type: number) => boolean;
   /** Whether signing generates the records of this type. */
@@ -88,9 +91,10 @@ interface Scan {
 export function* searchRecords(
   memory: Pick<Memory, "table" | "control">,
   search: Search,
+  steering: Steering,
 ): Generator<void, Found | null> {
   const { apex, name, after, limit } = search;
-  const currentScan = createScanSource(memory, search);
+  const currentScan = createScanSource(memory, search, steering);
   const start = currentScan();
   if (start === null) return null;
 
@@ -104,7 +108,8 @@ export function* searchRecords(
   for (let i = 0; i < partCount; i += 1) {
     const scan = currentScan();
     // The search starts again if the zone has been divided into other shards, or removed.
-    if (scan?.zone.shardBits !== start.zone.shardBits) return yield* searchRecords(memory, search);
+    if (scan?.zone.shardBits !== start.zone.shardBits)
+      return yield* searchRecords(memory, search, steering);
     if (i < shardRefs.length) searchShard(scan, scan.zone.shardRefs[i]!, pageNames);
     else searchChain(scan, scan.zone.denialRefs[i - shardRefs.length], pageNames);
     yield;
@@ -150,8 +155,15 @@ function readRowsAfter(scan: Scan, owner: Uint8Array, after: SetKey | null) {
 function createScanSource(
   { table: views, control }: Pick<Memory, "table" | "control">,
   { apex, find, type: wanted, dnssec }: Search,
+  steering: Steering,
 ): () => Scan | null {
   const matcher = find === "" ? null : createMatcher(find, apex);
+  const inText = (text: string): boolean => matcher?.inText(text) ?? true;
+  const inEndpoints = createPolicyDataTest(steering, inText);
+  const inPolicy: Scan["inPolicy"] = (policy, type) =>
+    isHidden(policy)
+      ? inText(aliasOf(policy)!.target)
+      : inText(policy) || inEndpoints(policy, type);
   const readScan = (): Scan | null => {
     const root = currentRoot(control);
     const served = servedZone(views, root, apex);
@@ -167,7 +179,7 @@ function createScanSource(
 
     const owner = { octets: views.u8, at: 0, size: 0 };
     const policies = readPolicyIds(views, root, served.policies);
-    return { views, source, zone, policies, matcher, isWanted, isOfSigning, owner };
+    return { views, source, zone, policies, matcher, inPolicy, isWanted, isOfSigning, owner };
   };
 
   // The epoch changes with each publication of the table.
@@ -234,13 +246,13 @@ function matchTypes(scan: Scan, shard: number, node: number, types: Set<number> 
     // Signatures match only by their owner name, because any short text occurs in some signature.
     const isSignature = nameMatches && (flags & RRSET_FLAG_SIGNED) !== 0 && isWanted(Type.RRSIG);
     // If the name does not match, the text is searched in the records, in the target of an ALIAS,
-    // or in the id of the policy.
+    // or in the policy.
     const isMatch =
       isWanted(type) &&
       (nameMatches ||
         (policy === null
           ? matcher.inData(views, shard + data, owner)
-          : matcher.inText(isAlias ? aliasOf(policy)!.target : policy)));
+          : scan.inPolicy(policy, type)));
 
     if (!isMatch && !isSignature) continue;
     if (types === null) return true;

@@ -37,7 +37,7 @@ const searchQuery = pageQuery.extend({
     .string()
     .max(1024)
     .optional()
-    .describe("Only sets with this text in their name, data or policy, in any case."),
+    .describe("Only sets with this text in their name, data, policy or endpoints, in any case."),
   name: domainName.optional().describe("Only the sets of this name."),
   type: typeName.optional().describe("Only the sets of this type."),
   dnssec: z

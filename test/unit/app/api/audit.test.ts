@@ -6,6 +6,7 @@ import { type AuditedRequest, buildAuditEntry } from "../../../../src/app/api/au
 import { routes } from "../../../../src/app/api/routes.ts";
 import { dialectRows } from "../../../../src/features/powerdns/rows.ts";
 import { jsonReply, problemReply } from "../../../../src/runtime/http/problem.ts";
+import { errorsReply } from "../../../../src/runtime/http/route.ts";
 import {
   boundEntry,
   createLocalEntry,
@@ -50,6 +51,17 @@ test("an entry has time, person, origin, change and result", () => {
 test("a dry run gets no audit entry", () => {
   const query = { subject: "fra", dryRun: "true" };
   assert.equal(buildAuditEntry({ ...request, query }, jsonReply({}), at), null);
+});
+
+test("a refusal is recorded with its causes, unless it only asks for confirmation", () => {
+  const detailOf = (operation: string, ...fields: string[]) => {
+    const errors = fields.map((field) => ({ field, detail: "is bad" }));
+    const sent = { ...request, operation, row: rowOf(operation) };
+    return buildAuditEntry(sent, errorsReply("No.", errors, 422), at)?.detail;
+  };
+  assert.equal(detailOf("changeRecords", "force"), undefined);
+  assert.equal(detailOf("changeRecords", "force", "ttl"), "No. force: is bad; ttl: is bad");
+  assert.equal(detailOf("createRevision", "force"), "No.");
 });
 
 test("the name that a client claims is recorded beside its authenticated name", () => {

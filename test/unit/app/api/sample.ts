@@ -474,6 +474,7 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
     onTransition: () => () => {},
     name: () => "ns1",
     follows: () => [],
+    isInCluster: () => false,
     requiresForce: () => false,
     audit: async (limit) =>
       [

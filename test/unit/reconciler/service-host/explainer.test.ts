@@ -11,6 +11,7 @@ import { TCP_SIZE_MAX, UDP_SIZE_MAX } from "../../../../src/base/layout/limits.t
 import { sha256 } from "../../../../src/base/system/digest.ts";
 import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
+import { compileAll } from "../../../../src/reconciler/offline/compiled.ts";
 import { createExplainer } from "../../../../src/reconciler/service-host/explainer.ts";
 import { createAnswerer } from "../../../../src/runtime/dataplane/answerer.ts";
 import { countPlanMemoryRows, createMemory } from "../../../../src/runtime/dataplane/memory.ts";
@@ -95,6 +96,25 @@ test("steered and plain answers are explained, and impossible queries are refuse
   ]) {
     assert.ok("error" in explainer.explain({ ...ASKED, ...wrong }), JSON.stringify(wrong));
   }
+});
+
+test("a private zone treats a region like an address in it", (t) => {
+  const { write } = createFolder(t);
+  const explainWith = (list: string, name: string, region: string) => {
+    const config = write("azimuth.yaml", `${CONFIG}zoneDefaults: { allowQuery: [${list}] }\n`);
+    const { memory, core } = compileAll(config).compiled!;
+    const document = createExplainer(memory, core, 1232).explain({ ...ASKED, name, region });
+    return "error" in document
+      ? document.error
+      : document.prohibited
+        ? "refused"
+        : document.answers;
+  };
+  assert.equal(explainWith("127.0.0.0/8", "www.example.org", "US"), "refused");
+  assert.equal(explainWith("127.0.0.0/8", "a.example.org", "US"), "refused");
+  assert.deepEqual(explainWith("44.0.0.0/8", "www.example.org", "US"), ["198.51.100.1"]);
+  assert.match(explainWith("127.0.0.0/8", "a.example.org", "Peru"), /private.*give an address/);
+  assert.deepEqual(explainWith("any", "a.example.org", "Peru"), ["192.0.2.10"]);
 });
 
 test("the endpoints of a client come with the records of the type", (t) => {

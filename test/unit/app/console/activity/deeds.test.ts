@@ -41,3 +41,18 @@ test("repeated entries are grouped, but the order of changes is kept", () => {
     ["sendVerdicts 2", "reload 1", "drain 2", "undrain 1", "drain 1"],
   );
 });
+
+test("the end of a forced state is named by that state", () => {
+  const titleOf = (parameters: object) => describeAuditEntry(entry("forceAuto", parameters));
+  assert.equal(titleOf({ subject: "pop:fra", ended: "draining" }), "End the drain of pop:fra");
+  assert.equal(titleOf({ subject: "pop:fra" }), "End the forced state of pop:fra");
+  assert.equal(titleOf({ all: "true" }), "End all forced states");
+});
+
+test("refusals with different causes are not grouped", () => {
+  const refusals = ["a", "b", "b"].map((detail) => ({ ...entry("reload"), status: 422, detail }));
+  assert.deepEqual(
+    groupRepeatedEntries(refusals).map(({ length }) => length),
+    [2, 1],
+  );
+});

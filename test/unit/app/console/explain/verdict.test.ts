@@ -64,3 +64,8 @@ test("a full POP is given as the reason for the split, not for the client's choi
     /^Brazil is split, because iad is full \(load 80 %\): iad 50 %, fra 50 %\. This client goes to iad/,
   );
 });
+
+test("a distance along cables says so", () => {
+  const sites = base.sites.map((site) => ({ ...site, byCable: true }));
+  assert.match(told({ sites }).text, /iad, 7,200 km away by cable,/);
+});

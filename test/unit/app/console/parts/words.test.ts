@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  fieldErrorToSentence,
   microsText,
   rateText,
   regionText,
@@ -67,4 +68,17 @@ test("an explanation says why a POP does not serve", () => {
 
 test("a provider is named after its region", () => {
   assert.equal(regionText("EU/DE AS3320"), "Germany, AS3320");
+});
+
+test("a rate above zero is not shown as zero", () => {
+  assert.deepEqual([0, 0.03, 0.06].map(rateText), ["0/s", "< 0.1/s", "0.1/s"]);
+});
+
+test("an error at a field is a sentence, and ids keep their case", () => {
+  assert.deepEqual(
+    ["is not a name", "there is no key k", "an.example is in use", "Too long."].map(
+      fieldErrorToSentence,
+    ),
+    ["This is not a name.", "There is no key k.", "an.example is in use.", "Too long."],
+  );
 });

@@ -66,6 +66,13 @@ test("text is taken with and without quotes", () => {
     ["“v=spf1 -all”", '"v=spf1 -all"'],
     ['say "ü" \\', '"say \\"\\195\\188\\" \\\\"'],
     ['( "v=DKIM1; "\n\t"p=abc" ) ; ----- key', '"v=DKIM1; " "p=abc"'],
+    [
+      "v=spf1 include:a.test \r\ninclude:b.test -all",
+      '"v=spf1 include:a.test include:b.test -all"',
+    ],
+    ['"v=spf1 a \nmx"', '"v=spf1 a mx"'],
+    ["p=MIGf\r\nMA0G\nCSqG", '"p=MIGfMA0GCSqG"'],
+    ['( "a;" ; first\n  "b" ) ; "last"', '"a;" "b"'],
     [key, `"${key.slice(45)}" "${key.slice(255)}"`],
     [`"${key}"`, `"${key.slice(45)}" "${key.slice(255)}"`],
   ] as const;
@@ -73,7 +80,7 @@ test("text is taken with and without quotes", () => {
     assert.equal(quotedText(typed, true), quoted);
     assert.equal(quotedText(plainText(quoted, true), true), quoted);
   }
-  assert.equal(plainText(cases[4][1], true), key);
+  assert.equal(plainText(cases.at(-1)![1], true), key);
   for (const odd of ['""', '" a"', '"\\255"', '"a\\010b"']) assert.equal(plainText(odd, true), odd);
   assert.equal(typeof quotedText('"open', true), "object");
 });
