@@ -29,11 +29,13 @@ const PARAMETERS: Readonly<Record<string, readonly string[]>> = {
   key: ["inline.", "filed.", "made.", "1"],
 };
 
-/** The path of a route with each combination of values. */
-export function listPaths({ path }: Pick<RouteRow, "path">): string[] {
+/** The path of a route with each combination of values. `own` replaces the usual values of a parameter. */
+export function listPaths({ path }: Pick<RouteRow, "path">, own: typeof PARAMETERS = {}): string[] {
   const [, name] = /:(\w+)/.exec(path) ?? [];
   if (name === undefined) return [path];
 
   assert.ok(PARAMETERS[name], `add values for the parameter ${name} of ${path}`);
-  return PARAMETERS[name].flatMap((value) => listPaths({ path: path.replace(`:${name}`, value) }));
+  return (own[name] ?? PARAMETERS[name]).flatMap((value) =>
+    listPaths({ path: path.replace(`:${name}`, value) }, own),
+  );
 }

@@ -1,6 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Metrics without a row, for tests of the formats. */
-import type { Family, Labels } from "../../src/runtime/telemetry/metrics.ts";
+import {
+  type AnyFamily,
+  type Family,
+  generateExposition,
+  type Labels,
+} from "../../src/runtime/telemetry/metrics.ts";
 
 const familyOf =
   (type: Family["type"]) =>
@@ -13,3 +18,6 @@ const familyOf =
 
 export const counter = familyOf("counter");
 export const gauge = familyOf("gauge");
+
+export const exposition = (families: readonly AnyFamily[]): string =>
+  [...generateExposition(families)].join("");

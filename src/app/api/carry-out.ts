@@ -6,6 +6,7 @@
 
 import { nameWithFollower } from "../../base/common/follower-text.ts";
 import { handleConditionalRequest } from "../../runtime/http/condition.ts";
+import { PAGE_NEED } from "../../runtime/http/paging.ts";
 import { problemReply, type Reply } from "../../runtime/http/problem.ts";
 import { refuseManage, refuseRead } from "../../runtime/http/rights.ts";
 import { REPORTS, type RouteRequest, type RouteRow } from "../../runtime/http/route.ts";
@@ -128,11 +129,21 @@ function runHandler(
   if (refusal !== undefined) return refusal;
 
   try {
-    const reply = handleConditionalRequest(row, view, routeRequest);
+    const handle = () => handleConditionalRequest(row, view, routeRequest);
+    const reply = reserveForReading(row, request)?.then(handle) ?? handle();
     return reply instanceof Promise ? reply.catch(replyToRefusal) : reply;
   } catch (error) {
     return replyToRefusal(error);
   }
+}
+
+/**
+ * Makes a reading wait while the replies of its route hold too much memory. A page is counted in
+ * advance, because many may be built at the same time.
+ */
+function reserveForReading(row: RouteRow, { memory }: ApiRequest): Promise<void> | null {
+  if (row.method !== "GET" || memory === undefined) return null;
+  return memory.reserve("cursor" in row.query.shape ? PAGE_NEED : 0);
 }
 
 /**

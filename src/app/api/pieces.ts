@@ -7,12 +7,9 @@ import type { OutgoingHttpHeaders, ServerResponse } from "node:http";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
 
 /** Characters that are written at once. A shorter reply has a Content-Length. */
-const WRITE_SIZE = 256 * 1024;
-/**
- * A client that reads nothing for this long loses its connection, because its reply keeps a copy of
- * a zone in memory.
- */
-const STALL_MS = 30_000;
+const WRITE_SIZE = 64 * 1024;
+/** A client that reads nothing for this long loses its connection, because its reply holds memory. */
+export const STALL_MS = 30_000;
 
 /** If a piece cannot be made, it ends the connection and rejects. */
 export async function sendPieces(
@@ -24,12 +21,12 @@ export async function sendPieces(
   const iterator = pieces[Symbol.iterator]();
   try {
     while (!response.destroyed) {
-      const { text, isLast } = await finishInSlices(gatherPieces(iterator));
+      const { text, isLast } = await gatherChunk(iterator);
       if (!response.headersSent) {
         const length = isLast ? { "content-length": Buffer.byteLength(text) } : {};
         response.writeHead(status, { ...headers, ...length });
       }
-      if (isLast || response.req.method === "HEAD") return void response.end(text);
+      if (isLast || response.req.method === "HEAD") return endInTime(response, text, "utf8");
       if (!response.write(text)) await waitForDrain(response);
     }
   } catch (error) {
@@ -38,9 +35,23 @@ export async function sendPieces(
   }
 }
 
-function* gatherPieces(
-  pieces: Iterator<string>,
-): Generator<void, { text: string; isLast: boolean }> {
+/** Sends the last text of a reply, and closes the connection if the client stops reading it. */
+export function endInTime(response: ServerResponse, text: string, encoding: BufferEncoding): void {
+  // A socket that makes progress with a write does not time out.
+  if (text.length >= WRITE_SIZE) response.setTimeout(STALL_MS);
+  response.end(text, encoding);
+}
+
+interface Chunk {
+  readonly text: string;
+  readonly isLast: boolean;
+}
+
+/** Joins the next pieces until they have WRITE_SIZE characters. */
+export const gatherChunk = (pieces: Iterator<string>): Promise<Chunk> =>
+  finishInSlices(joinPieces(pieces));
+
+function* joinPieces(pieces: Iterator<string>): Generator<void, Chunk> {
   let text = "";
   while (text.length < WRITE_SIZE) {
     const step = pieces.next();

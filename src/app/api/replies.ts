@@ -8,11 +8,12 @@ import type { Socket } from "node:net";
 import type { FastifyReply } from "fastify";
 import { toPowerDnsError } from "../../features/powerdns/rows.ts";
 import { problemReply, type Reply, rawReply } from "../../runtime/http/problem.ts";
+import type { ReplyMemory } from "../../runtime/http/reply-memory.ts";
 import type { RouteRow } from "../../runtime/http/route.ts";
 import { jsonMaxOf } from "./app-options.ts";
 import { bodyTooLarge, NO_BODY } from "./gate.ts";
 import { isExemptFromTimeout } from "./large-bodies.ts";
-import { sendPieces } from "./pieces.ts";
+import { endInTime, sendPieces } from "./pieces.ts";
 
 /**
  * Writes a reply directly, bypassing fastify, which would look for schemas and hooks although there
@@ -21,14 +22,11 @@ import { sendPieces } from "./pieces.ts";
 export function send(
   reply: FastifyReply,
   outcome: Reply,
+  memory?: ReplyMemory,
   onBroken?: (error: unknown) => void,
 ): FastifyReply {
   const { raw } = reply.hijack();
-  if (raw.headersSent || raw.destroyed) {
-    // The reply will not be sent, so what it holds is freed.
-    outcome.release?.();
-    return reply;
-  }
+  if (raw.headersSent || raw.destroyed) return reply;
 
   // This changes only errors below the paths of PowerDNS. A reply with `pieces` is streamed.
   const { status, media, body, headers, pieces } = toPowerDnsError(reply.request.url, outcome);
@@ -42,17 +40,18 @@ export function send(
   };
 
   if (pieces !== undefined) {
-    sendPieces(raw, status, { "content-type": media, ...common }, pieces)
-      .catch(onBroken)
-      .finally(outcome.release);
+    if (outcome.holds !== undefined) memory?.hold(outcome.holds);
+    sendPieces(raw, status, { "content-type": media, ...common }, pieces).catch(onBroken);
     return reply;
   }
 
   const size = Buffer.byteLength(body);
+  // The socket takes a copy of the text.
+  memory?.hold(2 * size);
   const content = status === 204 ? {} : { "content-type": media, "content-length": size };
   raw.writeHead(status, { ...content, ...common });
   // For ASCII text both encodings give the same octets, and latin1 is quicker.
-  raw.end(body, size === body.length ? "latin1" : "utf8");
+  endInTime(raw, body, size === body.length ? "latin1" : "utf8");
   return reply;
 }
 

@@ -7,6 +7,7 @@ import { Readable } from "node:stream";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { withRelativeLink } from "../../runtime/http/paging.ts";
 import { problemReply, type Reply } from "../../runtime/http/problem.ts";
+import { ReplyMemory } from "../../runtime/http/reply-memory.ts";
 import type { RouteRow } from "../../runtime/http/route.ts";
 import { BUSY, queueWork } from "../../runtime/http/work-queue.ts";
 import { USER_HEADER } from "../../state/documents/documents.ts";
@@ -38,6 +39,10 @@ export function addRoute(
       return;
     }
 
+    const isGone = (): boolean => request.raw.socket.destroyed;
+    const memory = new ReplyMemory(row.id, isGone);
+    reply.raw.once("close", () => memory.release());
+
     const apiRequest = {
       query: request.query as Readonly<Record<string, unknown>>,
       params: request.params as Readonly<Record<string, string>>,
@@ -47,7 +52,8 @@ export function addRoute(
       user: headers[USER_HEADER]?.toString(),
       ifMatch: headers["if-match"],
       ifNoneMatch: headers["if-none-match"],
-      isGone: () => request.raw.socket.destroyed,
+      isGone,
+      memory,
       ...document,
       ...(upload === undefined ? {} : { upload: openUpload(request, reply) }),
       ...(refusal && { refusal }),
@@ -66,7 +72,7 @@ export function addRoute(
     const hasProxy = Boolean(recorder.access?.rules().publicOrigin);
     const onReply = (outcome: Reply): void => {
       endTurn();
-      send(reply, hasProxy ? withRelativeLink(outcome, row.path) : outcome, onBrokenReply);
+      send(reply, hasProxy ? withRelativeLink(outcome, row.path) : outcome, memory, onBrokenReply);
     };
 
     if (refusal === undefined)

@@ -237,18 +237,18 @@ export function writeDecoded(tokens: TokenList, index: number, sink: Sink, max: 
   return to - from;
 }
 
+/** An unprintable octet becomes `\DDD`. A quote (0x22) or a backslash (0x5c) gets a backslash in front. */
+const QUOTED_OCTETS = Array.from({ length: 256 }, (_, octet) => {
+  if (octet < 0x20 || octet >= 0x7f) return `\\${String(octet).padStart(3, "0")}`;
+  return (octet === 0x22 || octet === 0x5c ? "\\" : "") + String.fromCharCode(octet);
+});
+
 /** Formats octets as a quoted string, with the escapes of a zone file (RFC 1035 §5.1). */
 export function quotedText(octets: Uint8Array, at: number, size: number): string {
-  let text = '"';
-  for (let i = at; i < at + size; i += 1) {
-    const octet = octets[i]!;
-    // An unprintable octet becomes `\DDD`. A quote (0x22) or a backslash (0x5c) gets a backslash in
-    // front.
-    if (octet < 0x20 || octet >= 0x7f) text += `\\${String(octet).padStart(3, "0")}`;
-    else if (octet === 0x22 || octet === 0x5c) text += `\\${String.fromCharCode(octet)}`;
-    else text += String.fromCharCode(octet);
-  }
-  return text + '"';
+  // A string that is made with `+=` keeps each step, and would take 32 octets for each character.
+  const texts: string[] = [];
+  for (let i = at; i < at + size; i += 1) texts.push(QUOTED_OCTETS[octets[i]!]!);
+  return `"${texts.join("")}"`;
 }
 
 /** Writes a token as one character-string. Its length octet is filled in last. */

@@ -4,17 +4,22 @@
  * in the control thread.
  */
 import { reasonOf } from "../../base/common/reason.ts";
+import { requireRoom } from "../../base/system/budget/room.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
 import { EXPORT_SIZE_MAX, type ExportDocument } from "./document.ts";
 import { retryUntilMerged } from "./export.ts";
 import { readExport } from "./read-export.ts";
 
-/** The characters in one piece of the reply. */
-const PIECE_SIZE = 256 * 1024;
+/** An ExportDocument whose files are not yet in base64. */
+export interface ExportFiles {
+  readonly head: Omit<ExportDocument, "files">;
+  readonly files: readonly (readonly [path: string, octets: Uint8Array])[];
+  /** The octets of all files. */
+  readonly size: number;
+}
 
-/** The JSON of an ExportDocument, in pieces. */
-export type ExportReply = { readonly pieces: readonly string[] } | Refusal;
+export type ExportReply = ExportFiles | Refusal;
 
 export async function buildExportReply(config: string): Promise<ExportReply> {
   const content = await retryUntilMerged(config, (needsMerged) =>
@@ -30,27 +35,16 @@ export async function buildExportReply(config: string): Promise<ExportReply> {
     };
   }
 
+  // The way to the control thread takes two copies, and cannot be stopped.
+  requireRoom(2 * size);
   const { revision, resources, zones, warnings, removed, commit } = content;
-  const text = JSON.stringify({
+  const head = {
     revision,
     resources,
     zones,
     warnings: [...warnings],
     removed: [...removed],
-    files: allFiles.map(([path, octets]) => ({
-      path,
-      data: Buffer.from(octets).toString("base64"),
-    })),
     commit,
-  } satisfies ExportDocument);
-
-  // The JSON is escaped to ASCII, so that no piece ends inside a character.
-  const ascii = text.replace(
-    /[\u0080-\uffff]/g,
-    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
-  );
-  const pieces: string[] = [];
-  for (let offset = 0; offset < ascii.length; offset += PIECE_SIZE)
-    pieces.push(ascii.slice(offset, offset + PIECE_SIZE));
-  return { pieces };
+  };
+  return { head, files: allFiles, size };
 }

@@ -6,9 +6,10 @@
  */
 import { errorsOf } from "../../base/common/faults.ts";
 import { faultLine } from "../../reconciler/desired/unserved-text.ts";
-import { JSON_MEDIA, problemReply } from "../../runtime/http/problem.ts";
+import { JSON_MEDIA, problemReply, streamedReply } from "../../runtime/http/problem.ts";
 import { ERRORS_MAX, noQuery, one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
 import { exportShape } from "./document.ts";
+import type { ExportFiles } from "./job.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);
@@ -27,23 +28,29 @@ export const routes: readonly RouteRow[] = [
       one({ name: "Export", shape: exportShape }, "The files."),
       one("Problem", "The files have errors or are too large, see `detail`.", 422),
     ],
-    async handle(exports) {
-      const reply = await exports.buildReply();
+    async handle(exports, _, { memory }) {
+      const reply = await exports.buildReply(memory);
       if ("error" in reply) {
         const reasons = errorsOf(reply.faults ?? []).slice(0, ERRORS_MAX);
         return problemReply(422, `Nothing was exported: ${reply.error}.`, reasons.map(faultLine));
       }
 
-      return {
-        status: 200,
-        media: JSON_MEDIA,
-        body: "",
-        pieces: reply.pieces,
-        // Only gRPC needs the parsed document, so it is parsed on demand.
-        get document() {
-          return JSON.parse(reply.pieces.join(""));
-        },
-      };
+      return streamedReply(generateDocument(reply), JSON_MEDIA);
     },
   }),
 ];
+
+/** Octets of a file in one piece. It is a multiple of 3, so that only the last piece is padded. */
+const PIECE_SIZE = 48 * 1024;
+
+/** Yields the JSON of an ExportDocument. */
+function* generateDocument({ head, files }: ExportFiles): Generator<string> {
+  yield `${JSON.stringify(head).slice(0, -1)},"files":[`;
+  for (const [i, [path, octets]] of files.entries()) {
+    yield `${i === 0 ? "" : ","}{"path":${JSON.stringify(path)},"data":"`;
+    for (let at = 0; at < octets.length; at += PIECE_SIZE)
+      yield Buffer.from(octets.subarray(at, at + PIECE_SIZE)).toString("base64");
+    yield '"}';
+  }
+  yield "]}";
+}

@@ -200,15 +200,18 @@ function buildZoneText(
   );
   const rrsets = allSets.filter(({ rdatas }) => rdatas.length > 0);
   const includes = keepIncludes(place, soa, rrsets);
-  const [first = "", ...pieces] = generateMasterFile(
+  const pieces = generateMasterFile(
     soa,
     includes.rrsets.map((rrset) => withOpaque(rrset, opaqueOwners)),
   );
+  const first: string = pieces.next().value ?? "";
   const soaLine = rrsetToLines(soa);
   const head = soaLine + includes.directives + first.slice(soaLine.length);
 
   const exportLine = buildExportLine(sources, zone, basis?.file ?? undefined, dropChallenges);
-  const text = Buffer.concat([exportLine, head, ...pieces].map((piece) => Buffer.from(piece)));
+  // Each piece is encoded as it is made, because as a string it takes many times its length.
+  const rest = pieces.map((piece) => Buffer.from(piece));
+  const text = Buffer.concat([Buffer.from(exportLine + head), ...rest]);
   return { text, includes };
 }
 

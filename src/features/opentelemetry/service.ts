@@ -4,7 +4,7 @@
 import { buildOtlpSettings } from "../../reconciler/service-host/node-settings.ts";
 import { defineService, type Service } from "../../reconciler/service-host/service.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
-import { type Family, single } from "../../runtime/telemetry/metrics.ts";
+import { type AnyFamily, type Family, single } from "../../runtime/telemetry/metrics.ts";
 import type { OtlpSettings } from "../../runtime/telemetry/otlp.ts";
 import { createOtlpSender } from "../../runtime/telemetry/otlp-exporter.ts";
 import { createTracer, type Tracer } from "../../runtime/telemetry/tracer.ts";
@@ -12,7 +12,7 @@ import { createTracer, type Tracer } from "../../runtime/telemetry/tracer.ts";
 export interface OtlpService {
   readonly tracer: Tracer;
   /** Starts sending the metrics at the configured interval. Later calls do nothing. */
-  start(metrics: () => readonly Family[]): void;
+  start(metrics: () => readonly AnyFamily[]): void;
   metrics(): readonly Family[];
   close(): void;
 }
@@ -41,10 +41,17 @@ export function createOtlpService(
   const sender = createOtlpSender(settings, log);
   const results = { delivered: 0, failed: 0 };
   let timer: NodeJS.Timeout | undefined;
+  let isSending = false;
   let previousReason: string | null = null;
 
-  const send = async (metrics: () => readonly Family[]): Promise<void> => {
-    const reason = await sender.metrics(metrics());
+  const send = async (metrics: () => readonly AnyFamily[]): Promise<void> => {
+    // A slow collector gets fewer reports, and not several at once.
+    if (isSending) return;
+    const sending = sender.metrics(metrics());
+    isSending = true;
+    const reason = await sending.finally(() => {
+      isSending = false;
+    });
     results[reason === null ? "delivered" : "failed"] += 1;
 
     // An outage is logged once, not at each attempt.

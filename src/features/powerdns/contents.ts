@@ -19,7 +19,7 @@ import { currentRoot } from "../../serving/table/publish.ts";
 import { copiedRRsets, sourceZone, zoneNode } from "../../serving/table/zone-records.ts";
 import { measureZone } from "../../serving/table/zone-volume.ts";
 import { service as acmeService } from "../acme/service.ts";
-import { reserveNames } from "./copies.ts";
+import { requireRoomForText } from "../zones/records/records.ts";
 import {
   extraKey,
   isUnlisted,
@@ -49,8 +49,6 @@ export interface ZoneContents {
    * pause.
    */
   readonly rrsets: Iterable<RRsetDocument | null>;
-  /** Releases the reserved memory. Call it after reading `rrsets`. */
-  readonly release: () => void;
 }
 
 /** Reads the current RRsets of a zone, or only those of `owner`. */
@@ -67,11 +65,10 @@ export async function readZoneContents(
 
   const { table, control } = host.memory;
   const header = sourceZone(table, currentRoot(control), nameFromText(apex)!);
-  if (header === null) return { serial: null, rrsets: [], release: reserveNames(0) };
+  if (header === null) return { serial: null, rrsets: [] };
 
   const challengeRdatas = listChallengeRdatas(host, apex);
   if (owner === null) requireRoom(measureZone(table, header).octets);
-  const release = reserveNames(owner === null ? header.ownerCount : 1);
   const served = owner === null ? copiedRRsets(table, header) : readServedRRsets(host, apex, owner);
 
   function* generateDocuments(): Generator<RRsetDocument | null> {
@@ -94,6 +91,7 @@ export async function readZoneContents(
       const key = extraKey(ownerText, servedSet.type);
       const rrset = withoutRdatas(servedSet, challengeRdatas.get(key));
       if (rrset.rdatas.length === 0 || isUnlisted(rrset, extras.get(key))) continue;
+      requireRoomForText(rrset);
       const extra = takeExtra(key);
       const records = listSortedRecords(
         listRecordTexts(rrset, extra),
@@ -123,7 +121,7 @@ export async function readZoneContents(
     }
   }
 
-  return { serial: header.serial, rrsets: generateDocuments(), release };
+  return { serial: header.serial, rrsets: generateDocuments() };
 }
 
 /** Reads the served RRsets of one name. */

@@ -69,7 +69,7 @@ export async function replaceRecords(
     }
   }
 
-  await finishInSlices(collectEdits()).finally(present.release);
+  await finishInSlices(collectEdits());
   await commitEdits(call, zone, [...edits.values()]);
 }
 

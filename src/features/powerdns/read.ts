@@ -3,17 +3,18 @@
  * The operations of the PowerDNS API that list, read, export and search zones. Their replies are
  * not paged and may be large, so the lists and exports are generated while they are sent.
  */
+import { requireRoom } from "../../base/system/budget/room.ts";
 import { isSubdomain, lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
-import { type Reply, TEXT_MEDIA } from "../../runtime/http/problem.ts";
+import { type Reply, streamedReply, TEXT_MEDIA } from "../../runtime/http/problem.ts";
 import { mayRead } from "../../runtime/http/rights.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import { nameAt, nameToPowerDnsId, quoted, Refusal } from "../../runtime/powerdns/fields.ts";
-import { documentReply, listPieces, piecesReply } from "../../runtime/powerdns/protocol.ts";
+import { DIALECT_MEDIA, documentReply, listPieces } from "../../runtime/powerdns/protocol.ts";
 import { typeOf } from "../../runtime/powerdns/rrsets.ts";
+import { reserveZoneCopy } from "../zones/records/zone-copy.ts";
 import type { ZoneResource } from "../zones/resource.ts";
 import { type Call, isShown, readQueryParameter, requireZone } from "./call.ts";
 import { type RRsetDocument, readZoneContents, typeToPowerDnsText } from "./contents.ts";
-import { reserveCopy } from "./copies.ts";
 import { buildZoneDetails, buildZoneOutline, buildZoneSummary } from "./settings.ts";
 
 export function listZones(call: Call): Reply {
@@ -26,7 +27,7 @@ export function listZones(call: Call): Reply {
   function* summaries(): Generator<object | null> {
     for (const zone of resources) yield isListed(call, zone) ? describe(call.host, zone) : null;
   }
-  return piecesReply(listPieces(summaries()));
+  return streamedReply(listPieces(summaries()), DIALECT_MEDIA);
 }
 
 const isListed = ({ request }: Call, zone: ZoneResource | null): zone is ZoneResource =>
@@ -61,7 +62,9 @@ export async function makePowerDnsZoneReply(
 
   const typeParameter = owner === null ? "ANY" : (readQueryParameter(call, "rrset_type") ?? "ANY");
   const type = typeToPowerDnsText(typeOf(typeParameter));
-  const { serial, rrsets, release } = await readZoneContents(host, zone.zone, owner);
+  // The reply to the creation of a zone does not wait, because it could not be refused any more.
+  if (owner === null && status === 200) await reserveZoneCopy(host.memory, zone.zone, call.request);
+  const { serial, rrsets } = await readZoneContents(host, zone.zone, owner);
   const head = JSON.stringify(buildZoneDetails(host, { ...zone, serial: serial ?? 0 }));
   function* pieces(): Generator<string> {
     // Drop the closing brace of `head`, and continue the object with the RRsets.
@@ -71,7 +74,7 @@ export async function makePowerDnsZoneReply(
     );
     yield "}\n";
   }
-  return { ...piecesReply(pieces(), status), release };
+  return streamedReply(pieces(), DIALECT_MEDIA, status);
 }
 
 function parseOwnerParameter(text: string): Uint8Array {
@@ -81,12 +84,9 @@ function parseOwnerParameter(text: string): Uint8Array {
 }
 
 /** Replies with the zone as a master file, wrapped in JSON if the client accepts that. */
-export function exportZone(call: Call): Reply {
-  const { zone } = requireZone(call);
-  const { file, release } = copyZoneFile(call, zone);
-  if (!call.request.accept.includes("application/json")) {
-    return { ...piecesReply(file, 200, TEXT_MEDIA), release };
-  }
+export async function exportZone(call: Call): Promise<Reply> {
+  const file = (await call.zones.zoneFile(requireZone(call).zone, call.request)) ?? [];
+  if (!call.request.accept.includes("application/json")) return streamedReply(file, TEXT_MEDIA);
 
   function* pieces(): Generator<string> {
     yield '{"zone":"';
@@ -94,18 +94,7 @@ export function exportZone(call: Call): Reply {
     for (const piece of file) yield JSON.stringify(piece).slice(1, -1);
     yield '"}\n';
   }
-  return { ...piecesReply(pieces()), release };
-}
-
-/** Copies the zone under a reservation, which ends at once if the copy fails. */
-function copyZoneFile({ host, zones }: Call, apex: string) {
-  const release = reserveCopy(host, apex);
-  try {
-    return { file: zones.zoneFile(apex) ?? [], release };
-  } catch (error) {
-    release();
-    throw error;
-  }
+  return streamedReply(pieces(), DIALECT_MEDIA);
 }
 
 const RESULTS_DEFAULT = 100;
@@ -134,8 +123,14 @@ export async function search(call: Call): Promise<Reply> {
   const matchesPattern = (text: string): boolean =>
     matchesWildcardPattern(pattern, text.toLowerCase());
   const results: object[] = [];
+  let size = 0;
   const addResult = <T extends { readonly object_type: string }>(result: T): void => {
-    if (wantedType === "all" || wantedType === result.object_type) results.push(result);
+    const isWanted = wantedType === "all" || wantedType === result.object_type;
+    if (!isWanted || results.length + 1 > maxResults) return;
+    results.push(result);
+    // The reply has no pages, so it is refused if its results would take half of the room.
+    size += JSON.stringify(result).length;
+    requireRoom(size);
   };
 
   const apexes: string[] = [];
@@ -153,7 +148,8 @@ export async function search(call: Call): Promise<Reply> {
 
   for (const zone of wantedType === "zone" ? [] : apexes) {
     if (results.length >= maxResults) break;
-    const { rrsets, release } = await readZoneContents(call.host, zone);
+    await reserveZoneCopy(call.host.memory, zone, call.request);
+    const { rrsets } = await readZoneContents(call.host, zone);
     function* searchRRsets(): Generator<void> {
       for (const rrset of rrsets) {
         if (results.length >= maxResults) return;
@@ -161,9 +157,9 @@ export async function search(call: Call): Promise<Reply> {
         yield;
       }
     }
-    await finishInSlices(searchRRsets()).finally(release);
+    await finishInSlices(searchRRsets());
   }
-  return documentReply(results.slice(0, maxResults));
+  return { ...streamedReply(listPieces(results), DIALECT_MEDIA), holds: size };
 }
 
 type TextTest = (text: string) => boolean;

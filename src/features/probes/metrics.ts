@@ -7,10 +7,13 @@
  * possible status, with 1 for the present one. So a query for one status always finds its series,
  * and no series ends when the status changes. Authors and reasons are not labels, because they are
  * free text with any number of values.
+ *
+ * The samples are made while they are sent: for the endpoints and verdicts at the start of the
+ * scrape, with the loads and probe results of the moment.
  */
 
 import type { CoreView } from "../../reconciler/core/state.ts";
-import { type Family, family } from "../../runtime/telemetry/metrics.ts";
+import { type LongFamily, longFamily } from "../../runtime/telemetry/metrics.ts";
 import type { Transition } from "../../runtime/telemetry/transitions.ts";
 import { listRegionalOutages } from "../../steering/health/endpoint-status.ts";
 import type { Track } from "../../steering/health/track.ts";
@@ -21,56 +24,55 @@ import { listVisibleEndpoints } from "../../steering/rules/endpoints.ts";
 
 type EndpointLabels = Readonly<Record<"endpoint" | "pool" | "pop", string>>;
 
-export function buildEndpointMetrics(core: CoreView): readonly Family[] {
+export function buildEndpointMetrics(core: CoreView): readonly LongFamily[] {
   const { endpoints, verdicts } = servingConfiguration(core);
-  const rows = listVisibleEndpoints(endpoints).map(({ id: endpoint, pool, pop }, i) => ({
-    labels: { endpoint, pool, pop: pop.id },
-    verdict: verdicts[i]!,
-  }));
+  const visible = listVisibleEndpoints(endpoints);
+  const rows = () =>
+    visible.values().map(({ id: endpoint, pool, pop }, i) => ({
+      labels: { endpoint, pool, pop: pop.id },
+      verdict: verdicts[i]!,
+    }));
 
   return [
-    family(
+    longFamily(
       "azimuth_endpoint_up",
-      rows.map(({ labels, verdict }) => ({ labels, value: verdict.status === "up" ? 1 : 0 })),
+      rows().map(({ labels, verdict }) => ({ labels, value: verdict.status === "up" ? 1 : 0 })),
     ),
-    family(
+    longFamily(
       "azimuth_endpoint_status",
-      rows.flatMap(({ labels, verdict }) =>
+      rows().flatMap(({ labels, verdict }) =>
         healthStatuses.map((status) => ({
           labels: { ...labels, status },
           value: verdict.status === status ? 1 : 0,
         })),
       ),
     ),
-    family(
+    longFamily(
       "azimuth_endpoint_forced",
-      rows.flatMap(({ labels, verdict: { forced } }) =>
+      rows().flatMap(({ labels, verdict: { forced } }) =>
         forced === null ? [] : [{ labels: { ...labels, state: forced.state }, value: 1 }],
       ),
     ),
-    family(
+    longFamily(
       "azimuth_endpoint_down_for_region",
-      rows.flatMap(({ labels, verdict }) =>
+      rows().flatMap(({ labels, verdict }) =>
         listRegionalOutages(verdict)
           .filter(({ browsers }) => !browsers)
           .map(({ region }) => ({ labels: { ...labels, region }, value: 1 })),
       ),
     ),
-    ...buildLoadMetrics(
-      core,
-      rows.map(({ labels }) => labels),
-    ),
-    family(
+    ...buildLoadMetrics(core, () => rows().map(({ labels }) => labels)),
+    longFamily(
       "azimuth_endpoint_probe_rtt_seconds",
-      rows.flatMap(({ labels }) => {
+      rows().flatMap(({ labels }) => {
         // If an address has several probes, the slowest counts.
         const ofAddress = samplePerAddress(core, labels, ({ rttMs }) => rttMs, Math.max);
         return ofAddress.map((sample) => ({ ...sample, value: sample.value / 1000 }));
       }),
     ),
-    family(
+    longFamily(
       "azimuth_endpoint_certificate_expiry_timestamp_seconds",
-      rows.flatMap(({ labels }) => {
+      rows().flatMap(({ labels }) => {
         const endOf = ({ certificate }: Track) => certificate?.toSecs ?? null;
         return samplePerAddress(core, labels, endOf, Math.min);
       }),
@@ -94,13 +96,15 @@ export function createStatusChangeCounter(core: CoreView) {
       if (counts.size <= 2 * servingConfiguration(core).endpoints.endpoints.length) return;
       counts = new Map(listShown().map(({ id }) => [id, counts.get(id) ?? 0]));
     },
-    family: (): Family =>
-      family(
+    family: (): LongFamily =>
+      longFamily(
         "azimuth_endpoint_changes_total",
-        listShown().map(({ id: endpoint, pool, pop }) => ({
-          labels: { endpoint, pool, pop: pop.id },
-          value: counts.get(endpoint) ?? 0,
-        })),
+        listShown()
+          .values()
+          .map(({ id: endpoint, pool, pop }) => ({
+            labels: { endpoint, pool, pop: pop.id },
+            value: counts.get(endpoint) ?? 0,
+          })),
       ),
   };
 }
@@ -110,47 +114,51 @@ export function createStatusChangeCounter(core: CoreView) {
  */
 function buildLoadMetrics(
   core: CoreView,
-  endpointLabels: readonly EndpointLabels[],
-): readonly Family[] {
-  const withLoad = endpointLabels.flatMap((labels) => {
-    const load = describeEndpointLoad(core.loadTable, labels.endpoint);
-    return load === null ? [] : [{ labels, ...load }];
-  });
-  if (withLoad.length === 0) return [];
+  listLabels: () => IteratorObject<EndpointLabels>,
+): readonly LongFamily[] {
+  const withLoad = () =>
+    listLabels().flatMap((labels) => {
+      const load = describeEndpointLoad(core.loadTable, labels.endpoint);
+      return load === null ? [] : [{ labels, ...load }];
+    });
+  if (core.loadTable.plan.endpoints.size === 0 || withLoad().next().done) return [];
 
-  const resources = withLoad.flatMap(({ labels }) =>
-    listEndpointResources(core.loadTable, labels.endpoint).flatMap(({ name, fact }) =>
-      fact === null ? [] : [{ labels: { ...labels, resource: name }, ...fact }],
-    ),
-  );
+  const resources = () =>
+    withLoad().flatMap(({ labels }) =>
+      listEndpointResources(core.loadTable, labels.endpoint).flatMap(({ name, fact }) =>
+        fact === null ? [] : [{ labels: { ...labels, resource: name }, ...fact }],
+      ),
+    );
   const ofResources = [
-    family(
+    longFamily(
       "azimuth_endpoint_resource_load",
-      resources.map(({ labels, load }) => ({ labels, value: load })),
+      resources().map(({ labels, load }) => ({ labels, value: load })),
     ),
-    family(
+    longFamily(
       "azimuth_endpoint_resource_capacity",
-      resources.flatMap(({ labels, capacity }) =>
+      resources().flatMap(({ labels, capacity }) =>
         capacity === 0 ? [] : [{ labels, value: capacity }],
       ),
     ),
   ];
 
   return [
-    ...(resources.length === 0 ? [] : ofResources),
-    family(
+    ...(resources().next().done ? [] : ofResources),
+    longFamily(
       "azimuth_endpoint_load",
-      withLoad.flatMap(({ labels, fact }) => (fact === null ? [] : [{ labels, value: fact.load }])),
+      withLoad().flatMap(({ labels, fact }) =>
+        fact === null ? [] : [{ labels, value: fact.load }],
+      ),
     ),
-    family(
+    longFamily(
       "azimuth_endpoint_load_capacity",
-      withLoad.flatMap(({ labels, fact }) =>
+      withLoad().flatMap(({ labels, fact }) =>
         fact === null || fact.capacity === 0 ? [] : [{ labels, value: fact.capacity }],
       ),
     ),
-    family(
+    longFamily(
       "azimuth_endpoint_load_unknown",
-      withLoad.flatMap(({ labels, fact, refusal }) =>
+      withLoad().flatMap(({ labels, fact, refusal }) =>
         fact === null
           ? [{ labels: { ...labels, cause: refusal?.cause ?? "waiting" }, value: 1 }]
           : [],
@@ -170,8 +178,12 @@ function samplePerAddress(
   choose: (a: number, b: number) => number,
 ) {
   // The keys of the endpoint's probe targets: those for its IPv4 address, for its IPv6 address, and
-  // for the endpoint as a whole.
-  const { v4, v6, whole } = servingConfiguration(core).targets.endpoints.get(labels.endpoint)!;
+  // for the endpoint as a whole. It has none if it was removed during the scrape.
+  const {
+    v4,
+    v6,
+    whole = [],
+  } = servingConfiguration(core).targets.endpoints.get(labels.endpoint) ?? {};
   const chosen = new Map<string, number>();
   for (const key of [...(v4 ?? []), ...(v6 ?? []), ...whole]) {
     // `probed` has each target by its key, and `tracks` its results.

@@ -5,7 +5,11 @@
  * cluster never see them.
  */
 
-import { type Family, family } from "../../runtime/telemetry/metrics.ts";
+import {
+  dropRepeatedSamples,
+  type LongFamily,
+  longFamily,
+} from "../../runtime/telemetry/metrics.ts";
 import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
 import { addressWithPort, probeIdOf, type TargetPlan } from "../../steering/health/targets.ts";
 import {
@@ -26,7 +30,7 @@ export interface Observed {
   take(outcomes: readonly Outcome[]): void;
   /** The observing probes of one `pool/endpoint`, with their results. */
   of(endpoint: string): readonly Observation[];
-  families(): readonly Family[];
+  families(): readonly LongFamily[];
 }
 
 export interface ObservedOptions {
@@ -77,30 +81,30 @@ export function createObserved({ plan, transitions, now, wallTime }: ObservedOpt
     of: listForEndpoint,
     families() {
       if (getObservations().size === 0) return [];
-      return buildMetrics(
-        [...plan().endpoints.keys()].map((endpoint) => [endpoint, listForEndpoint(endpoint)]),
-      );
+      return buildMetrics([...plan().endpoints.keys()], listForEndpoint);
     },
   };
 }
 
 function buildMetrics(
-  byEndpoint: readonly (readonly [string, readonly Observation[]])[],
-): readonly Family[] {
+  endpoints: readonly string[],
+  listForEndpoint: Observed["of"],
+): readonly LongFamily[] {
   const samplesOf = (measure: (track: Track) => number | null) =>
-    byEndpoint.flatMap(([endpoint, observations]) =>
-      observations.flatMap(({ target, track }) => {
+    endpoints.values().flatMap((endpoint) => {
+      const samples = listForEndpoint(endpoint).flatMap(({ target, track }) => {
         const value = track.status === "unknown" ? null : measure(track);
         const labels = { endpoint, probe: probeIdOf(target.probe), address: target.address };
         return value === null ? [] : [{ labels, value }];
-      }),
-    );
+      });
+      return dropRepeatedSamples(samples);
+    });
   return [
-    family(
+    longFamily(
       "azimuth_observed_probe_up",
       samplesOf(({ status }) => (status === "up" ? 1 : 0)),
     ),
-    family(
+    longFamily(
       "azimuth_observed_probe_rtt_seconds",
       samplesOf(({ rttMs }) => (rttMs === null ? null : rttMs / 1000)),
     ),

@@ -245,7 +245,8 @@ function buildAddressStatus(
 
 function buildDelayStatus(host: Host, id: string, pool: string): EndpointStatus["delay"] {
   const { endpoints, delays } = servingConfiguration(host.loop.core);
-  const rule = endpoints.pools.get(pool)!.delay;
+  // The pool may have been removed while a long list is sent.
+  const rule = endpoints.pools.get(pool)?.delay ?? null;
   const delay = rule === null ? null : findPendingDelay(delays.get(id) ?? {}, rule);
   if (delay === null) return null;
 

@@ -12,7 +12,13 @@ import {
   readResource,
 } from "../../reconciler/resources/read.ts";
 import type { Resource } from "../../reconciler/resources/types.ts";
-import { LIMIT_MAX, longPageReply, type PageQuery, pageReply } from "../../runtime/http/paging.ts";
+import {
+  isWholeList,
+  LIMIT_MAX,
+  longPageReply,
+  type PageQuery,
+  sortAfterCursor,
+} from "../../runtime/http/paging.ts";
 import type { Reply } from "../../runtime/http/problem.ts";
 import type { ResourceDocument } from "../../state/documents/schema-resources.ts";
 import {
@@ -36,7 +42,11 @@ export function resourceToDocument(resource: Resource): ResourceDocument {
 const cursorOf = (document: ResourceDocument): string =>
   `${document.kind} ${document.id} ${document.zone ?? ""}`;
 
-export async function buildResourceListReply(
+/** The same as `cursorOf` of its document. */
+const cursorOfKey = (key: ResourceKey): string =>
+  `${key.kind} ${fullId(key)} ${key.kind === "names" ? key.parent : ""}`;
+
+export function buildResourceListReply(
   served: Readable,
   query: ListQuery,
   path: string,
@@ -54,7 +64,7 @@ export async function buildResourceListReply(
       (key) => !onlyChanged || differsFromFiles(served, key),
     );
 
-  if (page.limit === undefined && page.cursor === "") {
+  if (isWholeList(page)) {
     const allKeys = kinds.values().flatMap((listedKind) =>
       listedKind === "names"
         ? listSteeredNamesByZone(served, onlyChanged)
@@ -72,13 +82,10 @@ export async function buildResourceListReply(
         )
       : [...listKeys(listedKind)],
   );
-  const reply = pageReply(keys.map(read).filter(isShown), cursorOf, page, path);
-
-  // The link to the next page must keep the filters.
-  const link = reply.headers?.["link"];
-  if (link === undefined) return reply;
-  const filter = new URLSearchParams({ changed, ...(kind && { kind }) });
-  return { ...reply, headers: { link: link.replace("?", `?${filter}&`) } };
+  // Only the resources of the page are read. The link to the next page keeps the filters.
+  const all = sortAfterCursor(keys, cursorOfKey, page.cursor).values().map(read);
+  const filteredPage = { changed, kind, ...page };
+  return longPageReply({ all, isShown, keyOf: cursorOf }, filteredPage, path);
 }
 
 /**
@@ -105,7 +112,7 @@ function findNextNames(
   for (const listNamesFrom of listSteeredNamesByZone(served, onlyChanged)) {
     let count = 0;
     for (const key of listNamesFrom(from)) {
-      const keyCursor = `names ${key.id} ${key.parent}`;
+      const keyCursor = cursorOfKey(key);
       if (keyCursor > bound || count > limit) break;
       if (keyCursor <= cursor || !isShown(key)) continue;
       best.push([keyCursor, key]);

@@ -19,10 +19,14 @@ import { answersByPart, sumAnswersByPolicyAndPop } from "../../runtime/dataplane
 import type { ThreadReport, XdpStatus } from "../../runtime/dataplane/threads.ts";
 import { answersByZone } from "../../runtime/dataplane/zone-tallies.ts";
 import {
+  type AnyFamily,
   counterFamilies,
+  dropRepeatedSamples,
   durationSamples,
   type Family,
   family,
+  type LongFamily,
+  longFamily,
   single,
 } from "../../runtime/telemetry/metrics.ts";
 import { processFamilies } from "../../runtime/telemetry/process.ts";
@@ -55,7 +59,7 @@ export function countServedZones({ loop, configuration }: Host): number {
 export function listServerMetrics(
   host: Host,
   { threads, xdp, listen }: Reported,
-): readonly Family[] {
+): readonly AnyFamily[] {
   const { memory, loop, data } = host;
   const { state } = host.configuration;
   const { failed, stale } = countZonesByState(loop);
@@ -122,25 +126,27 @@ function policyLabels(id: string): { policy: string; branch?: string } {
 
 /** The most series by policy and POP. A scrape of them takes seconds, and their text 20 MB. */
 const POP_SERIES_MAX = 262_144;
+/** The count of one series in memory. Octets. */
+const COUNT_NEED = 64;
 
 /**
  * Returns the answers by policy and POP. Beyond POP_SERIES_MAX the smallest series are omitted.
  * `tallies` are the counters of steered answers, and `readers` is the number of readers to sum
  * over.
  */
-export function buildPopFamilies(tallies: Tallies, readers: number): Family[] {
+export function buildPopFamilies(tallies: Tallies, readers: number): AnyFamily[] {
   const counts = sumAnswersByPolicyAndPop(tallies, readers);
   const shown =
     counts.length <= POP_SERIES_MAX
       ? counts
       : counts.toSorted((a, b) => b.answers - a.answers).slice(0, POP_SERIES_MAX);
-  const samples = shown.map(({ policy, pop, answers }) => ({
+  const samples = shown.values().map(({ policy, pop, answers }) => ({
     labels: { ...policyLabels(policy), pop },
     value: answers,
   }));
 
   return [
-    family("azimuth_steered_answers_total", samples),
+    longFamily("azimuth_steered_answers_total", samples, COUNT_NEED * shown.length),
     family("azimuth_steered_series_omitted", [{ labels: {}, value: counts.length - shown.length }]),
     family("azimuth_steered_policies_combined", [
       { labels: {}, value: tallies.present?.others.size ?? 0 },
@@ -173,12 +179,12 @@ const REGION_SERIES_MAX = 250;
  * series, labelled "first to last". A series without answers is left out. For example, with 1000
  * regions in 500 parts, the first series has parts 0 and 1, and so regions 0 to 3.
  */
-function buildRegionFamily(host: Host): Family {
+function buildRegionFamily(host: Host): LongFamily {
   const { core, publisher } = host.loop;
   const { tallies } = publisher;
   const counts = answersByPart(tallies, readersEnd(host.data));
 
-  const samples = [...counts].flatMap(([policy, parts]) => {
+  const samples = counts.entries().flatMap(([policy, parts]) => {
     const regions = core.policies.get(policy)?.structure.regions ?? [];
     const countedRegions = tallies.present?.policies.get(policy)?.regions;
     // If the numbers differ, another configuration is about to come into force. A hidden policy
@@ -186,7 +192,7 @@ function buildRegionFamily(host: Host): Family {
     if (regions.length !== countedRegions || isHidden(policy)) return [];
 
     const seriesCount = Math.min(parts.length, REGION_SERIES_MAX);
-    return Array.from({ length: seriesCount }, (_, i) => {
+    const series = Array.from({ length: seriesCount }, (_, i) => {
       // `runStart(i, n, k)` is where run `i` begins if `n` items are cut into `k` runs. The ends
       // are exclusive.
       const [firstPart, endPart] = [i, i + 1].map((index) =>
@@ -200,6 +206,9 @@ function buildRegionFamily(host: Host): Family {
       const value = parts.subarray(firstPart, endPart).reduce((sum, count) => sum + count, 0);
       return { labels: { ...policyLabels(policy), region }, value };
     }).filter(({ value }) => value > 0);
+    // Two regions may have the same name.
+    return dropRepeatedSamples(series);
   });
-  return family("azimuth_steered_region_answers_total", samples);
+  const holds = counts.values().reduce((sum, parts) => sum + parts.byteLength, 0);
+  return longFamily("azimuth_steered_region_answers_total", samples, holds);
 }

@@ -5,8 +5,9 @@
  * The samples stay, under pseudonyms, so that alerts still fire.
  */
 import { createHmac, randomBytes } from "node:crypto";
+import { LRUCache } from "lru-cache";
 import { indexById, remembered } from "../../base/common/remembered.ts";
-import type { Family, Sample } from "../../runtime/telemetry/metrics.ts";
+import type { AnyFamily, Sample } from "../../runtime/telemetry/metrics.ts";
 import { collectPolicyReach } from "../../steering/resource/chain.ts";
 import { listSteeredPolicyIds } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
@@ -21,11 +22,14 @@ const HIDDEN_LABELS = [...ZONE_LABELS, ...ID_LABELS, "probe", "address"];
 /** Random, because a plain hash of a name can be guessed. */
 const PSEUDONYM_KEY = randomBytes(16);
 
+/** Neighbouring samples have the same endpoint or pool, so few pseudonyms need to be kept. */
+const CACHED_MAX = 100;
+
 /** `state` is null while only a saved table is served. All names are hidden then. */
 export function hidePrivateLabels(
-  families: readonly Family[],
+  families: readonly AnyFamily[],
   state: State | null,
-): readonly Family[] {
+): readonly AnyFamily[] {
   const names = state && collectPrivateNames(state);
   if (names?.size === 0) return families;
 
@@ -35,10 +39,14 @@ export function hidePrivateLabels(
     names === null ||
     ZONE_LABELS.some((label) => names.has(String(labels[label] ?? ""))) ||
     ID_LABELS.some((label) => names.has(String(labels[label] ?? "").split(/[/~]/, 1)[0]!));
-  return families.map((family) => ({
-    ...family,
-    samples: family.samples.map((sample) => (isPrivate(sample) ? withPseudonyms(sample) : sample)),
-  }));
+  const pseudonyms = new LRUCache<string, string>({ max: CACHED_MAX, memoMethod: makePseudonym });
+  const hide = (sample: Sample) =>
+    isPrivate(sample) ? withPseudonyms(sample, pseudonyms) : sample;
+  return families.map((family) =>
+    "holds" in family
+      ? { ...family, samples: family.samples.map(hide) }
+      : { ...family, samples: family.samples.map(hide) },
+  );
 }
 
 const collectPrivateNames = remembered(({ zones, policies }: State): ReadonlySet<string> => {
@@ -62,11 +70,14 @@ const collectPrivateNames = remembered(({ zones, policies }: State): ReadonlySet
   return new Set([...privateZones.map(({ apex }) => apex), ...privateIds]);
 });
 
-function withPseudonyms(sample: Sample): Sample {
+function withPseudonyms(sample: Sample, pseudonyms: LRUCache<string, string>): Sample {
   const labels = Object.entries(sample.labels).map(([label, value]) => {
     if (!HIDDEN_LABELS.includes(label) || value === "") return [label, value];
-    const digest = createHmac("sha256", PSEUDONYM_KEY).update(String(value)).digest("hex");
-    return [label, `private-${digest.slice(0, 12)}`];
+    return [label, pseudonyms.memo(String(value))];
   });
   return { ...sample, labels: Object.fromEntries(labels) };
+}
+
+function makePseudonym(name: string): string {
+  return `private-${createHmac("sha256", PSEUDONYM_KEY).update(name).digest("hex").slice(0, 12)}`;
 }

@@ -3,7 +3,7 @@
 
 import * as z from "zod";
 import { deferStrictObject } from "../../base/common/deferred-object.ts";
-import { jsonReply, type Reply, textReply } from "../../runtime/http/problem.ts";
+import { jsonReply, type Reply, streamedReply, textReply } from "../../runtime/http/problem.ts";
 import {
   ANONYMOUS,
   METRICS_MEDIA,
@@ -13,6 +13,7 @@ import {
   type RouteRow,
   routeOf,
 } from "../../runtime/http/route.ts";
+import { generateExposition, measureFamilies } from "../../runtime/telemetry/metrics.ts";
 import type { Condition } from "../../state/documents/documents.ts";
 import { service } from "./service.ts";
 
@@ -30,8 +31,11 @@ export const routes: readonly RouteRow[] = [
       legacy: z.enum(["true", "false"]).optional().describe("Has no effect."),
     })),
     replies: [{ status: 200, doc: "The metrics.", body: METRICS_MEDIA }],
-    handle: (server, _, { caller }) =>
-      textReply(server.metricsText(caller === ANONYMOUS), 200, METRICS_MEDIA),
+    handle(server, _, { caller }) {
+      const families = server.allMetrics(caller === ANONYMOUS);
+      const reply = streamedReply(generateExposition(families), METRICS_MEDIA);
+      return { ...reply, holds: measureFamilies(families) };
+    },
   }),
   route({
     id: "getHealth",

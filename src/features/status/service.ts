@@ -18,7 +18,7 @@ import { counterBlock } from "../../runtime/dataplane/memory.ts";
 import { tableUse } from "../../runtime/dataplane/publisher.ts";
 import { countReaderQueries, listCountingReaders } from "../../runtime/dataplane/reader-counts.ts";
 import type { ThreadReport, XdpStatus } from "../../runtime/dataplane/threads.ts";
-import { exposition } from "../../runtime/telemetry/metrics.ts";
+import type { AnyFamily } from "../../runtime/telemetry/metrics.ts";
 import { digestText } from "../../serving/table/digest.ts";
 import { currentEpoch, OFFLINE, observedBy } from "../../serving/table/publish.ts";
 import type { Condition, Status, ThreadStatus } from "../../state/documents/documents.ts";
@@ -43,7 +43,8 @@ import { buildXdpDocument, listXdpWarnings, readXdpCounts } from "./xdp.ts";
 import { RecentXdp } from "./xdp-part.ts";
 
 export interface StatusService extends Service {
-  metricsText(hidesPrivate: boolean): string;
+  /** The metrics of all services. */
+  allMetrics(hidesPrivate: boolean): readonly AnyFamily[];
   /** The process works: threads run, sockets are bound. */
   live(): Condition;
   /**
@@ -135,10 +136,10 @@ export const service = defineService("status", (host): StatusService => {
         ...certificates.flatMap((watch) => watch.symptoms()),
       ];
     },
-    metricsText(hidesPrivate) {
+    allMetrics(hidesPrivate) {
       const families = services.metrics();
       const known = loop.core.isConfigured ? loop.core.desired : null;
-      return exposition(hidesPrivate ? hidePrivateLabels(families, known) : families);
+      return hidesPrivate ? hidePrivateLabels(families, known) : families;
     },
     live: () => checkLiveness(host),
     ready: () => checkReadiness(host, reported.threads, whyUnserved()),

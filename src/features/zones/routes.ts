@@ -13,7 +13,7 @@ import {
   jsonReply,
   problemReply,
   type Reply,
-  textReply,
+  streamedReply,
 } from "../../runtime/http/problem.ts";
 import { accessTo, createReadTest, mayCreateZones, mayRead } from "../../runtime/http/rights.ts";
 import {
@@ -26,8 +26,6 @@ import {
   type RouteRow,
   routeOf,
 } from "../../runtime/http/route.ts";
-import { createTurns } from "../../runtime/http/turns.ts";
-import { inSlices } from "../../runtime/http/work-queue.ts";
 import { type ZoneAction, type ZoneStatus, zoneActions } from "../../state/documents/documents.ts";
 import type { SteeredName } from "../../steering/resource/types.ts";
 import { importRoutes } from "./import-routes.ts";
@@ -109,7 +107,7 @@ export const routes: readonly RouteRow[] = [
       { status: 200, doc: "The master file.", body: PLAIN_MEDIA },
       one("Problem", "There is no such zone, or it has no data.", 404),
     ],
-    handle: (zones, _, request) => answerZoneFile(zones, request.params["zone"] ?? ""),
+    handle: (zones, _, request) => answerZoneFile(zones, request),
   }),
   route({
     id: "listZoneSteeredNames",
@@ -276,21 +274,9 @@ function answerSteeredNames(
   return longPageReply({ all, isShown, keyOf: rowToCursor }, query, path);
 }
 
-const inTurn = createTurns();
-
-/**
- * Replies with a zone as a master file. Requests take turns, because each needs a copy of its zone.
- */
-function answerZoneFile(zones: ZoneService, zone: string): Promise<Reply> {
-  return inTurn("zone file", async () => {
-    const name = nameFromText(zone);
-    const file = name === null ? null : zones.zoneFile(nameToText(lowerName(name)));
-    if (file === null) return problemReply(404, `There is no zone ${zone}.`);
-
-    // The pieces are kept as octets, because a million short strings would keep the garbage
-    // collector busy.
-    const pieces: Buffer[] = [];
-    await inSlices(file, (piece) => void pieces.push(Buffer.from(piece)));
-    return textReply(Buffer.concat(pieces).toString(), 200, "text/plain");
-  });
+async function answerZoneFile(zones: ZoneService, request: RouteRequest): Promise<Reply> {
+  const zone = request.params["zone"] ?? "";
+  const name = nameFromText(zone);
+  const file = name && (await zones.zoneFile(nameToText(lowerName(name)), request));
+  return file ? streamedReply(file, PLAIN_MEDIA) : problemReply(404, `There is no zone ${zone}.`);
 }

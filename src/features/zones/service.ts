@@ -16,6 +16,7 @@ import { defineService, type Host, type Service } from "../../reconciler/service
 import type { SecondaryStatus, SecondarySummary } from "../../runtime/dataplane/transfer-link.ts";
 import type { ZoneChange } from "../../runtime/dataplane/zone-change.ts";
 import { createReadTest } from "../../runtime/http/rights.ts";
+import type { RouteRequest } from "../../runtime/http/route.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import type {
   ChangeResult,
@@ -43,6 +44,7 @@ import { collectCatalogMetrics, collectSerialMetrics, collectZoneMetrics } from 
 import { createRebases } from "./rebases.ts";
 import type { Found, Search } from "./records/record-search.ts";
 import { dumpZoneFile, readRecordState, readRecords } from "./records/records.ts";
+import { reserveZoneCopy } from "./records/zone-copy.ts";
 import { logRepointed, submitReviewedChange } from "./repointed.ts";
 import {
   describeZone,
@@ -115,7 +117,7 @@ export interface ZoneService extends Service {
   /** The serial that a signed zone serves when its records have `serial`; undefined for other zones. */
   servedSerial(zone: string, serial: number): number | undefined;
   /** The served zone as a master file, in pieces that are made as they are read; null if it has no data. */
-  zoneFile(zone: string): Iterable<string> | null;
+  zoneFile(zone: string, request: Pick<RouteRequest, "memory">): Promise<Iterable<string> | null>;
 }
 
 const loadZoneChanges = () => import("./resource-changes.ts");
@@ -241,7 +243,10 @@ export const service = defineService("zones", (host): ZoneService => {
       const offset = loop.signing.factsOf(zone)?.serialOffset;
       return offset ? serialAdd(serial, offset) : undefined;
     },
-    zoneFile: (zone) => dumpZoneFile(memory, zone, zoneAt(zone)?.steered),
+    async zoneFile(zone, request) {
+      await reserveZoneCopy(memory, zone, request);
+      return dumpZoneFile(memory, zone, zoneAt(zone)?.steered);
+    },
   };
 });
 

@@ -15,7 +15,7 @@
 import type { Memory } from "../../runtime/dataplane/memory.ts";
 import type { ServiceKey } from "../../runtime/http/view.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
-import type { Family } from "../../runtime/telemetry/metrics.ts";
+import type { AnyFamily } from "../../runtime/telemetry/metrics.ts";
 import type { Transition, TransitionRing } from "../../runtime/telemetry/transitions.ts";
 import type {
   ControlCommand,
@@ -104,7 +104,7 @@ export interface Listener {
 
 /** Hooks that add to the status, metrics and reports of the server. They must not change anything. */
 export interface Reporter {
-  metrics?(): readonly Family[];
+  metrics?(): readonly AnyFamily[];
   /** For `/readyz` and the status: problems that are no reason to take the server out of service. */
   warnings?(): readonly string[];
   /**

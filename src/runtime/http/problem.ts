@@ -23,8 +23,10 @@ export interface Reply {
   readonly body: string;
   /** Replaces `body` for a long text that is generated while it is sent. A piece may be empty. */
   readonly pieces?: Iterable<string>;
-  /** Called when `pieces` have been sent or abandoned. */
-  readonly release?: () => void;
+  /** For a list in `pieces`: its entries, which gRPC reads instead. A null is no entry. */
+  readonly entries?: Iterable<unknown>;
+  /** The octets that `pieces` keep in memory, unless the route has reserved them (reply-memory.ts). */
+  readonly holds?: number;
   /** The request's content for the audit log, from a route that reads the body itself. */
   readonly audited?: Readonly<Record<string, unknown>>;
   /** The request is frequent and has changed nothing, so it is not logged. */
@@ -89,6 +91,10 @@ export function jsonReply(document: unknown, status = 200, indent = 2): Reply {
 
 export function textReply(body: string, status = 200, media = TEXT_MEDIA): Reply {
   return { status, media, body };
+}
+
+export function streamedReply(pieces: Iterable<string>, media: string, status = 200): Reply {
+  return { status, media, body: "", pieces };
 }
 
 /**

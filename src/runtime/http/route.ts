@@ -11,6 +11,7 @@ import { requirementText } from "../../steering/resource/issues.ts";
 import { type Path, valueAt } from "../../steering/resource/place.ts";
 import type { Rights } from "../../steering/resource/types.ts";
 import { type FieldError, problemReply, type Reply } from "./problem.ts";
+import type { ReplyMemory } from "./reply-memory.ts";
 import type { ShapeName } from "./schemas.ts";
 import type { ControlView, ServiceKey } from "./view.ts";
 
@@ -40,6 +41,8 @@ export interface RouteRequest {
   readonly ifNoneMatch?: string | undefined;
   /** Whether the client has closed the connection, so that a long reading can end early. */
   readonly isGone?: () => boolean;
+  /** Counts what the reply holds. A request that a follower has passed on has none. */
+  readonly memory?: ReplyMemory;
   /** The parsed JSON body; left out without a body. */
   readonly body?: unknown;
   /** The body of a route that takes a file. */

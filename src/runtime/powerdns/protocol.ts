@@ -53,10 +53,6 @@ export function documentReply(document: unknown, status = 200): Reply {
   return { status, media: DIALECT_MEDIA, body: `${JSON.stringify(document)}\n` };
 }
 
-export function piecesReply(pieces: Iterable<string>, status = 200, media = DIALECT_MEDIA): Reply {
-  return { status, media, body: "", pieces };
-}
-
 /**
  * Generates a JSON list in pieces. A null document yields an empty piece, which lets other work
  * run.

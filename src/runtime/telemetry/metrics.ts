@@ -39,6 +39,19 @@ export interface Family {
   readonly samples: readonly Sample[];
 }
 
+/**
+ * A metric with so many samples that they are made while they are sent. They can be read once, and
+ * after the configuration has changed. They must differ in their labels, and no other family may
+ * have the name (M2).
+ */
+export interface LongFamily extends Omit<Family, "samples"> {
+  readonly samples: IteratorObject<Sample>;
+  /** The octets that the samples are made from, unless the server holds them anyway. */
+  readonly holds: number;
+}
+
+export type AnyFamily = Family | LongFamily;
+
 export type SampleOf<Name extends MetricName> = Sample & { readonly labels: LabelsOf<Name> };
 
 export function family<Name extends MetricName>(
@@ -47,6 +60,26 @@ export function family<Name extends MetricName>(
 ): Family {
   const { type, help } = metricRows[name];
   return { name, help, type, samples };
+}
+
+export function longFamily<Name extends MetricName>(
+  name: Name,
+  samples: IteratorObject<SampleOf<Name>>,
+  holds = 0,
+): LongFamily {
+  const { type, help } = metricRows[name];
+  return { name, help, type, samples, holds };
+}
+
+/** A sample with its labels. Octets. */
+const SAMPLE_NEED = 150;
+
+/** Estimates the octets that these families keep in memory. */
+export function measureFamilies(families: readonly AnyFamily[]): number {
+  return families.reduce(
+    (sum, family) => sum + ("holds" in family ? family.holds : SAMPLE_NEED * family.samples.length),
+    0,
+  );
 }
 
 /**
@@ -68,26 +101,14 @@ export interface WorkerBlock {
   readonly words: Float64Array;
 }
 
-/**
- * Formats a page of metrics. Families of the same name are merged, in the order of their first
- * appearance. A sample that repeats the name and labels of an earlier one is left out (M2).
- */
-export function exposition(families: readonly Family[]): string {
-  let text = "";
-  for (const family of mergeFamilies(families)) {
-    assert(METRIC_NAME.test(family.name), `metric name ${family.name}`);
-    text += `# HELP ${family.name} ${escapeHelp(family.help)}\n`;
-    text += `# TYPE ${family.name} ${family.type}\n`;
-
-    const seen = new Set<string>();
-    for (const sample of family.samples) {
-      const key = family.name + (sample.suffix ?? "") + formatLabels(sample.labels);
-      if (seen.has(key)) continue;
-      seen.add(key);
-      text += `${key} ${formatValue(sample.value)}\n`;
-    }
+/** Yields the lines of a page of metrics. */
+export function* generateExposition(families: readonly AnyFamily[]): Generator<string> {
+  for (const { name, help, type, samples } of mergeFamilies(families)) {
+    assert(METRIC_NAME.test(name), `metric name ${name}`);
+    yield `# HELP ${name} ${escapeHelp(help)}\n# TYPE ${name} ${type}\n`;
+    for (const sample of samples)
+      yield `${name}${formatSeries(sample)} ${formatValue(sample.value)}\n`;
   }
-  return text;
 }
 
 /**
@@ -161,16 +182,33 @@ const COUNTER_ROWS = Object.values(counters).map((row) => ({
   ),
 }));
 
-export function mergeFamilies(families: readonly Family[]): readonly Family[] {
-  const byName = new Map<string, Family>();
-  for (const family of families) {
-    const merged = byName.get(family.name);
-    assert(merged === undefined || merged.type === family.type, `two types of ${family.name}`);
-    const samples = merged === undefined ? family.samples : [...merged.samples, ...family.samples];
-    byName.set(family.name, { ...(merged ?? family), samples });
+/**
+ * Merges families of the same name, in the order of their first appearance. A sample that repeats
+ * the name and labels of an earlier one is left out (M2).
+ */
+export function* mergeFamilies(families: readonly AnyFamily[]): Generator<AnyFamily> {
+  for (const [name, group] of Map.groupBy(families, ({ name }) => name)) {
+    const first = group[0]!;
+    if (group.length === 1 && "holds" in first) {
+      yield first;
+      continue;
+    }
+
+    const samples = group.flatMap((family) => {
+      assert(family.type === first.type && !("holds" in family), `two kinds of ${name}`);
+      return family.samples;
+    });
+    yield { name, help: first.help, type: first.type, samples: dropRepeatedSamples(samples) };
   }
-  return [...byName.values()];
 }
+
+/** Keeps the first sample of each series. */
+export function dropRepeatedSamples<T extends Sample>(samples: readonly T[]): readonly T[] {
+  const seen = new Set<string>();
+  return samples.filter((sample) => seen.size < seen.add(formatSeries(sample)).size);
+}
+
+const formatSeries = ({ suffix, labels }: Sample): string => (suffix ?? "") + formatLabels(labels);
 
 function formatLabels(labels: Labels): string {
   const parts = Object.entries(labels).map(([name, value]) => {

@@ -14,9 +14,9 @@ import { createTlsContextCache } from "../net/authorities.ts";
 import { exchangeJson } from "../net/post.ts";
 import { createTokenCache } from "../net/token-file.ts";
 import type { Log } from "./log.ts";
-import type { Family } from "./metrics.ts";
+import type { AnyFamily } from "./metrics.ts";
 import type { OtlpSettings } from "./otlp.ts";
-import { encodeOtlpMetrics, encodeOtlpSpans, type Span } from "./otlp.ts";
+import { encodeOtlpMetrics, encodeOtlpSpans, type Span, splitIntoBatches } from "./otlp.ts";
 import { type OtlpRefusal, readOtlpRefusal } from "./otlp-reply.ts";
 
 export const WAITING_MAX = 4096;
@@ -27,8 +27,8 @@ const REPLY_LENGTH_MAX = 65_536;
 
 export interface OtlpSender {
   span(span: Span): void;
-  /** Sends metrics. Resolves to null if all were accepted, or else to the reason. */
-  metrics(families: readonly Family[]): Promise<string | null>;
+  /** Sends metrics, in batches. Resolves to null if all were accepted, or else to the reason. */
+  metrics(families: readonly AnyFamily[]): Promise<string | null>;
   close(): void;
 }
 
@@ -77,10 +77,15 @@ export function createOtlpSender(
       if (queuedSpans.length < WAITING_MAX) queuedSpans.push(span);
     },
     async metrics(families) {
-      const refusal = await postMetrics(() =>
-        encodeOtlpMetrics(source, families, sinceMs, Date.now()),
-      );
-      return refusal?.reason ?? null;
+      const atMs = Date.now();
+      let reason: string | null = null;
+      for (const batch of splitIntoBatches(families)) {
+        const refusal = await postMetrics(() => encodeOtlpMetrics(source, batch, sinceMs, atMs));
+        reason ??= refusal?.reason ?? null;
+        // The collector is away or overloaded. Any other refusal may concern this batch alone.
+        if (refusal?.isRetryable) break;
+      }
+      return reason;
     },
     close: () => clearInterval(timer),
   };

@@ -5,7 +5,7 @@
  * Why not the SDK of OpenTelemetry: it has 25 packages and would store all numbers a second time.
  * The metrics already exist, and the protocol mostly needs other names for their parts.
  */
-import { type Family, type Labels, mergeFamilies, type Sample } from "./metrics.ts";
+import { type AnyFamily, type Family, type Labels, mergeFamilies, type Sample } from "./metrics.ts";
 
 /** The resource: attributes of everything that is sent. */
 export interface OtlpSource {
@@ -51,7 +51,30 @@ export function encodeOtlpSpans(source: OtlpSource, spans: readonly Span[]): str
   return JSON.stringify({ resourceSpans: [{ resource: encodeResource(source), scopeSpans }] });
 }
 
-/** Counters count from `sinceMs`, and all values were read at `atMs`. */
+/** The most samples of one request, which then has about 1 MB. Collectors limit its size. */
+const BATCH_SAMPLES_MAX = 3000;
+
+/** Divides the metrics into batches, at least one. A histogram stays whole. */
+export function* splitIntoBatches(families: readonly AnyFamily[]): Generator<readonly Family[]> {
+  let batch: Family[] = [];
+  let count = 0;
+  for (const { name, help, type, samples } of mergeFamilies(families)) {
+    let part: Sample[] = [];
+    batch.push({ name, help, type, samples: part });
+    for (const sample of samples) {
+      if (count >= BATCH_SAMPLES_MAX && type !== "histogram") {
+        yield batch;
+        [part, count] = [[], 0];
+        batch = [{ name, help, type, samples: part }];
+      }
+      part.push(sample);
+      count += 1;
+    }
+  }
+  yield batch;
+}
+
+/** Encodes one batch. Counters count from `sinceMs`, and all values were read at `atMs`. */
 export function encodeOtlpMetrics(
   source: OtlpSource,
   families: readonly Family[],
@@ -59,7 +82,7 @@ export function encodeOtlpMetrics(
   atMs: number,
 ): string {
   const time = { startTimeUnixNano: msToNanos(sinceMs), timeUnixNano: msToNanos(atMs) };
-  const metrics = mergeFamilies(families).map(({ name, help, type, samples }) => {
+  const metrics = families.map(({ name, help, type, samples }) => {
     const header = { name, description: help, unit: unitOf(name) };
     if (type === "histogram") {
       const dataPoints = encodeHistograms(samples).map((point) => ({ ...point, ...time }));

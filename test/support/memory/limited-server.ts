@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
-import { createSite, httpRequest, startProcess, until, zoneText } from "../daemon.ts";
+import { createSite, httpRequest, type Site, startProcess, until, zoneText } from "../daemon.ts";
 import { ask } from "../daemon-client.ts";
 import { tokensOf } from "../limited.ts";
 import { freePort } from "../ports.ts";
@@ -59,12 +59,18 @@ function createSections(port: number): Record<Section, Record<string, unknown>> 
 
 export type LimitedServer = Awaited<ReturnType<typeof startLimitedServer>>;
 
-/** Starts a server in a cgroup with a memory limit, and waits until it serves the steered name. */
-export async function startLimitedServer(t: Pick<TestContext, "after">, limitMiB: number) {
+/** Starts a server in a cgroup with a memory limit, and waits until it serves the steered name. `prepare` may add files and change the configuration. */
+export async function startLimitedServer(
+  t: Pick<TestContext, "after">,
+  limitMiB: number,
+  prepare?: (sections: ReturnType<typeof createSections>, site: Site) => void,
+) {
   const address = { host: "127.0.0.1", port: await freePort() };
   const sections = createSections(address.port);
   const site = createSite(t, sections);
   site.write("example.org.zone", zoneText(1));
+  prepare?.(sections, site);
+  site.configure(sections);
   const cgroup = createCgroup(limitMiB);
   site.atEnd(() => until("the cgroup is empty", () => cgroup.remove() === undefined));
 

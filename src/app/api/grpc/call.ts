@@ -36,6 +36,8 @@ export interface Call {
   begin(etag?: string): void;
   /** Ends the call with the text of a problem document. */
   refuse(problem: Reply): void;
+  /** Closes the connection, which alone frees a message that the client does not read. */
+  disconnect(): void;
   /** Logs what the method has thrown, and ends the call. */
   fail(error: unknown): void;
 }

@@ -4,7 +4,8 @@
  * reflection.
  */
 
-import { PROBLEM_MEDIA, problemReply, type Reply } from "../../../runtime/http/problem.ts";
+import { problemReply, type Reply } from "../../../runtime/http/problem.ts";
+import { ReplyMemory } from "../../../runtime/http/reply-memory.ts";
 import type { RouteRow } from "../../../runtime/http/route.ts";
 import { passOnOrCarryOut } from "../carry-out.ts";
 import { awaitRequestTurn, LARGE_BODY_SIZE, replyToRefusal } from "../request-budget.ts";
@@ -17,6 +18,7 @@ import {
   type ProtoMethod,
 } from "./proto.ts";
 import { decodeMessage, encodeMessage } from "./protobuf.ts";
+import { sendReply } from "./reply.ts";
 import { checkHealth, createReflection, HEALTH, REFLECTIONS, watchHealth } from "./standard.ts";
 import { createWatches } from "./watch.ts";
 
@@ -108,12 +110,18 @@ function runMethod(options: GrpcOptions, method: ProtoMethod, call: Call, octets
     return;
   }
 
+  const isGone = (): boolean => call.replies.destroyed;
+  const memory = new ReplyMemory(row.id, isGone);
+  call.replies.once("close", () => memory.release());
+
   const apiRequest = {
     ...splitRequestFields(row, request),
     accept: "",
     peer,
     caller,
     user: undefined,
+    isGone,
+    memory,
     ifMatch: metadata.get("if-match")[0]?.toString(),
     ifNoneMatch: metadata.get("if-none-match")[0]?.toString(),
   };
@@ -123,7 +131,7 @@ function runMethod(options: GrpcOptions, method: ProtoMethod, call: Call, octets
     options,
     apiRequest,
     metadata.getMap(),
-    (reply) => sendReply(call, method, reply),
+    (reply) => sendReply(call, method.output, reply, memory),
     call.fail,
   );
 }
@@ -141,20 +149,4 @@ function splitRequestFields(row: RouteRow, request: Record<string, unknown>) {
     query: pickFields((key) => !(key in row.params) && !isBodyField(key)),
     ...(row.body === null ? {} : { body: pickFields(isBodyField) }),
   };
-}
-
-function sendReply(call: Call, { output }: ProtoMethod, reply: Reply): void {
-  if (reply.media === PROBLEM_MEDIA) {
-    call.refuse(reply);
-    return;
-  }
-
-  // A reply without a document is text, and becomes the message Text. A list gets the cursor of its
-  // next part.
-  const { document = { text: reply.body } } = reply;
-  const fields = Array.isArray(document) ? { items: document, next: reply.next } : document;
-  const message = encodeMessage(output, fields as Readonly<Record<string, unknown>>);
-  call.begin(reply.headers?.["etag"]);
-  call.replies.write(message);
-  call.replies.end();
 }

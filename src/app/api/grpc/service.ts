@@ -57,7 +57,7 @@ const TOO_SLOW = { code: status.DEADLINE_EXCEEDED, details: "The request did not
  * The caller that the interceptor admitted. The key is the call's metadata, which the handler gets
  * too.
  */
-const admitted = new WeakMap<Metadata, Pick<Call, "caller" | "peer">>();
+const admitted = new WeakMap<Metadata, Pick<Call, "caller" | "peer" | "disconnect">>();
 
 export function createGrpcService(options: GrpcOptions, findSocket: SocketFinder): GrpcService {
   // The library would print each malformed header of any client, with its value.
@@ -114,7 +114,7 @@ function interceptCall(
     // A result without `role` is a refusal.
     if (!("role" in caller)) call.sendStatus(replyToGrpcStatus(caller.reply));
     else {
-      admitted.set(metadata, { caller, peer });
+      admitted.set(metadata, { caller, peer, disconnect: () => socket?.destroy() });
       timer = setTimeout(() => call.sendStatus(TOO_SLOW), timeoutMs).unref();
       pass(metadata);
     }

@@ -19,6 +19,7 @@ import { Type, typeText } from "../../../dns/protocol/iana.ts";
 import { equalName, nameToText } from "../../../dns/protocol/names.ts";
 import type { RRset } from "../../../dns/zone/records.ts";
 import type { Memory } from "../../../runtime/dataplane/memory.ts";
+import { createPageMeter } from "../../../runtime/http/paging.ts";
 import { readPolicyIds } from "../../../serving/table/alias-nodes.ts";
 import { findNsec3ByOwner, readDenial } from "../../../serving/table/denial-entries.ts";
 import { currentEpoch, currentRoot } from "../../../serving/table/publish.ts";
@@ -117,12 +118,13 @@ export function* searchRecords(
 
   const names = name === null ? pageNames.names() : [name];
   const page = { serial: start.source.serial, rows: [] as RecordRow[] };
+  const fits = createPageMeter();
   let last: SetKey | null = null;
   for (const owner of names) {
     const scan = currentScan();
     if (scan === null) return null;
     for (const [type, row] of readRowsAfter(scan, owner, after)) {
-      if (page.rows.length === limit) return { ...page, next: last };
+      if (page.rows.length === limit || !fits(row)) return { ...page, next: last };
       page.rows.push(row);
       last = { owner, type };
     }

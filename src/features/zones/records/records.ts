@@ -17,6 +17,7 @@ import { rdataToText } from "../../../dns/protocol/rdata.ts";
 import { generateMasterFile } from "../../../dns/zone/master.ts";
 import type { RRset } from "../../../dns/zone/records.ts";
 import type { Memory } from "../../../runtime/dataplane/memory.ts";
+import { createPageMeter } from "../../../runtime/http/paging.ts";
 import { readPolicyIds, restoreAliasNode } from "../../../serving/table/alias-nodes.ts";
 import { currentRoot } from "../../../serving/table/publish.ts";
 import { readShard } from "../../../serving/table/shard-nodes.ts";
@@ -67,6 +68,7 @@ export function readRecords(
   const isCursorValid = Number(bits) === shardBits && cursor !== "";
   const sets: RecordSet[] = [];
   const firstShard = isCursorValid ? Number(shard) : 0;
+  const fits = createPageMeter();
   let namesRead = 0;
   for (let i = firstShard; i < shardRefs.length; i += 1) {
     if (wantedType !== null && namesRead >= FILTERED_NAMES_MAX)
@@ -82,8 +84,12 @@ export function readRecords(
       .map((rrset) => ({ key: `${nameToText(rrset.owner)}/${rrset.type}`, rrset }))
       .filter(({ key }) => !isCursorValid || i > firstShard || key > after)
       .sort((a, b) => (a.key < b.key ? -1 : 1));
+    let lastKey = "";
     for (const { key, rrset } of keyed) {
-      sets.push(rrsetToRecordSet(rrset));
+      const set = rrsetToRecordSet(rrset);
+      if (!fits(set)) return { serial, sets, next: `${shardBits} ${i} ${lastKey}` };
+      sets.push(set);
+      lastKey = key;
       if (sets.length === limit) return { serial, sets, next: `${shardBits} ${i} ${key}` };
     }
   }
@@ -126,7 +132,8 @@ export function dumpZoneFile(
   if (header === null) return null;
 
   requireRoom(measureZone(table, header).octets);
-  const records = generateMasterFile(zoneSoa(table, header), copiedRRsets(table, header));
+  const rrsets = Iterator.from(copiedRRsets(table, header)).flatMap(splitIntoRecords);
+  const records = generateMasterFile(zoneSoa(table, header), rrsets);
   return (function* () {
     yield* records;
     for (const { owner, types, policy } of iterateSteeredNames(steered)) {
@@ -135,7 +142,23 @@ export function dumpZoneFile(
   })();
 }
 
-export function rrsetToRecordSet({ owner, type, ttl, rdatas }: RRset): RecordSet {
+/** So the text of a huge RRset is not one piece. */
+const splitIntoRecords = (rrset: RRset): readonly RRset[] =>
+  rrset.rdatas.length === 1
+    ? [rrset]
+    : rrset.rdatas.map((rdata) => ({ ...rrset, rdatas: [rdata] }));
+
+/** An octet takes up to five characters of JSON, in the document, in its text and in the socket. */
+const TEXT_NEED = 15;
+
+/** Throws a shortage unless the RRset fits as text. A zone file may have RRsets of any size. */
+export function requireRoomForText({ rdatas }: RRset): void {
+  requireRoom(TEXT_NEED * rdatas.reduce((sum, { length }) => sum + length, 0));
+}
+
+export function rrsetToRecordSet(rrset: RRset): RecordSet {
+  requireRoomForText(rrset);
+  const { owner, type, ttl, rdatas } = rrset;
   const data = rdatas.map((rdata) => rdataToText(type, rdata));
   return { name: nameToText(owner), type: typeText(type), ttl, data };
 }

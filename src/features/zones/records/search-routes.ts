@@ -32,7 +32,9 @@ const searchQuery = pageQuery.extend({
     .unwrap()
     .max(LIMIT_MAX)
     .default(LIMIT_DEFAULT)
-    .describe("Number of sets to return. The header Link leads to the next ones."),
+    .describe(
+      "The most sets to return. A page also ends at 4 MB. The header Link leads to the next one.",
+    ),
   find: z
     .string()
     .max(1024)

@@ -114,7 +114,7 @@ test("select returns endpoints, or the reason why there are none", async () => {
 test("metrics have the media type that scrapers ask for", async () => {
   const reply = await call("getMetrics");
   assert.equal(reply.media, METRICS_MEDIA);
-  assert.match(reply.body, /^up 1$/m);
+  assert.match([...reply.pieces].join(""), /^up 1$/m);
 });
 
 test("health and readiness give 200 or 503, as JSON or as text", async () => {

@@ -232,7 +232,7 @@ export type SampleView = ControlView &
     ReturnType<typeof latencyService.create>,
     "latencies" | "measured" | "reachability" | "gains" | "relearn" | "targets"
   > & {
-    readonly metrics: StatusService["metricsText"];
+    readonly metrics: StatusService["allMetrics"];
     readonly challenges: ChallengeService["list"];
     readonly addChallenge: ChallengeService["add"];
     readonly removeChallenge: ChallengeService["remove"];
@@ -279,7 +279,7 @@ export function servicesOf(all: SampleView): Readonly<Record<string, object>> {
         }),
     },
     redirect: all,
-    status: { ...all, metricsText: all.metrics },
+    status: { ...all, allMetrics: all.metrics },
     upgrade: { last: all.upgrade, begin: all.beginUpgrade },
     zones: all,
   };
@@ -289,7 +289,9 @@ export function servicesOf(all: SampleView): Readonly<Record<string, object>> {
 export function view(changes: Partial<SampleView> = {}): SampleView {
   const all: SampleView = {
     get: <S>({ name }: ServiceKey<S>) => servicesOf(all)[name] as S,
-    metrics: () => "# HELP up Up.\n# TYPE up gauge\nup 1\n",
+    metrics: () => [
+      { name: "up", help: "Up.", type: "gauge", samples: [{ labels: {}, value: 1 }] },
+    ],
     live: () => ({ ok: true, reasons: [] }),
     ready: () => ({ ok: true, reasons: [] }),
     zoneAction: async (name, action) => {
@@ -331,7 +333,7 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
     databases: () => [database],
     putDatabase: async ({ id }) => changed(id, "updated"),
     changeDatabase: async ({ id }) => changed(id, "restored"),
-    zoneFile: (name) => (name === zone.zone ? `${name} 60 IN A 192.0.2.1\n` : null),
+    zoneFile: async (name) => (name === zone.zone ? [`${name} 60 IN A 192.0.2.1\n`] : null),
     status: () => ({
       name: "ns1",
       version: "0.1.0",

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { clusterFamilies, createFigureBoard } from "../../../../src/cluster/thread/figures.ts";
-import { exposition } from "../../../../src/runtime/telemetry/metrics.ts";
+import { exposition } from "../../../support/families.ts";
 
 test("a scrape reads the values that the thread writes", () => {
   const board = createFigureBoard();

@@ -7,8 +7,8 @@ import {
 } from "../../../../src/features/dnssec/reports.ts";
 import type { ZoneFacts } from "../../../../src/features/dnssec/summary.ts";
 import { createWatch } from "../../../../src/features/dnssec/watch.ts";
-import { exposition } from "../../../../src/runtime/telemetry/metrics.ts";
 import { createTransitionRing } from "../../../../src/runtime/telemetry/transitions.ts";
+import { exposition } from "../../../support/families.ts";
 import { DAY, faultOf, NOW, PLAIN_ZONE, STATE, ZONE } from "./sample.ts";
 
 /** Builds a DNSSEC watch over a signed zone whose facts and clock the test can change. */

@@ -2,9 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createOtlpService } from "../../../../src/features/opentelemetry/service.ts";
-import { exposition } from "../../../../src/runtime/telemetry/metrics.ts";
 import { until } from "../../../support/daemon.ts";
-import { gauge } from "../../../support/families.ts";
+import { exposition, gauge } from "../../../support/families.ts";
 import { startReceiver } from "../../../support/receiver.ts";
 
 test("an outage of the collector is one line of the log, and counted", async (t) => {

@@ -6,10 +6,10 @@ import { OVERLOAD_HEAD_HAS_PRIORITY } from "../../../../src/base/layout/gen/over
 import { createOverloadService } from "../../../../src/features/overload/service.ts";
 import type { Host } from "../../../../src/reconciler/service-host/service.ts";
 import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
-import { exposition } from "../../../../src/runtime/telemetry/metrics.ts";
 import type { LastGood } from "../../../../src/runtime/threads/messages.ts";
 import { overloadFields } from "../../../../src/state/config/node/schema-overload.ts";
 import { createFolder } from "../../../support/control.ts";
+import { exposition } from "../../../support/families.ts";
 import { putQueries } from "../../../support/kernel/samples.ts";
 
 const nodeWith = (options: object) => ({

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { buildEndpointMetrics } from "../../../../src/features/probes/metrics.ts";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
-import { exposition } from "../../../../src/runtime/telemetry/metrics.ts";
 import { findTargetList } from "../../../../src/steering/health/agree.ts";
 import type { ForcedState } from "../../../../src/steering/health/verdict.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
+import { exposition } from "../../../support/families.ts";
 
 test("metrics have a series per status, forced states without their text, and the worst probe", (t) => {
   const { folder } = createFolder(t);
@@ -99,4 +99,16 @@ test("an endpoint that is down for a region has a series for it", (t) => {
     lines.filter((line) => line.startsWith("azimuth_endpoint_down_for_region{")),
     ['azimuth_endpoint_down_for_region{endpoint="web/fra1",pool="web",pop="fra",region="EU"} 1'],
   );
+});
+
+test("a scrape that has begun survives the removal of an endpoint", (t) => {
+  const { folder } = createFolder(t);
+  const core = createCore();
+  drive(core, { kind: "configured", now: 0, state: desiredState(folder), tableInForce: false });
+  const families = buildEndpointMetrics(core);
+
+  const state = desiredState(folder, CONFIG.replace(/^.*iad1.*\n/m, ""));
+  drive(core, { kind: "configured", now: 1, state, tableInForce: false });
+  assert.doesNotMatch(exposition(buildEndpointMetrics(core)), /iad1/);
+  assert.match(exposition(families), /^azimuth_endpoint_up\{endpoint="web\/iad1"/m);
 });

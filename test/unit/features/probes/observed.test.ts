@@ -27,7 +27,7 @@ test("results give transitions and metrics, survive a new plan, and expire", () 
     now: () => now,
     wallTime: () => 0,
   });
-  const values = () => observed.families()[0]!.samples.map(({ value }) => value);
+  const values = () => Array.from(observed.families()[0]!.samples, ({ value }) => value);
   const report = (passed: boolean) =>
     observed.take(
       [plan.observed[0]!.key, "other"].map((key) => ({

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createProbeWatch, judgeCertificateDates } from "../../../../src/features/probes/watch.ts";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
-import { exposition } from "../../../../src/runtime/telemetry/metrics.ts";
 import { createTransitionRing } from "../../../../src/runtime/telemetry/transitions.ts";
 import type { CertificateDates, ProberStats } from "../../../../src/steering/health/types.ts";
 import { CONFIG, createFolder, desiredState } from "../../../support/control.ts";
+import { exposition } from "../../../support/families.ts";
 
 const DAY_SECS = 86_400;
 const NOW_SECS = Date.UTC(2027, 0, 1) / 1000;

@@ -66,6 +66,6 @@ test("answer series are limited, and the busiest are kept", () => {
   for (let i = 0; i < 512; i += 1) tallies.past.set(`n${i}`, byPop);
 
   const [answers, omitted] = buildPopFamilies(tallies, 1);
-  assert.equal(answers.samples.filter(({ value }) => value === 2).length, 262_144);
+  assert.equal([...answers.samples].filter(({ value }) => value === 2).length, 262_144);
   assert.equal(omitted.samples[0].value, 1);
 });

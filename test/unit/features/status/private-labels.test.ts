@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hidePrivateLabels } from "../../../../src/features/status/private-labels.ts";
-import { exposition, family } from "../../../../src/runtime/telemetry/metrics.ts";
+import { family } from "../../../../src/runtime/telemetry/metrics.ts";
 import { createFolder, desiredState } from "../../../support/control.ts";
+import { exposition } from "../../../support/families.ts";
 
 test("before a configuration says which zones are private, all are hidden", () => {
   const samples = ["a.example.", "b.example."].map((zone) => ({ labels: { zone }, value: 1 }));

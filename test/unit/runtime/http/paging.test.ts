@@ -32,9 +32,41 @@ test("a long list gives the same replies, and is read only as far as the page ne
     const seen: unknown[] = [];
     const all = rows.values().filter((row) => seen.push(row));
     const reply = await longPageReply({ all, isShown, keyOf }, { cursor: "", limit }, "/x");
-    assert.deepEqual(reply, {
-      ...pageReply(rows.filter(isShown), keyOf, { cursor: "", limit }, "/x"),
-    });
+    assert.deepEqual(
+      { ...reply },
+      {
+        ...pageReply(rows.filter(isShown), keyOf, { cursor: "", limit }, "/x"),
+      },
+    );
     assert.equal(seen.length, looked);
   }
+});
+
+const largeRows = (count: number, size: number) =>
+  Array.from({ length: count }, (_, i) => ({ key: `k${1000 + i}`, text: "ü".repeat(size / 2) }));
+
+test("a page ends at 4 MB, but has at least one entry", () => {
+  const rows = [...largeRows(5, 1_500_000), { key: "l", text: "x".repeat(5_000_000) }];
+  const pages = [];
+  for (let cursor = ""; cursor !== undefined; ) {
+    const reply = pageReply(rows, ({ key }) => key, { cursor, limit: 100 }, "/x");
+    pages.push(reply.document.map(({ key }) => key).join());
+    cursor = reply.next;
+  }
+  assert.deepEqual(pages, ["k1000,k1001", "k1002,k1003", "k1004", "l"]);
+});
+
+test("a long whole list is read while it is sent, and has the same text", async () => {
+  const rows = largeRows(1000, 1000);
+  const isShown = ({ key }) => !key.endsWith("7");
+  let read = 0;
+  const all = rows.values().filter(() => (read += 1));
+  const reply = await longPageReply(
+    { all, isShown, keyOf: ({ key }) => key },
+    { cursor: "" },
+    "/x",
+  );
+
+  assert.ok(read < 500, `${read} rows were read in advance`);
+  assert.equal([...reply.pieces].join(""), `${JSON.stringify(rows.filter(isShown), null, 2)}\n`);
 });

@@ -16,11 +16,10 @@ import { addDurations } from "../../../../src/runtime/dataplane/durations.ts";
 import {
   counterFamilies,
   durationSamples,
-  exposition,
   type Family,
   single,
 } from "../../../../src/runtime/telemetry/metrics.ts";
-import { counter, gauge } from "../../../support/families.ts";
+import { counter, exposition, gauge } from "../../../support/families.ts";
 
 const block = (worker: string, hit: number) => {
   const words = new Float64Array(COUNTER_BLOCK_WORDS);

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import type { ServerResponse } from "node:http";
 import { type TestContext, test } from "node:test";
+import { longFamily } from "../../../../src/runtime/telemetry/metrics.ts";
 import { createOtlpSender, WAITING_MAX } from "../../../../src/runtime/telemetry/otlp-exporter.ts";
 import { createSpanContext } from "../../../../src/runtime/telemetry/tracer.ts";
 import { createFolder } from "../../../support/control.ts";
@@ -73,4 +74,28 @@ test("points that are rejected in a successful response are not delivered", asyn
   const { sender } = await refusedOnce(t, (one) => one.end(JSON.stringify({ partialSuccess })));
   assert.equal(await sender.metrics([]), "it rejected 2 of the items: too old");
   assert.equal(await sender.metrics([]), null);
+});
+
+test("many samples are sent in batches, until the collector is overloaded", async (t) => {
+  const statuses = [400, 200, 200, 503];
+  const receiver = await startReceiver(t, (response, i) => response.writeHead(statuses[i]).end());
+  const source = { instance: "ns1", version: "1" };
+  const settings = { url: receiver.url, tokenFile: "", intervalMs: 1000, every: 0, source };
+  const sender = createOtlpSender(settings, { warn: () => {}, info: () => {} });
+  t.after(() => sender.close());
+  const samples = Array.from({ length: 7000 }, (_, i) => ({ labels: { zone: `z${i}` }, value: i }));
+  const send = () => sender.metrics([longFamily("azimuth_zone_serial", samples.values())]);
+
+  assert.match(await send(), /status 400/);
+  const batches = receiver.requests.map(
+    ({ body }) => JSON.parse(body).resourceMetrics[0].scopeMetrics[0].metrics[0].gauge.dataPoints,
+  );
+  assert.equal(batches.length, 3);
+  assert.deepEqual(
+    batches.flat().map(({ asDouble }) => asDouble),
+    [...samples.keys()],
+  );
+
+  assert.match(await send(), /status 503/);
+  assert.equal(receiver.requests.length, 4);
 });

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { exposition } from "../../../../src/runtime/telemetry/metrics.ts";
 import { processFamilies } from "../../../../src/runtime/telemetry/process.ts";
+import { exposition } from "../../../support/families.ts";
 
 test("the process reports its version, start and size", () => {
   const families = processFamilies({ version: "0.1.0", kernel: "ts", pump: "dgram" });

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { exposition } from "../../../../src/runtime/telemetry/metrics.ts";
 import type { Transition, TransitionKind } from "../../../../src/runtime/telemetry/transitions.ts";
 import {
   BATCH_MAX,
@@ -11,6 +10,7 @@ import {
   WAITING_MAX,
 } from "../../../../src/runtime/telemetry/webhook-queue.ts";
 import { until } from "../../../support/daemon.ts";
+import { exposition } from "../../../support/families.ts";
 
 const transition = (sequence: number): Transition => ({
   ...{ sequence, at: "", atMs: 0, kind: "endpoint", subject: "e", from: "up", to: "down" },
