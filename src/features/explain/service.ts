@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Explains an answer from the table in force; src/reconciler/service-host/explainer.ts does the work. */
 
+import { explainChain } from "../../reconciler/service-host/explain-chain.ts";
 import { defineService, type Service } from "../../reconciler/service-host/service.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
@@ -25,7 +26,7 @@ export const service = defineService(
     explain: (query) =>
       currentRoot(memory.control) === 0
         ? { error: "the server has not loaded its zones yet: see `azimuth status`" }
-        : explainer().explain(query),
+        : explainChain(explainer(), query),
     steeredNames: (query) =>
       finishInSlices(findNames(servingConfiguration(loop.core).desired.zones, query)),
   }),

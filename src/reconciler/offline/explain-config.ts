@@ -16,6 +16,7 @@ import type { NodeConfig } from "../../state/config/node.ts";
 import { salvageNode } from "../../state/config/salvage.ts";
 import type { ExplainDocument, ExplainQuery } from "../../state/documents/documents.ts";
 import { pickLookupWarnings } from "../desired/stored-lookups.ts";
+import { explainChain } from "../service-host/explain-chain.ts";
 import { createExplainer } from "../service-host/explainer.ts";
 import { compileAll } from "./compiled.ts";
 import { createScorer } from "./offline-strategies.ts";
@@ -50,12 +51,8 @@ export async function explainConfig(
   const { memory, core, loaded } = compiled;
   listResolvers(memory, loaded.node);
   const isZoneToBeSigned = createToBeSignedPredicate(loaded.state.zones);
-  const explanation = createExplainer(
-    memory,
-    core,
-    loaded.node.udpPayloadSizeMax,
-    isZoneToBeSigned,
-  ).explain(query);
+  const explainer = createExplainer(memory, core, loaded.node.udpPayloadSizeMax, isZoneToBeSigned);
+  const explanation = explainChain(explainer, query);
   return "error" in explanation ? explanation : { ...explanation, ...pickLookupWarnings(faults) };
 }
 
@@ -93,7 +90,7 @@ export async function explainPast(
   publishTable(memory, header);
   listResolvers(memory, node);
   const noCore = null;
-  return createExplainer(memory, noCore, node.udpPayloadSizeMax).explain(query);
+  return explainChain(createExplainer(memory, noCore, node.udpPayloadSizeMax), query);
 }
 
 function listResolvers({ settings }: Memory, { edns }: NodeConfig): void {
