@@ -8,6 +8,9 @@
  *       has a lower index than the last one. The index of the leader counts, even a lower one.
  *   C2  Consul answers a token without rights with an empty list, not with an error. So an empty
  *       list counts only if the token is not known to lack a right.
+ *   C3  Since Consul 1.10 an agent answers blocking queries from a stream. It then ignores `leader`,
+ *       and gives no age. A change that has just been streamed counts as fresh. The leader confirms
+ *       any other streamed list, and with `staleMaxSecs: 0` every one.
  */
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import * as z from "zod";
@@ -32,6 +35,8 @@ interface Reply extends Instances {
   readonly index: bigint;
   /** The server has no leader, or last reached it more than `staleMaxMs` ago. */
   readonly isStale: boolean;
+  /** It comes from the agent's stream, and `isStale` has no meaning (C3). */
+  readonly isStreamed: boolean;
   /** ACLs have hidden some instances. */
   readonly isFiltered: boolean;
 }
@@ -40,11 +45,11 @@ export const watchConsul: Source<ConsulLookup> = (lookup, sink, signal) => {
   let index = 0n;
   const step = async (): Promise<number> => {
     const mayBeStale = lookup.staleMaxMs > 0;
-    let reply = await askHealth(lookup, index, mayBeStale, signal);
-    if (mayBeStale && (reply.isStale || reply.count === 0 || reply.index < index)) {
-      // Ask the leader (C1), with index 0 so that it answers at once.
-      reply = await askHealth(lookup, 0n, false, signal);
-    }
+    const first = await askHealth(lookup, index, mayBeStale, signal);
+    // With index 0 the leader answers at once, and never from a stream.
+    const reply = needsLeader(first, index, mayBeStale)
+      ? await askHealth(lookup, 0n, false, signal)
+      : first;
     if (reply.count === 0) await checkRights(lookup, reply.isFiltered, signal);
 
     const warning = reply.isFiltered
@@ -52,7 +57,8 @@ export const watchConsul: Source<ConsulLookup> = (lookup, sink, signal) => {
       : reply.warning;
     // Report even if the index is unchanged, because the token's rights may have changed.
     sink.replace(reply.targets, warning === undefined ? {} : { warning });
-    index = reply.index;
+    // A query with an index below that of the stream would not block.
+    index = first.isStreamed && first.index > reply.index ? first.index : reply.index;
     return Math.max(GAP_MS.min, reply.count * GAP_MS.perInstance);
   };
 
@@ -63,6 +69,13 @@ export const watchConsul: Source<ConsulLookup> = (lookup, sink, signal) => {
   };
   void repeat(step, fail, signal);
 };
+
+/** Whether the leader must confirm the reply to a query with `askedIndex` (C1, C3). */
+function needsLeader(reply: Reply, askedIndex: bigint, mayBeStale: boolean): boolean {
+  if (!mayBeStale) return reply.isStreamed;
+  if (reply.count === 0) return true;
+  return reply.isStreamed ? reply.index <= askedIndex : reply.isStale || reply.index < askedIndex;
+}
 
 function buildRequest(
   lookup: ConsulLookup,
@@ -112,6 +125,7 @@ function readConsulHeaders(headers: IncomingHttpHeaders, staleMaxMs: number) {
     index: BigInt(index) || 1n,
     /** The negation also treats an age that is not a number as stale. */
     isStale: headers["x-consul-knownleader"] === "false" || !(ageMs <= staleMaxMs),
+    isStreamed: headers["x-consul-query-backend"] === "streaming",
     isFiltered: headers["x-consul-results-filtered-by-acls"] === "true",
   };
 }

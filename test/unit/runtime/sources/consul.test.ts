@@ -59,6 +59,31 @@ describe("Consul", { concurrency: true }, () => {
     });
   }
 
+  // The headers of Consul 1.10 and later.
+  const streamed = { "x-consul-query-backend": "streaming", "x-consul-knownleader": "false" };
+
+  test("C3: a streamed change is taken, and the leader confirms a list that stands still", async (t) => {
+    const { seen, queries } = await run(t, [
+      ["a", 1],
+      ["ab", 2, streamed],
+      ["ab", 2, streamed],
+      ["c", 5],
+    ]);
+    assert.deepEqual(seen.history, ["a.n", "a.n b.n", "c.n"]);
+    assert.deepEqual(queries.slice(3), ["?leader=true", "?stale=true&index=5&wait=30000ms"]);
+  });
+
+  test("C3: with staleMaxSecs 0 the leader confirms a streamed change", async (t) => {
+    const replies: Reply[] = [
+      ["a", 1],
+      ["x", 7, streamed],
+      ["b", 6],
+    ];
+    const { seen, queries } = await run(t, replies, { staleMaxMs: 0 });
+    assert.deepEqual(seen.history, ["a.n", "b.n"]);
+    assert.deepEqual(queries.slice(2), ["?leader=true", "?leader=true&index=7&wait=30000ms"]);
+  });
+
   test("C2: a filtered list is a warning, and a failure if it is empty", async (t) => {
     const filtered = { "x-consul-results-filtered-by-acls": "true" };
     const { seen, queries } = await run(
