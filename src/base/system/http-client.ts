@@ -14,7 +14,7 @@
  *       set HTTPS_PROXY for all programs, and that proxy may not reach internal servers.
  */
 
-import type { Agent, IncomingMessage } from "node:http";
+import type { Agent, ClientRequest, IncomingMessage } from "node:http";
 import type { RequestOptions } from "node:https";
 import type { SecureContext } from "node:tls";
 import { requireRoom } from "./budget/room.ts";
@@ -49,8 +49,21 @@ export function sendRequest(request: HttpRequest): Promise<IncomingMessage> {
     });
     if (idle) outgoing.on("timeout", () => (incoming ?? outgoing).destroy(new Error(idle.message)));
     outgoing.on("error", reject);
+    if (rest.signal) rejectAtEarlyAbort(outgoing, rest.signal, reject);
     outgoing.end(body);
   });
+}
+
+/** A request has no socket while a proxy's tunnel is being built, and Node.js then reports no abort. */
+function rejectAtEarlyAbort(
+  outgoing: ClientRequest,
+  signal: AbortSignal,
+  reject: (reason: unknown) => void,
+): void {
+  const onAbort = (): void => reject(signal.reason);
+  const stopListening = (): void => signal.removeEventListener("abort", onAbort);
+  signal.addEventListener("abort", onAbort);
+  outgoing.once("socket", stopListening).once("close", stopListening);
 }
 
 /** Whether the operator has enabled a proxy (H4). NODE_USE_ENV_PROXY is Node's own switch. */

@@ -231,7 +231,7 @@ function createFetch({ ca }: OidcConfig): client.CustomFetch {
 
     try {
       const form = body instanceof URLSearchParams ? body.toString() : undefined;
-      // The signal does not end the wait for a silent proxy.
+      // The signal does not close the connection to a silent proxy.
       const idle = { ms: TIMEOUT_SECS * 1000, message: NO_ANSWER };
       const reply = await sendRequest({
         url,

@@ -9,6 +9,7 @@
  *   D2  Vendors redirect to storage with signed URLs. User name and password are sent to the first
  *       server only, and redirects from https to http are refused.
  *   D3  No error message contains a part of a URL, because it may be secret.
+ *   D4  An https URL is fetched through the operator's proxy, if that is enabled (http-client.ts).
  */
 import type { IncomingMessage } from "node:http";
 import type { SecureContext } from "node:tls";
@@ -99,5 +100,5 @@ function sendGet(
   else if (known?.lastModified) headers["if-modified-since"] = known.lastModified;
 
   const idle = { ms: IDLE_MS, message: `the server sent nothing for ${IDLE_MS / 1000} seconds` };
-  return sendRequest({ url, headers, signal, idle, secureContext: context });
+  return sendRequest({ url, headers, signal, idle, secureContext: context, mayUseProxy: true });
 }

@@ -4,8 +4,10 @@ import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import { connect } from "node:net";
 import { type TestContext, test } from "node:test";
+import { createSecureContext } from "node:tls";
 import { sendRequest } from "../../../../src/base/system/http-client.ts";
 import { beginFlow, finishFlow } from "../../../../src/features/sessions/provider.ts";
+import { download } from "../../../../src/runtime/net/download.ts";
 import { newCertificate, skipTls } from "../../../support/certificates.ts";
 import { createSite } from "../../../support/daemon.ts";
 import {
@@ -98,16 +100,22 @@ test("UserInfo adds the address, and its failure matters only without groups", a
 const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
 const hasProxies = major > 24 || (major === 24 && minor >= 5) || (major === 22 && minor >= 21);
 
-test("only sign-in uses a proxy, and only if the operator asks", { skip: skipTls }, async (t) => {
-  const { provider, flow } = await startProvider(t, { tls: newCertificate() });
+test("sign-in and downloads use a proxy, but only if the operator asks", {
+  skip: skipTls,
+}, async (t) => {
+  const tls = newCertificate();
+  const { provider, flow } = await startProvider(t, { tls });
   const { host, port } = new URL(provider.issuer);
 
   const tunnels: string[] = [];
   let isOpen = true;
+  let isSilent = false;
   const proxy = createServer().on("connect", ({ url }, socket) => {
     tunnels.push(url!);
     socket.on("error", () => {});
     if (!isOpen) return void socket.end("HTTP/1.1 403 Forbidden\r\n\r\n");
+    t.after(() => socket.destroy());
+    if (isSilent) return void socket.write("HTTP/1.1 200 OK\r\n\r\n");
 
     const onward = connect(Number(port), "127.0.0.1").on("error", () => {});
     socket.write("HTTP/1.1 200 OK\r\n\r\n");
@@ -130,6 +138,22 @@ test("only sign-in uses a proxy, and only if the operator asks", { skip: skipTls
   delete process.env["NO_PROXY"];
   await beginFlow(flow);
   assert.deepEqual(tunnels, hasProxies ? [host] : []);
+
+  const secureContext = () => createSecureContext({ ca: tls.certificate });
+  const limits = { credentials: "", sizeMax: 100_000, timeoutMs: 60_000, secureContext };
+  const url = `${provider.issuer}/.well-known/openid-configuration`;
+  assert.equal((await download({ url, ...limits })).kind, "document");
+  assert.deepEqual(tunnels, hasProxies ? [host, host] : []);
+
+  if (hasProxies) {
+    isSilent = true;
+    const reason = "it took longer than 0.2 seconds";
+    assert.deepEqual(await download({ url, ...limits, timeoutMs: 200 }), {
+      kind: "failed",
+      reason,
+    });
+    isSilent = false;
+  }
 
   isOpen = false;
   if (hasProxies)
