@@ -85,6 +85,12 @@ export function addAnycast(host: Host): void {
   sh(`ip route add ${ANYCAST_PREFIXES[1]} via ${host.v6}`);
 }
 
+/** The host has no route to the address, so sending fails at once. Returns the repair. */
+export function removeRoute(host: Host, address: string): () => void {
+  host.ip(`route add unreachable ${address}`);
+  return () => host.ip(`route delete unreachable ${address}`);
+}
+
 /** Packets from the host to the address vanish, without an error. Returns the repair. */
 export function dropPackets(host: Host, address: string): () => void {
   host.ip(`neighbour replace ${address} lladdr 02:00:00:00:00:ff dev eth0 nud permanent`);

@@ -27,6 +27,7 @@ const outside = planOf({ kind: "single", outside: "url", isSigned: true }, [
   ["a source lists an endpoint", "a host moves", "set an ALIAS by API", "send a verdict"],
   ["source fails", "resolver of hosts fails", "SIGKILL", "the target of an ALIAS moves"],
   ["discovery thread killed", "a source drains an endpoint", "send a verdict", "change shares"],
+  ["peers have no route", "a host moves", "edit a zone on the primaries"],
 ]);
 const outsideInCluster = planOf({ kind: "raft", outside: "consul", isSigned: true }, [
   ["a source drains an endpoint", "leader cannot look up", "set an ALIAS by API", "send a verdict"],

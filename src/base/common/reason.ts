@@ -38,6 +38,11 @@ const REASONS: Readonly<Record<string, string>> = {
  * message.
  */
 export function reasonOf(error: unknown): string {
+  // If all addresses of a host name fail, Node.js gives their errors, and no message of its own.
+  if (error instanceof AggregateError && error.message === "") {
+    return error.errors.map(reasonOf).join(", ");
+  }
+
   const { code = "", message } = (error ?? {}) as { code?: unknown; message?: string };
   // rmSync gives no code for a read-only file system, only the words of the C library.
   if (message?.includes("Read-only file system")) return REASONS["EROFS"]!;

@@ -28,7 +28,11 @@ const CACHE_SECS = { min: 5, max: 3600 } as const;
 const CACHE_ENTRIES_MAX = 10_000;
 /** More lookups wait for their turn, so that a start with many zones does not flood the resolver. */
 const RUNNING_MAX = 64;
-const RESOLVER_OPTIONS = { timeout: 2000, tries: 3 } as const;
+/**
+ * The next resolver is asked after `timeout` milliseconds, as in upstream.ts. That time doubles with
+ * each round, so a single slow resolver has 12 seconds.
+ */
+const RESOLVER_OPTIONS = { timeout: 400, tries: 5 } as const;
 
 interface Entry {
   readonly hosts: Promise<readonly string[]>;
@@ -47,9 +51,7 @@ export function createAddressLookup(now = () => performance.now()): AddressLooku
     if (freeSlots > 0) freeSlots -= 1;
     else await new Promise<void>((begin) => waiting.add(begin));
 
-    // A new resolver each time picks up a changed resolv.conf.
-    const resolver = new (process.getBuiltinModule("node:dns").promises.Resolver)(RESOLVER_OPTIONS);
-    if (resolvers.length > 0) resolver.setServers(resolvers.map(formatResolverAddress));
+    const resolver = createStubResolver(resolvers);
     running.add(resolver);
     const results = await Promise.allSettled([
       resolver.resolve4(name, { ttl: true }),
@@ -85,6 +87,13 @@ export function createAddressLookup(now = () => performance.now()): AddressLooku
       for (const resolver of running) resolver.cancel();
     },
   };
+}
+
+/** With empty `resolvers` it uses those that resolv.conf has now. */
+export function createStubResolver(resolvers: readonly string[]): Resolver {
+  const resolver = new (process.getBuiltinModule("node:dns").promises.Resolver)(RESOLVER_OPTIONS);
+  if (resolvers.length > 0) resolver.setServers(resolvers.map(formatResolverAddress));
+  return resolver;
 }
 
 function formatResolverAddress(text: string): string {

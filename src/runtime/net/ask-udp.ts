@@ -12,7 +12,10 @@ export interface AskOptions {
   readonly againMs?: number;
 }
 
-/** Resolves to the answer, or to null after `waitMs`. A closed port gives null at once. */
+/**
+ * Resolves to the answer, or to null after `waitMs`. An error of the network, such as a closed port
+ * or an address without a route, gives null at once. Never rejects.
+ */
 export function askUdp(
   { host, port }: { readonly host: string; readonly port: number },
   query: Uint8Array,
@@ -33,12 +36,17 @@ export function askUdp(
 
     const send = (): void => socket.send(query);
     const timer = setTimeout(finish, waitMs, null);
-    const resendTimer = againMs === undefined ? undefined : setTimeout(send, againMs);
+    let resendTimer: NodeJS.Timeout | undefined;
 
     socket.on("message", (reply) => {
       if (accepts(reply)) finish(reply);
     });
     socket.once("error", () => finish(null));
-    socket.connect(port, host, send);
+    // A callback of `connect` would also be called after a failure, when `send` throws.
+    socket.once("connect", () => {
+      send();
+      if (againMs !== undefined) resendTimer = setTimeout(send, againMs);
+    });
+    socket.connect(port, host);
   });
 }

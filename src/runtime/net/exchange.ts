@@ -2,7 +2,7 @@
 /**
  * Sends one query to another name server over TCP or TLS, and receives the messages of its answer.
  * It reuses a pooled ("kept") connection if there is one (connections.ts). The addresses of the
- * server are tried in order until one can be reached.
+ * server are tried in order until one answers.
  *
  * Invariants
  *   always ends   A promise always ends: there is a deadline between two messages, and one for all of
@@ -129,7 +129,11 @@ export async function exchange(
     // connection.
     const isPrompt = waitedMs !== null && waitedMs < deadlines.connectMs;
     if (pooledOutcome?.failure?.kind === "silent" && isPrompt) disableConnectionReuse(route);
-    return failure;
+
+    // Once the caller has a part of an answer, no other address may add to it.
+    const isOnlyAddress = remote.addresses.length === 1;
+    if (failure === null || waitedMs !== null || isOnlyAddress) return failure;
+    reasons.push(`${address.host}: ${failure.reason}`);
   }
   return failed(reasons.join("; "));
 }

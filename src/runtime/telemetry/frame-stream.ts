@@ -8,8 +8,8 @@
  * Invariants
  *   F1  It never blocks the caller: a frame is refused if no stream is open or too much data is
  *       unsent.
- *   F2  A lost receiver is tried again, at growing intervals, for as long as the thread lives. The
- *       retries never keep the thread alive.
+ *   F2  A lost or silent receiver is tried again, at growing intervals, for as long as the thread
+ *       lives. The retries never keep the thread alive.
  */
 
 import { connect, type NetConnectOpts, type Socket } from "node:net";
@@ -22,6 +22,8 @@ const CONTENT_TYPE_FIELD = 1;
 const CONTROL_SIZE_MAX = 512;
 /** With more unsent octets than this, the receiver is too slow and frames are refused. */
 export const UNREAD_MAX = 1 << 20;
+/** The time for the connection, and for the receiver's ACCEPT. */
+const HANDSHAKE_MS = 5000;
 const RETRY_MS = { min: 500, max: 30_000 } as const;
 
 export interface FrameStream {
@@ -45,6 +47,7 @@ export function openFrameStream(target: NetConnectOpts, contentType: string): Fr
     socket = connection;
     connection.unref();
     connection.on("error", () => {});
+    connection.setTimeout(HANDSHAKE_MS, () => connection.destroy());
 
     connection.on("data", (chunk) => {
       if (isOpen) return;
@@ -53,6 +56,7 @@ export function openFrameStream(target: NetConnectOpts, contentType: string): Fr
       if (controlType === null) return;
       if (controlType !== ACCEPT) return void connection.destroy();
 
+      connection.setTimeout(0);
       connection.write(encodeControlFrame(START, contentType));
       isOpen = true;
       failures = 0;

@@ -2,7 +2,7 @@
 /** Troubles of others: the network between servers, peers, agents, strategies. */
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { dropPackets, ETCD } from "../network.ts";
+import { dropPackets, ETCD, OUTSIDE, PEERS, removeRoute } from "../network.ts";
 import { publishPrimaries } from "../primaries.ts";
 import { breaks, isCluster, type Row } from "../row.ts";
 import type { World } from "../world.ts";
@@ -59,6 +59,20 @@ export const otherTroubles: readonly Row[] = [
   },
   { name: "secondary fails", run: failingPeer("secondary") },
   { name: "resolver fails", run: failingPeer("resolver") },
+  {
+    name: "peers have no route",
+    // Host names are asked for every ten seconds.
+    lastsMs: 12_000,
+    run(world) {
+      const peers = ["first", "secondary", "resolver"] as const;
+      if (!breaks(world, ...peers, "outside source", "outside resolver")) return false;
+      for (const { host } of world.servers) {
+        for (const address of [...peers.map((id) => PEERS[id]), OUTSIDE])
+          world.endings.push(removeRoute(host, address));
+      }
+      return true;
+    },
+  },
   {
     name: "primary is behind",
     run(world) {

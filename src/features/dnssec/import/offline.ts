@@ -44,7 +44,7 @@ export async function importOffline(
   });
   if (loaded === null) return { error: "the configuration has errors", faults };
 
-  const servers = createParentServers();
+  const servers = createParentServers(() => loaded.node.resolvers ?? []);
   const parents = createParents(
     createAsker(() => performance.now()),
     servers,

@@ -4,11 +4,11 @@
  * queried for the DS. Results are cached, and zones with the same parent share a lookup.
  */
 
-import { Resolver } from "node:dns/promises";
+import type { Resolver } from "node:dns/promises";
 import { createCache } from "../../../base/common/cache.ts";
 import { withTimeout } from "../../../base/system/timeout.ts";
 import { nameFromText, nameToText, parentName } from "../../../dns/protocol/names.ts";
-import { createAddressLookup } from "../../../runtime/net/address-lookup.ts";
+import { createAddressLookup, createStubResolver } from "../../../runtime/net/address-lookup.ts";
 import type { ServerAddress } from "../../../steering/resource/server-address.ts";
 
 export interface NamedServer {
@@ -43,10 +43,7 @@ const LOOKUP_MS = 3000;
  * If `resolvers` returns none, those of the system are used. `port` is that of the servers that are
  * found.
  */
-export function createParentServers(
-  resolvers: () => readonly string[] = () => [],
-  port = 53,
-): ParentServers {
+export function createParentServers(resolvers: () => readonly string[], port = 53): ParentServers {
   const addresses = createAddressLookup();
   const running = new Set<Resolver>();
   const cache = createCache<{ found: Promise<NamedServer[] | string | null>; until: number }>(
@@ -64,7 +61,6 @@ export function createParentServers(
     resolver: Resolver,
   ): Promise<NamedServer[] | string | null> => {
     try {
-      if (resolvers().length > 0) resolver.setServers(resolvers());
       const names = (await resolver.resolveNs(zone)).sort().slice(0, SERVERS_MAX);
       return names.length === 0 ? null : await Promise.all(names.map(resolveServer));
     } catch (error) {
@@ -91,7 +87,7 @@ export function createParentServers(
     if (cached !== undefined && performance.now() < cached.until) return cached.found;
     if (performance.now() < silentUntil) return Promise.resolve(describeFailedLookup(zone));
 
-    const resolver = new Resolver({ timeout: 1000, tries: 3 });
+    const resolver = createStubResolver(resolvers());
     running.add(resolver);
     const lookup = lookUp(zone, resolver).then((servers) => ({ servers }));
     const found = withTimeout(lookup, LOOKUP_MS, { ref: false }).then((inTime) => {

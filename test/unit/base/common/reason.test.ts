@@ -55,3 +55,8 @@ test("a transient failure is recognised by its message as well as by its code", 
     assert.deepEqual([isTransientCode(code), isTransient(detail)], [expected, expected], code);
   }
 });
+
+test("if all addresses of a host name fail, each reason is given", () => {
+  const error = new AggregateError([new Error("no route"), new Error("refused")]);
+  assert.equal(reasonOf(error), "no route, refused");
+});
