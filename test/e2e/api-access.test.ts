@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { newAuthority } from "../support/authority.ts";
+import { newAuthority, newIntermediate } from "../support/authority.ts";
 import { skipTls } from "../support/certificates.ts";
 import { curl, skipCurl } from "../support/curl.ts";
 import {
@@ -159,7 +159,10 @@ test("a client certificate gets the role that is configured for its name", { ski
   const authority = newAuthority(site.folder);
   const other = newAuthority(site.folder, "Other CA").issue("ops.example.org");
   const own = newAuthority(site.folder);
-  const files: Record<string, string> = { "clients.pem": own.certificate };
+  const intermediate = newIntermediate(site.folder);
+  const files: Record<string, string> = {
+    "clients.pem": own.certificate + intermediate.certificate,
+  };
   const clientOf = (name: string, { certificate, key }: { certificate: string; key: string }) => {
     site.write(`${name}.crt`, certificate);
     site.write(`${name}.key`, key);
@@ -192,6 +195,12 @@ test("a client certificate gets the role that is configured for its name", { ski
   assert.deepEqual(await detailOf(expired), [
     ...[401, "The client certificate is refused: it has expired."],
   ]);
+  assert.equal(
+    (await reload(clientOf("below", intermediate.issue("ops.example.org")))).status,
+    200,
+  );
+  const forServers = clientOf("server", intermediate.issue("ops.example.org", "serverAuth"));
+  assert.match(String(await detailOf(forServers)), /^401,.*lacks clientAuth/);
   assert.match(String(await detailOf(foreign)), /^401,.*refused/);
   assert.match(String(await detailOf(stranger)), /guest\.example\.org has no role/);
   assert.equal((await curl(...ca, ...bearer("a"), `${started.url}/healthz`)).status, 200);

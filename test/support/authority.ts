@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** An authority for tests that signs certificates of clients, made by openssl. */
 import { execFileSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { P256, type Pem } from "./certificates.ts";
 
@@ -37,5 +37,41 @@ export function newAuthority(folder: string, name = "Test CA"): Authority {
       );
       return { certificate: text("one.crt"), key: text("one.key") };
     },
+  };
+}
+
+export interface Intermediate {
+  /** PEM, without its root. */
+  readonly certificate: string;
+  /** PEM. */
+  readonly root: string;
+  /** A certificate for `name`, 127.0.0.1 and ::1. `usages` are extended key usages; "" for none. */
+  issue(name: string, usages?: string): Pem;
+}
+
+/** An authority below a root. Those of one `folder` share the root. */
+export function newIntermediate(
+  folder: string,
+  id = "intermediate",
+  { days = 30, usages = "" } = {},
+): Intermediate {
+  const openssl = (words: string) =>
+    execFileSync("openssl", words.split(" "), { stdio: "ignore", cwd: folder });
+  const text = (file: string) => readFileSync(join(folder, file), "utf8");
+  const newKey = (name: string) => `${P256.join(" ")} -nodes -keyout ${name}.key -subj /CN=${name}`;
+  const sign = (name: string, issuer: string, days: number, extension: string, usages: string) => {
+    writeFileSync(join(folder, "ext"), `${extension}\n${usages && `extendedKeyUsage=${usages}`}\n`);
+    openssl(`req ${newKey(name)} -out asked`);
+    const by = `-CA ${issuer}.crt -CAkey ${issuer}.key -CAcreateserial`;
+    openssl(`x509 -req -in asked ${by} -days ${days} -extfile ext -out ${name}.crt`);
+    return { certificate: text(`${name}.crt`), key: text(`${name}.key`) };
+  };
+
+  if (!existsSync(join(folder, "root.crt"))) openssl(`req -x509 ${newKey("root")} -out root.crt`);
+  return {
+    certificate: sign(id, "root", days, "basicConstraints=critical,CA:true", usages).certificate,
+    root: text("root.crt"),
+    issue: (name, usages = "") =>
+      sign(name, id, 30, `subjectAltName=DNS:${name},IP:127.0.0.1,IP:::1`, usages),
   };
 }

@@ -179,7 +179,11 @@ test("the console takes only types and pure basics from the server", () => {
 });
 
 test("the agent imports no server code", () => {
-  const helpers = ["src/base/system/file-stamp.ts", "src/base/system/http-client.ts"];
+  const helpers = [
+    "src/base/system/file-stamp.ts",
+    "src/base/system/http-client.ts",
+    "src/base/system/tls-peer.ts",
+  ];
   const wrong = imports
     .filter((i) => i.local && folderOf(i.from) === "steering/agent" && !helpers.includes(i.to))
     .filter((i) => !["steering/agent", "base/common"].includes(folderOf(i.to) ?? ""))

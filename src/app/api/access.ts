@@ -191,6 +191,7 @@ const REASONS: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: "it has expired",
   CERT_NOT_YET_VALID: "it is not valid yet",
   DEPTH_ZERO_SELF_SIGNED_CERT: "its authority is unknown",
+  INVALID_PURPOSE: "its extended key usage lacks clientAuth",
   SELF_SIGNED_CERT_IN_CHAIN: "its authority is unknown",
   UNABLE_TO_GET_ISSUER_CERT: "its authority is unknown",
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: "its authority is unknown",

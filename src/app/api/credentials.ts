@@ -19,6 +19,7 @@ import { join } from "node:path";
 import type { TlsOptions } from "node:tls";
 import { reasonOf } from "../../base/common/reason.ts";
 import { readRegular } from "../../base/system/file.ts";
+import { markTrustAnchors } from "../../base/system/tls-peer.ts";
 import type { SessionService } from "../../features/sessions/service.ts";
 import type { StoredTokens } from "../../features/tokens/service.ts";
 import { API_CERTIFICATE_NAME, coversName, makeSelfSigned } from "../../runtime/net/self-signed.ts";
@@ -193,7 +194,8 @@ function areSameOctets(a: Uint8Array | null, b: Uint8Array | null): boolean {
 function buildTlsOptions({ options }: LoadedTls, authorities: Uint8Array | null): TlsOptions {
   const common = { ...options, ALPNProtocols: ["http/1.1"] };
   if (authorities === null) return common;
-  return { ...common, ca: Buffer.from(authorities), requestCert: true, rejectUnauthorized: false };
+  const ca = markTrustAnchors(authorities);
+  return { ...common, ca, requestCert: true, rejectUnauthorized: false };
 }
 
 function coversAll({ options }: LoadedTls, names: readonly string[]): boolean {

@@ -2,6 +2,7 @@
 /** Reads the files that the command line needs to connect to a server on another machine. */
 import { X509Certificate } from "node:crypto";
 import { readRegular } from "../../base/system/file.ts";
+import { markTrustAnchors, PEM_CERTIFICATE } from "../../base/system/tls-peer.ts";
 import { systemAuthorities } from "../../runtime/net/authorities.ts";
 import { PEM_SIZE_MAX } from "../../runtime/net/tls-files.ts";
 import { readToken } from "../../runtime/net/token-file.ts";
@@ -22,14 +23,13 @@ export async function openRemote({
 
   const octets = readRegular(ca, PEM_SIZE_MAX);
   if (typeof octets === "string") return `${ca}: ${octets}`;
-  const blocks = Buffer.from(octets).toString("latin1").match(PEM_BLOCK) ?? [];
+  const blocks = Buffer.from(octets).toString("latin1").match(PEM_CERTIFICATE) ?? [];
   try {
     const pinned = blocks.map((block) => new X509Certificate(block).fingerprint256);
-    if (pinned.length > 0) return { url, token, ca: blocks, pinned };
+    const trusted = String(markTrustAnchors(blocks.join("\n")));
+    if (pinned.length > 0) return { url, token, ca: [trusted], pinned };
   } catch {
     // A damaged certificate is reported like a file without any.
   }
   return `${ca} has no PEM certificate`;
 }
-
-const PEM_BLOCK = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;

@@ -350,6 +350,11 @@ export const faults = {
     text: "`certificate` and `key` of a remote must be matching PEM files; until they are, no connection is made to that remote",
     see: "docs/transfers.md",
   },
+  TLS_CLIENT_USAGE: {
+    severity: "warning",
+    text: "most servers refuse a client certificate whose extended key usage lacks clientAuth, as that of public authorities does; issue one with an authority of your own",
+    see: "docs/transfers.md",
+  },
   TLS_CLIENT_CA_MISSING: {
     severity: "warning",
     text: "a rule with `certificate` admits nobody on a server without `node.tls.clientCa`",

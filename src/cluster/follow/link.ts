@@ -7,7 +7,7 @@
 import { connect, type SecureContext } from "node:tls";
 import { receiveFrames, sendFrame } from "../../runtime/net/frames.ts";
 import { createPending } from "../../runtime/net/pending.ts";
-import { checkMemberIdentity } from "../../runtime/net/tls-files.ts";
+import { expectMember } from "../../runtime/net/tls-files.ts";
 import type { NamedAddress } from "../../state/config/listen.ts";
 import type { FollowerStatus } from "../../state/revision/followers.ts";
 import { NOT_LISTED, type Roster, readCertificateKey } from "../identity/roster.ts";
@@ -59,8 +59,7 @@ export function openFollowLink(
   const socket = connect({
     host: address.address,
     port: address.port,
-    servername: server,
-    checkServerIdentity: checkMemberIdentity,
+    ...expectMember(server),
     secureContext: context,
     minVersion: "TLSv1.3",
   });

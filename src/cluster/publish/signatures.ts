@@ -16,6 +16,7 @@
 import { createPrivateKey, type KeyObject, sign, verify, X509Certificate } from "node:crypto";
 import { encode } from "@msgpack/msgpack";
 import { readRegular } from "../../base/system/file.ts";
+import { PEM_CERTIFICATE } from "../../base/system/tls-peer.ts";
 import { isCertificateFor, isValidNow, PEM_SIZE_MAX } from "../../runtime/net/tls-files.ts";
 import type { PlacedPage, Published, Signed } from "../follow/frames.ts";
 import { NOT_LISTED, type Roster, readCertificateKey } from "../identity/roster.ts";
@@ -34,7 +35,6 @@ const CONTEXTS = {
 type Purpose = keyof typeof CONTEXTS;
 /** The most certificates of a message that are examined. */
 const CHAIN_MAX = 4;
-const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 /**
  * Returns a function that signs as `name`. A renewed certificate is used from the next message on.
@@ -169,7 +169,7 @@ function prefixPayload(purpose: Purpose, payload: Uint8Array): Uint8Array {
 }
 
 function parseCertificates(text: string): readonly X509Certificate[] {
-  return (text.match(PEM) ?? []).map((pem) => new X509Certificate(pem));
+  return (text.match(PEM_CERTIFICATE) ?? []).map((pem) => new X509Certificate(pem));
 }
 
 /**

@@ -9,7 +9,7 @@ import { connect, type SecureContext, type TLSSocket } from "node:tls";
 import { computeBackoff } from "../../base/common/backoff.ts";
 import { encodeFrame, receiveFrames, sendFrame } from "../../runtime/net/frames.ts";
 import { createPending, Disconnected } from "../../runtime/net/pending.ts";
-import { checkMemberIdentity } from "../../runtime/net/tls-files.ts";
+import { expectMember } from "../../runtime/net/tls-files.ts";
 import type { Message } from "../../state/raft/types.ts";
 import type { FollowHello } from "../follow/frames.ts";
 import { NOT_LISTED, type Roster, readCertificateKey } from "../identity/roster.ts";
@@ -159,8 +159,7 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
       opened = connect({
         host,
         port,
-        servername: name,
-        checkServerIdentity: checkMemberIdentity,
+        ...expectMember(name),
         secureContext,
         minVersion: "TLSv1.3",
       });

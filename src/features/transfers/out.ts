@@ -261,7 +261,7 @@ export function createOutgoing(
 
     const reason = certificate
       ? `its certificate is for none of ${names.join(", ")}, or another condition of the rule fails`
-      : "it has shown no valid client certificate from an authority of node.tls.clientCa";
+      : "it has shown no certificate, or one that is expired, lacks the key usage clientAuth, or is not from an authority of node.tls.clientCa";
     // Each reason is logged once, because any client can repeat the request without end.
     const key = `${apex} ${reason}`;
     if (!loggedRefusals.has(key))

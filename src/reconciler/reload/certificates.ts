@@ -11,6 +11,7 @@ import { accessSync, constants } from "node:fs";
 import { join } from "node:path";
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { createFilter } from "../../base/common/sorted-list.ts";
+import { KEY_PURPOSES, servesPurpose } from "../../base/system/tls-peer.ts";
 import { findIcmpObstacle } from "../../runtime/dataplane/icmp.ts";
 import { loadAuthorities, loadIdentity } from "../../runtime/net/authorities.ts";
 import {
@@ -26,6 +27,7 @@ import type { NodeConfig } from "../../state/config/node.ts";
 import { apexOf } from "../../steering/resource/changes.ts";
 import type { KeyUsers } from "../../steering/resource/key-uses.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
+import { readCertificates } from "./expiries.ts";
 import { secretFaults, sharedSecretFaults } from "./keyring.ts";
 
 /**
@@ -134,18 +136,25 @@ export function authorityFaults({
     ...checkCaFiles("REMOTE_CA", new Set(ofRemotes)),
     ...remotes.flatMap(({ id, tls }) => {
       const loaded = tls?.own && loadTls(tls.own);
-      if (typeof loaded !== "string") return [];
+      if (typeof loaded !== "string") return clientUsageFaults(tls?.own?.certificate ?? "");
       const place = { file: tls!.own!.certificate, line: 0, column: 0 };
       return [fault("REMOTE_CERTIFICATE", place, `remote ${id}: ${loaded}`)];
     }),
     ...loads.flatMap(({ id, certificate, key }) => {
       // The "" stands for no CA file, since that was checked above.
       const loaded = certificate === "" ? null : loadIdentity("", certificate, key);
-      if (typeof loaded !== "string") return [];
+      if (typeof loaded !== "string") return clientUsageFaults(certificate);
       const place = { file: certificate, line: 0, column: 0 };
       return [fault("LOAD_CERTIFICATE", place, `load ${id}: ${loaded}`)];
     }),
   ];
+}
+
+/** Warns of a certificate that this server shows as a client, although it is only for servers. */
+function clientUsageFaults(file: string): Fault[] {
+  const [certificate] = file === "" ? [] : readCertificates(file);
+  if (certificate === undefined || servesPurpose(certificate, KEY_PURPOSES.clientAuth)) return [];
+  return [fault("TLS_CLIENT_USAGE", { file, line: 0, column: 0 }, `${file} lacks clientAuth`)];
 }
 
 function probeFaults({ probes }: Pick<DesiredState, "probes">): readonly Fault[] {
@@ -202,7 +211,8 @@ function identityFaults(name: string, { certificate, key, ca }: RaftCluster["fil
   const loaded = loadTls({ certificate, key });
   const detail =
     typeof loaded === "string" ? loaded : explainCertificateRefusal(name, certificate, loaded);
-  const certificateProblems = detail === null ? [] : [clusterFault(certificate, detail)];
+  const certificateProblems =
+    detail === null ? clientUsageFaults(certificate) : [clusterFault(certificate, detail)];
   return [...certificateProblems, ...checkCaFiles("CLUSTER_CERTIFICATE", new Set([ca]))];
 }
 
@@ -222,7 +232,10 @@ function explainCertificateRefusal(
 
 function etcdFaults({ ca, certificate, key }: EtcdConfig): Fault[] {
   const loaded = certificate === "" ? null : loadTls({ certificate, key });
-  const certificateProblems = typeof loaded === "string" ? [clusterFault(certificate, loaded)] : [];
+  const certificateProblems =
+    typeof loaded === "string"
+      ? [clusterFault(certificate, loaded)]
+      : clientUsageFaults(certificate);
   return [...certificateProblems, ...checkCaFiles("CLUSTER_CERTIFICATE", new Set([ca]))];
 }
 

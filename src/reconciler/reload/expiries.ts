@@ -6,14 +6,13 @@
 import { X509Certificate } from "node:crypto";
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { readRegular } from "../../base/system/file.ts";
+import { PEM_CERTIFICATE } from "../../base/system/tls-peer.ts";
 import { PEM_SIZE_MAX } from "../../runtime/net/tls-files.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import type { MetricName } from "../../runtime/telemetry/metric-rows/index.ts";
 import { type Family, family } from "../../runtime/telemetry/metrics.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
-
-const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 const HOUR_MS = 3_600_000;
 /**
@@ -215,10 +214,12 @@ function expiryOf(file: string, { validFromDate, validToDate }: X509Certificate)
 }
 
 /** Returns none for a file that cannot be used, which is reported as a fault elsewhere. */
-function readCertificates(file: string): readonly X509Certificate[] {
+export function readCertificates(file: string): readonly X509Certificate[] {
   const octets = file === "" ? "" : readRegular(file, PEM_SIZE_MAX);
   const pems =
-    typeof octets === "string" ? [] : (new TextDecoder().decode(octets).match(PEM) ?? []);
+    typeof octets === "string"
+      ? []
+      : (new TextDecoder().decode(octets).match(PEM_CERTIFICATE) ?? []);
   try {
     return pems.map((pem) => new X509Certificate(pem));
   } catch {

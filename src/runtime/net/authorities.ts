@@ -11,6 +11,7 @@ import type { SecureContext } from "node:tls";
 import { isTransient } from "../../base/common/reason.ts";
 import { readRegular } from "../../base/system/file.ts";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
+import { markTrustAnchors } from "../../base/system/tls-peer.ts";
 import { PEM_SIZE_MAX, tls } from "./tls-files.ts";
 
 /**
@@ -52,7 +53,8 @@ export function loadIdentity(ca: string, certificate: string, key: string): Secu
 
   const [certificatePem, keyPem, authorities] = contents.map((content) => Buffer.from(content));
   try {
-    const trusted = authorities === undefined ? systemAuthorities() : { ca: authorities };
+    const trusted =
+      authorities === undefined ? systemAuthorities() : { ca: markTrustAnchors(authorities) };
     return tls().createSecureContext({ ...trusted, cert: certificatePem!, key: keyPem! });
   } catch {
     return `${certificate} and ${key} are not a certificate and its key`;
@@ -89,7 +91,7 @@ export function loadAuthorities(ca: string): SecureContext | string {
   try {
     // Parse it first: a file without certificates would yield a context that trusts nobody.
     new X509Certificate(octets);
-    return tls().createSecureContext({ ca: Buffer.from(octets) });
+    return tls().createSecureContext({ ca: markTrustAnchors(octets) });
   } catch {
     return `${ca} has no PEM certificate`;
   }

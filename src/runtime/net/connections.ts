@@ -12,7 +12,8 @@
  * Invariants
  *   same peer     A connection is reused only for the same address, source address, TLS name and
  *                 content of the CA file and of the client certificate.
- *   strict TLS    The certificate must be valid for the name (RFC 9103 §9.3.2).
+ *   strict TLS    The certificate must be valid for the name (RFC 9103 §9.3.2). A server need not select
+ *                 `dot` by ALPN, although §7.1 says so: older versions of NSD do not.
  *   ports return  Only a connection that has been idle is closed in the ordinary way. All others are
  *                 reset, which frees their ports at once.
  */
@@ -24,6 +25,7 @@ import { createCache } from "../../base/common/cache.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { resetSocket } from "../../base/common/reset.ts";
 import { readRegular } from "../../base/system/file.ts";
+import { expectServerName, markTrustAnchors } from "../../base/system/tls-peer.ts";
 import type { ServerAddress } from "../../steering/resource/server-address.ts";
 import type { Remote } from "../../steering/resource/types.ts";
 import { systemAuthorities } from "./authorities.ts";
@@ -187,7 +189,7 @@ export function openServerConnection(
       const local = source === null ? {} : { localAddress: source };
       const { host, port } = address;
       const tcp = connect({ host, port, ...local, noDelay: true }).on("error", () => {});
-      const secure = tls && secureContext && { servername: tls.hostname, secureContext };
+      const secure = tls && secureContext && { ...expectServerName(tls.hostname), secureContext };
       const stream = secure ? connectTls({ socket: tcp, ALPNProtocols: ["dot"], ...secure }) : tcp;
       connection = { route, stream, tcp };
     } catch (error) {
@@ -225,7 +227,9 @@ const systemContexts = createCache<SecureContext>(16);
  * handshake.
  */
 function provideSecureContext({ hostname: _, ...files }: RouteTls): SecureContext {
-  if (files.ca !== undefined) return createSecureContext({ minVersion: "TLSv1.3", ...files });
+  if (files.ca !== undefined) {
+    return createSecureContext({ minVersion: "TLSv1.3", ...files, ca: markTrustAnchors(files.ca) });
+  }
 
   const id = files.cert === undefined ? "" : hash("sha256", files.cert);
   if (!systemContexts.has(id)) {

@@ -6,6 +6,7 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import type { PeerCertificate, SecureContext, SecureContextOptions } from "node:tls";
 import { readRegular } from "../../base/system/file.ts";
+import { expectServerName, markTrustAnchors } from "../../base/system/tls-peer.ts";
 
 export const tls = () => process.getBuiltinModule("node:tls");
 
@@ -67,7 +68,7 @@ function addClientAuthorities(loaded: LoadedTls, clientCa: string): LoadedTls | 
     new X509Certificate(pem);
     // Without a session id context, OpenSSL fails every resumed handshake of a server that asks for
     // certificates.
-    const options = { ...loaded.options, ca: Buffer.from(pem), sessionIdContext: "azimuth" };
+    const options = { ...loaded.options, ca: markTrustAnchors(pem), sessionIdContext: "azimuth" };
     return { ...loaded, options, context: tls().createSecureContext(options) };
   } catch {
     return `${clientCa} has no PEM certificate`;
@@ -109,6 +110,16 @@ export function loadPem(
   } catch (error) {
     return `${certificate} cannot be used: ${(error as NodeJS.ErrnoException).code ?? "unknown"}`;
   }
+}
+
+/** Returns the options of a client that accepts only the cluster member `name`. */
+export function expectMember(name: string) {
+  return {
+    // The listener gives no certificate to a client that names no server.
+    servername: expectServerName(name).servername || "member",
+    checkServerIdentity: (_: string, certificate: PeerCertificate) =>
+      checkMemberIdentity(name, certificate),
+  };
 }
 
 /**

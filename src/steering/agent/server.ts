@@ -15,6 +15,7 @@ import type { Server as TlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { explainListenFailure } from "../../base/common/reason.ts";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
+import { markTrustAnchors } from "../../base/system/tls-peer.ts";
 import type { AgentOptions } from "./options.ts";
 import { type Report, reportToJson, reportToMetrics } from "./report.ts";
 
@@ -142,7 +143,8 @@ export async function openAgentServer(
 function readTlsOptions({ certificate, key, clientCa }: AgentServerOptions) {
   const pair = { cert: readFileSync(certificate), key: readFileSync(key) };
   if (clientCa === "") return pair;
-  return { ...pair, ca: readFileSync(clientCa), requestCert: true, rejectUnauthorized: true };
+  const ca = markTrustAnchors(readFileSync(clientCa));
+  return { ...pair, ca, requestCert: true, rejectUnauthorized: true };
 }
 
 function readCertificateStamp({ certificate, key, clientCa }: AgentServerOptions): string {

@@ -3,10 +3,12 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { type ConnectionOptions, connect } from "node:tls";
 import { promisify } from "node:util";
 import { Rcode } from "../../../src/dns/protocol/iana.ts";
+import { newIntermediate } from "../../support/authority.ts";
 import { newAuthority, newCertificate, type Pem, skipTls } from "../../support/certificates.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask, collect, frame } from "../../support/daemon-client.ts";
@@ -82,9 +84,11 @@ for (const pump of ["auto", "dgram"]) {
     const { ca, primary, secondary, servers } = writeCertificates(site);
     const [port, httpsPort] = [await freePort(), await freePort()];
     const listeners = { listen: [`${host}:${port}`], listenHttps: [`${host}:${httpsPort}`] };
+    const intermediate = newIntermediate(site.folder);
+    site.write("clients.pem", readFileSync(ca, "utf8") + intermediate.certificate);
     site.write("zone", ZONE);
     site.configure({
-      node: { pump, tls: { ...primary, clientCa: ca, ...listeners } },
+      node: { pump, tls: { ...primary, clientCa: "clients.pem", ...listeners } },
       zones: {
         "example.org": { file: "zone", allowTransfer: [{ certificate: SECONDARY }] },
         "example.com": { file: "zone", allowTransfer: [{ certificate: "any" }] },
@@ -125,6 +129,8 @@ for (const pump of ["auto", "dgram"]) {
       ["no certificate", {}, Rcode.REFUSED],
       ["a certificate for another name", show(servers.get(OTHER)!), Rcode.REFUSED],
       ["a certificate of another authority", show(newCertificate(SECONDARY)), Rcode.REFUSED],
+      ["a certificate of an intermediate", show(intermediate.issue(SECONDARY)), Rcode.NOERROR],
+      ["a server's certificate", show(intermediate.issue(SECONDARY, "serverAuth")), Rcode.REFUSED],
     ] as const;
     for (const [what, options, rcode] of clients) {
       await t.test(
@@ -146,7 +152,8 @@ for (const pump of ["auto", "dgram"]) {
         const rcodes = [];
         for (const [, options] of clients)
           rcodes.push((await askOverTls("AXFR", options, "example.com.")).rcode);
-        assert.deepEqual(rcodes, [Rcode.NOERROR, Rcode.REFUSED, Rcode.NOERROR, Rcode.REFUSED]);
+        const { NOERROR, REFUSED } = Rcode;
+        assert.deepEqual(rcodes, [NOERROR, REFUSED, NOERROR, REFUSED, NOERROR, REFUSED]);
       },
     );
 

@@ -7,12 +7,13 @@
 
 import { existsSync, realpathSync } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
-import type { SecureContext } from "node:tls";
+import type { ConnectionOptions, SecureContext } from "node:tls";
 import * as z from "zod";
 import { severityOf } from "../../../base/common/faults.ts";
 import { reasonOf } from "../../../base/common/reason.ts";
 import { requireText, textOf } from "../../../base/common/text.ts";
 import { readRegular } from "../../../base/system/file.ts";
+import { expectServerName, markTrustAnchors } from "../../../base/system/tls-peer.ts";
 import { isAtOrBelow } from "../../../state/config/file-bounds.ts";
 import { parseYaml } from "../../../state/config/yaml.ts";
 import { SHARED_FOLDER, STAGED_FOLDER } from "../../../state/revision/revision.ts";
@@ -32,6 +33,7 @@ export interface Access {
   readonly tls: {
     readonly secureContext?: SecureContext;
     readonly servername?: string;
+    readonly checkServerIdentity?: NonNullable<ConnectionOptions["checkServerIdentity"]>;
     readonly rejectUnauthorized?: false;
   };
 }
@@ -136,13 +138,13 @@ export function createAccess(
           loadPem(user["client-certificate-data"], user["client-certificate"]),
         pluginCredential.clientKeyData || loadPem(user["client-key-data"], user["client-key"]),
       );
-      const servername = cluster["tls-server-name"];
+      const serverName = cluster["tls-server-name"];
       const unverified = cluster["insecure-skip-tls-verify"] && {
         rejectUnauthorized: false as const,
       };
       return {
         ...access,
-        tls: { secureContext, ...(servername && { servername }), ...unverified },
+        tls: { secureContext, ...(serverName && expectServerName(serverName)), ...unverified },
       };
     },
   };
@@ -276,7 +278,7 @@ function createSecureContextCache() {
     const texts = [ca, cert, key].join();
     if (last?.texts === texts) return last.context;
     try {
-      const trusted = ca === "" ? systemAuthorities() : { ca };
+      const trusted = ca === "" ? systemAuthorities() : { ca: markTrustAnchors(ca) };
       const clientIdentity = cert + key === "" ? {} : { cert, key };
       last = { texts, context: tls().createSecureContext({ ...trusted, ...clientIdentity }) };
       return last.context;

@@ -9,6 +9,7 @@ import {
 } from "../../../../src/reconciler/reload/certificates.ts";
 import { listKeyFiles } from "../../../../src/state/config/bounds.ts";
 import { loadConfig } from "../../../../src/state/config/load.ts";
+import { newIntermediate } from "../../../support/authority.ts";
 import {
   newCertificate,
   newExpiredCertificate,
@@ -130,6 +131,32 @@ test("the client certificate of a remote is checked, and counts as a key file", 
   assert.deepEqual(keys(), []);
 
   assert.ok(listKeyFiles({ node, state }).includes(keyFile), "no revision may include it");
+});
+
+test("a client certificate without clientAuth gets a warning", { skip }, (t) => {
+  const { folder, write } = createFolder(t);
+  const own = "certificate: c.pem, key: k.pem";
+  const etcd = `etcd: { endpoints: ["https://192.0.2.1:2379"], ${own} }`;
+  const authority = newIntermediate(folder);
+  write("ca.pem", authority.certificate);
+
+  for (const usages of ["serverAuth", "serverAuth,clientAuth"]) {
+    const pem = authority.issue("ns1", usages);
+    write("c.pem", pem.certificate);
+    write("k.pem", pem.key);
+    for (const section of [
+      `remotes: { up: { addresses: [192.0.2.1], tls: { hostname: up.example, ${own} } } }`,
+      `loads: { agent: { load: cpu, tls: true, ${own} } }`,
+      `node: { cluster: { ${etcd} } }`,
+      `node: { name: ns1, cluster: { servers: { ns1: "192.0.2.1:5301" }, ca: ca.pem, ${own} } }`,
+    ]) {
+      const loaded = loadConfig(write("azimuth.yaml", `${section}\nzones: {}`), {
+        defaultCountryFile: "",
+      }).value!;
+      const keys = listCredentialFaults(loaded).map(({ key }) => key);
+      assert.deepEqual(keys, usages === "serverAuth" ? ["TLS_CLIENT_USAGE"] : [], section);
+    }
+  }
 });
 
 test("a rule with a certificate gets a warning without node.tls.clientCa", (t) => {

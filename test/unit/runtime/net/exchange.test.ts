@@ -12,6 +12,7 @@ import { nameFromText } from "../../../../src/dns/protocol/names.ts";
 import { exchange, type ZoneServer } from "../../../../src/runtime/net/exchange.ts";
 import { askSoa, CLIENT_LIMITS, fetchZone } from "../../../../src/runtime/net/zone-client.ts";
 import type { Remote } from "../../../../src/steering/resource/types.ts";
+import { newIntermediate } from "../../../support/authority.ts";
 import { newCertificate, P256, type Pem, skipTls } from "../../../support/certificates.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
@@ -213,4 +214,33 @@ test("over TLS a broken transfer resets its connection", { skip: skipTls }, asyn
     await transferFrom(at({ tls, addresses: [{ host: "127.0.0.1", port: 1 }] })),
     /ECONNREFUSED/,
   );
+});
+
+test("the next address is asked until a part of an answer has arrived", async (t) => {
+  const addressOf = async (manner?: Manner) => (await serve(t, manner)).at().remote.addresses[0]!;
+  const silent = await addressOf(() => {});
+  const closing = await addressOf((_, socket) => socket.end());
+  const halfway = await addressOf((query, socket) => socket.end(replyTo(query, [SOA, HOST])));
+  const { at } = await serve(t);
+  const before = (...first) => at({ addresses: [...first, ...at().remote.addresses] });
+
+  assert.equal(await serialAt(before(silent, closing), { ...CLIENT_LIMITS, idleMs: 2000 }), 7);
+  assert.equal(await transferFrom(before(halfway)), "the server closed the connection");
+});
+
+test("a TLS server may have an address as name, an intermediate authority, and no ALPN", {
+  skip: skipTls,
+}, async (t) => {
+  const { folder, write } = createFolder(t);
+  const authority = newIntermediate(folder);
+  const ca = write("ca.pem", authority.certificate);
+  const { sockets, at } = await serve(t, proper, authority.issue("a.test"));
+  for (const hostname of ["127.0.0.1", "::1", "a.test"])
+    assert.equal(await transferFrom(at({ tls: { hostname, ca } })), "whole");
+
+  assert.deepEqual(
+    sockets.map(({ servername }) => servername),
+    [false, false, "a.test"],
+  );
+  assert.match(await transferFrom(at({ tls: { hostname: "192.0.2.1", ca } })), /altnames/);
 });
