@@ -22,7 +22,7 @@ import {
   zoneText,
 } from "../support/daemon.ts";
 import { ask, framed, openStream, parse } from "../support/daemon-client.ts";
-import { isLong, skipUnlessLong } from "../support/long.ts";
+import { skipUnlessLong } from "../support/long.ts";
 import { isAlone, netnsReason, runAlone } from "../support/netns.ts";
 import { FAILING, listenSilently, serveRecords } from "../support/peers/failing.ts";
 import { kubeconfigText, serve } from "../support/steering/sources.ts";
@@ -217,8 +217,8 @@ async function sweepSingleServer(t: TestContext, requests: ReadonlySet<string>):
     url: `https://${at(way)}`,
     ca: "ca.pem",
   }));
-  // A silent server has 30 seconds, and the other downloads wait for it.
-  if (!isLong) delete databases.silent;
+  // A silent server has 30 seconds, and the other downloads would wait. download.test.ts has one.
+  delete databases.silent;
 
   const server = await start(
     t,
@@ -298,7 +298,7 @@ async function sweepSingleServer(t: TestContext, requests: ReadonlySet<string>):
   for (const way of Object.keys(databases)) {
     await sees(`the download from ${way} has failed`, async () => {
       const { text } = await api(`/api/v1/databases/${way}/update`, "POST");
-      assert.match(text, /ENETUNREACH|EADDRNOTAVAIL|ECONNREFUSED|sent nothing/);
+      assert.match(text, /ENETUNREACH|EADDRNOTAVAIL|ECONNREFUSED/);
     });
   }
   await ownFailures;
