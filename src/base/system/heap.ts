@@ -9,6 +9,7 @@
 import { totalmem } from "node:os";
 import { setFlagsFromString } from "node:v8";
 import type { ResourceLimits } from "node:worker_threads";
+import { findSmallestLimit } from "./budget/available.ts";
 
 /** With at most this many bytes of memory, saving memory matters more than avoiding collections. */
 const TIGHT_SIZE = 1024 ** 3;
@@ -21,8 +22,9 @@ const BOUNDS = {
 /** A `job` thread ends after its work, and so returns its memory. */
 type ThreadKind = "light" | "control" | "job";
 
-/** Without a cgroup's limit, the constrained memory is zero or huge. */
-const measureSize = (): number => Math.min(process.constrainedMemory() || Infinity, totalmem());
+/** The constrained memory ignores the parents of the cgroup, and is zero or huge without a limit. */
+const measureSize = (): number =>
+  Math.min(process.constrainedMemory() || Infinity, findSmallestLimit(), totalmem());
 
 export const isMemoryTight = (): boolean => measureSize() <= TIGHT_SIZE;
 

@@ -4,26 +4,35 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { createMemoryMeter } from "../../../../../src/base/system/budget/available.ts";
+import {
+  createMemoryMeter,
+  findSmallestLimit,
+} from "../../../../../src/base/system/budget/available.ts";
 
 const MIB = 2 ** 20;
+const KERNEL = `SReclaimable: ${200 * 1024} kB\nSUnreclaim: ${20 * 1024} kB\nVmallocUsed: ${10 * 1024} kB\n`;
 
-/** Measures a machine of 4 GiB with these files. Numbers are mebibytes, also in the result. */
-function measure(
+/** Makes a machine of 4 GiB with these files, whose kernel must keep 30 MiB. Numbers are mebibytes. */
+function createRoot(
   t: TestContext,
   files: Record<string, string | number>,
   [available, swap] = [3000, 0],
 ) {
   const root = mkdtempSync(join(tmpdir(), "azimuth-meter-"));
   t.after(() => rmSync(root, { recursive: true }));
-  const meminfo = `MemTotal:  ${4096 * 1024} kB\nMemAvailable:  ${available * 1024} kB\nSwapFree:  ${swap * 1024} kB\n`;
+  const meminfo = `MemTotal:  ${4096 * 1024} kB\nMemAvailable:  ${available * 1024} kB\nSwapFree:  ${swap * 1024} kB\n${KERNEL}`;
 
   for (const [name, content] of Object.entries({ ...files, "proc/meminfo": meminfo })) {
     const path = join(root, name.startsWith("proc/") ? name : `sys/fs/cgroup/${name}`);
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, typeof content === "number" ? `${content * MIB}\n` : content);
   }
-  const figures = createMemoryMeter(root)();
+  return root;
+}
+
+/** Returns the limit and the available memory in mebibytes. */
+function measure(...machine: Parameters<typeof createRoot>) {
+  const figures = createMemoryMeter(createRoot(...machine))();
   return [figures.limit / MIB, figures.available / MIB];
 }
 
@@ -75,4 +84,59 @@ test("a container with cgroup v1 finds its cgroup at the top of the mount", (t) 
     "memory/memory.stat": `inactive_file 1\ntotal_inactive_file ${100 * MIB}\n`,
   };
   assert.deepEqual(measure(t, files), [256, 156]);
+});
+
+/** A container with cgroup v1 and no limit of its own, below parents with these limits. */
+function makeContainer(memoryMiB: number | null, withSwapMiB: number | null = null) {
+  const toText = (mib: number | null) => (mib === null ? "9223372036854771712" : mib * MIB);
+  return {
+    "proc/self/cgroup": "4:memory:/kubepods/a1\n",
+    "memory/memory.limit_in_bytes": `${toText(null)}\n`,
+    "memory/memory.usage_in_bytes": 200,
+    "memory/memory.swappiness": "60\n",
+    "memory/memory.stat": `hierarchical_memory_limit ${toText(memoryMiB)}\nhierarchical_memsw_limit ${toText(withSwapMiB)}\ntotal_swap ${8 * MIB}\n`,
+  };
+}
+
+test("a container with cgroup v1 finds the limits of parents that it cannot see", (t) => {
+  assert.deepEqual(measure(t, makeContainer(512)), [512, 312]);
+  assert.deepEqual(measure(t, makeContainer(512, 612), [3000, 1000]), [512, 404]);
+  assert.deepEqual(measure(t, makeContainer(512), [3000, 1000]), [512, 1312]);
+  assert.deepEqual(measure(t, makeContainer(null), [3000, 1000]), [4096, 4000]);
+});
+
+test("heaps are sized by the smallest limit on the path", (t) => {
+  const parent = { "system.slice/memory.max": 400, "system.slice/memory.current": 1 };
+  const roots = [makeContainer(512), { ...SERVICE, ...parent }, {}].map((f) => createRoot(t, f));
+  assert.deepEqual(
+    roots.map((root) => findSmallestLimit(root) / MIB),
+    [512, 400, Infinity],
+  );
+});
+
+test("with a swappiness of 0, swap counts for the machine, but not at a limit", (t) => {
+  const never = { "proc/sys/vm/swappiness": "0\n" };
+  assert.deepEqual(measure(t, { ...SERVICE, ...never }, [3000, 1000]), [512, 272]);
+  assert.deepEqual(measure(t, never, [3000, 1000]), [4096, 4000]);
+  const container = { ...makeContainer(512), "memory/memory.swappiness": "0\n" };
+  assert.deepEqual(measure(t, container, [3000, 1000]), [512, 312]);
+});
+
+test("a limit of swap applies without a limit of memory, also that of a parent", (t) => {
+  const parent = {
+    "system.slice/memory.current": 600,
+    "system.slice/memory.swap.max": 0,
+    "system.slice/memory.swap.current": 0,
+  };
+  const unlimited = { ...SERVICE, "system.slice/azimuth.service/memory.max": "max\n" };
+  assert.deepEqual(measure(t, { ...unlimited, ...parent }, [512, 1000]), [4096, 512]);
+  assert.deepEqual(measure(t, { ...SERVICE, ...parent }, [3000, 1000]), [512, 272]);
+});
+
+test("with cgroup v1, kernel memory is available as far as it must be a cache", (t) => {
+  const measureWith = (kernel: number, more = {}) =>
+    measure(t, { ...makeContainer(512), "memory/memory.kmem.usage_in_bytes": kernel, ...more })[1];
+  assert.equal(measureWith(25), 312);
+  assert.equal(measureWith(130), 412);
+  assert.equal(measureWith(400, { "memory/memory.usage_in_bytes": 500 }), 212);
 });
