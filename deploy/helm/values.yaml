@@ -134,6 +134,10 @@ persistence:
   storageClass: ""
 
 # Of each server. The Jobs request little, and have the same limits.
+#
+# limits.memory defaults to 1Gi, or to the request if that is larger. A server refuses work that does
+# not fit its limit. Without one it would count on all free memory of the node, and be killed or
+# evicted: a container cannot see what the kubelet allows all pods together.
 resources:
   requests: { cpu: "1", memory: 512Mi }
 

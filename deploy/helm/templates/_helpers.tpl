@@ -36,6 +36,17 @@ securityContext:
   capabilities: { drop: [ALL], add: [{{ prepend . "NET_BIND_SERVICE" | join ", " }}] }
 {{- end }}
 
+{{/*
+The resources of a server, which always have a memory limit; values.yaml says why. A default in the
+values would not do, because Kubernetes refuses a limit below the request.
+*/}}
+{{- define "azimuth.resources" -}}
+{{- $resources := .Values.resources | default dict | deepCopy }}
+{{- $request := ($resources.requests).memory | default "0" }}
+{{- $limit := ternary "1Gi" $request (regexMatch `^(0|\d{1,3}Mi?|0?\.\d+Gi?)$` (toString $request)) }}
+{{- toYaml (set $resources "limits" (merge ($resources.limits | default dict) (dict "memory" $limit))) }}
+{{- end }}
+
 {{- define "azimuth.userId" -}}
 {{ .Values.userId | default 1000 | int }}
 {{- end }}

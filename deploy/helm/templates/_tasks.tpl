@@ -35,7 +35,7 @@ A task must find room beside the servers, so it requests little. It keeps their 
 reads the same zones, and a quota may demand limits.
 */}}
 {{- define "azimuth.taskContainer" -}}
-{{- $limits := pick ((.Values.resources).limits | default dict) "cpu" "memory" "ephemeral-storage" }}
+{{- $limits := pick (include "azimuth.resources" . | fromYaml).limits "cpu" "memory" "ephemeral-storage" }}
 {{- $requests := dict "cpu" "100m" "memory" "128Mi" }}
 {{- /* Kubernetes refuses a request above the limit. */}}
 {{- if regexMatch `^(\d\d?m|0?\.0\d*)$` (toString $limits.cpu) }}{{ $requests = set $requests "cpu" $limits.cpu }}{{ end }}
@@ -43,9 +43,7 @@ reads the same zones, and a quota may demand limits.
 {{ include "azimuth.rights" list }}
 resources:
   requests: {{- toYaml $requests | nindent 4 }}
-  {{- with $limits }}
-  limits: {{- toYaml . | nindent 4 }}
-  {{- end }}
+  limits: {{- toYaml $limits | nindent 4 }}
 {{- end }}
 
 {{/* A wrong configuration does not improve with another pod. An evicted pod is replaced. */}}

@@ -95,9 +95,7 @@ spec:
           {{- include "azimuth.image" $ | nindent 10 }}
           {{- include "azimuth.rights" list | nindent 10 }}
           {{- /* Equal resources add nothing to those of the pod, and keep its QoS class. */}}
-          {{- with $.Values.resources }}
-          resources: {{- toYaml . | nindent 12 }}
-          {{- end }}
+          resources: {{- include "azimuth.resources" $ | nindent 12 }}
           env:
             - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
           command:
@@ -112,9 +110,7 @@ spec:
         - name: azimuth
           {{- include "azimuth.image" $ | nindent 10 }}
           {{- include "azimuth.rights" (ternary (list "BPF" "PERFMON" "NET_ADMIN") list (not (empty $hasXdp))) | nindent 10 }}
-          {{- with $.Values.resources }}
-          resources: {{- toYaml . | nindent 12 }}
-          {{- end }}
+          resources: {{- include "azimuth.resources" $ | nindent 12 }}
           ports:
             - { name: dns-udp, containerPort: 53, protocol: UDP }
             - { name: dns-tcp, containerPort: 53, protocol: TCP }

@@ -217,6 +217,23 @@ test("a parent chart may set enabled, and two IP families imply RequireDualStack
   assert.equal(ipFamilyPolicy, "RequireDualStack");
 });
 
+test("each container has a memory limit that is not below its request", { skip: noHelm }, () => {
+  for (const [given, wanted] of [
+    [{}, "1Gi"],
+    [null, "1Gi"],
+    [{ requests: { memory: "256Mi" }, limits: { cpu: "2" } }, "1Gi"],
+    [{ requests: { memory: "1536Mi" } }, "1536Mi"],
+    [{ requests: { memory: "4Gi" } }, "4Gi"],
+    [{ limits: { memory: "768Mi" } }, "768Mi"],
+  ] as const) {
+    const found = resources({ cluster, resources: given });
+    const limits = [...podsOf(found, "StatefulSet"), ...podsOf(found, "Job")]
+      .flatMap(({ containers, initContainers = [] }) => [...containers, ...initContainers])
+      .map((container) => container.resources.limits.memory);
+    assert.deepEqual([...new Set(limits)], [wanted]);
+  }
+});
+
 test("Jobs request few resources, and keep the limits of the servers", { skip: noHelm }, () => {
   const limits = { cpu: "4", memory: "2Gi" };
   const jobs = podsOf(resources({ cluster, resources: { limits } }), "Job");
