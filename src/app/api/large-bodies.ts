@@ -6,6 +6,7 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
+import { setTimeout as pause } from "node:timers/promises";
 import { type Reply, rawReply } from "../../runtime/http/problem.ts";
 import type { RouteRow } from "../../runtime/http/route.ts";
 import type { Caller } from "./access.ts";
@@ -72,6 +73,20 @@ function readBodySize({ headers }: IncomingMessage): number | null {
   return headers["transfer-encoding"] === undefined ? Number(headers["content-length"] ?? 0) : null;
 }
 
+/** How long a body in chunks may take to show that it is small, and how often it is looked at. */
+const PEEK_MS = { max: 1000, step: 5 } as const;
+
+/**
+ * Returns the size of a body in chunks, or null if it is still arriving. Node.js buffers the first
+ * 64 KiB by itself. This polls, because a listener would consume the end of an empty body.
+ */
+async function peekBodySize(request: IncomingMessage): Promise<number | null> {
+  const mayBeSmall = () => !request.destroyed && request.readableLength <= LARGE_BODY_SIZE;
+  for (let ms = 0; !request.complete && mayBeSmall() && ms < PEEK_MS.max; ms += PEEK_MS.step)
+    await pause(PEEK_MS.step);
+  return request.complete ? request.readableLength : null;
+}
+
 async function awaitTurn({ row, params, response }: LargeBody): Promise<void> {
   const request = response.req;
   const clientGone = new AbortController();
@@ -80,7 +95,9 @@ async function awaitTurn({ row, params, response }: LargeBody): Promise<void> {
     takeTurn(request)();
   });
 
-  const size = readBodySize(request);
+  const size = readBodySize(request) ?? (await peekBodySize(request));
+  if (size !== null && size <= LARGE_BODY_SIZE) return;
+
   const end = await awaitRequestTurn({ row, params, size, signal: clientGone.signal });
   if (clientGone.signal.aborted) end();
   else turns.set(request, end);

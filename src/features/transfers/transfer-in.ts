@@ -133,7 +133,7 @@ export async function transferIn(
 
   try {
     const result = await runStoppable(
-      { stage: "intake", need: 0, signal: job.server.signal },
+      { stage: "transfer", need: 0, signal: job.server.signal },
       attempt,
     );
     // Steered names may cover records, so the differences are not enough (T7).

@@ -35,7 +35,7 @@ test("large gRPC messages release their turn, whether they are accepted or refus
       ),
     );
 
-  for (let i = 0; i <= SLOTS.intake[1]; i++) {
+  for (let i = 0; i <= SLOTS.intake[1] - SLOTS.intake[0]; i++) {
     assert.equal(await create(`z${i}.example`), status.OK);
     assert.equal(await create("no name.."), status.INVALID_ARGUMENT);
   }

@@ -3,14 +3,16 @@
  * Decides when a piece of work may begin under the memory budget. It begins at once if its
  * estimated need fits beside the running work. Otherwise it waits until it can run alone. Running
  * work is recorded in a slot of the ledger, which all threads share (ledger.ts). The room is the
- * available memory less a reserve. The stages of work are, in order: intake (of a request), change
- * and job.
+ * available memory less a reserve. The stages of work are, in order: transfer, intake (of a
+ * request), change and job.
  *
  * For example, with 330 MiB of room, four imports of 250 MiB each run one after the other. A change
  * of one record needs next to nothing, and overtakes them.
  *
  * Invariants
- *   no-deadlock   Work waits only for work of its own or a later stage. Earlier stages may be waiting for it.
+ *   no-deadlock   Work never waits for work that may be waiting for it: no job for a change, a request or a
+ *                 transfer, and no change for a request.
+ *   slow-peers    Other work waits for a transfer only if it lacks the memory that the transfer has taken.
  *   late-refusal  Nothing is refused while other work holds memory, or before garbage is collected.
  */
 import { setTimeout as pause } from "node:timers/promises";
@@ -73,6 +75,10 @@ export async function admit(ledger: Ledger, demand: Demand): Promise<number | nu
   if (needMin > ledger.readFigure("limit") + Math.max(0, measureRoom()))
     throw createShortage(needMin, measureRoom());
 
+  // A transfer may last long, so it is not waited for if garbage is the cause.
+  const isFreeOfTransfers = (): boolean => !needsMemoryOfTransfers(ledger, demand);
+  if (!isFreeOfTransfers()) await awaitCollection(isFreeOfTransfers);
+
   const slot = await awaitTurn(ledger, demand);
   // Small work may use half of the reserve, so a full server can still be changed.
   const measureOwnRoom = () => measureRoom() + (need < LARGE_NEED ? measureReserve(ledger) / 2 : 0);
@@ -97,8 +103,7 @@ export function release(ledger: Ledger, slot: number | null): void {
 }
 
 /**
- * Returns the room that is left once the running work of this and later stages has taken all that
- * it needs.
+ * Returns the room that is left once the work of `listOthers` has taken all that it needs.
  */
 export function measureUnreserved(ledger: Ledger, stage: Stage, ownSlot: number | null): number {
   const available = measureAvailable(ledger);
@@ -113,11 +118,26 @@ export function measureUnreserved(ledger: Ledger, stage: Stage, ownSlot: number 
 
 /**
  * Lists the other running work of this and later stages. The ranges of slots are in the order of
- * the stages.
+ * the stages. A transfer ignores requests, whose need is only a bound: it would have to begin again
+ * for each large body.
  */
 function listOthers(ledger: Ledger, stage: Stage, ownSlot: number | null): number[] {
   const isOther = (slot: number): boolean => slot >= SLOTS[stage][0] && slot !== ownSlot;
-  return ledger.listSlots(SlotState.RUNNING).filter(isOther);
+  const isIgnored = (slot: number): boolean => stage === "transfer" && isOfStage(slot, "intake");
+  return ledger.listSlots(SlotState.RUNNING).filter((slot) => isOther(slot) && !isIgnored(slot));
+}
+
+const isOfStage = (slot: number, stage: Stage): boolean =>
+  slot >= SLOTS[stage][0] && slot < SLOTS[stage][1];
+
+/** Whether a request or a change does not fit now, but may once the running transfers have ended. */
+function needsMemoryOfTransfers(ledger: Ledger, { stage, need, needMin = need }: Demand): boolean {
+  if (need < LARGE_NEED || (stage !== "intake" && stage !== "change")) return false;
+
+  const transfers = ledger.listSlots(SlotState.RUNNING).filter((s) => isOfStage(s, "transfer"));
+  const held = transfers.reduce((sum, slot) => sum + ledger.readSize(slot, "need"), 0);
+  const room = measureRoom();
+  return needMin > room && needMin <= room + held;
 }
 
 let collectedAt = -Infinity;
@@ -177,6 +197,7 @@ function tryToBegin(ledger: Ledger, demand: Demand): number | null | undefined {
   const { stage, need, runsAlone = false, isUrgent = false } = demand;
   // Hundreds of small changes may be under way. Jobs always take a slot, since their size may be hidden.
   if (need < SMALL_NEED && stage !== "job" && !runsAlone) return null;
+  if (needsMemoryOfTransfers(ledger, demand)) return undefined;
 
   const slot = reserve(ledger, stage, runsAlone ? Math.max(need, LARGE_NEED) : need);
   if (slot === null && !isUrgent) return undefined;

@@ -17,8 +17,9 @@ import { getEnvironmentData, setEnvironmentData, threadId } from "node:worker_th
 
 /**
  * Work may start only work of a later stage: a request (`intake`) makes a change, which needs jobs.
+ * A `transfer` needs jobs too, but a peer sets its pace, so it may last an hour.
  */
-export const STAGES = ["intake", "change", "job"] as const;
+export const STAGES = ["transfer", "intake", "change", "job"] as const;
 export type Stage = (typeof STAGES)[number];
 
 /** What identifies a piece of work, also across a restart. */
@@ -49,7 +50,8 @@ export const SLOT_SIZE = 512;
  * so that others cannot take the slots of jobs.
  */
 export const SLOTS = {
-  intake: [0, 48],
+  transfer: [0, 24],
+  intake: [24, 48],
   change: [48, 64],
   job: [64, 128],
   setback: [128, 192],

@@ -63,6 +63,39 @@ test("a request that has waited long enough is refused as busy", async () => {
   end();
 });
 
+test("a request does not wait for a transfer, and does not end one", async () => {
+  startLedger();
+  await runStoppable({ stage: "transfer", need: 0 }, async (transfer) => {
+    transfer.grow(GIB);
+    // Its need is a bound that never fits, as that of a large body.
+    const end = await beginWork({ stage: "intake", need: 500 * GIB, needMin: GIB, waitMsMax: 1 });
+    transfer.grow(2 * GIB);
+    end();
+  });
+});
+
+test("work that lacks the memory of a transfer waits for it, unless that would not be enough", async () => {
+  for (const stage of ["intake", "change"] as const) {
+    const ledger = startLedger();
+    const setAvailable = (gib: number) => {
+      const resident = process.memoryUsage.rss();
+      ledger.setMeasurement({ limit: 110 * GIB, available: gib * GIB, resident });
+    };
+    const endTransfer = await beginWork({ stage: "transfer", need: 60 * GIB });
+    setAvailable(40);
+    await assert.rejects(beginWork({ stage, need: 50 * GIB, waitMsMax: 1 }), isRefusal("busy"));
+    await assert.rejects(
+      beginWork({ stage, need: 105 * GIB, waitMsMax: 1 }),
+      isRefusal("shortage"),
+    );
+
+    const waiting = beginWork({ stage, need: 50 * GIB });
+    setAvailable(100);
+    endTransfer();
+    (await waiting)();
+  }
+});
+
 test("work that cannot fit is refused with its need, and keeps no slot", async () => {
   const ledger = startLedger();
   for (const need of [150, 400]) {
