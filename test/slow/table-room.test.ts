@@ -75,6 +75,25 @@ test("every interface refuses a change that does not fit the table, and stores n
   assert.match(await run("zone import own.test large", 1), SHORTAGE);
   assert.match((await patch(...textSets(70, "h"))).text, SHORTAGE);
 
+  // These 3 GB could never fit. They are refused by their size, before they are made.
+  const NEVER = /line \d+: its records need more than the 16 MiB .* node\.limits\.tableMiB/;
+  const text = zoneText(2, `$GENERATE 1-65000 g$ TXT ${TEXT}`);
+  for (const [path, body] of [
+    ["zones", { zone: "new.test", text }],
+    ["zones?dryRun=true", { zone: "new.test", text }],
+    ["zones/own.test/import", { text }],
+    ["zones/own.test/import?dryRun=true", { text }],
+    ["servers/localhost/zones", { name: "new.test.", kind: "Native", zone: text }],
+  ] as const) {
+    const reply = await server.api(`/api/v1/${path}`, "POST", body);
+    assert.equal(reply.status, 422, reply.text);
+    assert.match(reply.text, NEVER);
+  }
+  site.write("huge", text);
+  assert.match(await run("zone add new.test --file huge", 1), NEVER);
+  assert.match(await run("zone import own.test huge", 1), NEVER);
+  assert.match(await run("zone check new.test huge", 1), /ZONE_TOO_LARGE/);
+
   const map = await server.api("/api/v1/resources/maps/all", "PUT", {
     value: { database: "builtin" },
   });

@@ -29,6 +29,7 @@ import {
   type ScanState,
   stopTooLarge,
 } from "./state.ts";
+import { RECORD_WORDS } from "./value.ts";
 
 /** A wider number fits no name. */
 const WIDTH_MAX = 255;
@@ -178,6 +179,15 @@ export function runGenerateDirective(state: ScanState, tokeniser: Tokeniser): vo
     return;
   }
 
+  generateRecords(state, tokeniser, words, { ...range, steps });
+}
+
+function generateRecords(
+  state: ScanState,
+  tokeniser: Tokeniser,
+  words: readonly string[],
+  range: Range & { readonly steps: number },
+): void {
   const recordTokeniser = createTokeniser();
   for (let value = range.first; value <= range.last && !state.stopped; value += range.step) {
     const parts = words.slice(2).map((word) => expandTemplate(word, value));
@@ -196,7 +206,10 @@ export function runGenerateDirective(state: ScanState, tokeniser: Tokeniser): vo
 
     const text = parts.join(" ");
     const errorsBefore = state.errorCount;
-    if (scanGeneratedRecord(state, recordTokeniser, tokeniser.startLine, text)) continue;
+    if (scanGeneratedRecord(state, recordTokeniser, tokeniser.startLine, text)) {
+      if (value === range.first && !mayGenerateRest(state, tokeniser, range.steps - 1)) return;
+      continue;
+    }
 
     // The record's fault points into generated text. Replace it with one at the directive that
     // quotes that text.
@@ -205,6 +218,22 @@ export function runGenerateDirective(state: ScanState, tokeniser: Tokeniser): vo
     addFault(state, tokeniser, "ZONE_GENERATE", 0, `at ${value}, "${text}": ${cause}`);
     return;
   }
+}
+
+/**
+ * Stops the scan if `count` more records like the last one exceed the zone's size limit. They are
+ * no shorter than it, because the iterator only rises.
+ */
+function mayGenerateRest(state: ScanState, tokeniser: Tokeniser, count: number): boolean {
+  const dataSize = state.sink.at - state.sink.start;
+  const restSize = count * (dataSize + RECORD_WORDS * 4);
+  if (estimateSizeWith(state, 0) + state.skippedSize + restSize > state.sizeMax) {
+    stopTooLarge(state, tokeniser);
+    return false;
+  }
+
+  if (state.options.isSample) state.skippedSize += restSize;
+  return !state.options.isSample;
 }
 
 /**

@@ -148,6 +148,15 @@ export function scanZone(text: Uint8Array, options: ScanOptions): ScanResult {
   return { value: buildZoneValue(state), faults: state.faults };
 }
 
+/**
+ * Returns the fault of a text whose $GENERATE directives together exceed `sizeMax`, without
+ * expanding them. A scan would first fill that much memory.
+ */
+export function findSizeFault(text: Uint8Array, options: ScanOptions): Fault | null {
+  const { faults } = scanZone(text, { ...options, isSample: true });
+  return faults.find(({ key }) => key === "ZONE_TOO_LARGE") ?? null;
+}
+
 /** Skips a UTF-8 byte order mark. */
 function skipByteOrderMark(tokeniser: Tokeniser, octets: Uint8Array, end: number): void {
   if (end < 3 || octets[0] !== 0xef || octets[1] !== 0xbb || octets[2] !== 0xbf) return;

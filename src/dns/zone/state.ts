@@ -68,6 +68,8 @@ export interface ScanOptions {
   readonly recordsMax?: number;
   /** Octets that names, data and records may take while they are read; POOL_SIZE_MAX unless given. */
   readonly sizeMax?: number;
+  /** Each $GENERATE makes only its first record, but counts towards `sizeMax` with all of them. */
+  readonly isSample?: boolean;
   /** Called whenever the records have grown by some mebibytes. It may throw to end the scan. */
   readonly onGrowth?: (scanned: { readonly records: number; readonly octets: number }) => void;
   /** Zeroed memory to write to. If it is too small, the scanner moves to memory of its own. */
@@ -113,6 +115,8 @@ export interface ScanState extends FaultList {
   readonly sizeMax: number;
   /** Up to this size, records are added without a call of `mayGrow`. */
   sizeAllowed: number;
+  /** In a sample: the least octets of the records that were not generated. */
+  skippedSize: number;
   readonly files: string[];
   /** The index of the current file in `files`. */
   file: number;
@@ -179,6 +183,7 @@ export function createState(options: ScanOptions, apex: Uint8Array): ScanState {
     recordsMax: Math.min(options.recordsMax ?? RECORDS_MAX, RECORDS_MAX),
     sizeMax: Math.min(options.sizeMax ?? POOL_SIZE_MAX, POOL_SIZE_MAX),
     sizeAllowed: 0,
+    skippedSize: 0,
     files: [options.file],
     ...createFaultList(),
     file: 0,

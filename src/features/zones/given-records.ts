@@ -20,7 +20,7 @@ import { checkRecords } from "../../dns/zone/check-records.ts";
 import { withNewlines } from "../../dns/zone/encoding.ts";
 import { indexZone, iterateRRsets } from "../../dns/zone/owner-index.ts";
 import { type RRset, recordLine } from "../../dns/zone/records.ts";
-import { scanZone } from "../../dns/zone/scan.ts";
+import { findSizeFault, scanZone } from "../../dns/zone/scan.ts";
 import { refusesZone } from "../../dns/zone/strict.ts";
 import { measureVolume } from "../../dns/zone/volume.ts";
 import type { FieldError, ProblemCode } from "../../runtime/http/problem.ts";
@@ -59,7 +59,7 @@ export const INVALID = "The records of the zone are not valid";
  */
 export type Given = Pick<
   NewZone,
-  "sets" | "text" | "converted" | "dropSignatures" | "acceptDifferences"
+  "sets" | "text" | "converted" | "dropSignatures" | "acceptDifferences" | "sizeMax"
 >;
 
 export interface GivenRecords {
@@ -89,6 +89,22 @@ export function measureGivenRecords({ sets = [], text }: Given): Volume {
 }
 
 /**
+ * Refuses a text whose $GENERATE directives make more than `sizeMax`. It comes before the memory
+ * budget, because more memory would not help.
+ */
+export function refuseOversized(apex: Uint8Array, request: Given): ZoneFailure | null {
+  const { text = "", sizeMax = Infinity } = request;
+  if (!/\$GENERATE/i.test(text)) return null;
+
+  const octets = withNewlines(new TextEncoder().encode(text));
+  const sizeFault = findSizeFault(octets, { apex, file: "", sizeMax });
+  if (sizeFault === null) return null;
+
+  const errors = describeFaults([sizeFault], request).map((detail) => ({ field: "text", detail }));
+  return makeZoneRefusal("The zone cannot fit into the table", errors);
+}
+
+/**
  * Returns the RRsets of the request, or a refusal. With `strict`, warnings refuse the zone too. It
  * yields between its passes over the records, so that other work can run.
  */
@@ -104,7 +120,7 @@ export function* readGivenRecords(
   if (text?.isWellFormed() === false) return refuse("is not valid Unicode");
 
   const dropsSignatures = request.dropSignatures === true;
-  const scanned = text === undefined ? null : yield* scanAndCheckText(apex, text, dropsSignatures);
+  const scanned = text === undefined ? null : yield* scanAndCheckText(apex, text, request);
   const isForOtherZone =
     scanned?.sets.length === 0 && scanned.faults.some(({ key }) => key === "ZONE_OUTSIDE");
   if (isForOtherZone) return refuse(`is for another zone: it has no record of ${nameToText(apex)}`);
@@ -237,10 +253,11 @@ function refuseUnknownFormat(faults: readonly Fault[], request: Given): ZoneFail
  * Scans and checks the text before the template is added, because only here do its faults have line
  * numbers.
  */
-function* scanAndCheckText(apex: Uint8Array, text: string, dropsSignatures: boolean) {
+function* scanAndCheckText(apex: Uint8Array, text: string, request: Given) {
+  const { dropSignatures, sizeMax = Infinity } = request;
   // `measureGivenRecords` misses what the modifiers of $GENERATE add.
   const onGrowth = (scanned: Volume): void => requireRoom(estimateObjects(scanned));
-  const options = { apex, file: "", recordsMax: NEW_RECORDS_MAX, onGrowth };
+  const options = { apex, file: "", recordsMax: NEW_RECORDS_MAX, sizeMax, onGrowth };
   const octets = withNewlines(new TextEncoder().encode(text));
   const { value, faults } = scanZone(octets, options);
 
@@ -257,7 +274,7 @@ function* scanAndCheckText(apex: Uint8Array, text: string, dropsSignatures: bool
   });
   const checkFaults = checkRecords(value, index, { spelling }).filter(
     ({ key }) =>
-      !FAULTS_FIXED_BY_TEMPLATE.has(key) && !(dropsSignatures && SIGNATURE_FAULTS.test(key)),
+      !FAULTS_FIXED_BY_TEMPLATE.has(key) && !(dropSignatures && SIGNATURE_FAULTS.test(key)),
   );
   yield;
 

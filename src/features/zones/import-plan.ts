@@ -37,6 +37,7 @@ import {
   makeRecordNote,
   measureGivenRecords,
   readGivenRecords,
+  refuseOversized,
   SIGNER_TYPES,
 } from "./given-records.ts";
 import { DEFAULT_TEMPLATE, withNameservers } from "./new-records.ts";
@@ -78,7 +79,11 @@ export async function readImport(host: Host, zone: string, request: ImportReques
   if ("outcome" in converted) return converted;
 
   const { dropSignatures, acceptDifferences } = request;
-  const file = { text: converted.text, converted, dropSignatures, acceptDifferences };
+  const sizeMax = host.memory.table.u8.length;
+  const file = { text: converted.text, converted, dropSignatures, acceptDifferences, sizeMax };
+  const oversized = refuseOversized(nameFromText(zone)!, file);
+  if (oversized !== null) return oversized;
+
   const order = orderChange(zone, estimateObjects(measureGivenRecords(file)));
   // The `false` is `strict`: warnings do not refuse the file.
   const fileRecords = await withWork(order, () =>

@@ -16,6 +16,7 @@
 import { sameValue } from "../../base/common/same-value.ts";
 import { estimateNewZone } from "../../base/system/budget/estimates.ts";
 import { orderChange, withWork } from "../../base/system/budget/work.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
 import { putStoredZone } from "../../reconciler/desired/stored-zone-rows.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { recordZoneDeletion } from "../../state/merge/settings/home.ts";
@@ -23,7 +24,7 @@ import { restoreNotes } from "../../state/store/removal-rows.ts";
 import { readZoneHead, zoneScope } from "../../state/store/zone-rows.ts";
 import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { hasPrimaries } from "../../steering/resource/zone-settings.ts";
-import { measureGivenRecords } from "./given-records.ts";
+import { measureGivenRecords, refuseOversized } from "./given-records.ts";
 import { prepareOrphanDeletion } from "./prune.ts";
 import { copyFileRecords, describeFileVersion, type FileCopy, planRemoval } from "./removal.ts";
 import {
@@ -54,12 +55,16 @@ import {
   removeSteeredNames,
 } from "./resource-plans.ts";
 
-export function createZone(
+export async function createZone(
   host: Host,
   apex: string,
-  request: NewZone,
+  zone: NewZone,
   options: ZoneOptions = {},
 ): Promise<ZoneOutcome> {
+  const request = { ...zone, sizeMax: host.memory.table.u8.length };
+  const oversized = refuseOversized(nameFromText(apex)!, request);
+  if (oversized !== null) return oversized;
+
   const order = orderChange(apex, estimateNewZone(measureGivenRecords(request)));
   return withWork(order, () => commitNewZone(host, apex, request, options));
 }

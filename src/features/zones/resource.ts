@@ -54,6 +54,8 @@ export interface NewZone {
   readonly sets?: readonly RRset[] | undefined;
   /** A zone file, instead of `sets`. */
   readonly text?: string | undefined;
+  /** The most octets that the records of `text` may take: the size of the table. */
+  readonly sizeMax?: number;
   /** `sets` were served before, so checks for new records do not apply: an ALIAS may have several targets. */
   readonly wereServed?: boolean;
   /** The provider's export from which `text` was converted. `nameservers` then replace those of the export. */

@@ -17,6 +17,7 @@ import { readFileStamp, stampText } from "../../base/system/file-stamp.ts";
 import { lowerName, nameFromText } from "../../dns/protocol/names.ts";
 import { estimateDirectiveOutput } from "../../dns/zone/ahead.ts";
 import { decodeMasterFile, findZoneFileRefusal } from "../../dns/zone/encoding.ts";
+import { findSizeFault } from "../../dns/zone/scan.ts";
 import { FILES_MAX, POOL_SIZE_MAX } from "../../dns/zone/state.ts";
 import { RECORD_WORDS } from "../../dns/zone/value.ts";
 import { refuseFile } from "../../state/config/file-bounds.ts";
@@ -136,7 +137,7 @@ export function openReading(
   if (mainFile.stamp === "") mainFile.stamp = readFileStamp(path);
   if (isFault(text)) return text;
 
-  const directiveOutput = estimateDirectives(job, text, files);
+  const directiveOutput = estimateDirectives(opened, text);
   if (isFault(directiveOutput)) return directiveOutput;
   const hasDirectives = directiveOutput.records + directiveOutput.octets > 0;
   const isSlow = text.length + namesSize > quickSizeMax || hasDirectives;
@@ -156,9 +157,8 @@ function noteLineEnd(files: FileStamp[], file: string, octets: Uint8Array): void
  * they cannot fit.
  */
 function estimateDirectives(
-  job: ZoneJob,
+  { job, apex, files }: Pick<Reading, "job" | "apex" | "files">,
   text: Uint8Array,
-  files: FileStamp[],
 ): { readonly records: number; readonly octets: number } | Fault {
   const includedSizes = new Map<string, number>();
   // A Buffer is searched by memchr, a plain array octet by octet.
@@ -178,6 +178,11 @@ function estimateDirectives(
     const detail = `$GENERATE produces ${records} records, which do not fit into ${mib} MiB`;
     return fault("ZONE_TOO_LARGE", place, detail);
   }
+
+  // The text of the records is only a hint, since it may have comments. A sample decides.
+  const sizeFault =
+    generatedOctets > sizeMax ? findSizeFault(text, { apex, file: job.file, sizeMax }) : null;
+  if (sizeFault !== null) return sizeFault;
 
   const textMax = Math.min(FILE_SIZE_MAX, TEXT_SHARE * sizeMax);
   if (text.length + octets <= textMax) {

@@ -24,7 +24,8 @@ import { createPrng, nextRandom } from "../../support/prng.ts";
 const skip = lacksCgroups() || missing("nsd");
 const seed = Number(process.env["SEED"] ?? (isLong ? Date.now() % 1_000_000 : 20_270_104));
 const prng = createPrng(seed);
-const CLEAR_REFUSAL = /it needs .*MiB of memory.* 512 MiB|other work is using the memory/;
+const CLEAR_REFUSAL =
+  /it needs .*MiB of memory.* 512 MiB|other work is using the memory|raise node\.limits\.tableMiB/;
 
 const SHARE_MIN = 0.02;
 

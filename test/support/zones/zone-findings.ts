@@ -190,7 +190,7 @@ export const CASES: Record<
 
   DNSSEC_NO_DELEGATION: "needs two zones, and has a step of its own",
   ZONE_RRSET_TOO_LARGE: "is what the API makes of ZONE_RRSET_CUT",
-  ZONE_TOO_LARGE: "needs more than a request can carry",
+  ZONE_TOO_LARGE: "depends on the size of the table",
   ZONE_RRSIG_EXPIRED: "depends on the clock; a server lists it among its troubles",
   ZONE_NAMES_REMOVED: "needs a served version to replace",
   ZONE_BOGUS: "needs a valid version to replace",

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nameFromText } from "../../../../src/dns/protocol/names.ts";
 import { estimateDirectiveOutput } from "../../../../src/dns/zone/ahead.ts";
-import { scanZone } from "../../../../src/dns/zone/scan.ts";
+import { findSizeFault, scanZone } from "../../../../src/dns/zone/scan.ts";
 
 const octets = (text: string) => new TextEncoder().encode(text);
 
@@ -40,4 +40,17 @@ test("reading stops when a zone exceeds its size, and a $GENERATE that cannot fi
     );
     assert.ok(value.recordCount >= least && value.recordCount < 4096 / 24);
   }
+});
+
+test("the first record of a $GENERATE shows that the rest cannot fit", () => {
+  const options = { apex: nameFromText("a.example.")!, file: "f", sizeMax: 1_000_000 };
+  // Each step makes 255 octets from 8 characters.
+  const generate = (steps: number) => `$GENERATE 1-${steps} h$ 5 TXT \${0,255}\n`;
+  const { value, faults } = scanZone(octets(generate(10_000)), options);
+  assert.deepEqual([value.recordCount, faults.map(({ key }) => key)], [1, ["ZONE_TOO_LARGE"]]);
+
+  assert.equal(findSizeFault(octets(generate(1000).repeat(3)), options), null);
+  assert.equal(findSizeFault(octets(generate(1000).repeat(5)), options)?.place.line, 4);
+  const sample = scanZone(octets(generate(1000).repeat(3)), { ...options, isSample: true });
+  assert.equal(sample.value.recordCount, 3);
 });
