@@ -2,12 +2,22 @@
 /**
  * Makes a copy of a scanned zone in which given RRsets replace those of its file. It does not read
  * the store: the caller chooses the rows and the serial, as stored-rows.ts does.
+ * `requireRoom` throws if the server lacks the memory to build the result.
  */
 
+import { estimateBuild } from "../../base/system/budget/estimates.ts";
+import { MIB, requireRoom } from "../../base/system/budget/room.ts";
+import { collectGarbage } from "../../base/system/garbage.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { isSteeredAway } from "../../dns/zone/exclusion.ts";
 import { findRRset, indexZone, rrsetEnd } from "../../dns/zone/owner-index.ts";
-import { type RRset, recordOwner, recordType, zoneOfRRsets } from "../../dns/zone/records.ts";
+import {
+  type RRset,
+  recordOwner,
+  recordType,
+  valueSize,
+  zoneOfRRsets,
+} from "../../dns/zone/records.ts";
 import { soaWithSerial } from "../../dns/zone/serial.ts";
 import { createSteeredTypes, type Steered } from "../../dns/zone/steered.ts";
 import {
@@ -17,6 +27,7 @@ import {
   RECORD_WORDS,
   type ZoneValue,
 } from "../../dns/zone/value.ts";
+import { measureScanned } from "../../dns/zone/volume.ts";
 import { listFileRRsetsAt, type ScannedFile } from "../../state/merge/records/judge.ts";
 import type { ChangedFile } from "../../state/merge/records/past.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
@@ -26,15 +37,42 @@ export interface OverlayInput extends ScannedFile, ChangedFile {
   readonly steered: Steered;
 }
 
+/** The room is checked whenever the need of the rows has grown by this many octets. */
+const CHECK_STEP = 2 * MIB;
+/** Reading rows leaves several copies of them behind, which the build needs back from this size on. */
+const COLLECT_SIZE_MIN = 4 * MIB;
+
 export function applyRowsAndSerial(
   file: OverlayInput,
   rows: Iterable<RRset>,
   serial: number,
 ): ScannedFile {
-  const value = replaceRRsets(file, rows);
+  const value = replaceRRsets(file, withinRoom(file.value, rows));
+  if (valueSize(value) - valueSize(file.value) >= COLLECT_SIZE_MIN) collectGarbage();
+
   const zone = { value, index: indexZone(value) };
   writeSerial(zone, serial);
   return zone;
+}
+
+/**
+ * Passes the rows on while there is room for the copy and its build. It must be known beforehand,
+ * because copying cannot be interrupted.
+ */
+function* withinRoom(file: ZoneValue, rows: Iterable<RRset>): Generator<RRset> {
+  let need = valueSize(file) + estimateBuild(measureScanned(file));
+  let checkedNeed = need;
+  requireRoom(need);
+
+  for (const row of rows) {
+    const octets = row.rdatas.reduce((sum, { length }) => sum + length, row.owner.length);
+    need += estimateBuild({ records: row.rdatas.length, octets });
+    if (need >= checkedNeed + CHECK_STEP) {
+      requireRoom(need);
+      checkedNeed = need;
+    }
+    yield row;
+  }
 }
 
 /** Each row replaces its RRset in the file. The other records keep their lines, so that findings still point to them. */

@@ -10,6 +10,7 @@
 import { join } from "node:path";
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { reasonOf } from "../../base/common/reason.ts";
+import { findRefusal } from "../../base/system/budget/room.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { soaSerial } from "../../dns/zone/serial.ts";
 import { listFileRRsetsAt } from "../../state/merge/records/judge.ts";
@@ -77,6 +78,7 @@ function catchStoreErrors<T>(
   try {
     return read();
   } catch (error) {
+    if (findRefusal(error) !== null) throw error;
     // If the error came from `onSlow`, this call throws it again.
     onSlow();
     const place = { file: join(stateFolder, STORE_FILE), line: 0, column: 0 };

@@ -9,7 +9,6 @@ import { createHash } from "node:crypto";
 import { type Fault, fault, hasError } from "../../base/common/faults.ts";
 import { estimateBuild } from "../../base/system/budget/estimates.ts";
 import { requireRoom } from "../../base/system/budget/room.ts";
-import { valueSize } from "../../dns/zone/records.ts";
 import type { SteeredIndex } from "../../dns/zone/steered.ts";
 import { measureScanned } from "../../dns/zone/volume.ts";
 import { verifyZonemd } from "../../dns/zone/zonemd.ts";
@@ -108,9 +107,6 @@ function addRunTimeChanges(
 
   const digest = job.isFromStore ? NO_FILE : digestOfFiles(digests);
   const file = { apex: job.apex, value: scanned.zone, index: scanned.index, digest, steered };
-  // The memory is checked first, because copying the zone with its rows cannot be interrupted.
-  if (changes.hasRows)
-    requireRoom(valueSize(scanned.zone) + estimateBuild(measureScanned(scanned.zone)));
   const changed = applyChanges(
     job,
     changes,

@@ -25,13 +25,21 @@ export type Cursor = Pick<Row, "version" | "scope" | "key"> | number;
 
 export type TextPage = readonly (readonly [key: string, value: string])[];
 
+interface Page {
+  /** The last key of the page before. */
+  readonly after: string;
+  readonly limit: number;
+  /** The page also ends with the row at which its values exceed this many octets. */
+  readonly sizeMax?: number;
+}
+
 /** All methods block the thread, and throw errors of SQLite. */
 export interface StoreReader {
   head(): LocalHead;
   /** Returns a deleted row too, as long as the store remembers it. */
   get(key: Key): Row | null;
-  /** The rows of a scope whose keys begin with `prefix`, by key. `after`: the last key of the page before. */
-  list(scope: string, prefix?: string, page?: { after: string; limit: number }): LiveRow[];
+  /** The rows of a scope whose keys begin with `prefix`, by key. */
+  list(scope: string, prefix?: string, page?: Page): LiveRow[];
   /** Like `list`, without pages, and with the deleted rows. */
   range(scope: string, prefix: string): Row[];
   /** The keys of `range` whose version is above `after`, and at most `upTo`. */
@@ -191,20 +199,8 @@ function createReader(
     },
     get: ({ scope, key }) =>
       select<Row>(`${COLUMNS} WHERE scope = ? AND key = ?`, scope, key)[0] ?? null,
-    list(scope, prefix = "", page = undefined) {
-      // A later page starts after its cursor, and the first at the prefix. A limit of -1 means
-      // none.
-      const isLaterPage = page !== undefined && page.after !== "" && page.after >= prefix;
-      const text = `${COLUMNS} WHERE scope = ? AND key ${isLaterPage ? ">" : ">="} ? AND key < ?
-        AND value IS NOT NULL ORDER BY key LIMIT ?`;
-      return select(
-        text,
-        scope,
-        isLaterPage ? page.after : prefix,
-        prefixUpperBound(prefix),
-        page?.limit ?? -1,
-      );
-    },
+    list: (scope, prefix = "", page = undefined) =>
+      withConnection((connection) => (connection ? listRows(connection, scope, prefix, page) : [])),
     range: (scope, prefix) =>
       select(
         `${COLUMNS} WHERE scope = ? AND key >= ? AND key < ?`,
@@ -234,6 +230,26 @@ function createReader(
     consistently,
     close,
   };
+}
+
+function listRows({ sql }: Connection, scope: string, prefix: string, page?: Page): LiveRow[] {
+  // A later page starts after its cursor, and the first at the prefix. A limit of -1 means none.
+  const { after = "", limit = -1, sizeMax } = page ?? {};
+  const isLaterPage = after !== "" && after >= prefix;
+  const statement =
+    sql(`${COLUMNS} WHERE scope = ? AND key ${isLaterPage ? ">" : ">="} ? AND key < ?
+    AND value IS NOT NULL ORDER BY key LIMIT ?`);
+  const values = [scope, isLaterPage ? after : prefix, prefixUpperBound(prefix), limit];
+  if (sizeMax === undefined) return statement.all(...values) as unknown as LiveRow[];
+
+  const rows: LiveRow[] = [];
+  let size = 0;
+  for (const row of statement.iterate(...values) as Iterable<unknown> as Iterable<LiveRow>) {
+    rows.push(row);
+    size += row.value.length;
+    if (size > sizeMax) break;
+  }
+  return rows;
 }
 
 /** By position, or by name. */

@@ -234,7 +234,8 @@ export const hasRRsetRows = (reader: StoreReader, apex: string): boolean =>
 
 const PAGE_ROWS = 1000;
 /**
- * A page with more bytes counts as large, since a few long RRsets take as long as many short ones.
+ * A page with more bytes ends, and counts as large: a few long RRsets take as much time and memory
+ * as many short ones.
  */
 const PAGE_SIZE_MAX = 128 * 1024;
 
@@ -249,10 +250,11 @@ export function* readInPages(
   onMany: () => void = () => {},
 ): Generator<ReturnType<StoreReader["list"]>[number]> {
   for (let after = ""; ; onMany()) {
-    const page = reader.list(scope, prefix, { after, limit: PAGE_ROWS });
-    if (page.reduce((sum, { value }) => sum + value.length, 0) > PAGE_SIZE_MAX) onMany();
+    const page = reader.list(scope, prefix, { after, limit: PAGE_ROWS, sizeMax: PAGE_SIZE_MAX });
+    const isLarge = page.reduce((sum, { value }) => sum + value.length, 0) > PAGE_SIZE_MAX;
+    if (isLarge) onMany();
     yield* page;
-    if (page.length < PAGE_ROWS) return;
+    if (page.length < PAGE_ROWS && !isLarge) return;
     after = page.at(-1)!.key;
   }
 }

@@ -133,3 +133,50 @@ longTest(
     assertUnharmed(server.stderr(), cgroup);
   },
 );
+
+const LONG_TEXT = `"${"x".repeat(250)}" `.repeat(239).trim();
+
+longTest("a zone that has grown by long records is built after a restart", { skip }, async (t) => {
+  const server = await startLimitedServer(t, 512);
+  server.site.write("grown.zone", zoneText(1, addressLines(20_000)));
+  server.sections.zones["grown.example"] = { file: "grown.zone" };
+  await server.reload();
+  await until("the zone is served", () => server.isServed("h0.grown.example."));
+
+  let batches = 0;
+  const grow = () => {
+    batches += 1;
+    const changes = Array.from({ length: 15 }, (_, i) => {
+      return { name: `g${batches}-${i}.grown.example`, type: "TXT", ttl: 5, data: [LONG_TEXT] };
+    });
+    return server.api("POST", "/zones/grown.example/records", { changes });
+  };
+  // The edit of the file shows when the zone has been built.
+  const restartWithName = async (name: string): Promise<void> => {
+    assertUnharmed(server.process.stderr(), server.cgroup);
+    server.process.child.kill("SIGTERM");
+    await server.process.ended;
+    server.site.write("grown.zone", zoneText(1, addressLines(20_000), `${name} A 10.0.0.1`));
+    server.cgroup.setLimit(512);
+    await server.restart("SIGTERM");
+  };
+
+  let reply = await grow();
+  while (reply.status === 200 && batches < 200) reply = await grow();
+  t.diagnostic(`${(batches - 1) * 15} records were accepted`);
+  assert.match(reply.text, /could not be built after a restart/);
+  await restartWithName("first");
+  await until("the zone is built", () => server.isServed("first.grown.example."));
+
+  // A server with more memory accepts what this one cannot build.
+  server.cgroup.setLimit(1536);
+  await until("it grows again", async () => (await grow()).status === 200);
+  while (batches < 70) assert.equal((await grow()).status, 200);
+  await restartWithName("second");
+  const isRefused = async () =>
+    /MiB of memory/.test((await server.api("GET", "/zones/grown.example")).text);
+  await until("the build is refused", isRefused);
+  assert.match((await server.reload()).text, /MEMORY_SHORT/);
+  assert.ok(await server.isServed("first.grown.example."));
+  assertUnharmed(server.process.stderr(), server.cgroup);
+});

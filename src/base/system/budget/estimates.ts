@@ -33,6 +33,9 @@ export const estimateScan = (textOctets: number): number => 2 * textOctets;
 /** The rest of a build after the scan, with the copy in the table. */
 export const estimateBuild = ({ records, octets }: Volume): number => 130 * records + 3 * octets;
 
+/** A whole build, from the octets that the zone takes in the table. */
+export const estimateRebuild = (tableOctets: number): number => 6 * tableOctets;
+
 /** An incoming transfer of a whole zone, with its build. */
 export const estimateTransfer = (zone: Volume): number =>
   estimateBuild(zone) + 50 * zone.records + 3 * zone.octets;

@@ -8,6 +8,8 @@
  * records.
  */
 
+import { LARGE_NEED } from "../../../base/system/budget/admission.ts";
+import { explainShortage } from "../../../base/system/budget/room.ts";
 import { Class, Rcode, Type } from "../../../dns/protocol/iana.ts";
 import type { ResourceRecord } from "../../../dns/protocol/message.ts";
 import { equalName, lowerName } from "../../../dns/protocol/names.ts";
@@ -136,9 +138,23 @@ function reviewAndApply(
   // Check that the table has room. The second argument reserves it, which a dry run does not.
   const shortage = context.takeRoom(diff, !request.dryRun);
   if (shortage !== null) return refuseChange(Rcode.REFUSED, shortage);
+  const rebuildRefusal = checkRebuild(context.measureRebuild(diff));
+  if (rebuildRefusal !== null) return rebuildRefusal;
 
   if (!request.dryRun) stored.apply(diff);
   return { ...success, serial: soaSerial(soa.rdatas[0]!), isChange: !request.dryRun };
+}
+
+/**
+ * A change is only an edit, but a restart builds the whole zone. A small zone passes, so that a
+ * full server can still be changed.
+ */
+function checkRebuild(rebuildNeed: number): Applied | null {
+  const shortage = rebuildNeed < LARGE_NEED ? null : explainShortage(rebuildNeed);
+  if (shortage === null) return null;
+
+  const reason = `nothing has changed, because the larger zone could not be built after a restart: ${shortage}`;
+  return { ...refuseChange(Rcode.REFUSED, reason), rebuildNeed };
 }
 
 function dependsOnSerial({

@@ -129,7 +129,11 @@ export function createCommits(context: TransferContext): Commits {
  * Refuses a change before it is stored if the server lacks the memory to serve it. A small deletion
  * is always made.
  */
-function commitWithinBudget(apex: string, request: ChangeRequest, commit: () => Promise<Applied>) {
+async function commitWithinBudget(
+  apex: string,
+  request: ChangeRequest,
+  commit: () => Promise<Applied>,
+): Promise<Applied> {
   const { sets, records } = request;
   const volume = measureVolume([
     ...sets,
@@ -139,13 +143,25 @@ function commitWithinBudget(apex: string, request: ChangeRequest, commit: () => 
 
   const addsRecords = sets.some(({ rdatas }) => rdatas.length > 0) || records.some(isAddition);
   if (!addsRecords && order.need < SMALL_NEED) return commit();
-  return withWork(order, commit).catch((error) => {
-    const reason = `nothing has changed, because ${reasonOf(error)}`;
-    const isBusy = findRefusal(error)?.kind === "busy";
-    return isBusy
-      ? refuseChange(Rcode.SERVFAIL, reason, "unavailable")
-      : refuseChange(Rcode.REFUSED, reason);
-  });
+
+  const { rebuildNeed, ...first } = await withWork(order, commit).catch(refuseForMemory);
+  if (rebuildNeed === undefined) return first;
+
+  // Other work or garbage may have had the memory for the rebuild. The budget waits for both.
+  const { rebuildNeed: _, ...second } = await withWork(
+    orderChange(apex, rebuildNeed),
+    commit,
+  ).catch(
+    (error): Applied => (findRefusal(error)?.kind === "shortage" ? first : refuseForMemory(error)),
+  );
+  return second;
+}
+
+function refuseForMemory(error: unknown): Applied {
+  const reason = `nothing has changed, because ${reasonOf(error)}`;
+  return findRefusal(error)?.kind === "busy"
+    ? refuseChange(Rcode.SERVFAIL, reason, "unavailable")
+    : refuseChange(Rcode.REFUSED, reason);
 }
 
 const isAddition = (record: ResourceRecord): boolean => record.class === Class.IN;

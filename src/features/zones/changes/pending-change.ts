@@ -34,6 +34,11 @@ export interface ChangeContext {
    * longer free for later changes of the transaction.
    */
   readonly takeRoom: (diff: ZoneDiff, isKept: boolean) => string | null;
+  /**
+   * Returns the memory that a build of the zone needs after this difference and the earlier ones of
+   * the transaction. It is 0 if the difference does not enlarge the zone.
+   */
+  readonly measureRebuild: (diff: ZoneDiff) => number;
 }
 
 /** The context as if the zones outside `rights` did not exist, so that no refusal or warning reveals them. */

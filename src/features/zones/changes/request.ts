@@ -26,6 +26,8 @@ export interface Applied extends ReviewedResult {
   readonly rcode: number;
   /** The zone has changed, and so has its serial. False in a dry run. */
   readonly isChange: boolean;
+  /** The change was refused because this many octets of memory were not free for a build of the zone. */
+  readonly rebuildNeed?: number;
 }
 
 export const refuseChange = (
