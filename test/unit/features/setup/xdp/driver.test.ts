@@ -21,6 +21,20 @@ test("a card that uses more than half of its queues gets advice on how many to u
   assert.equal(findQueues("eth0", ""), null);
 });
 
+test("separate queues are made equal and halved, but those of a veth are raised", () => {
+  const advise = (rx: number, tx: number, kind?: string) => {
+    const list = (...counts: number[]) => `RX:\t${counts[0]}\nTX:\t${counts[1]}\nCombined:\tn/a\n`;
+    return findQueues("eth0", list(16, 16) + list(rx, tx), kind)?.split("`")[1];
+  };
+  assert.equal(advise(16, 16), "ethtool -L eth0 rx 8 tx 8");
+  assert.equal(advise(12, 12), "ethtool -L eth0 rx 8 tx 8");
+  assert.equal(advise(4, 8), "ethtool -L eth0 rx 4 tx 4");
+  assert.equal(advise(8, 8), undefined);
+  assert.equal(advise(4, 4), undefined);
+  assert.equal(advise(12, 12, "veth"), "ethtool -L eth0 rx 16");
+  assert.equal(advise(16, 16, "veth"), undefined);
+});
+
 test("LRO is named only while it is on", () => {
   const listFeatures = (lro: string) =>
     `generic-receive-offload: on\nlarge-receive-offload: ${lro}\n`;
