@@ -9,7 +9,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ROOT } from "./native/cmake.ts";
 
-const SOURCES = ["verify/init.cc", "src/addon/xdp_program.cc", "src/addon/bpf.cc"];
+const SOURCES = [
+  "verify/init.cc",
+  "src/addon/xdp_program.cc",
+  "src/addon/xdp_link.cc",
+  "src/addon/bpf.cc",
+];
 const LINES_MAX = 40;
 
 const linux = process.argv[2];

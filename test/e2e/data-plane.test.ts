@@ -146,7 +146,7 @@ test("an addon with another layout is refused and logged once, and the TypeScrip
       slowAt: 0, slowMax: 0, Pump: class {}, StreamPump: class {}, Sessions: class {}, Kernel: class {}, Xdp: class {}, layMemory() {},
       waitForRuns() {}, trimMemory() {}, packShard() {}, sendNotice() {}, stampFiles() {}, syncFiles() {},
       readRecords() {}, verifyImage() {},
-      createMemoryFile() {}, detachLink() {},
+      createMemoryFile() {}, detachLink() {}, emptyLink() {},
       ZoneCompiler: class {}, IcmpSocket: class {}, startProgram() {}, signEcdsa() {} };`,
   );
   withEnv(t, "AZIMUTH_NATIVE", site.path("other.cjs"));

@@ -40,11 +40,15 @@ export async function connectClient({ run }: Guest): Promise<void> {
     ${AT_CLIENT} ip link set far up`);
 }
 
-/** Writes the files of Azimuth. `node` has further options of that section. */
-export async function configureServer({ write }: Guest, node: object = {}): Promise<void> {
+/** Writes the files of Azimuth. `node` has further options of that section, and `zone` of the zone. */
+export async function configureServer(
+  { write }: Guest,
+  node: object = {},
+  zone: object = {},
+): Promise<void> {
   const config = {
     node: { state: "/var/lib/azimuth", listen: [`${SERVER}:53`], ...node },
-    zones: { "example.org": { file: "example.org.zone" } },
+    zones: { "example.org": { file: "example.org.zone", ...zone } },
   };
   await write("/etc/azimuth/example.org.zone", ZONE);
   await write("/etc/azimuth/azimuth.yaml", stringify(config));

@@ -56,7 +56,7 @@ async function start(): Promise<XdpReader | null> {
     return null;
   }
 
-  // With links of an earlier thread or server, its program is still attached.
+  // With links of an earlier thread or server, its program may still answer.
   if (data.links.length > 0) {
     port.postMessage({ kind: "loaded" } satisfies XdpReport);
     await waitForLiveTable();

@@ -152,6 +152,7 @@ static Napi::Object init_azimuth(Napi::Env env, Napi::Object exports) {
   export_function<verify_image>(exports, "verifyImage");
   export_function<lay_memory_call>(exports, "layMemory");
   export_function<wait_for_runs_call>(exports, "waitForRuns");
+  export_function<empty_link_call>(exports, "emptyLink");
   export_function<detach_link_call>(exports, "detachLink");
 
   // The size of a UDP pump's buffer, and the offset and number of its slots for slow requests.

@@ -22,6 +22,7 @@ enum class Command : long {
   map_delete = 3,
   program_load = 5,
   program_run = 10,
+  object_info = 15,
   types_load = 18,
   link_create = 28,
   link_update = 29,
@@ -115,6 +116,25 @@ struct LinkUpdate {
   uint32_t program;
 };
 
+struct ObjectInfo {
+  uint32_t object;
+  uint32_t info_size;
+  uint64_t info;
+};
+
+struct ProgramInfo {
+  uint32_t type;
+  uint32_t id;
+};
+
+struct LinkInfo {
+  uint32_t type;
+  uint32_t id;
+  uint32_t program_id;
+  uint32_t gap;
+  uint32_t interface;
+};
+
 uint64_t pointer(const void* at) noexcept { return reinterpret_cast<uintptr_t>(at); }
 
 // Calls bpf(2). Returns its result, or a negative errno.
@@ -133,19 +153,24 @@ int load_types(std::span<const uint8_t> types) noexcept {
   return call_bpf(Command::types_load, arguments);
 }
 
-// Loads a program without maps that passes every frame on to the system.
-int load_idle_program() noexcept {
-  // Two BPF instructions: `r0 = 2` (XDP_PASS), and `exit`.
-  constexpr uint64_t set_result_to_pass = uint64_t{2} << 32 | 0xb7;
-  constexpr uint64_t end = 0x95;
-  const uint64_t instructions[] = {set_result_to_pass, end};
+// Reads the first fields of Linux's description of a program or link. Returns 0 or an errno.
+template <typename Info>
+int read_info(int object, Info& info) noexcept {
+  ObjectInfo arguments = {static_cast<uint32_t>(object), sizeof info, pointer(&info)};
+  return -call_bpf(Command::object_info, arguments);
+}
+
+// The arguments that all programs have. Linux lets one program jump to another only if their types
+// agree.
+ProgramLoad describe_program(std::span<const uint64_t> instructions) noexcept {
   ProgramLoad arguments = {};
   arguments.type = program_type_xdp;
-  arguments.instruction_count = 2;
-  arguments.instructions = pointer(instructions);
+  arguments.instruction_count = static_cast<uint32_t>(instructions.size());
+  arguments.instructions = pointer(instructions.data());
   arguments.licence = pointer("Apache-2.0");
+  std::strncpy(arguments.name, "azimuth", sizeof arguments.name - 1);
   arguments.attach_type = attach_type_xdp;
-  return call_bpf(Command::program_load, arguments);
+  return arguments;
 }
 
 // Updates or deletes an entry of a map. Returns 0 or an errno.
@@ -180,7 +205,8 @@ int create_map(const MapShape& shape) noexcept {
   arguments.entries = shape.entries;
   // No BPF_F_RDONLY_PROG: the system refuses to map such memory for writing.
   arguments.flags = shape.shared ? flag_mappable : 0;
-  if (shape.type != MapType::array) arguments.flags |= flag_no_preallocation;
+  const bool is_array = shape.type == MapType::array || shape.type == MapType::programs;
+  if (!is_array) arguments.flags |= flag_no_preallocation;
   std::strncpy(arguments.name, shape.name, sizeof arguments.name - 1);
   return call_bpf(Command::map_create, arguments);
 }
@@ -202,13 +228,7 @@ int load_program(const ProgramParts& parts, uint32_t log_level, std::string& log
   const Descriptor types(load_types(parts.types));
   if (types.get() < 0) return types.get();
 
-  ProgramLoad arguments = {};
-  arguments.type = program_type_xdp;
-  arguments.instruction_count = static_cast<uint32_t>(parts.instructions.size());
-  arguments.instructions = pointer(parts.instructions.data());
-  arguments.licence = pointer("Apache-2.0");
-  std::strncpy(arguments.name, "azimuth", sizeof arguments.name - 1);
-  arguments.attach_type = attach_type_xdp;
+  ProgramLoad arguments = describe_program(parts.instructions);
   arguments.types = static_cast<uint32_t>(types.get());
   arguments.function_size = sizeof parts.functions[0];
   arguments.functions = pointer(parts.functions.data());
@@ -225,6 +245,18 @@ int load_program(const ProgramParts& parts, uint32_t log_level, std::string& log
   const int program = call_bpf(Command::program_load, arguments);
   log.resize(std::strlen(log.c_str()));
   return program;
+}
+
+int load_plain_program(std::span<const uint64_t> instructions) noexcept {
+  ProgramLoad arguments = describe_program(instructions);
+  return call_bpf(Command::program_load, arguments);
+}
+
+int read_program_id(int program, uint32_t& id) noexcept {
+  ProgramInfo info = {};
+  const int error = read_info(program, info);
+  id = info.id;
+  return error;
 }
 
 int run_program(int program, std::span<const uint8_t> frame, std::span<uint8_t> out,
@@ -258,12 +290,15 @@ int update_link(int link, int program) noexcept {
 }
 
 int detach_link(int link) noexcept {
-  // While any process has a detached link open, the link keeps its program and that program's maps
-  // alive. So an idle program takes its place first.
-  const Descriptor idle(load_idle_program());
-  if (idle.get() >= 0) update_link(link, idle.get());
   auto arguments = static_cast<uint32_t>(link);
   return -call_bpf(Command::link_detach, arguments);
+}
+
+int read_link(int link, LinkState& state) noexcept {
+  LinkInfo info = {};
+  const int error = read_info(link, info);
+  state = {info.program_id, info.interface};
+  return error;
 }
 
 int wait_for_runs() noexcept {

@@ -27,7 +27,7 @@ class Descriptor {
   int fd_ = -1;
 };
 
-enum class MapType : uint32_t { hash = 1, array = 2, longest_prefix = 11 };
+enum class MapType : uint32_t { hash = 1, array = 2, programs = 3, longest_prefix = 11 };
 
 // The parameters of a BPF map.
 struct MapShape {
@@ -58,6 +58,10 @@ constexpr uint32_t log_sums = 4;
 constexpr uint32_t log_steps = 1;
 // Loads an XDP program. `log` receives the end of the verifier's log, up to its capacity.
 int load_program(const ProgramParts& parts, uint32_t log_level, std::string& log) noexcept;
+// Loads an XDP program that has one function, and names its maps by their descriptors.
+int load_plain_program(std::span<const uint64_t> instructions) noexcept;
+// Reads the number by which Linux knows a program. Returns 0 or an errno.
+int read_program_id(int program, uint32_t& id) noexcept;
 
 // The result of a test run of a program on one frame.
 struct TestRun {
@@ -74,6 +78,13 @@ int link_program(int program, uint32_t interface, bool native) noexcept;
 int update_link(int link, int program) noexcept;
 // Frees the interface at once, although other processes may have the link open. 0 or an errno.
 int detach_link(int link) noexcept;
+
+struct LinkState {
+  uint32_t program_id;
+  uint32_t interface;  // 0 if it is detached, or its interface is deleted.
+};
+// Returns 0 or an errno.
+int read_link(int link, LinkState& state) noexcept;
 
 // Waits until all running invocations of BPF programs have ended. Returns 0 or an errno.
 int wait_for_runs() noexcept;

@@ -13,6 +13,20 @@ std::span<uint8_t> octets(const Napi::Value& value) {
 uint32_t number(const Napi::Value& value) { return value.As<Napi::Number>().Uint32Value(); }
 int descriptor(const Napi::Value& value) { return value.As<Napi::Number>().Int32Value(); }
 
+XdpLink link_from_arguments(const Napi::CallbackInfo& info) {
+  return {descriptor(info[0]), descriptor(info[1]), number(info[2])};
+}
+
+Napi::Value link_or_error(Napi::Env env, const XdpLink& link, int error) {
+  if (error != 0) return Napi::Number::New(env, error);
+
+  Napi::Array result = Napi::Array::New(env, 3);
+  result.Set(0u, Napi::Number::New(env, link.descriptor));
+  result.Set(1u, Napi::Number::New(env, link.array));
+  result.Set(2u, Napi::Number::New(env, link.dispatcher_id));
+  return result;
+}
+
 }  // namespace
 
 Napi::Value lay_memory_call(const Napi::CallbackInfo& info) {
@@ -24,8 +38,14 @@ Napi::Value wait_for_runs_call(const Napi::CallbackInfo& info) {
   return Napi::Number::New(info.Env(), wait_for_runs());
 }
 
+Napi::Value empty_link_call(const Napi::CallbackInfo& info) {
+  XdpLink link = link_from_arguments(info);
+  const int error = direct_link(link, no_program);
+  return link_or_error(info.Env(), link, error);
+}
+
 Napi::Value detach_link_call(const Napi::CallbackInfo& info) {
-  return Napi::Number::New(info.Env(), detach_link(descriptor(info[0])));
+  return Napi::Number::New(info.Env(), release_link(link_from_arguments(info)));
 }
 
 Napi::Function XdpHandle::define(Napi::Env env) {
@@ -85,11 +105,15 @@ Napi::Value XdpHandle::HasNetworkChanged(const Napi::CallbackInfo& info) {
 
 Napi::Value XdpHandle::Attach(const Napi::CallbackInfo& info) {
   const bool native = info[1].As<Napi::Boolean>().Value();
-  return Napi::Number::New(info.Env(), program_.attach(number(info[0]), native));
+  XdpLink link;
+  const int error = program_.attach(number(info[0]), native, link);
+  return link_or_error(info.Env(), link, error);
 }
 
 Napi::Value XdpHandle::EnterLink(const Napi::CallbackInfo& info) {
-  return Napi::Number::New(info.Env(), program_.enter_link(descriptor(info[0])));
+  XdpLink link = link_from_arguments(info);
+  const int error = program_.enter_link(link);
+  return link_or_error(info.Env(), link, error);
 }
 
 void XdpHandle::RenewLease(const Napi::CallbackInfo& info) {

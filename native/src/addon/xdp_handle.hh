@@ -14,7 +14,9 @@ namespace azimuth {
 Napi::Value lay_memory_call(const Napi::CallbackInfo& info);
 // waitForRuns(): 0 or an errno.
 Napi::Value wait_for_runs_call(const Napi::CallbackInfo& info);
-// detachLink(link): 0 or an errno.
+// emptyLink(...link): the link, or an errno. A link is [descriptor, array, dispatcherId].
+Napi::Value empty_link_call(const Napi::CallbackInfo& info);
+// detachLink(...link): 0 or an errno.
 Napi::Value detach_link_call(const Napi::CallbackInfo& info);
 
 class XdpHandle : public Napi::ObjectWrap<XdpHandle> {
@@ -36,9 +38,9 @@ class XdpHandle : public Napi::ObjectWrap<XdpHandle> {
   Napi::Value AskNetlink(const Napi::CallbackInfo& info);
   // hasNetworkChanged(): whether interfaces, neighbours or routes changed since the last call.
   Napi::Value HasNetworkChanged(const Napi::CallbackInfo& info);
-  // attach(interface, native): the descriptor of the link, or a negative errno.
+  // attach(interface, native): the link, or an errno.
   Napi::Value Attach(const Napi::CallbackInfo& info);
-  // enterLink(link): 0 or an errno.
+  // enterLink(...link): the link, or an errno.
   Napi::Value EnterLink(const Napi::CallbackInfo& info);
   // renewLease(ms)
   void RenewLease(const Napi::CallbackInfo& info);

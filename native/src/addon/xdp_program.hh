@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "src/addon/bpf.hh"
+#include "src/addon/xdp_link.hh"
 #include "src/xdp_maps.hh"
 
 namespace azimuth {
@@ -55,12 +56,12 @@ class XdpProgram {
   // Sets a door or a route, or deletes it if there is no value. 0 or an errno.
   int change_entry(xdp::MapNumber number, const void* key, const void* value) noexcept;
 
-  // The descriptor of a new link, which the caller owns, or a negative errno.
-  int attach(uint32_t interface, bool native) noexcept {
-    return link_program(program_.get(), interface, native);
+  // Fills `link` with a new link, which the caller owns. Returns 0 or an errno.
+  int attach(uint32_t interface, bool native, XdpLink& link) noexcept {
+    return open_link(program_.get(), interface, native, link);
   }
-  // Replaces the program of an existing link with this one. Returns 0 or an errno.
-  int enter_link(int link) noexcept { return update_link(link, program_.get()); }
+  // Makes an existing link call this program. Returns 0 or an errno.
+  int enter_link(XdpLink& link) noexcept { return direct_link(link, program_.get()); }
 
   // Lets the program answer for the next `ms` milliseconds. Before the first call there is no
   // limit.

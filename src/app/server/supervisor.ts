@@ -98,7 +98,7 @@ export async function startDaemon(requested: DaemonOptions): Promise<Daemon> {
       (text) => log.warn(text),
       native.addon,
     );
-    const stored = await adoptStored(node, tuning, descriptorStore);
+    const stored = await adoptStored(node, tuning, descriptorStore, native.addon);
     // The sockets come from the previous server in an upgrade, or from systemd after a restart. A
     // fresh start has none.
     const inheritance = handedOver ?? (stored && createInheritance(stored.sockets, null));
@@ -144,7 +144,7 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
       hasSavedTable(node.stateFolder) &&
       readSavedAccess(node.stateFolder) !== options.accessDigest;
     const controlIsUp = Promise.withResolvers<unknown>();
-    if (isAccessInDoubt) links.keepOnly([]);
+    if (isAccessInDoubt) links.empty();
 
     // The first threads are starting or up. `others` resolves with the addresses of the stream
     // (TCP) listeners when all the remaining ones are up.
@@ -164,7 +164,7 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
     if (!isTakingOver) void readers.receiving().then(server.storeDescriptors);
 
     // Inherited links mean that the previous server's XDP program still answers (M6).
-    const isXdpAnswering = xdpReader !== null && links.list().length > 0;
+    const isXdpAnswering = xdpReader !== null && links.list().length > 0 && !isAccessInDoubt;
     if (isXdpAnswering) await xdp.start(xdpReader, udp);
 
     // The transfer and control threads start side by side. `need` asks for the transfer thread, and

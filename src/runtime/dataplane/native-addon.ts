@@ -95,12 +95,13 @@ export interface NativeAddon extends StreamClasses<NativeKernelHandle> {
   /** For src/reconciler/compile/native-zones.ts, which allocates the output buffers. */
   readonly ZoneCompiler: { new (): NativeZoneCompiler; readonly zoneSizeMax: number };
   /**
-   * This and the next three serve XDP. Their callers, src/runtime/dataplane/xdp/program.ts and
-   * mapped.ts, check the arguments.
+   * This and the next four serve XDP. Their callers, in src/runtime/dataplane/xdp and mapped.ts,
+   * check the arguments.
    */
   readonly layMemory: (memory: Uint8Array, name: string, octets: number) => number;
   readonly waitForRuns: () => number;
-  readonly detachLink: (link: number) => number;
+  readonly emptyLink: (...link: NativeLink) => NativeLink | number;
+  readonly detachLink: (...link: NativeLink) => number;
   readonly Xdp: new () => NativeXdpHandle;
   /** Made by createNativeKernel of src/runtime/dataplane/native-kernel.ts, which checks its arguments. */
   readonly Kernel: new (
@@ -142,6 +143,9 @@ interface NativeZoneCompiler {
   ): string | undefined;
 }
 
+/** Described in native/src/addon/xdp_link.hh. */
+export type NativeLink = readonly [descriptor: number, array: number, dispatcherId: number];
+
 /** Described in native/src/addon/xdp_handle.hh. */
 export interface NativeXdpHandle {
   load(
@@ -159,8 +163,8 @@ export interface NativeXdpHandle {
   changeEntry(isRoute: boolean, key: Uint8Array, value: Uint8Array | null): number;
   askNetlink(protocol: number, request: Uint8Array, sizeMax: number): Buffer | number;
   hasNetworkChanged(): boolean;
-  attach(interfaceIndex: number, native: boolean): number;
-  enterLink(link: number): number;
+  attach(interfaceIndex: number, native: boolean): NativeLink | number;
+  enterLink(...link: NativeLink): NativeLink | number;
   renewLease(ms: number): void;
   leave(): void;
   addCounters(counters: Float64Array, outcomes: Float64Array): void;

@@ -82,7 +82,7 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
   const { layoutFingerprint, cpuAt, pinThread, slabSize, slowAt, slowMax, Pump, Kernel } = exported;
   const { layMemory, packShard, sendNotice, startProgram, trimMemory, waitForRuns, Xdp } = exported;
   const { Sessions, StreamPump, signEcdsa, stampFiles, verifyImage, ZoneCompiler } = exported;
-  const { createMemoryFile, detachLink, IcmpSocket, readRecords, syncFiles } = exported;
+  const { createMemoryFile, detachLink, emptyLink, IcmpSocket, readRecords, syncFiles } = exported;
 
   if (
     typeof layoutFingerprint !== "function" ||
@@ -102,6 +102,7 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
     typeof sendNotice !== "function" ||
     typeof createMemoryFile !== "function" ||
     typeof detachLink !== "function" ||
+    typeof emptyLink !== "function" ||
     typeof signEcdsa !== "function" ||
     typeof startProgram !== "function" ||
     typeof stampFiles !== "function" ||
@@ -137,6 +138,7 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
       sendNotice,
       createMemoryFile,
       detachLink,
+      emptyLink,
       signEcdsa,
       startProgram,
       stampFiles,

@@ -223,6 +223,11 @@ export interface XdpLink {
   readonly interfaceIndex: number;
   readonly mode: "native" | "generic";
   readonly descriptor: number;
+  /**
+   * The attached program, which calls ours: Linux's id of it, and the descriptor of its program
+   * array. A link that arrives without that descriptor gets a new dispatcher.
+   */
+  readonly dispatcher?: { readonly id: number; readonly descriptor: number } | undefined;
 }
 
 /** The start data of the thread that manages the XDP program. */

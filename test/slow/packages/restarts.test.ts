@@ -141,7 +141,7 @@ async function stop(guest: Guest): Promise<void> {
   }
 }
 
-/** Waits until the program of the running server has answered a query. Gives the id of its link. */
+/** Waits until the program of the running server has answered a query. Gives the ids of link and attached program. */
 async function waitForXdp(guest: Guest): Promise<string> {
   const countAnswers = async (): Promise<number> =>
     JSON.parse(await guest.run("azimuth status --json")).xdp.answers;
@@ -153,7 +153,9 @@ async function waitForXdp(guest: Guest): Promise<string> {
 
   // A server may also have links that have lost their interface.
   const files = `$(grep -l '^ifindex:\\s[1-9]' /proc/${await readMainPid(guest)}/fdinfo/*)`;
-  return guest.run(`grep -h ^link_id ${files}`);
+  const ids = await guest.run(`grep -hE '^(link|prog)_id' ${files}`);
+  assert.match(ids, /^link_id:\s+\d+\nprog_id:\s+\d+$/);
+  return ids;
 }
 
 async function keepLink(guest: Guest): Promise<void> {
@@ -171,6 +173,16 @@ async function keepLink(guest: Guest): Promise<void> {
     await assertKillLosesNothing(guest, rate);
     assert.equal(await waitForXdp(guest), link);
   }
+}
+
+async function restrictAccess(guest: Guest): Promise<void> {
+  const link = await waitForXdp(guest);
+  await configureServer(guest, WITH_XDP, { allowQuery: ["198.51.100.0/24"] });
+  assert.equal(await guest.run(`${RESTART}; ${DIG}`), "");
+
+  await configureServer(guest, WITH_XDP);
+  await guest.run("azimuth reload");
+  assert.equal(await waitForXdp(guest), link);
 }
 
 async function endLease(guest: Guest): Promise<void> {
@@ -239,7 +251,16 @@ test("sockets and XDP outlive the server", { skip }, async (t) => {
     ["the earlier package cannot take over", refuseEarlier, false],
     ["a restart and a kill lose none of 2,000 queries per second", restartAndKill, false],
     ["addresses, workers and socket options can change", changeSockets, false],
-    ["XDP keeps its link and loses no query in a restart, an upgrade and a kill", keepLink, noXdp],
+    [
+      "a restart, an upgrade and a kill keep the attached program and lose no query",
+      keepLink,
+      noXdp,
+    ],
+    [
+      "a restart with another access list silences XDP, but keeps it attached",
+      restrictAccess,
+      noXdp,
+    ],
     ["XDP answers without a server, but not after ten seconds", endLease, noXdp],
     ["a stop releases sockets and interface", stop, false],
     ["after a failed upgrade, XDP and the store are back", failHandovers, noXdp || skipUnlessLong],

@@ -8,12 +8,15 @@
 import { closeSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { measureRoom } from "../../../base/system/budget/room.ts";
+import type { NativeAddon } from "../../../runtime/dataplane/native-addon.ts";
 import type { OpenSocket } from "../../../runtime/dataplane/threads.ts";
+import { emptyLinks } from "../../../runtime/dataplane/xdp/dispatcher.ts";
 import { claimAddresses } from "../../../runtime/threads/claim.ts";
 import type { NodeConfig } from "../../../state/config/node.ts";
 import {
   type DescriptorStore,
   type Descriptors,
+  listDescriptorNumbers,
   type Stored,
   takeStored,
 } from "./descriptor-store.ts";
@@ -41,20 +44,21 @@ export async function adoptStored(
   node: NodeConfig,
   tuning: string,
   store: DescriptorStore,
+  addon: NativeAddon | null,
 ): Promise<Descriptors | null> {
   const taken = takeStored(process.env);
   if (taken === null) return null;
 
   const { stored, unknown } = taken;
   const sockets = stored.tuning === tuning ? selectSockets(stored.sockets, node) : [];
-  const links = hasMemoryForBoth(node) ? stored.links : [];
+  const links = hasMemoryForBoth(node) ? stored.links : emptyLinks(stored.links, addon);
   const kept: Stored = { sockets, links, tuning };
   const unwanted = stored.sockets.filter((socket) => !sockets.includes(socket));
-  const dropped = [...unwanted, ...stored.links.filter((link) => !links.includes(link))];
+  const used = new Set(listDescriptorNumbers(kept));
+  const dropped = listDescriptorNumbers(stored).filter((descriptor) => !used.has(descriptor));
 
   await store.replace(kept);
-  for (const descriptor of unknown) closeSync(descriptor);
-  for (const { descriptor } of dropped) closeSync(descriptor);
+  for (const descriptor of [...unknown, ...dropped]) closeSync(descriptor);
   await waitUntilClosed(unwanted);
   return kept;
 }
@@ -90,8 +94,8 @@ export function selectSockets(
 }
 
 /**
- * An XDP link keeps the maps of the previous server in memory. Without room for both, each new
- * server would be killed at its start.
+ * The program in an XDP link keeps the maps of the previous server in memory. Without room for
+ * both, each new server would be killed at its start.
  */
 function hasMemoryForBoth({ limits }: NodeConfig): boolean {
   const tableMiB = 2 ** Math.ceil(Math.log2(limits.tableMiB));

@@ -16,6 +16,7 @@ import { closeSync, fstatSync, readFileSync, readSync, writeFileSync } from "nod
 import { reasonOf } from "../../../base/common/reason.ts";
 import type { NativeAddon } from "../../../runtime/dataplane/native-addon.ts";
 import type { OpenSocket, XdpLink } from "../../../runtime/dataplane/threads.ts";
+import { listLinkDescriptors } from "../../../runtime/dataplane/xdp/dispatcher.ts";
 import { createNotifier, type Environment } from "../notify.ts";
 
 const NAME = "azimuth";
@@ -113,27 +114,38 @@ export function takeStored(
   if (passed.length === 0) return null;
 
   const byIdentity = new Map(passed.map((descriptor) => [identify(descriptor), descriptor]));
-  // The manifest is the only descriptor that is neither a socket nor a link.
+  // The manifest is the only descriptor that is neither a socket nor an object of BPF.
   const manifest = readManifest(byIdentity.get("file"));
   // The manifest has the numbers of the previous process. Each is mapped by its identity to the
   // number in this one, and an entry whose descriptor was not passed is dropped.
-  const renumber = <T extends OpenSocket | XdpLink>(entries: readonly T[] = []): T[] =>
-    entries.flatMap((entry) => {
-      const descriptor = byIdentity.get(manifest?.identities[entry.descriptor] ?? "");
-      return descriptor === undefined ? [] : { ...entry, descriptor };
-    });
-  const stored = {
-    sockets: renumber(manifest?.sockets),
-    links: renumber(manifest?.links),
-    tuning: manifest?.tuning ?? "",
-  };
+  const { sockets = [], links = [], tuning = "", identities = {} } = manifest ?? {};
+  const renumber = (descriptor: number) => byIdentity.get(identities[descriptor] ?? "");
+  const stored = { ...mapDescriptors({ sockets, links }, renumber), tuning };
 
   const known = new Set(listDescriptorNumbers(stored));
   return { stored, unknown: passed.filter((descriptor) => !known.has(descriptor)) };
 }
 
 export function listDescriptorNumbers({ sockets, links }: Descriptors): number[] {
-  return [...sockets, ...links].map(({ descriptor }) => descriptor);
+  return [...sockets.map(({ descriptor }) => descriptor), ...listLinkDescriptors(links)];
+}
+
+/** Gives each descriptor another number. An entry that gets none is dropped. */
+export function mapDescriptors(
+  { sockets, links }: Descriptors,
+  renumber: (descriptor: number) => number | undefined,
+): Descriptors {
+  const move = <T extends { readonly descriptor: number }>(entry: T): T[] => {
+    const descriptor = renumber(entry.descriptor);
+    return descriptor === undefined ? [] : [{ ...entry, descriptor }];
+  };
+  return {
+    sockets: sockets.flatMap(move),
+    links: links.flatMap(move).map((link) => ({
+      ...link,
+      dispatcher: link.dispatcher && move(link.dispatcher)[0],
+    })),
+  };
 }
 
 function buildManifest(stored: Stored): Manifest {
@@ -146,15 +158,15 @@ function buildManifest(stored: Stored): Manifest {
 
 /**
  * Returns a text that identifies a descriptor in every process that has it open. All BPF links
- * share one inode, so their link id is used.
+ * and maps share one inode, so their id is used.
  */
 function identify(descriptor: number): string {
   const stats = fstatSync(descriptor);
   if (stats.isSocket()) return `socket ${stats.ino}`;
 
   const info = readFileSync(`/proc/self/fdinfo/${descriptor}`, "latin1");
-  const id = /^link_id:\s+(\d+)/m.exec(info)?.[1];
-  return id === undefined ? "file" : `link ${id}`;
+  const [, kind, id] = /^(link|map)_id:\s+(\d+)/m.exec(info) ?? [];
+  return id === undefined ? "file" : `${kind} ${id}`;
 }
 
 function readManifest(descriptor: number | undefined): Manifest | null {

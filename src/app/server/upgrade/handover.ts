@@ -29,7 +29,7 @@ import { STATE_FORMAT } from "../../../state/files/format.ts";
 export const HANDOVER_VARIABLE = "AZIMUTH_HANDOVER";
 /**
  * The descriptor of the socket between the two programs. The listening sockets follow it, then the
- * XDP links.
+ * XDP links and their program arrays.
  */
 export const LINK_DESCRIPTOR = 3;
 

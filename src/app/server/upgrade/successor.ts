@@ -8,9 +8,12 @@ import type { Duplex } from "node:stream";
 import { getSystemErrorName } from "node:util";
 import { reasonOf } from "../../../base/common/reason.ts";
 import { loadNative } from "../../../runtime/dataplane/native.ts";
-import type { OpenSocket, XdpLink } from "../../../runtime/dataplane/threads.ts";
 import type { UpgradeRequest } from "../../../state/documents/documents.ts";
-import type { Descriptors } from "../restart/descriptor-store.ts";
+import {
+  type Descriptors,
+  listDescriptorNumbers,
+  mapDescriptors,
+} from "../restart/descriptor-store.ts";
 import {
   createLink,
   HANDOVER_VARIABLE,
@@ -24,10 +27,9 @@ import {
  * Returns the descriptors with the numbers that they have in the new program: after the link, in
  * their order.
  */
-export function renumberDescriptors({ sockets, links }: Descriptors): Descriptors {
-  let last = LINK_DESCRIPTOR;
-  const move = <T extends OpenSocket | XdpLink>(entry: T): T => ({ ...entry, descriptor: ++last });
-  return { sockets: sockets.map(move), links: links.map(move) };
+export function renumberDescriptors(handed: Descriptors): Descriptors {
+  const numbers = listDescriptorNumbers(handed);
+  return mapDescriptors(handed, (descriptor) => LINK_DESCRIPTOR + 1 + numbers.indexOf(descriptor));
 }
 
 export interface Successor {

@@ -3,11 +3,11 @@
  * Keeps the XDP program attached, by BPF links, to the interfaces with the configured names. An
  * interface may appear after the start, and one that is recreated has a new index and no program.
  *
- * Most drivers reset the card when an interface gains or loses its program, but not when one program
+ * Most drivers reset the card when an interface gains or loses its program, and some when one program
  * replaces another. So links belong to the process, and go from one thread or server to the next.
  *
  * Invariants
- *   K1  An interface that has a link keeps it. Only the program in the link is replaced.
+ *   K1  An interface that has a link keeps it. Only the program that its dispatcher calls is replaced.
  *   K2  An interface that had another program is not tried again unless the operator asks. That program
  *       may only be restarting, and could not return.
  *   K3  After a driver has refused, it is tried again only when the interface changes, or on
@@ -83,20 +83,22 @@ export class LinkSet {
 
   /** Returns null on success, or the name of the error. */
   #attach(interfaceIndex: number): string | null {
-    const link = this.#links.get(interfaceIndex);
-    if (link !== undefined && this.#program.enterLink(link.descriptor) === null) return null;
+    const existing = this.#links.get(interfaceIndex);
+    let link = existing && this.#program.enterLink(existing);
+    if (typeof link !== "object") {
+      // An existing link has lost its interface, or cannot call this program.
+      this.#detach(interfaceIndex);
+      link = this.#program.attach(interfaceIndex, this.#mode);
+    }
+    if (typeof link === "string") return link;
 
-    // That link has lost its interface, or the driver refuses this program.
-    this.#detach(interfaceIndex);
-    const descriptor = this.#program.attach(interfaceIndex, this.#mode);
-    if (typeof descriptor === "string") return descriptor;
-    this.#links.set(interfaceIndex, { interfaceIndex, mode: this.#mode, descriptor });
+    this.#links.set(interfaceIndex, link);
     return null;
   }
 
   #detach(interfaceIndex: number): void {
     const link = this.#links.get(interfaceIndex);
-    if (link !== undefined) this.#program.detachLink(link.descriptor);
+    if (link !== undefined) this.#program.detachLink(link);
     this.#links.delete(interfaceIndex);
   }
 }

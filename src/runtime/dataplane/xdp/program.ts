@@ -13,6 +13,8 @@ import { UDP_PLAIN_SIZE_MAX } from "../../../base/layout/limits.ts";
 import { XDP_TABLE_MIB } from "../../../state/config/node/section.ts";
 import type { MemoryMaps } from "../memory.ts";
 import type { NativeAddon } from "../native-addon.ts";
+import type { XdpLink } from "../threads.ts";
+import { linkFromNative, linkToNative } from "./dispatcher.ts";
 import type { AskNetlink } from "./netlink.ts";
 
 /** Words of outcome counters for each interface. */
@@ -52,16 +54,17 @@ export interface XdpProgram {
   /** Whether an interface, a neighbour, a route or a rule has changed since the last call. */
   hasNetworkChanged(): boolean;
   /**
-   * Creates a link, the object that attaches a program to an interface. Returns its descriptor,
-   * which the caller owns, or the name of the error.
+   * Creates a link, the object that attaches a program to an interface. Returns the link, whose
+   * descriptors the caller owns, or the name of the error.
    */
-  attach(interfaceIndex: number, mode: "native" | "generic"): number | string;
+  attach(interfaceIndex: number, mode: XdpLink["mode"]): XdpLink | string;
   /**
-   * Replaces the program in an existing link with this one. Returns null, or the name of the error.
+   * Makes an existing link call this program. Returns the link, which may have a new dispatcher, or
+   * the name of the error.
    */
-  enterLink(link: number): string | null;
+  enterLink(link: XdpLink): XdpLink | string;
   /** Detaches a link from its interface, even if other processes have it open. */
-  detachLink(link: number): void;
+  detachLink(link: XdpLink): void;
   /**
    * Lets the program answer for `ms` more. After that, or when this thread ends, it passes every
    * query to the sockets.
@@ -143,15 +146,10 @@ export function loadXdp(
     },
     askNetlink: (...request) => handle.askNetlink(...request),
     hasNetworkChanged: () => handle.hasNetworkChanged(),
-    attach(interfaceIndex, mode) {
-      const descriptor = handle.attach(interfaceIndex, mode === "native");
-      return descriptor >= 0 ? descriptor : getSystemErrorName(descriptor);
-    },
-    enterLink(link) {
-      const error = handle.enterLink(link);
-      return error === 0 ? null : getSystemErrorName(-error);
-    },
-    detachLink: (link) => void addon.detachLink(link),
+    attach: (interfaceIndex, mode) =>
+      linkFromNative({ interfaceIndex, mode }, handle.attach(interfaceIndex, mode === "native")),
+    enterLink: (link) => linkFromNative(link, handle.enterLink(...linkToNative(link))),
+    detachLink: (link) => void addon.detachLink(...linkToNative(link)),
     renewLease: (ms) => handle.renewLease(ms),
     leave: () => handle.leave(),
     addCounters(counters, outcomes) {

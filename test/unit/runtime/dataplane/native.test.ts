@@ -99,7 +99,7 @@ test("a missing addon gives a reason, not an exception", (t) => {
       Pump: class {}, StreamPump: class {}, Sessions: class {}, Kernel: class {}, Xdp: class {}, layMemory() {}, waitForRuns() {}, trimMemory() {}, packShard() {},
       sendNotice() {}, stampFiles() {}, syncFiles() {},
       readRecords() {}, verifyImage() {},
-      createMemoryFile() {}, detachLink() {},
+      createMemoryFile() {}, detachLink() {}, emptyLink() {},
       ZoneCompiler: class {}, IcmpSocket: class {}, startProgram() {}, signEcdsa() {} };`;
   assert.match(
     reasonOf("older.cjs", fake(1)),

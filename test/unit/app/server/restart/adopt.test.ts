@@ -3,7 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { selectSockets } from "../../../../../src/app/server/restart/adopt.ts";
-import { takeStored } from "../../../../../src/app/server/restart/descriptor-store.ts";
+import {
+  mapDescriptors,
+  takeStored,
+} from "../../../../../src/app/server/restart/descriptor-store.ts";
 import type { OpenSocket } from "../../../../../src/runtime/dataplane/threads.ts";
 import type { NodeConfig } from "../../../../../src/state/config/node.ts";
 
@@ -36,6 +39,18 @@ test("stored sockets with another family, port or role, or TCP without its UDP, 
   assert.deepEqual(select("udp 192.0.2.7 54", "tcp 192.0.2.7 54"), []);
   assert.deepEqual(select("tls 192.0.2.1 443", "quic 192.0.2.1 853"), []);
   assert.deepEqual(select("tcp 192.0.2.7 53"), []);
+});
+
+test("a link whose program array was not passed has no dispatcher", () => {
+  const links = [10, 20, 30].map((descriptor) => {
+    const dispatcher = { id: 7, descriptor: descriptor + 1 };
+    return { interfaceIndex: 2, mode: "native", descriptor, dispatcher } as const;
+  });
+  const passed: Record<number, number> = { 10: 3, 11: 4, 20: 5, 31: 6 };
+  assert.deepEqual(mapDescriptors({ sockets: [], links }, (number) => passed[number]).links, [
+    { ...links[0], descriptor: 3, dispatcher: { id: 7, descriptor: 4 } },
+    { ...links[1], descriptor: 5, dispatcher: undefined },
+  ]);
 });
 
 test("descriptors for another process, or of a socket unit, are left alone", () => {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** With the errors of drivers that no test machine has. test/e2e/xdp-links.test.ts has real links. */
+/** With the errors of drivers that no test machine has. test/slow/kernel/xdp-links.test.ts has real links. */
 import assert from "node:assert/strict";
 import { constants } from "node:os";
 import { test } from "node:test";
@@ -15,15 +15,16 @@ const card = (index: number, more = {}) => link(index, "eth0", more);
 function createSet(results: (string | number)[], earlier: readonly XdpLink[] = []) {
   const calls: string[] = [];
   const program = {
-    attach(index: number) {
-      calls.push(`attach ${index}`);
-      return results.shift()!;
+    attach(interfaceIndex: number, mode: XdpLink["mode"]) {
+      calls.push(`attach ${interfaceIndex}`);
+      const descriptor = results.shift()!;
+      return typeof descriptor === "string" ? descriptor : { interfaceIndex, mode, descriptor };
     },
-    enterLink(descriptor: number) {
-      calls.push(`enter ${descriptor}`);
-      return descriptor === 99 ? "ENOLINK" : null;
+    enterLink(entered: XdpLink) {
+      calls.push(`enter ${entered.descriptor}`);
+      return entered.descriptor === 99 ? "ENOLINK" : entered;
     },
-    detachLink: (descriptor: number) => void calls.push(`detach ${descriptor}`),
+    detachLink: ({ descriptor }: XdpLink) => void calls.push(`detach ${descriptor}`),
   };
   return { set: new LinkSet(program, "native", earlier), calls };
 }
