@@ -38,12 +38,15 @@ interface Answer {
 
 type Ask = (method: string, request?: object, token?: string) => Promise<Answer>;
 
+/** The library sends an address as the TLS server name, which Node.js refuses from version 25 on. */
+const BY_NAME = { "grpc.ssl_target_name_override": "localhost" };
+
 // biome-ignore lint/suspicious/noExplicitAny: made of the file at run time.
 function openClient(t: TestContext, address: string, how = credentials.createInsecure()): any {
   const options = { longs: Number, defaults: true };
   // biome-ignore lint/suspicious/noExplicitAny: as above.
   const { azimuth } = loadPackageDefinition(loadSync(PROTO, options)) as any;
-  const client = new azimuth.v1.Azimuth(address, how);
+  const client = new azimuth.v1.Azimuth(address, how, BY_NAME);
   t.after(() => client.close());
   return client;
 }
@@ -186,7 +189,7 @@ test("on other addresses gRPC works over TLS with a token", async (t) => {
 
   const Health = makeClientConstructor(health, "Health");
   const trust = credentials.createSsl(readFileSync(site.path("state/api.crt")));
-  const balancer = new Health(address, trust);
+  const balancer = new Health(address, trust, BY_NAME);
   t.after(() => balancer.close());
   const checked = await promisify(balancer["Check"]!.bind(balancer))({ service: "" });
   assert.deepEqual(checked, { status: "SERVING" });
