@@ -37,6 +37,7 @@ import {
 } from "../support/daemon.ts";
 import { ask, askUdp, frame, openStream } from "../support/daemon-client.ts";
 import { longTest, rounds } from "../support/long.ts";
+import { nativeForTests } from "../support/native.ts";
 import { receiveNotices, skipSystemd } from "../support/packages/systemd.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb } from "../support/verbs.ts";
@@ -275,6 +276,9 @@ test("SIGTERM: the last answers are given, the table is saved, the exit code is 
   site.write("example.org.zone", zoneText(1, "a A 192.0.2.10"));
   const notices = skipSystemd ? null : await receiveNotices(t);
   const under = notices === null ? [] : ["env", `NOTIFY_SOCKET=${notices.path}`];
+  // The server starts and answers while the queue of systemd is full.
+  const { addon } = nativeForTests();
+  const resume = addon === null ? null : await notices?.clog(addon);
   const first = await startProcess(site, 3, under);
   await until("it serves", async () => (await ask(first.v4, "a.example.org.")).length === 1);
 
@@ -286,6 +290,7 @@ test("SIGTERM: the last answers are given, the table is saved, the exit code is 
     assert.equal(first.child.exitCode, null);
   });
 
+  resume?.();
   site.replace("example.org.zone", zoneText(2, "a A 192.0.2.11"));
   await until("it serves", async () => (await ask(first.v4, "a.example.org."))[0] === "192.0.2.11");
   first.child.kill("SIGTERM");

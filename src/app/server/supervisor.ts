@@ -43,6 +43,7 @@ import type { NodeConfig } from "../../state/config/node.ts";
 import { checkpointStore } from "../../state/store/database.ts";
 import { chooseDataPlane } from "./data-plane.ts";
 import { openListeners } from "./listeners.ts";
+import { flushNotices } from "./notify.ts";
 import type { DaemonOptions } from "./options.ts";
 import { adoptStored, describeTuning } from "./restart/adopt.ts";
 import { connectDescriptorStore } from "./restart/descriptor-store.ts";
@@ -201,6 +202,7 @@ async function stopThreads({ threads, memory, watch, upgrader, store }: Wiring):
   // filled once more, and then left as it is for the next server.
   store.update();
   store.leave();
+  await flushNotices();
   watch.close();
   void upgrader.then(({ close }) => close());
   threads.control.close();

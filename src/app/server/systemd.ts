@@ -14,7 +14,7 @@ import { loadNative } from "../../runtime/dataplane/native.ts";
 import type { NativeAddon } from "../../runtime/dataplane/native-addon.ts";
 import { askUdp } from "../../runtime/net/ask-udp.ts";
 import type { UpgradeStatus } from "../../state/documents/documents.ts";
-import { createNotifier, type Environment } from "./notify.ts";
+import { createNotifier, type Environment, flushNotices } from "./notify.ts";
 
 export interface ServiceManager {
   /**
@@ -73,7 +73,8 @@ export function connectServiceManager(
     stopping: () => {
       isEnding = true;
       clearInterval(timer);
-      return notify("STOPPING=1", "STATUS=Sending the last answers");
+      void notify("STOPPING=1", "STATUS=Sending the last answers");
+      return flushNotices();
     },
   };
 }

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The real systemd-notify, with a receiver in the place of systemd. */
 import { spawn, spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
+import type { NativeAddon } from "../../../src/runtime/dataplane/native-addon.ts";
 import { until } from "../daemon.ts";
 
 const has = (command: string): boolean => spawnSync(command, ["--version"]).status === 0;
@@ -20,13 +21,23 @@ s.bind(sys.argv[1])
 while True:
     text, fds, *_ = socket.recv_fds(s, 4096, 253)
     for fd in fds: os.close(fd)
-    print(text.decode().replace("\\n", " "), flush=True)
+    count = [len(fds)] if text.startswith(b"FDSTORE=") else []
+    print(text.decode().replace("\\n", " "), *count, flush=True)
 `;
 
-/** A socket in the place of systemd; `path` goes into NOTIFY_SOCKET, `said` gives what came, but for stored descriptors. */
-export async function receiveNotices(
-  t: TestContext,
-): Promise<{ readonly path: string; said(): readonly string[] }> {
+export interface Notices {
+  /** For NOTIFY_SOCKET. */
+  readonly path: string;
+  /** The received messages. One that stores descriptors ends with their number. */
+  all(): readonly string[];
+  /** The same, without those of the descriptor store. */
+  said(): readonly string[];
+  /** Stops the receiver, and fills its queue. Returns a function that lets it go on. */
+  clog(addon: NativeAddon): Promise<() => void>;
+}
+
+/** A socket in the place of systemd. */
+export async function receiveNotices(t: TestContext): Promise<Notices> {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-notify-"));
   const path = join(folder, "notify");
   const child = spawn("python3", ["-c", RECEIVER, path], { stdio: ["ignore", "pipe", "inherit"] });
@@ -39,8 +50,18 @@ export async function receiveNotices(
     rmSync(folder, { recursive: true });
   });
   await until("the socket is there", () => existsSync(path));
+  const all = () => text.split("\n").filter((line) => !/^(BARRIER=1|OTHER=1)?$/.test(line));
   return {
     path,
-    said: () => text.split("\n").filter((line) => !/^(BARRIER=1|FDSTORE.*)?$/.test(line)),
+    all,
+    said: () => all().filter((line) => !line.startsWith("FDSTORE")),
+    async clog(addon) {
+      child.kill("SIGSTOP");
+      await until("it has stopped", () =>
+        / T /.test(readFileSync(`/proc/${child.pid}/stat`, "latin1")),
+      );
+      while (addon.sendNotice(path, "OTHER=1", new Int32Array()) === 0);
+      return () => void child.kill("SIGCONT");
+    },
   };
 }

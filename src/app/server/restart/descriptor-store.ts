@@ -48,7 +48,7 @@ export interface DescriptorStore {
   update(): void;
   /**
    * Stops the updates, and leaves the store as it is for the next server: the threads are about to
-   * close their copies.
+   * close their copies. Call `flushNotices` before they do.
    */
   leave(): void;
   /** Stores exactly these descriptors. Without the native addon it can only empty the store. */
@@ -62,10 +62,14 @@ export function connectDescriptorStore(
   addon: Pick<NativeAddon, "sendNotice" | "createMemoryFile"> | null,
 ): DescriptorStore {
   const notify = createNotifier(env, onError, addon);
+  let latest: Stored | null = null;
   const replace = async (stored: Stored): Promise<void> => {
     if (!env["NOTIFY_SOCKET"]) return;
-    const emptied = notify(["FDSTOREREMOVE=1", `FDNAME=${NAME}`]);
-    if (addon === null) return emptied;
+    latest = stored;
+    // After the next change, a number in a waiting message may be that of another file.
+    const isOutdated = () => latest !== stored;
+    let sent = notify(["FDSTOREREMOVE=1", `FDNAME=${NAME}`], [], isOutdated);
+    if (addon === null) return sent;
 
     const file = addon.createMemoryFile();
     try {
@@ -74,8 +78,9 @@ export function connectDescriptorStore(
       for (let offset = 0; offset < descriptors.length; offset += DESCRIPTORS_PER_MESSAGE) {
         const part = descriptors.slice(offset, offset + DESCRIPTORS_PER_MESSAGE);
         // FDPOLL=0 keeps systemd from watching them, and from dropping one that reports an error.
-        void notify(["FDSTORE=1", `FDNAME=${NAME}`, "FDPOLL=0"], part);
+        sent = notify(["FDSTORE=1", `FDNAME=${NAME}`, "FDPOLL=0"], part, isOutdated);
       }
+      await sent;
     } catch (error) {
       onError(`systemd cannot keep the sockets for a restart: ${reasonOf(error)}`);
     } finally {

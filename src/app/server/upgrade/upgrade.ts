@@ -36,6 +36,7 @@ import {
   type UpgradeStatus,
 } from "../../../state/documents/documents.ts";
 import { STATE_FORMAT } from "../../../state/files/format.ts";
+import { flushNotices } from "../notify.ts";
 import type { DaemonOptions } from "../options.ts";
 import {
   type DescriptorStore,
@@ -215,6 +216,7 @@ async function handOver(
   requireRoom(offer.stateFolder);
   await supervised.hold(WRITERS);
   store.leave();
+  await flushNotices();
 
   const unsaved = control.unsaved();
   if (unsaved !== null) throw new Error(`the table cannot be handed over: ${unsaved}`);

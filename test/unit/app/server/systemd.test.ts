@@ -2,10 +2,13 @@
 /** With the addon and with the real systemd-notify, and a socket in the place of systemd. */
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
+import { connectDescriptorStore } from "../../../../src/app/server/restart/descriptor-store.ts";
 import { connectServiceManager } from "../../../../src/app/server/systemd.ts";
+import { datagramDescriptor } from "../../../../src/base/system/descriptors.ts";
 import { until } from "../../../support/daemon.ts";
 import { nativeForTests } from "../../../support/native.ts";
 import { receiveNotices, skipSystemd } from "../../../support/packages/systemd.ts";
@@ -65,4 +68,69 @@ test("the addon reports a missing notification socket", {
   assert.deepEqual(errors, ["systemd cannot be notified: no such file or directory"]);
   for (const path of ["", "x".repeat(108)])
     assert.notEqual(addon!.sendNotice(path, "x", new Int32Array()), 0);
+});
+
+const skip = skipSystemd || (addon === null && reason);
+const READY = "READY=1 STATUS=Answering queries";
+
+test("messages wait in order while the queue of systemd is full", { skip }, async (t) => {
+  const { path, all, clog } = await receiveNotices(t);
+  const socket = createSocket("udp4").bind(0, "127.0.0.1");
+  await once(socket, "listening");
+  t.after(() => socket.close());
+  const descriptor = datagramDescriptor(socket);
+  const open = { role: "udp", ...socket.address(), host: "127.0.0.1", descriptor } as const;
+
+  const resume = await clog(addon!);
+  let refusals = 0;
+  const counting: NonNullable<typeof addon> = {
+    ...addon!,
+    sendNotice(...args) {
+      const error = addon!.sendNotice(...args);
+      if (error !== 0) refusals += 1;
+      return error;
+    },
+  };
+  const env = { NOTIFY_SOCKET: path };
+  const store = connectDescriptorStore(env, assert.fail, counting);
+  const manager = connectServiceManager(env, assert.fail, counting);
+  const outdated = store.replace({ sockets: [], links: [], tuning: "" });
+  const ready = manager.ready([], true);
+  await until("the queue has refused a message", () => refusals > 0);
+  const stored = store.replace({ sockets: [open], links: [], tuning: "" });
+  resume();
+
+  await Promise.all([outdated, ready, stored]);
+  await until("three messages have arrived", () => all().length >= 3);
+  assert.deepEqual(all(), [
+    `MAINPID=${process.pid} ${READY}`,
+    "FDSTOREREMOVE=1 FDNAME=azimuth",
+    "FDSTORE=1 FDNAME=azimuth FDPOLL=0 2",
+  ]);
+});
+
+test("a full queue does not hold up a stop, and nothing is sent later", { skip }, async (t) => {
+  const { path, all, clog } = await receiveNotices(t);
+  const resume = await clog(addon!);
+  const env = { NOTIFY_SOCKET: path };
+  await connectServiceManager(env, assert.fail, addon).stopping();
+  resume();
+
+  await connectServiceManager(env, assert.fail, addon).ready([]);
+  await until("a message has arrived", () => all().length > 0);
+  assert.deepEqual(all(), [READY]);
+});
+
+test("systemd-notify is run again if the queue stays full", { skip }, async (t) => {
+  const { path, all, clog } = await receiveNotices(t);
+  const resume = await clog(addon!);
+  const env = { ...process.env, NOTIFY_SOCKET: path };
+  let runs = 0;
+  const onRun = () => ++runs === 2 && resume();
+  subscribe("child_process", onRun);
+  t.after(() => unsubscribe("child_process", onRun));
+
+  await connectServiceManager(env, assert.fail, null).ready([]);
+  await until("a message has arrived", () => all().length > 0);
+  assert.equal(all()[0], READY);
 });
