@@ -19,8 +19,8 @@
  *       state folder that cannot be written, are reported and do not end the start.
  *   M6  While the XDP program of the previous server answers, the control thread waits until that of
  *       this server is loaded. Otherwise changes would be confirmed that XDP does not serve.
- *   M7  If the saved table may have outdated access lists, nothing answers until the control thread
- *       has put the right ones in force, not even that XDP program. This overrides M1 and M6.
+ *   M7  If the saved table may have outdated access lists or lack acknowledged changes, nothing answers
+ *       until the control thread has mended that, not even that XDP program. This overrides M1 and M6.
  */
 
 import type { Worker } from "node:worker_threads";
