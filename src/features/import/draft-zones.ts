@@ -35,7 +35,7 @@ export function putZone(draft: Draft, at: Place, apex: string, zone: DraftZone):
       const list: readonly unknown[] | undefined = row[key];
       return list === undefined
         ? []
-        : [[key, limitList(draft, at, `zone ${apex}: ${key}`, list, maxLength)]];
+        : [[key, limitList(draft, { ...at, zone: apex }, `zone ${apex}: ${key}`, list, maxLength)]];
     });
     return { ...row, ...Object.fromEntries(lists) };
   };

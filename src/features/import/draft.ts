@@ -18,15 +18,9 @@ import type { Sections } from "../../steering/translate/ids.ts";
 import type { ZoneRule } from "./rights.ts";
 
 /** A message for the operator about something that was not converted exactly. */
-export interface ImportNote {
-  readonly file: string;
-  /** 0 for the file as a whole. */
-  readonly line: number;
+export interface ImportNote extends Place {
   readonly text: string;
-  /**
-   * Absent for a setting whose difference clients or other servers may notice. It concerns all
-   * zones, unless `text` begins with `zone <apex>:`.
-   */
+  /** Absent for a setting whose difference clients or other servers may notice. */
   readonly effect?: Effect;
 }
 
@@ -67,6 +61,8 @@ export type ReadText = (file: string) => { readonly text: string } | { readonly 
 export interface Place {
   readonly file: string;
   readonly line: number;
+  /** The zone that the setting at this position is read for. Without one, it concerns all zones. */
+  readonly zone?: string | undefined;
 }
 
 /**
@@ -231,11 +227,17 @@ export function createDraft(zonesFolder = resolve("azimuth-zones")): Draft {
 }
 
 /** Adds a note to the draft, unless it already has the same one. */
-export function note(draft: Draft, { file, line }: Place, text: string, effect?: Effect): void {
-  const key = `${file}:${line}:${text}:${JSON.stringify(effect)}`;
+export function note(draft: Draft, at: Place, text: string, effect?: Effect): void {
+  const { file, line, zone } = at;
+  const key = `${file}:${line}:${zone}:${text}:${JSON.stringify(effect)}`;
   if (draft.noteKeys.has(key)) return;
   draft.noteKeys.add(key);
-  draft.notes.push({ file, line, text, ...(effect && { effect }) });
+  draft.notes.push({ file, line, ...(zone && { zone }), text, ...(effect && { effect }) });
+}
+
+/** Notes a difference in a setting of one zone. */
+export function noteZoneSetting(draft: Draft, at: Place, zone: string, text: string): void {
+  note(draft, { ...at, zone }, `zone ${zone}: ${text}`);
 }
 
 export function noteZoneLeftOut(draft: Draft, at: Place, zone: string, why: string): void {

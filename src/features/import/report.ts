@@ -22,20 +22,22 @@ export const isDifference = (note: ImportNote): boolean => kindOf(note) !== "non
 const formatNote = ({ file, line, text }: ImportNote): string =>
   `${printable(line === 0 ? file : `${file}:${line}`)}: ${printable(text)}\n`;
 
+/** A setting that several zones share has the same note for each. */
+const formatDistinct = (notes: readonly ImportNote[]): string =>
+  [...new Set(notes.map(formatNote))].join("");
+
 /**
  * Formats the notes of an import that failed. They get no headings, because the last one is the
  * reason for the failure.
  */
 export const formatImportFailure = (notes: readonly ImportNote[]): string =>
-  notes.filter(isDifference).map(formatNote).join("");
+  formatDistinct(notes.filter(isDifference));
 
 export function formatImportNotes(notes: readonly ImportNote[]): string {
   const byKind = Map.groupBy(notes, kindOf);
   const groups = Object.entries(HEADINGS).flatMap(([kind, heading]) => {
     const group = byKind.get(kind as keyof typeof HEADINGS);
-    return group === undefined
-      ? []
-      : `${heading}\n${[...new Set(group.map(formatNote))].join("")}\n`;
+    return group === undefined ? [] : `${heading}\n${formatDistinct(group)}\n`;
   });
   return groups.join("");
 }
@@ -58,9 +60,7 @@ export function formatImportSummary(
 
   const lostZones = collectZones(lost.filter(({ name }) => name === undefined));
   const noted = collectZones(effects);
-  const concerned = notes.flatMap(({ effect, text }) =>
-    effect ? [] : (/^zone (\S+): /.exec(text)?.[1] ?? ALL_ZONES),
-  );
+  const concerned = notes.flatMap(({ effect, zone }) => (effect ? [] : (zone ?? ALL_ZONES)));
   for (const apex of concerned.includes(ALL_ZONES) ? served : concerned) noted.add(apex);
   const waiting = collectZones(effects.filter(({ kind }) => kind === "waiting"));
   const exact = served.filter((apex) => !noted.has(apex));

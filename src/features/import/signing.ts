@@ -14,7 +14,7 @@ import { rrsetToLines } from "../../dns/zone/master.ts";
 import { recordOwner, recordRdata, recordTtl, recordType } from "../../dns/zone/records.ts";
 import { zoneFileName } from "../../runtime/keys/key-folder.ts";
 import { DAY_SECS, DEFAULT_SIGNING } from "../../steering/resource/signing.ts";
-import { type Draft, type DraftZone, note, type Place } from "./draft.ts";
+import { type Draft, type DraftZone, note, noteZoneSetting, type Place } from "./draft.ts";
 import { readZoneOctets } from "./read.ts";
 import { scanZoneFile } from "./zone-records.ts";
 
@@ -159,7 +159,7 @@ function removeSignatures(draft: Draft, at: Place, apex: string, file: string): 
 
   const error = mainFault(errorsOf(faults));
   if (error) {
-    note(draft, error.place, `zone ${apex}: its signatures cannot be removed: ${error.detail}`);
+    noteZoneSetting(draft, error.place, apex, `its signatures cannot be removed: ${error.detail}`);
     return file;
   }
 
@@ -171,10 +171,11 @@ function removeSignatures(draft: Draft, at: Place, apex: string, file: string): 
 
   const path = join(draft.zonesFolder, `${zoneFileName(apex === "." ? apex : `${apex}.`)}.zone`);
   draft.files.push({ path, text: lines.join("") });
-  note(
+  noteZoneSetting(
     draft,
     at,
-    `zone ${apex}: its file is signed, so ${path} takes its place, without signatures and keys`,
+    apex,
+    `its file is signed, so ${path} takes its place, without signatures and keys`,
   );
   return path;
 }

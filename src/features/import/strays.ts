@@ -104,7 +104,7 @@ function cleanZones(
     for (const zoneNote of cleaned.notes) notes.push(zoneNote);
     if (!isOurs) {
       const text = `zone ${id}: ${path} takes the place of this file, without the records that are left out`;
-      notes.push({ file: zone.file, line: 0, text });
+      notes.push({ file: zone.file, line: 0, zone: id, text });
     }
     document.setIn(["zones", id, "file"], path);
     writeSteer(document, id, steered);

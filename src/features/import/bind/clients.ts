@@ -60,13 +60,14 @@ export function findQueryObstacle(scopes: Scopes, lists: BindLists): string | nu
 export function convertQueryList(
   { draft, lists, what }: Omit<ListContext, "at">,
   scopes: Scopes,
+  zone?: string,
 ): Pick<DraftZone, "allowQuery"> {
   const list = findQueryList(scopes, lists) ?? (lists.blackhole?.fitsQueries ? ANY : null);
 
   if (list === null) return {};
   return {
     allowQuery: convertAccessStatement(
-      { draft, lists, at: list.at, what: `${what}: allow-query` },
+      { draft, lists, at: { ...list.at, zone }, what: `${what}: allow-query` },
       list,
     ),
   };

@@ -5,7 +5,7 @@
  */
 import { covers, type Prefix, parsePrefix, printPrefix } from "../../../steering/geo/prefix.ts";
 import { parseServer, printServer } from "../../../steering/resource/server-address.ts";
-import { type Draft, note, noteZoneLeftOut } from "../draft.ts";
+import { type Draft, note, noteZoneLeftOut, noteZoneSetting } from "../draft.ts";
 import { toNetworkText } from "../draft-access.ts";
 import { putZone } from "../draft-zones.ts";
 import { isNo } from "./clients.ts";
@@ -76,7 +76,7 @@ export function addForwarded(context: ListContext, type: string, scopes: Scopes)
     );
     const serverOrReason = isPlain ? parseServer(wordOf(parts[0]), port) : "it uses TLS";
     if (typeof serverOrReason !== "string") return printServer(serverOrReason);
-    note(draft, at, `zone ${zone}: server ${wordOf(parts[0])} is left out: ${serverOrReason}`);
+    noteZoneSetting(draft, at, zone, `server ${wordOf(parts[0])} is left out: ${serverOrReason}`);
     return [];
   });
 
@@ -135,7 +135,11 @@ function listAllowedClients(context: ListContext, scopes: Scopes): readonly stri
   // returned.
   const listPrefixes = (list: Statement): readonly Prefix[] =>
     convertAccessStatement(
-      { ...context, at: list.at, what: `zone ${context.what}: ${wordOf(list.parts[0])}` },
+      {
+        ...context,
+        at: { ...list.at, zone: context.what },
+        what: `zone ${context.what}: ${wordOf(list.parts[0])}`,
+      },
       list,
     )
       .flatMap((row) =>

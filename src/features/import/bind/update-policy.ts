@@ -8,7 +8,7 @@
  */
 import { isMetaType, Type, typeNumber, typeText } from "../../../dns/protocol/iana.ts";
 import { isSubdomain, nameFromText } from "../../../dns/protocol/names.ts";
-import { type Draft, normalizeImportedName, note } from "../draft.ts";
+import { type Draft, normalizeImportedName, noteZoneSetting } from "../draft.ts";
 import { buildNamePatterns, type Reach, withNames, type ZoneRule } from "../rights.ts";
 import { blockOf, keyword, type Statement, wordOf } from "./text.ts";
 
@@ -44,12 +44,12 @@ export function convertUpdatePolicy(
   // A word instead of a block is `update-policy local;`.
   if (wordOf(policy.parts[1]) !== "") {
     const text = "update-policy local is left out: BIND creates a new key at each start";
-    note(draft, policy.at, `zone ${apex}: ${text}`);
+    noteZoneSetting(draft, policy.at, apex, text);
   }
 
   for (const rule of blockOf(policy)) {
     const addNote = (text: string): void =>
-      note(draft, rule.at, `zone ${apex}: update-policy: ${text}`);
+      noteZoneSetting(draft, rule.at, apex, `update-policy: ${text}`);
     for (const [id, converted] of convertRule(draft, apex, rule, addNote)) {
       byKey.set(id, [...(byKey.get(id) ?? []), converted]);
     }

@@ -12,7 +12,13 @@ import { getOrCompute } from "../../../base/common/remembered.ts";
 import { typeNumber } from "../../../dns/protocol/iana.ts";
 import type { Route, SteeredName } from "../../../steering/translate/form.ts";
 import { createRowWriter } from "../../../steering/translate/ids.ts";
-import { type Draft, normalizeImportedName, note, type ReadText } from "../draft.ts";
+import {
+  type Draft,
+  normalizeImportedName,
+  note,
+  noteZoneSetting,
+  type ReadText,
+} from "../draft.ts";
 import { noteUnmapped } from "../harmless.ts";
 import { readZoneOctets } from "../read.ts";
 import { type FormerSigner, isFromSigner, isSignature } from "../signing.ts";
@@ -224,17 +230,19 @@ function writeZone(
     for (const text of geo.differences) note(draft, geo.views[0]!.at, text, effect);
   }
 
-  const title = `zone ${id}: names that differ between views became policies`;
+  const title = "names that differ between views became policies";
   if (draftZone.allowTransfer !== undefined)
-    note(
+    noteZoneSetting(
       draft,
       at,
+      id,
       `${title}, so its secondaries are refused until you set \`transferSteered: flatten\``,
     );
   if (draftZone.allowUpdate !== undefined)
-    note(
+    noteZoneSetting(
       draft,
       at,
+      id,
       `${title}, which updates cannot change; updates of the view ${view.name} now reach all clients`,
     );
 }
@@ -311,7 +319,7 @@ function readDifferingVersion(
   );
   if (hasSameSource) return null;
 
-  noteJournal(draft, context.base, other.zone, `zone ${id} of the view ${other.view.name}`);
+  noteJournal(draft, context.base, other.zone, id, ` of the view ${other.view.name}`);
   const usualVersion = readVersion(usual);
   return typeof usualVersion === "string" ? usualVersion : readVersion(other);
 }

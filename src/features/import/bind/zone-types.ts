@@ -36,10 +36,16 @@ export const locateFile = (base: string, zone: Statement): string =>
   resolve(base, wordOf(findStatement([blockOf(zone)], "file")?.parts[1]));
 
 /** Warns if the zone has a journal. `title` names the zone, and `base` is the working folder of BIND. */
-export function noteJournal(draft: Draft, base: string, zone: Statement, title: string): void {
+export function noteJournal(
+  draft: Draft,
+  base: string,
+  zone: Statement,
+  apex: string,
+  ofView = "",
+): void {
   const journal = wordOf(findStatement([blockOf(zone)], "journal")?.parts[1]);
   if (!existsSync(resolve(base, journal || `${locateFile(base, zone)}.jnl`))) return;
 
   const text = "its file may lack updates that the journal has: run rndc sync -clean first";
-  note(draft, zone.at, `${title}: ${text}`);
+  note(draft, { ...zone.at, zone: apex }, `zone ${apex}${ofView}: ${text}`);
 }

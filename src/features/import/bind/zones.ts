@@ -11,6 +11,7 @@ import {
   normalizeImportedName,
   note,
   noteZoneLeftOut,
+  noteZoneSetting,
 } from "../draft.ts";
 import { omitEmptyZoneLists, putZone } from "../draft-zones.ts";
 import { noteUnmapped } from "../harmless.ts";
@@ -110,7 +111,7 @@ export function addZone(
 
   for (const statement of zoneBlock) {
     if (ZONE_KEYS.has(keyword(statement))) continue;
-    noteUnmapped(draft, statement.at, `zone ${apex}: ${keyword(statement)}`);
+    noteUnmapped(draft, { ...statement.at, zone: apex }, `zone ${apex}: ${keyword(statement)}`);
   }
 
   const rules = convertZoneRules(context, type);
@@ -133,12 +134,13 @@ function convertZoneRules(context: ZoneContext, type: string): DraftZone {
   const allowTransfer = convertZoneAccess(context, "allow-transfer");
   const allowNotify = isSecondary ? convertZoneAccess(context, "allow-notify") : [];
   const nsNotify = type === NATIVE ? {} : convertNsNotify(context, isSecondary);
-  const clients = convertQueryList({ draft, lists, what: `zone ${apex}` }, scopes);
+  const clients = convertQueryList({ draft, lists, what: `zone ${apex}` }, scopes, apex);
   return { ...clients, ...omitEmptyZoneLists({ notify, allowTransfer, allowNotify }), ...nsNotify };
 }
 
 function convertServerList(context: ZoneContext, list: Statement | null): readonly string[] {
-  return list === null ? [] : convertRemoteList({ ...context, at: list.at }, list);
+  if (list === null) return [];
+  return convertRemoteList({ ...context, at: { ...list.at, zone: context.what } }, list);
 }
 
 function convertZoneAccess(
@@ -148,7 +150,7 @@ function convertZoneAccess(
   const statement = findStatement(scopes, name);
   if (statement === null) return [];
   return convertAccessStatement(
-    { draft, lists, at: statement.at, what: `zone ${apex}: ${name}` },
+    { draft, lists, at: { ...statement.at, zone: apex }, what: `zone ${apex}: ${name}` },
     statement,
   );
 }
@@ -181,9 +183,12 @@ function convertPrimary(
   const allowUpdate =
     policy === null
       ? convertAllowUpdate(context)
-      : convertPolicyToAccess({ draft, lists, at: policy.at, what: apex }, policy);
+      : convertPolicyToAccess(
+          { draft, lists, at: { ...policy.at, zone: apex }, what: apex },
+          policy,
+        );
   const isDynamic = (policy ?? findStatement(scopes, "allow-update")) !== null;
-  if (isDynamic) noteJournal(draft, base, zone, `zone ${apex}`);
+  if (isDynamic) noteJournal(draft, base, zone, apex);
 
   return {
     file:
@@ -201,7 +206,7 @@ function convertAllowUpdate(context: ZoneContext): AccessLists {
 
   return convertZoneAccess(context, "allow-update").filter((rule) => {
     if (typeof rule !== "string" && rule.key !== undefined) return true;
-    note(draft, update.at, `zone ${apex}: allow-update: a rule without a key is left out`);
+    noteZoneSetting(draft, update.at, apex, "allow-update: a rule without a key is left out");
     return false;
   });
 }

@@ -9,7 +9,7 @@
  * it has a condition that is unknown or has no equivalent here. Updates are in update.ts.
  */
 
-import { type Draft, type DraftAccess, note } from "../draft.ts";
+import { type Draft, type DraftAccess, note, noteZoneSetting } from "../draft.ts";
 import { buildAccessRule, requireCertificate } from "../draft-access.ts";
 import { addRemoteServer, chooseSourceAddress } from "../draft-remotes.ts";
 import { noteMissingClientCa } from "../tls.ts";
@@ -161,8 +161,8 @@ export function convertKnotAccess(
 
   // If nothing is granted, a deny rule changes nothing and needs no note.
   if (denying === undefined || rows.length === 0) return rows;
-  const text = `zone ${apex}: all rules for ${action === "forward" ? "update" : action} are left out: the acl ${denying[0]} is a deny rule, and access lists of Azimuth have no exceptions`;
-  note(names.draft, acl!.at, text);
+  const text = `all rules for ${action === "forward" ? "update" : action} are left out: the acl ${denying[0]} is a deny rule, and access lists of Azimuth have no exceptions`;
+  noteZoneSetting(names.draft, acl!.at, apex, text);
   return [];
 }
 

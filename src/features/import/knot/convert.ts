@@ -179,9 +179,10 @@ const ZONE_KEYS = new Set([
   "zonemd-generate",
 ]);
 
-function noteUnmappedItems(draft: Draft, what: string, { items }: Block): void {
-  for (const { at, key, values } of items.values()) {
+function noteUnmappedItems(draft: Draft, what: string, { items }: Block, zone?: string): void {
+  for (const { at: place, key, values } of items.values()) {
     if (ZONE_KEYS.has(key)) continue;
+    const at = { ...place, zone };
     if (key === "module" || key === "global-module") {
       const others = values.filter(
         (name) => !isMappedModule(name) && !isGeoip(name) && !isQueryModule(name),
@@ -205,7 +206,7 @@ function addZone(knot: Knot, zone: Block): void {
     return;
   }
 
-  noteUnmappedItems(draft, `zone ${apex}`, zone);
+  noteUnmappedItems(draft, `zone ${apex}`, zone, apex);
   const templateName = readLastValue(zone, "template");
   const template = templates.get(templateName || "default");
   if (template === undefined && templateName !== "") {

@@ -7,7 +7,13 @@
  * gets fewer rights than it had, with a note.
  */
 import { isMetaType, Type, typeNumber, typeText } from "../../../dns/protocol/iana.ts";
-import { type Draft, type DraftAccess, normalizeImportedName, note } from "../draft.ts";
+import {
+  type Draft,
+  type DraftAccess,
+  normalizeImportedName,
+  note,
+  noteZoneSetting,
+} from "../draft.ts";
 import { buildNamePatterns, type Reach, withNames, type ZoneRule } from "../rights.ts";
 import { convertKnotAcl, type KnotNames, listKnotRemotes, listKnotValues } from "./acl.ts";
 import { type Block, type Item, readLastValue } from "./text.ts";
@@ -118,7 +124,7 @@ function combineAcls(draft: Draft, apex: string, key: string, allAcls: readonly 
       ? "is limited to the addresses"
       : "is left out: it lacks some addresses";
     const text = `acl ${acl.acl} ${result} of acl ${grants[0]!.acl}, which has the key ${key} too, and Azimuth gives a key the same rights from all addresses`;
-    note(draft, acl.block.at, `zone ${apex}: ${text}`);
+    noteZoneSetting(draft, acl.block.at, apex, text);
     return coversAllAddresses;
   });
 

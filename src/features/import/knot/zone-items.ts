@@ -4,7 +4,14 @@
  * members of a catalog.
  */
 import { resolve } from "node:path";
-import { type DraftMembers, type DraftZone, lostMembers, note, type Place } from "../draft.ts";
+import {
+  type DraftMembers,
+  type DraftZone,
+  lostMembers,
+  note,
+  noteZoneSetting,
+  type Place,
+} from "../draft.ts";
 import { omitEmptyZoneLists } from "../draft-zones.ts";
 import { addSigningPolicy, buildKeyImportCommand } from "../signing.ts";
 import {
@@ -83,8 +90,8 @@ export function convertZone(knot: Knot, apex: string, items: Items): DraftZone |
     draft.updateRules.set(apex, updateRules);
     // Only with `zonefile-sync: 0`, the default, does Knot write each update to the file at once.
     if (allowUpdate.length > 0 && (readLastValue({ items }, "zonefile-sync") || "0") !== "0") {
-      const text = `zone ${apex}: its file may lack updates that the journal has: run knotc -f zone-flush first`;
-      note(draft, items.get("zonefile-sync")!.at, text);
+      const text = "its file may lack updates that the journal has: run knotc -f zone-flush first";
+      noteZoneSetting(draft, items.get("zonefile-sync")!.at, apex, text);
     }
     return { file, ...rules, ...omitEmptyZoneLists({ allowUpdate }) };
   }

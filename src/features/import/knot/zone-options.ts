@@ -3,7 +3,7 @@
  * Converts two settings of a zone or template in a knot.conf: the forwarding of updates, and
  * ZONEMD.
  */
-import { type Draft, type DraftZone, note } from "../draft.ts";
+import { type Draft, type DraftZone, noteZoneSetting } from "../draft.ts";
 import { omitEmptyZoneLists } from "../draft-zones.ts";
 import { convertKnotAccess, convertKnotServers, type KnotNames } from "./acl.ts";
 import { type Item, isOn, readLastValue } from "./text.ts";
@@ -28,12 +28,17 @@ export function convertForwarding(
     master &&
     !(updatePrimaries.length > 0 && updatePrimaries.every((id) => primaries.includes(id)))
   ) {
-    note(draft, master.at, `zone ${apex}: updates are refused: ddns-master is not a primary of it`);
+    noteZoneSetting(
+      draft,
+      master.at,
+      apex,
+      "updates are refused: ddns-master is not a primary of it",
+    );
     return { primaries };
   }
 
-  const text = `zone ${apex}: updates are forwarded with the client's key, which its primaries must allow`;
-  note(draft, items.get("acl")!.at, text);
+  const text = "updates are forwarded with the client's key, which its primaries must allow";
+  noteZoneSetting(draft, items.get("acl")!.at, apex, text);
   return {
     primaries: [...new Set([...updatePrimaries, ...primaries])],
     ...omitEmptyZoneLists({ allowUpdateForwarding }),
@@ -45,10 +50,11 @@ export function convertZonemd(draft: Draft, apex: string, items: Items): Pick<Dr
   const generates = digestMode.startsWith("zonemd-");
   if (digestMode !== "none" && digestMode !== "zonemd-sha384") {
     const result = generates ? "becomes SHA-384" : "is not mapped";
-    note(
+    noteZoneSetting(
       draft,
       items.get("zonemd-generate")!.at,
-      `zone ${apex}: zonemd-generate ${digestMode} ${result}`,
+      apex,
+      `zonemd-generate ${digestMode} ${result}`,
     );
   }
 
@@ -59,8 +65,8 @@ export function convertZonemd(draft: Draft, apex: string, items: Items): Pick<Dr
     isOn(readLastValue({ items }, "dnssec-signing")) &&
     !items.get("master")?.values.length
   ) {
-    const text = `zone ${apex}: zonemd-verify is not mapped, because Azimuth signs the zone`;
-    note(draft, items.get("zonemd-verify")!.at, text);
+    const text = "zonemd-verify is not mapped, because Azimuth signs the zone";
+    noteZoneSetting(draft, items.get("zonemd-verify")!.at, apex, text);
     verifies = false;
   }
 

@@ -14,6 +14,8 @@ import {
   normalizeImportedName,
   note,
   noteZoneLeftOut,
+  noteZoneSetting,
+  type Place,
 } from "../draft.ts";
 import { buildAccessRule, requireCertificate } from "../draft-access.ts";
 import { addRemoteAddress, chooseSourceAddress } from "../draft-remotes.ts";
@@ -46,7 +48,8 @@ export function addZone(
     return;
   }
 
-  const clients = convertQueryList(draft, apex, attributes);
+  const owner = { draft, zone: apex, what: `zone ${apex}` };
+  const clients = convertQueryList(owner, attributes);
   if (clients === null) {
     noteZoneLeftOut(draft, at, apex, UNCONVERTED_QUERIES);
     return;
@@ -56,13 +59,13 @@ export function addZone(
     if (ZONE_KEYS.has(attribute.key)) continue;
     noteUnmapped(
       draft,
-      attribute.at,
+      { ...attribute.at, zone: apex },
       `zone ${apex}: ${attribute.key}`,
       `${attribute.key} ${attribute.values[0]}`,
     );
   }
 
-  const { primaries = [], ...lists } = convertTransferSettings(draft, apex, attributes, auths);
+  const { primaries = [], ...lists } = convertTransferSettings(owner, attributes, auths);
   const rules = { ...clients, ...omitEmptyZoneLists(lists) };
   const catalog = convertCatalog(draft, apex, attributes, { patterns, auths });
 
@@ -80,13 +83,19 @@ export function addZone(
 
 const UNCONVERTED_QUERIES = "allow-query restricts queries in a way that allowQuery cannot";
 
+/** The zone that has an access list, or the pattern of a catalog `zone`. `what` names it in notes. */
+interface ListOwner {
+  readonly draft: Draft;
+  readonly zone: string;
+  readonly what: string;
+}
+
 /**
  * Converts `allow-query`. Without it, every client may query. Returns null if it has a BLOCKED
  * rule, or none that can be converted.
  */
 function convertQueryList(
-  draft: Draft,
-  what: string,
+  owner: ListOwner,
   attributes: readonly Attribute[],
 ): Pick<DraftZone, "allowQuery"> | null {
   const rules = attributes.filter(({ key }) => key === "allow-query");
@@ -99,17 +108,17 @@ function convertQueryList(
   );
   if (rules.length === 0 || coversEverybody(keylessSpecs)) return {};
 
-  const allowQuery = convertAccessList(draft, what, rules);
+  const allowQuery = convertAccessList(owner, rules);
   return allowQuery.length === 0 ? null : { allowQuery };
 }
 
 /** The primaries, secondaries and senders of NOTIFY of a zone, or of the zones of a pattern. */
 function convertTransferSettings(
-  draft: Draft,
-  what: string,
+  owner: ListOwner,
   attributes: readonly Attribute[],
   auths: TlsAuths,
 ) {
+  const { draft } = owner;
   const listAttributes = (key: string) => attributes.filter((attribute) => attribute.key === key);
   // The local addresses from which these servers are contacted.
   const sources = listAttributes("outgoing-interface");
@@ -120,8 +129,8 @@ function convertTransferSettings(
     notify: listAttributes("notify").flatMap(
       (attribute) => convertServer(draft, attribute, sources, auths) ?? [],
     ),
-    allowTransfer: convertAccessList(draft, what, listAttributes("provide-xfr"), auths),
-    allowNotify: convertAccessList(draft, what, listAttributes("allow-notify")),
+    allowTransfer: convertAccessList(owner, listAttributes("provide-xfr"), auths),
+    allowNotify: convertAccessList(owner, listAttributes("allow-notify")),
   };
 }
 
@@ -139,7 +148,7 @@ function convertCatalog(
   const role = attributes.findLast(({ key }) => key === "catalog");
   if (role === undefined) return {};
   if (role.values[0] !== "consumer") {
-    note(draft, role.at, `zone ${apex}: catalog ${role.values[0]} is not mapped`);
+    noteZoneSetting(draft, role.at, apex, `catalog ${role.values[0]} is not mapped`);
     return {};
   }
 
@@ -147,18 +156,14 @@ function convertCatalog(
   const members = new Map<string, DraftMembers>();
   for (const [name, patternAttributes] of patterns) {
     if (!patternAttributes.some(({ key }) => key === "request-xfr")) continue;
-    const clients = convertQueryList(draft, `pattern ${name}`, patternAttributes);
+    const owner = { draft, zone: apex, what: `pattern ${name}` };
+    const clients = convertQueryList(owner, patternAttributes);
     if (clients === null) {
       const text = `pattern ${name} is left out: ${UNCONVERTED_QUERIES}`;
       note(draft, role.at, `zone ${apex}: ${text}`, lostMembers(apex));
       continue;
     }
-    const { primaries, ...lists } = convertTransferSettings(
-      draft,
-      `pattern ${name}`,
-      patternAttributes,
-      auths,
-    );
+    const { primaries, ...lists } = convertTransferSettings(owner, patternAttributes, auths);
     if (primaries.length > 0) members.set(name, { primaries, ...clients, ...lists });
   }
 
@@ -244,17 +249,19 @@ function convertServer(
  * a key becomes empty, because our lists cannot express exceptions.
  */
 function convertAccessList(
-  draft: Draft,
-  apex: string,
+  owner: ListOwner,
   attributes: readonly Attribute[],
   auths: TlsAuths = new Map(),
 ): readonly (string | DraftAccess)[] {
+  const { draft, zone } = owner;
+  const noteRule = (at: Place, text: string): void =>
+    note(draft, { ...at, zone }, `${owner.what}: ${text}`);
+
   const blocked = attributes.find((attribute) => attribute.values[1] === "BLOCKED");
   if (blocked !== undefined) {
-    note(
-      draft,
+    noteRule(
       blocked.at,
-      `zone ${apex}: every ${blocked.key} is left out, because one is BLOCKED, and access lists of Azimuth have no exceptions`,
+      `every ${blocked.key} is left out, because one is BLOCKED, and access lists of Azimuth have no exceptions`,
     );
     return [];
   }
@@ -262,23 +269,19 @@ function convertAccessList(
   return attributes.flatMap(({ at, key: what, values }) => {
     const [spec = "", key, tls] = values;
     if (key === undefined) {
-      note(draft, at, `zone ${apex}: ${what} ${spec} is left out: it has neither a key nor NOKEY`);
+      noteRule(at, `${what} ${spec} is left out: it has neither a key nor NOKEY`);
       return [];
     }
 
     const certificateName = tls === undefined ? undefined : auths.get(tls)?.hostname;
     if (tls !== undefined && certificateName === undefined) {
-      note(draft, at, `zone ${apex}: ${what} ${spec} is left out: its tls-auth is not usable`);
+      noteRule(at, `${what} ${spec} is left out: its tls-auth is not usable`);
       return [];
     }
 
     // NSD also allows a mask (`&`), a port (`@`) and a range (`-`), which we cannot express.
     if (/[&@]|-(?=[\d:])/.test(spec)) {
-      note(
-        draft,
-        at,
-        `zone ${apex}: ${what} ${spec} is left out: it is neither an address nor a network`,
-      );
+      noteRule(at, `${what} ${spec} is left out: it is neither an address nor a network`);
       return [];
     }
 

@@ -4,7 +4,7 @@
  * signing. They come from the zone's metadata and from pdns.conf.
  */
 import { parseServer } from "../../../steering/resource/server-address.ts";
-import { type Draft, type DraftZone, note, type Place } from "../draft.ts";
+import { type Draft, type DraftZone, note, noteZoneSetting, type Place } from "../draft.ts";
 import { buildAccessRule } from "../draft-access.ts";
 import { addRemoteAddress } from "../draft-remotes.ts";
 import { omitEmptyZoneLists } from "../draft-zones.ts";
@@ -112,7 +112,7 @@ function convertTransferAccess(zone: ZoneSource) {
   // AUTO-NS stands for the servers of the zone's NS records.
   const isAuto = (text: string): boolean => text.toUpperCase() === "AUTO-NS";
   if (prefixes.some(isAuto)) {
-    note(draft, at, `zone ${name}: AUTO-NS is left out: write these servers in allowTransfer`);
+    noteZoneSetting(draft, at, name, "AUTO-NS is left out: write these servers in allowTransfer");
   }
 
   const rules = [
@@ -135,8 +135,9 @@ function convertUpdateAccess(zone: ZoneSource) {
   const zonePrefixes = listMetadata(zone, "ALLOW-DNSUPDATE-FROM");
   const prefixes = [...splitPdnsList(settings.get("allow-dnsupdate-from")), ...zonePrefixes];
   if (keys.length === 0 && prefixes.length > 0) {
-    const where = zonePrefixes.length > 0 ? `zone ${name}` : "allow-dnsupdate-from";
-    note(draft, at, `${where}: updates without a key are left out`);
+    const text = "updates without a key are left out";
+    if (zonePrefixes.length > 0) noteZoneSetting(draft, at, name, text);
+    else note(draft, at, `allow-dnsupdate-from: ${text}`);
   }
 
   return keys.flatMap((key) =>
@@ -187,7 +188,7 @@ export function readPdnsSigner(source: ZoneSource): FormerSigner {
   const advice = isPresigned(source)
     ? "it is presigned: in `azimuth dnssec import`, replace KEYS with the keys of its signer. Or make it a secondary of that signer"
     : `in \`azimuth dnssec import\`, replace KEYS with a file that has the output of \`pdnsutil export-zone-key ${name} ID\` for each key`;
-  if (keys === null) note(draft, at, `zone ${name}: ${advice}`);
+  if (keys === null) noteZoneSetting(draft, at, name, advice);
   return { name: hasNsec3 ? "powerdns-nsec3" : "powerdns", keys, hasNsec3 };
 }
 
@@ -197,6 +198,6 @@ export const runsLua = ({ settings, metadata }: ZoneSource): boolean =>
 export function noteMetadata({ draft, at, name, metadata }: ZoneSource): void {
   for (const [kind, values] of metadata) {
     if (KNOWN_METADATA.has(kind) || !values.some(Boolean)) continue;
-    note(draft, at, `zone ${name}: metadata ${kind} is not mapped`);
+    noteZoneSetting(draft, at, name, `metadata ${kind} is not mapped`);
   }
 }

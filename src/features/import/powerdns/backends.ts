@@ -22,6 +22,7 @@ import {
   normalizeImportedName,
   note,
   noteZoneLeftOut,
+  noteZoneSetting,
 } from "../draft.ts";
 import { putZone } from "../draft-zones.ts";
 import { readText } from "../read.ts";
@@ -107,7 +108,7 @@ export async function addGeoZones(converter: Converter, backend: Backend): Promi
  * zone serves it.
  */
 function isUsable({ draft, at, name }: ZoneSource): boolean {
-  if (draft.zones.has(name)) note(draft, at, `zone ${name}: only its first definition is used`);
+  if (draft.zones.has(name)) noteZoneSetting(draft, at, name, "only its first definition is used");
   else if (nameFromText(name) === null) noteZoneLeftOut(draft, at, name, "not a domain name");
   else return true;
   return false;

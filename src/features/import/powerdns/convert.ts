@@ -21,6 +21,7 @@ import {
   normalizeImportedName,
   note,
   noteZoneLeftOut,
+  noteZoneSetting,
   type Place,
 } from "../draft.ts";
 import { putZone } from "../draft-zones.ts";
@@ -93,8 +94,9 @@ function noteTransfers(draft: Draft, file: string): void {
   const isRemote = (rule: unknown): boolean => !/^(?:127\.|::1$)/.test(String(rule));
   for (const [name, { steer, allowTransfer }] of draft.zones) {
     if (steer === undefined || !allowTransfer?.some(isRemote)) continue;
-    const text = `zone ${name}: its dynamic records became policies, so its secondaries are refused until you set \`transferSteered: flatten\``;
-    note(draft, { file, line: 0 }, text);
+    const text =
+      "its dynamic records became policies, so its secondaries are refused until you set `transferSteered: flatten`";
+    noteZoneSetting(draft, { file, line: 0 }, name, text);
   }
 }
 

@@ -57,7 +57,7 @@ interface ZoneContext {
 }
 
 function addNote({ draft, at, name }: ZoneSource, text: string, effect?: Effect): void {
-  note(draft, at, `zone ${name}: ${text}`, effect);
+  note(draft, { ...at, zone: name }, `zone ${name}: ${text}`, effect);
 }
 
 /** Tries the records one by one, and leaves out each that would be refused, with a note. */

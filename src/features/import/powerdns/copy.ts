@@ -23,6 +23,7 @@ import {
   type ImportNote,
   normalizeImportedName,
   note,
+  noteZoneSetting,
 } from "../draft.ts";
 import { addSigningPolicy, buildKeyImportCommand } from "../signing.ts";
 import {
@@ -188,7 +189,7 @@ async function copyZones(context: CopyContext, report: CopyReport): Promise<void
 }
 
 function noteZone({ draft, at }: CopyContext, entry: ZoneEntry, text: string): void {
-  note(draft, at, `zone ${normalizeImportedName(entry.name)}: ${text}`);
+  noteZoneSetting(draft, at, normalizeImportedName(entry.name), text);
 }
 
 function noteNotCopied({ draft, at }: CopyContext, entry: ZoneEntry, why: string): void {

@@ -211,4 +211,8 @@ test("a difference in a setting makes its zone not exact, or all zones if it nam
 
   const all = await importer(t, "bind", `options { dnssec-enable no; }; ${zones}`)();
   assert.match(all.err, /Zones: 0 exact, 2 not exact/);
+
+  const notifying = zone("a.example", "a", "also-notify { 192.0.2.1 tls unknown; };");
+  const ofServer = await importer(t, "bind", `${notifying} ${zone("b.example", "b")}`)();
+  assert.match(ofServer.err, /server 192.0.2.1 is left out.*1 exact, 1 not exact/s);
 });
