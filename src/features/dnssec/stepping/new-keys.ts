@@ -52,7 +52,6 @@ import type { SigningPolicy } from "../../../steering/resource/types.ts";
 import { createNotImportedFault } from "../key-book.ts";
 import { checkEarlierKeys } from "./earlier-keys.ts";
 import { describeForeignDs, matchDsToKeys, type ParentAnswers } from "./parent.ts";
-import { lacksParent } from "./parent-servers.ts";
 import type { Tools } from "./tools.ts";
 
 /** This many of the parent's servers are enough to find a DS that is in use. */
@@ -265,7 +264,7 @@ export async function createFirstKeys(
   const foreign = await findForeignDsFault(tools, apex, { policy, keys: [] }, answers);
   if (foreign !== null) return foreign;
   // After `dnssec: off` (`before`), the DS is known to be gone.
-  const isSilent = answers.sets.length === 0 && !lacksParent(answers.trouble);
+  const isSilent = answers.sets.length === 0 && !answers.lacksParent;
   if (isSilent && !isDsGone && before === null) return createSilentParentFault(apex, answers);
 
   const made = await makeKeys(

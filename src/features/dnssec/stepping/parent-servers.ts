@@ -17,9 +17,15 @@ export interface NamedServer {
   readonly addresses: readonly ServerAddress[];
 }
 
+export interface UnknownServers {
+  /** Why the servers are not known. */
+  readonly trouble: string;
+  /** There is no parent, and so no DS. */
+  readonly lacksParent?: true;
+}
+
 export interface ParentServers {
-  /** A string result is the reason why the servers are not known. */
-  find(apex: string): Promise<readonly NamedServer[] | string>;
+  find(apex: string): Promise<readonly NamedServer[] | UnknownServers>;
   close(): void;
 }
 
@@ -27,11 +33,6 @@ export interface ParentServers {
 const RESERVED =
   /(?:^|\.)(?:test|example|invalid|localhost|local|internal|alt|home\.arpa|example\.(?:com|net|org))\.$/;
 const NAME_RESERVED = "the name is reserved, so its parent is not looked up";
-const NO_PARENT = "the zone has no parent";
-
-/** Whether this result of `find` means that there is no parent, and so no DS. */
-export const lacksParent = (reason: string): boolean =>
-  reason === NAME_RESERVED || reason === NO_PARENT;
 
 const SERVERS_MAX = 20;
 const NAMES_KEPT_MAX = 10_000;
@@ -109,7 +110,7 @@ export function createParentServers(resolvers: () => readonly string[], port = 5
 
   return {
     async find(apex) {
-      if (RESERVED.test(apex)) return NAME_RESERVED;
+      if (RESERVED.test(apex)) return { trouble: NAME_RESERVED, lacksParent: true };
 
       // The parent is the closest ancestor that is a zone.
       for (
@@ -118,9 +119,9 @@ export function createParentServers(resolvers: () => readonly string[], port = 5
         ancestor = parentName(ancestor)
       ) {
         const found = await lookUpCached(nameToText(ancestor));
-        if (found !== null) return found;
+        if (found !== null) return typeof found === "string" ? { trouble: found } : found;
       }
-      return NO_PARENT;
+      return { trouble: "the zone has no parent", lacksParent: true };
     },
     close() {
       addresses.close();

@@ -28,6 +28,8 @@ export interface ParentAnswers {
   readonly sets: readonly Found[];
   /** Why not all servers have answered; "" if they have. */
   readonly trouble: string;
+  /** There is no parent to ask, and so no DS. */
+  readonly lacksParent?: true;
 }
 
 export interface Parents {
@@ -82,7 +84,7 @@ export function createParents(asker: Asker, servers: ParentServers, ownZones: Ow
         addresses: [parseAddress(text)],
       }));
       const parentServers = configured.length > 0 ? configured : await servers.find(apex);
-      if (typeof parentServers === "string") return { sets: [], trouble: parentServers };
+      if ("trouble" in parentServers) return { sets: [], ...parentServers };
       const asked = configured.length > 0 ? parentServers : parentServers.slice(0, serversMax);
 
       const answers = await Promise.all(asked.map((server) => askServer(server, name)));

@@ -73,7 +73,9 @@ test("the parent's servers are looked up once, and never for reserved names", as
   const parent = await serve(t, () => withDs(DS));
   const { ask, resolver } = await open(t, parent.port);
   for (const apex of ["a.test.", "b.a.example.", "invalid.", "www.example.org."]) {
-    assert.match((await ask(apex)).trouble, /reserved/);
+    const { trouble, lacksParent } = await ask(apex);
+    assert.match(trouble, /reserved/);
+    assert.ok(lacksParent);
   }
   assert.deepEqual(resolver.asked, []);
   const [answers] = await Promise.all([ask(APEX), ask("other.zone.")]);
