@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the files that the command line needs to connect to a server on another machine. */
-import { X509Certificate } from "node:crypto";
 import { readRegular } from "../../base/system/file.ts";
-import { markTrustAnchors, PEM_CERTIFICATE } from "../../base/system/tls-peer.ts";
+import { markTrustAnchors, parseCertificates } from "../../base/system/tls-peer.ts";
 import { systemAuthorities } from "../../runtime/net/authorities.ts";
 import { PEM_SIZE_MAX } from "../../runtime/net/tls-files.ts";
 import { readToken } from "../../runtime/net/token-file.ts";
@@ -23,10 +22,10 @@ export async function openRemote({
 
   const octets = readRegular(ca, PEM_SIZE_MAX);
   if (typeof octets === "string") return `${ca}: ${octets}`;
-  const blocks = Buffer.from(octets).toString("latin1").match(PEM_CERTIFICATE) ?? [];
   try {
-    const pinned = blocks.map((block) => new X509Certificate(block).fingerprint256);
-    const trusted = String(markTrustAnchors(blocks.join("\n")));
+    const certificates = parseCertificates(octets);
+    const pinned = certificates.map(({ fingerprint256 }) => fingerprint256);
+    const trusted = String(markTrustAnchors(certificates.join("")));
     if (pinned.length > 0) return { url, token, ca: [trusted], pinned };
   } catch {
     // A damaged certificate is reported like a file without any.

@@ -14,7 +14,7 @@ export const KEY_PURPOSES = {
 } as const;
 type KeyPurpose = (typeof KEY_PURPOSES)[keyof typeof KEY_PURPOSES];
 
-export const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 const DER_SEQUENCE = 0x30;
 
 /**
@@ -34,6 +34,12 @@ export function markTrustAnchors(pem: Uint8Array | string): Buffer {
     return certificate && needsMark(certificate, all) ? encodeTrusted(certificate) : block;
   });
   return Buffer.from(marked, "latin1");
+}
+
+/** Returns the certificates of a PEM file. Throws if one is damaged. */
+export function parseCertificates(pem: Uint8Array | string): readonly X509Certificate[] {
+  const blocks = Buffer.from(pem).toString("latin1").match(PEM_CERTIFICATE) ?? [];
+  return blocks.map((block) => new X509Certificate(block));
 }
 
 /** A certificate without the extension serves every purpose. */

@@ -16,7 +16,7 @@
 import { createPrivateKey, type KeyObject, sign, verify, X509Certificate } from "node:crypto";
 import { encode } from "@msgpack/msgpack";
 import { readRegular } from "../../base/system/file.ts";
-import { PEM_CERTIFICATE } from "../../base/system/tls-peer.ts";
+import { parseCertificates } from "../../base/system/tls-peer.ts";
 import { isCertificateFor, isValidNow, PEM_SIZE_MAX } from "../../runtime/net/tls-files.ts";
 import type { PlacedPage, Published, Signed } from "../follow/frames.ts";
 import { NOT_LISTED, type Roster, readCertificateKey } from "../identity/roster.ts";
@@ -119,9 +119,7 @@ export function diagnoseOwnCertificate(
   try {
     const [chain, trusted] = [certificate, ca].map((file) => {
       const content = readRegular(file, PEM_SIZE_MAX);
-      return parseCertificates(
-        typeof content === "string" ? "" : new TextDecoder().decode(content),
-      );
+      return typeof content === "string" ? [] : parseCertificates(content);
     }) as [readonly X509Certificate[], readonly X509Certificate[]];
 
     const [leaf] = chain;
@@ -166,10 +164,6 @@ function chooseHashAlgorithm({ asymmetricKeyType: type }: KeyObject): string | n
 
 function prefixPayload(purpose: Purpose, payload: Uint8Array): Uint8Array {
   return Buffer.concat([Buffer.from(CONTEXTS[purpose]), payload]);
-}
-
-function parseCertificates(text: string): readonly X509Certificate[] {
-  return (text.match(PEM_CERTIFICATE) ?? []).map((pem) => new X509Certificate(pem));
 }
 
 /**

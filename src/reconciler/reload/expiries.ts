@@ -3,10 +3,10 @@
  * Warns before the certificates of this server expire. Open connections outlive a certificate, so without
  * a warning the expiry might show at the next restart, perhaps of all servers at once.
  */
-import { X509Certificate } from "node:crypto";
+import type { X509Certificate } from "node:crypto";
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { readRegular } from "../../base/system/file.ts";
-import { PEM_CERTIFICATE } from "../../base/system/tls-peer.ts";
+import { parseCertificates } from "../../base/system/tls-peer.ts";
 import { PEM_SIZE_MAX } from "../../runtime/net/tls-files.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import type { MetricName } from "../../runtime/telemetry/metric-rows/index.ts";
@@ -216,12 +216,8 @@ function expiryOf(file: string, { validFromDate, validToDate }: X509Certificate)
 /** Returns none for a file that cannot be used, which is reported as a fault elsewhere. */
 export function readCertificates(file: string): readonly X509Certificate[] {
   const octets = file === "" ? "" : readRegular(file, PEM_SIZE_MAX);
-  const pems =
-    typeof octets === "string"
-      ? []
-      : (new TextDecoder().decode(octets).match(PEM_CERTIFICATE) ?? []);
   try {
-    return pems.map((pem) => new X509Certificate(pem));
+    return typeof octets === "string" ? [] : parseCertificates(octets);
   } catch {
     return [];
   }
