@@ -3,9 +3,11 @@
  * Finds the edits that a reload does not bring into force: options that need a restart, and in a
  * cluster all that only `azimuth apply` changes.
  */
-import { readFile, stat } from "node:fs/promises";
+import { statSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { listText } from "../../base/common/list-text.ts";
+import { inSlices } from "../../runtime/http/work-queue.ts";
 import { readSharedStamp } from "../../state/config/shared.ts";
 import {
   parseStampTree,
@@ -29,9 +31,15 @@ export async function listUnappliedEdits(
   { loaded, faults, unapplied }: ConfigurationState,
 ): Promise<string[]> {
   const stamp = loaded.revision === undefined ? "" : readSharedStamp(server.stateFolder);
+  // A revision may have a million files, of which few are newer than their copies.
+  const newer: string[] = [];
+  await inSlices(parseStampTree(stamp).keys(), (path) => {
+    if (path !== SHARED_CONFIG_NAME && isOriginalNewer(locateFile(server, path))) newer.push(path);
+  });
+
   const files: string[] = [];
-  for (const path of parseStampTree(stamp).keys()) {
-    const edited = path === SHARED_CONFIG_NAME ? null : await findUnappliedEdit(server, path);
+  for (const path of newer) {
+    const edited = await findUnappliedEdit(server, path);
     if (edited !== null) files.push(edited);
   }
 
@@ -51,12 +59,27 @@ export async function listUnappliedEdits(
  * applied on another machine. `path` is that in the revision.
  */
 export async function findUnappliedEdit(server: Server, path: string): Promise<string | null> {
-  const original = join(dirname(server.configFile), path);
-  const copy = join(server.stateFolder, SHARED_FOLDER, path);
+  const { original, copy } = locateFile(server, path);
+  if (!isOriginalNewer({ original, copy })) return null;
+
   try {
-    if ((await stat(original)).mtimeMs <= (await stat(copy)).mtimeMs) return null;
     return (await readFile(original)).equals(await readFile(copy)) ? null : original;
   } catch {
     return null;
+  }
+}
+
+const locateFile = ({ configFile, stateFolder }: Server, path: string) => ({
+  original: join(dirname(configFile), path),
+  copy: join(stateFolder, SHARED_FOLDER, path),
+});
+
+function isOriginalNewer({ original, copy }: ReturnType<typeof locateFile>): boolean {
+  try {
+    // Most servers have no originals, and an exception takes longer than the call.
+    const stats = statSync(original, { throwIfNoEntry: false });
+    return stats !== undefined && stats.mtimeMs > statSync(copy).mtimeMs;
+  } catch {
+    return false;
   }
 }
