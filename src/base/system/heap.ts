@@ -34,11 +34,11 @@ export const isMemoryTight = (): boolean => measureSize() <= TIGHT_SIZE;
  */
 const AMPLE_SIZE = 4 * 1024 ** 3;
 
-const chooseBounds = () => (isMemoryTight() ? BOUNDS.tight : BOUNDS.roomy);
+const chooseBounds = (size: number) => (size <= TIGHT_SIZE ? BOUNDS.tight : BOUNDS.roomy);
 
 export function sizeHeap(kind: ThreadKind): ResourceLimits {
-  const maxYoungGenerationSizeMb = chooseBounds().youngMiB[kind];
   const size = measureSize();
+  const maxYoungGenerationSizeMb = chooseBounds(size).youngMiB[kind];
   if (size >= AMPLE_SIZE) return { maxYoungGenerationSizeMb };
 
   // By default V8 would end the thread at half of the memory, while the memory budget counts on all
@@ -54,5 +54,5 @@ export function sizeHeap(kind: ThreadKind): ResourceLimits {
 export function limitHeapGrowth(): void {
   const flag = "--heap-growing-percent=";
   if (process.execArgv.some((word) => word.startsWith(flag))) return;
-  setFlagsFromString(`${flag}${chooseBounds().growthPercent}`);
+  setFlagsFromString(`${flag}${chooseBounds(measureSize()).growthPercent}`);
 }
