@@ -9,6 +9,7 @@
  */
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { listText } from "../../base/common/list-text.ts";
+import { remembered } from "../../base/common/remembered.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
 import { apexOf } from "./changes.ts";
 import { createZoneTest, hasWildcard, nameToLabels } from "./name-pattern.ts";
@@ -53,10 +54,6 @@ export function findUndecidedCatalogs(
 export const isPrivate = ({ transfer }: Zone): boolean => transfer.allowQuery !== undefined;
 
 /** `createZoneTest` is fast only for a list that it has seen before. */
-const nameLists = new WeakMap<readonly string[], readonly string[]>();
-
-function selectNames(patterns: readonly string[]): readonly string[] {
-  const names = nameLists.get(patterns) ?? patterns.filter((text) => !hasWildcard(text));
-  nameLists.set(patterns, names);
-  return names;
-}
+const selectNames = remembered((patterns: readonly string[]) =>
+  patterns.filter((text) => !hasWildcard(text)),
+);
