@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, rmdirSync, utimesSync } from "node:fs";
 import { test } from "node:test";
 import { Rcode } from "../../src/dns/protocol/iana.ts";
-import { isSavedTableBehind } from "../../src/reconciler/reload/saved-access.ts";
+import { isSavedTableBehind } from "../../src/reconciler/reload/table-voucher.ts";
 import { createSite, httpRequest, startProcess, until, zoneText } from "../support/daemon.ts";
 import { catchFirstAnswers } from "../support/first-answers.ts";
 import { skipUnlessLong } from "../support/long.ts";

@@ -78,7 +78,7 @@ export function createApply(
 
     // Changed probes do not change the table, but the rules that are saved with it must follow.
     if (rules.isOutdated()) host.saver.soon();
-    if (host.access.configured(loaded, loop.core.accessChanges) && root !== 0) host.saver.soon();
+    if (host.voucher.configured(loaded, loop.core.accessChanges) && root !== 0) host.saver.soon();
     // Saving the configuration must not delay a small zone, which is compiled at once.
     setImmediate(() => post({ kind: "configured", lastGood: keep() }));
 

@@ -4,7 +4,7 @@
  */
 import { createSaver } from "../../src/reconciler/jobs/saver.ts";
 import type { ChangedFiles } from "../../src/reconciler/reload/changed-files.ts";
-import type { AccessKeeper } from "../../src/reconciler/reload/saved-access.ts";
+import type { VoucherKeeper } from "../../src/reconciler/reload/table-voucher.ts";
 import type { Host, Sources, Thread } from "../../src/reconciler/service-host/service.ts";
 
 /** The host, and the parts of it that only the thread itself uses. */
@@ -14,7 +14,7 @@ export interface ControlHost extends Host {
   /** Saves the table to disk, for the next start. */
   readonly saver: ReturnType<typeof createSaver>;
   /** Tells the next start whether it may answer from that table at once. */
-  readonly access: AccessKeeper;
+  readonly voucher: VoucherKeeper;
   /** A table was in force when the thread started. */
   readonly servesSaved: boolean;
   /** Resolves as soon as a table is in force. */

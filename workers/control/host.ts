@@ -19,7 +19,7 @@ import { createKnownZones } from "../../src/reconciler/jobs/known-zones.ts";
 import { createLoop, type Loop } from "../../src/reconciler/jobs/loop.ts";
 import { createSaver } from "../../src/reconciler/jobs/saver.ts";
 import { guardsFiles } from "../../src/reconciler/reload/config-state.ts";
-import { createAccessKeeper } from "../../src/reconciler/reload/saved-access.ts";
+import { createVoucherKeeper } from "../../src/reconciler/reload/table-voucher.ts";
 import { createServices } from "../../src/reconciler/service-host/create-services.ts";
 import { createExplainer, type Explainer } from "../../src/reconciler/service-host/explainer.ts";
 import { createRulesKeeper } from "../../src/reconciler/service-host/saved-steering.ts";
@@ -78,20 +78,20 @@ export function openHost(
     () => host,
     (loaded, keep) => apply(loaded, keep),
   );
-  const { loop, saver, rules, access, firstTable } = openLoop(parts);
+  const { loop, saver, rules, voucher, firstTable } = openLoop(parts);
 
   let explainer: Explainer | undefined;
   const host: ControlHost = {
     ...parts,
     loop,
     saver,
-    access,
+    voucher,
     firstTable,
     earlierPoints,
     explainer: () => (explainer ??= createExplainer(memory, loop.core, udpPayloadSizeMax)),
     unsaved: saver.problem,
     hurrySave: saver.hurry,
-    awaitSaved: () => access.awaitSaved(saver),
+    awaitSaved: () => voucher.awaitSaved(saver),
     reportProbes: (report) => reportProbes(host, report),
   };
 
@@ -144,11 +144,11 @@ function openLoop(host: WithSources) {
   const onSaved = (): Promise<void> => knownZones.save(loop);
   // The steering rules are saved with each table, so that it can fail over right after a start.
   const rules = createRulesKeeper(() => loop.core, stateFolder);
-  const access = createAccessKeeper(stateFolder, () => loop.core.changedAccess.size === 0, log);
+  const voucher = createVoucherKeeper(stateFolder, () => loop.core.changedAccess.size === 0, log);
   const onSaving = () => {
-    const [saveRules, saveAccess] = [rules.take(), access.take()];
+    const [saveRules, saveVoucher] = [rules.take(), voucher.take()];
     const storeSynced = data.node.cluster ? syncStoreLog(stateFolder) : null;
-    return () => Promise.all([saveRules(), storeSynced]).then(saveAccess);
+    return () => Promise.all([saveRules(), storeSynced]).then(saveVoucher);
   };
   const saver = createSaver(publisher, stateFolder, log, { historyMiB, onSaved, onSaving });
 
@@ -184,7 +184,7 @@ function openLoop(host: WithSources) {
     onFiles: host.files.read,
     onEdited: host.review.edited,
   });
-  return { loop, saver, rules, access, firstTable };
+  return { loop, saver, rules, voucher, firstTable };
 }
 
 function reportProbes({ services, loop }: Host, report: ProberReport): void {

@@ -24,7 +24,7 @@ import {
 import { withTimeout } from "../../src/base/system/timeout.ts";
 import { services as featureServices } from "../../src/features/gen/service.ts";
 import { migrationService } from "../../src/migrations/service.ts";
-import { CATCH_UP_MS_MAX } from "../../src/reconciler/reload/saved-access.ts";
+import { CATCH_UP_MS_MAX } from "../../src/reconciler/reload/table-voucher.ts";
 import {
   defineService,
   type Host,
@@ -140,24 +140,24 @@ function beginCompiling({ data, files, configuration, saver }: ControlHost): voi
 }
 
 /**
- * Waits until a saved table that was behind has all that can be served (saved-access.ts). Without a
+ * Waits until a saved table that was behind has all that can be served (table-voucher.ts). Without a
  * configuration nothing will be compiled, so the table stays marked for the next start.
  */
 async function catchUp({
-  access,
+  voucher,
   configuration,
   loop,
   saver,
   services,
 }: ControlHost): Promise<void> {
-  if (!access.isCatchingUp() || !configuration.state.isConfigured) return;
+  if (!voucher.isCatchingUp() || !configuration.state.isConfigured) return;
 
   // A lag with a reason has failed, and would not end.
   const isServed = (): boolean =>
     loop.serving.awaited() === null &&
     services.storeLags().every(({ reason }) => reason !== undefined);
   await waitUntil(isServed, { ms: CATCH_UP_MS_MAX, ref: false });
-  access.caughtUp();
+  voucher.caughtUp();
   saver.soon();
 }
 

@@ -22,7 +22,7 @@ import { limitHeapGrowth } from "../../base/system/heap.ts";
 import { version } from "../../base/system/version.ts";
 import { guessNode } from "../../reconciler/reload/guess.ts";
 import { hadLargeFolders } from "../../reconciler/reload/last-good.ts";
-import { digestAccessSettings } from "../../reconciler/reload/saved-access.ts";
+import { digestAccessSettings } from "../../reconciler/reload/table-voucher.ts";
 import { loadCurrentNative } from "../../runtime/dataplane/native-sources.ts";
 import { hasSavedTable } from "../../runtime/dataplane/saved/saved-name.ts";
 import { trimMemory, trimRegularly, trimSoon } from "../../runtime/dataplane/spare-memory.ts";

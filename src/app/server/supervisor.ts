@@ -32,7 +32,7 @@ import { setKeepPriorities } from "../../base/system/priority.ts";
 import { sweepScratchFolders } from "../../base/system/scratch.ts";
 import { version } from "../../base/system/version.ts";
 import { isFirstStart } from "../../reconciler/reload/first-start.ts";
-import { readSavedAccess } from "../../reconciler/reload/saved-access.ts";
+import { readVoucher } from "../../reconciler/reload/table-voucher.ts";
 import type { Memory } from "../../runtime/dataplane/memory.ts";
 import { loadCurrentNative } from "../../runtime/dataplane/native-sources.ts";
 import { sweepSaved } from "../../runtime/dataplane/saved/saved.ts";
@@ -140,12 +140,12 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
   const isTakingOver = inheritance?.isRelief ?? false;
   try {
     // In an upgrade the previous server answers meanwhile, with the same lists as the saved table.
-    const isAccessInDoubt =
+    const isTableInDoubt =
       !isTakingOver &&
       hasSavedTable(node.stateFolder) &&
-      readSavedAccess(node.stateFolder) !== options.accessDigest;
+      readVoucher(node.stateFolder) !== options.accessDigest;
     const controlIsUp = Promise.withResolvers<unknown>();
-    if (isAccessInDoubt) links.empty();
+    if (isTableInDoubt) links.empty();
 
     // The first threads are starting or up. `others` resolves with the addresses of the stream
     // (TCP) listeners when all the remaining ones are up.
@@ -155,7 +155,7 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
       loading,
       threads,
       isTakingOver,
-      isAccessInDoubt ? controlIsUp.promise : null,
+      isTableInDoubt ? controlIsUp.promise : null,
     );
     // The transfer thread and XDP read the table too, so each gets the number of a reader.
     const transferReader = readers.reserve("transfer");
@@ -165,7 +165,7 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
     if (!isTakingOver) void readers.receiving().then(server.storeDescriptors);
 
     // Inherited links mean that the previous server's XDP program still answers (M6).
-    const isXdpAnswering = xdpReader !== null && links.list().length > 0 && !isAccessInDoubt;
+    const isXdpAnswering = xdpReader !== null && links.list().length > 0 && !isTableInDoubt;
     if (isXdpAnswering) await xdp.start(xdpReader, udp);
 
     // The transfer and control threads start side by side. `need` asks for the transfer thread, and
@@ -174,7 +174,7 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
     transfer.begin(transferReader, others);
     const data = { ...buildControlData(options, server), transferReader, xdpReader };
     const controlStarted = control.start(data, lastGood, early?.spare("control"));
-    if (isAccessInDoubt) controlIsUp.resolve(controlStarted);
+    if (isTableInDoubt) controlIsUp.resolve(controlStarted);
     const [apiAddresses, streams] = await Promise.all([controlStarted, others]);
     // At a first start only the control thread knows whether the transfer thread is needed.
     await transfer.started();

@@ -27,7 +27,7 @@ const COPIED = [
  * restored data.
  */
 const DERIVED = [
-  /^(journal|table\.(azimuth|access)|zones\.known|steering\.last|configuration\.last(-base)?)$/,
+  /^(journal|table\.(azimuth|voucher)|zones\.known|steering\.last|configuration\.last(-base)?)$/,
   /^(health|produced|removed-zones|resources|serials|signing|steering|troubles)\.json$/,
 ];
 

@@ -19,9 +19,9 @@ import { isToBeSigned } from "../../steering/resource/signing.ts";
 import {
   digestAccessSettings,
   markSavedTableBehind,
-  SAVED_ACCESS_NAME,
-  writeSavedAccess,
-} from "../reload/saved-access.ts";
+  VOUCHER_NAME,
+  writeVoucher,
+} from "../reload/table-voucher.ts";
 import { compileAll } from "./compiled.ts";
 
 /**
@@ -82,8 +82,8 @@ function refuseSignedZones({ node, state }: Loaded): void {
 function vouchForTable(loaded: Loaded): void {
   const folder = loaded.node.stateFolder;
   if (existsSync(join(folder, STORE_FILE))) markSavedTableBehind(folder);
-  else writeSavedAccess(folder, digestAccessSettings(loaded));
-  chownToFolderOwner(join(folder, SAVED_ACCESS_NAME));
+  else writeVoucher(folder, digestAccessSettings(loaded));
+  chownToFolderOwner(join(folder, VOUCHER_NAME));
 }
 
 /** A file that root writes into the state folder must be readable for the user of the server. */

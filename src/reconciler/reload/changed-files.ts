@@ -40,7 +40,7 @@ const GROUP_MS = 100;
  * until the files that may be unused exceed this fraction of the number of zones.
  */
 const GONE_SHARE_MAX = 1 / 20;
-/** No operator has asked for the reloads of this file, so they may not remove most zones. */
+/** No operator has confirmed the reloads that a changed file causes, so they may not remove most zones. */
 const UNCONFIRMED = false;
 /** The number of a revision ends within this many octets of the list of its files. */
 const REVISION_END_MAX = 12;

@@ -21,8 +21,8 @@ import { refuseEndOfTransfers } from "./ended-transfers.ts";
 
 /**
  * Returns the fault for which a configuration without errors is refused, or null. The checks
- * include what catalogs and the API add to it. In this order: it removes most zones unasked, it ends
- * transfers as a side effect, a catalog lacks `includePrivate`, its plans or its new zones do not
+ * include what catalogs and the API add to it. In this order: it removes most zones unconfirmed, it
+ * ends transfers as a side effect, a catalog lacks `includePrivate`, its plans or its new zones do not
  * fit into memory, or its steered answers need too many signatures.
  */
 export function findRefusal(

@@ -42,7 +42,7 @@ function isUsed(folder: string): boolean {
   if (!TRACES.some((name) => existsSync(join(folder, name)))) return false;
   // A table alone comes from `azimuth compile`, and may lie on a disk that cannot be written.
   return !readdirSync(folder).every((name) =>
-    /^(table\.(azimuth|access)|azimuth\.(pid|log)|lost\+found)$/.test(name),
+    /^(table\.(azimuth|voucher)|azimuth\.(pid|log)|lost\+found)$/.test(name),
   );
 }
 

@@ -12,7 +12,7 @@ import type { Worker } from "node:worker_threads";
 import type { BoundAddress } from "../../../base/system/address.ts";
 import { lowerEnginePriority } from "../../../base/system/priority.ts";
 import { withTimeout } from "../../../base/system/timeout.ts";
-import { CATCH_UP_MS_MAX, isSavedTableBehind } from "../../../reconciler/reload/saved-access.ts";
+import { CATCH_UP_MS_MAX, isSavedTableBehind } from "../../../reconciler/reload/table-voucher.ts";
 import { reservePorts } from "../../../runtime/dataplane/reserve.ts";
 import { publishTable, type TableRead } from "../../../runtime/dataplane/saved/saved.ts";
 import { startSpareThread } from "../../../runtime/threads/entries.ts";

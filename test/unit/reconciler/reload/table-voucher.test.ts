@@ -2,22 +2,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  createAccessKeeper,
+  createVoucherKeeper,
   digestAccessSettings,
   isSavedTableBehind,
   markSavedTableBehind,
-  readSavedAccess,
-} from "../../../../src/reconciler/reload/saved-access.ts";
+  readVoucher,
+} from "../../../../src/reconciler/reload/table-voucher.ts";
 import { createSite } from "../../../support/daemon.ts";
 
 test("from a changed list until a table with it is saved, the folder vouches for none", (t) => {
   const { folder } = createSite(t, {});
   const configuration = { state: { zones: [], remotes: [] }, digest: "" };
-  const keeper = createAccessKeeper(folder, () => true, console);
+  const keeper = createVoucherKeeper(folder, () => true, console);
 
   assert.equal(keeper.configured(configuration, 0), true);
   keeper.take()();
-  assert.equal(readSavedAccess(folder), digestAccessSettings(configuration));
+  assert.equal(readVoucher(folder), digestAccessSettings(configuration));
   assert.equal(keeper.configured(configuration, 0), false);
 
   // The API changes a list while an older table is being saved.
@@ -25,16 +25,16 @@ test("from a changed list until a table with it is saved, the folder vouches for
   const finishOlderSave = keeper.take();
   keeper.configured(configuration, 2);
   finishOlderSave();
-  assert.equal(readSavedAccess(folder), "");
+  assert.equal(readVoucher(folder), "");
 
   keeper.take()();
-  assert.equal(readSavedAccess(folder), digestAccessSettings(configuration));
+  assert.equal(readVoucher(folder), digestAccessSettings(configuration));
 });
 
 test("a change is acknowledged when it is saved, or when the saved table is marked as behind", async (t) => {
   const { folder } = createSite(t, {});
   const configuration = { state: { zones: [], remotes: [] }, digest: "" };
-  const keeper = createAccessKeeper(folder, () => true, console);
+  const keeper = createVoucherKeeper(folder, () => true, console);
   const saver = {
     works: true,
     flushes: 0,
@@ -62,13 +62,13 @@ test("a change is acknowledged when it is saved, or when the saved table is mark
   await keeper.awaitSaved(saver);
   assert.equal(saver.flushes, 3);
   finishSave();
-  assert.equal(readSavedAccess(folder), digestAccessSettings(configuration));
+  assert.equal(readVoucher(folder), digestAccessSettings(configuration));
 });
 
 test("after a start the mark stays until the table has caught up", (t) => {
   const { folder } = createSite(t, {});
   markSavedTableBehind(folder);
-  const keeper = createAccessKeeper(folder, () => true, console);
+  const keeper = createVoucherKeeper(folder, () => true, console);
   keeper.configured({ state: { zones: [], remotes: [] }, digest: "" }, 0);
   keeper.take()();
   assert.equal(isSavedTableBehind(folder), true);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tells a start whether it may answer from the saved table at once. A small file beside the table
- * vouches for it:
+ * Tells a start whether it may answer from the saved table at once. That depends on the voucher, a
+ * small file beside the table:
  *
  *   a digest     The table has the access lists of the settings with this digest, and every
  *                acknowledged change. After an edit of those settings, the start waits for the lists.
@@ -21,7 +21,7 @@ import type { Log } from "../../runtime/telemetry/log.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
 import { syncToDisk, writePieces } from "../../state/files/write-file.ts";
 
-export const SAVED_ACCESS_NAME = "table.access";
+export const VOUCHER_NAME = "table.voucher";
 const DIGEST_LENGTH = 64;
 /** The longest wait of a start for a table that is behind. Silence beyond it would be an outage. */
 export const CATCH_UP_MS_MAX = 60_000;
@@ -48,34 +48,34 @@ export function digestAccessSettings({ state, digest }: Configuration): string {
 }
 
 /** Returns "" if there is none. */
-export function readSavedAccess(folder: string): string {
-  const octets = readFileStart(join(folder, SAVED_ACCESS_NAME), DIGEST_LENGTH);
+export function readVoucher(folder: string): string {
+  const octets = readFileStart(join(folder, VOUCHER_NAME), DIGEST_LENGTH);
   return octets[0] === 0 ? "" : octets.toString("latin1");
 }
 
-export function writeSavedAccess(folder: string, digest: string): void {
-  writePieces(join(folder, SAVED_ACCESS_NAME), [Buffer.from(digest)]);
+export function writeVoucher(folder: string, digest: string): void {
+  writePieces(join(folder, VOUCHER_NAME), [Buffer.from(digest)]);
 }
 
 export function isSavedTableBehind(folder: string): boolean {
   try {
-    return statSync(join(folder, SAVED_ACCESS_NAME)).size === 0;
+    return statSync(join(folder, VOUCHER_NAME)).size === 0;
   } catch {
     return false;
   }
 }
 
 export function markSavedTableBehind(folder: string): void {
-  writeFileSync(join(folder, SAVED_ACCESS_NAME), "", { mode: 0o600, flush: true });
+  writeFileSync(join(folder, VOUCHER_NAME), "", { mode: 0o600, flush: true });
   syncToDisk(folder);
 }
 
-function removeSavedAccess(folder: string): void {
-  rmSync(join(folder, SAVED_ACCESS_NAME), { force: true });
+function removeVoucher(folder: string): void {
+  rmSync(join(folder, VOUCHER_NAME), { force: true });
   syncToDisk(folder);
 }
 
-export interface AccessKeeper {
+export interface VoucherKeeper {
   /**
    * Call it with each configuration that comes into force. `changes` counts the changed lists.
    * Returns true if the table must be saved, so that the file is written.
@@ -100,12 +100,12 @@ interface TableSaver {
 }
 
 /** `isPublished` returns whether the table has all changed lists. */
-export function createAccessKeeper(
+export function createVoucherKeeper(
   folder: string,
   isPublished: () => boolean,
   log: Pick<Log, "error">,
-): AccessKeeper {
-  let saved = readSavedAccess(folder);
+): VoucherKeeper {
+  let saved = readVoucher(folder);
   let isBehind = isSavedTableBehind(folder);
   let isCatchingUp = isBehind;
   let last: Configuration | null = null;
@@ -123,7 +123,7 @@ export function createAccessKeeper(
       hasFailed = false;
     } catch (error) {
       const reason = reasonOf(error);
-      if (!hasFailed) log.error({ reason }, `${SAVED_ACCESS_NAME} could not be changed`);
+      if (!hasFailed) log.error({ reason }, `${VOUCHER_NAME} could not be changed`);
       hasFailed = true;
     }
     return !hasFailed;
@@ -135,7 +135,7 @@ export function createAccessKeeper(
       last = configuration;
       if (changes !== knownChanges) {
         taken = "";
-        if (saved !== "") withdraw(removeSavedAccess);
+        if (saved !== "") withdraw(removeVoucher);
       }
       knownChanges = changes;
       return saved !== digest;
@@ -144,7 +144,7 @@ export function createAccessKeeper(
       taken = isPublished() && !isCatchingUp ? digest : "";
       return () => {
         if (taken === "" || taken === saved) return;
-        writeSavedAccess(folder, taken);
+        writeVoucher(folder, taken);
         saved = taken;
         isBehind = false;
       };
