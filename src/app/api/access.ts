@@ -31,6 +31,8 @@ export interface Caller {
   readonly stored?: { isValid(): boolean };
   /** Id of the session of a signed-in user. */
   readonly session?: string;
+  /** SHA-256 of its token, in hexadecimal. Unlike the name, it never passes to a later token. */
+  readonly tokenHash?: string;
 }
 
 /**

@@ -26,7 +26,8 @@ export interface Recorder {
 }
 
 /** One API request, independent of its protocol. */
-export interface ApiRequest extends Omit<RouteRequest, "caller" | "role" | "rights" | "session"> {
+export interface ApiRequest
+  extends Omit<RouteRequest, "caller" | "role" | "rights" | "session" | "tokenHash"> {
   readonly query: Readonly<Record<string, unknown>>;
   readonly caller: Caller;
   /** The user name that the client claims; undefined if it gives none. */
@@ -121,10 +122,10 @@ function runHandler(
   { view }: Recorder,
   request: ApiRequest,
 ): Reply | Promise<Reply> {
-  const { name, role, rights, session } = request.caller;
+  const { name, role, rights, session, tokenHash } = request.caller;
   const user = row.method === "GET" ? undefined : readClaimedUser(request);
   const caller = nameWithFollower(name, request.follower);
-  const routeRequest = { ...request, caller, user, role, rights, session };
+  const routeRequest = { ...request, caller, user, role, rights, session, tokenHash };
   const refusal = refuseCaller(row, request.caller, request.params) ?? request.refusal;
   if (refusal !== undefined) return refusal;
 

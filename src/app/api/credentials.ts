@@ -142,8 +142,11 @@ export function createApiCredentials(options: ApiCredentialsOptions): ApiCredent
       // All tokens are compared, even after a match, so that the time reveals nothing (R2).
       for (const configured of tokens)
         if (timingSafeEqual(configured.hash, hash)) caller = configured.caller;
-      caller ??= stored ? findStoredCaller(stored, hash.toString("hex")) : null;
-      return caller ?? (sessions ? findLinkCaller(sessions, token) : null);
+
+      const tokenHash = hash.toString("hex");
+      caller ??= stored ? findStoredCaller(stored, tokenHash) : null;
+      if (caller !== null) return { ...caller, tokenHash };
+      return sessions ? findLinkCaller(sessions, token) : null;
     },
     ofCertificate(names) {
       const client = access.clients.find(({ name }) => names.includes(name));

@@ -5,8 +5,9 @@
  * export under its name.
  *
  * Invariant
- *   G1  A secret is shown only to the role `admin` and to the caller that has set it, and not on a
- *       follower. Secrets from the files are never shown. No error message contains a secret.
+ *   G1  A secret is shown only to the role `admin` and to the token that has set it, and not on a
+ *       follower. That token is known by its hash, since a later one may get its name. Secrets from
+ *       the files are never shown. No error message contains a secret.
  */
 import { randomBytes } from "node:crypto";
 import { isBase64 } from "../../base/common/text.ts";
@@ -82,16 +83,10 @@ function findReadableSecret({ host, request }: Call, { name, isFromApi }: TsigKe
   if (!isFromApi || "follow" in (host.data.node.cluster ?? {})) return null;
 
   const row = readStoredKey(host.store.reader, name);
-  const isSetter = request.role === "operate" && row?.setBy === request.caller;
-  return row !== null && (request.role === "admin" || isSetter) ? row.secret : null;
+  const { role, tokenHash } = request;
+  const isSetter = role === "operate" && tokenHash !== undefined && row?.setBy === tokenHash;
+  return row !== null && (role === "admin" || isSetter) ? row.secret : null;
 }
-
-/**
- * An admin needs no entry. One on the control socket has the empty name, which it shares with every
- * client of `loopbackRole`.
- */
-const nameSetter = ({ request }: Call): string | undefined =>
-  request.role === "admin" ? undefined : request.caller;
 
 export const listTsigKeys = (call: Call): Reply =>
   documentReply(requireKeyList(call).map((key) => makeKeyDocument(key, null)));
@@ -128,7 +123,7 @@ export async function createTsigKey(call: Call): Promise<Reply> {
     algorithm,
     // A generated secret is as long as the hash (RFC 8945 §8).
     secret: secret ?? randomBytes(MAC_SIZES[algorithm]).toString("base64"),
-    setBy: nameSetter(call),
+    setBy: call.request.tokenHash,
   };
 
   await commitKeyChange(call.host, () => {
@@ -148,7 +143,7 @@ export async function changeTsigKey(call: Call): Promise<Reply> {
   await commitKeyChange(call.host, () => {
     const before = requireApiKey(call);
     const setBy = secret
-      ? nameSetter(call)
+      ? call.request.tokenHash
       : readStoredKey(call.host.store.reader, before.name)?.setBy;
     key = { ...before, ...fields, setBy };
     if (key.name === before.name) return [putKey(key.name, key)];

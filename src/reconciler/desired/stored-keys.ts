@@ -21,7 +21,7 @@ import type { StoredZones } from "./stored-zones.ts";
 export const TSIG_SCOPE = "tsig-keys";
 
 export interface StoredKey extends Pick<TsigKey, "algorithm" | "secret"> {
-  /** The caller that has set the secret, and so knows it. Without one, only `admin` may read it. */
+  /** The hash of the token that has set the secret. Without one, only `admin` may read it. */
   readonly setBy?: string | undefined;
 }
 

@@ -30,6 +30,8 @@ export interface RouteRequest {
   readonly user?: string | undefined;
   /** Id of the session of a signed-in user. */
   readonly session?: string | undefined;
+  /** SHA-256 of its token, in hexadecimal. */
+  readonly tokenHash?: string | undefined;
   readonly role: Role;
   /**
    * Restrictions of the token or certificate. Without them the role alone decides. See rights.ts.

@@ -13,7 +13,6 @@ import { exportFiles } from "../../../src/features/export/export.ts";
 import { checkConfig } from "../../../src/reconciler/offline/check-config.ts";
 import {
   createSite,
-  httpRequest,
   type Site,
   startTestDaemon,
   type TestDaemon,
@@ -360,16 +359,22 @@ async function tsigKeys(t: TestContext, { site, server, pdns, configure }: World
       await read(other, "PUT /tsigkeys/dhcp.", { key: UPDATE_SECRET });
       assert.deepEqual(await readByAll(), [UPDATE_SECRET, 403, UPDATE_SECRET]);
 
-      // Neither the control socket nor a client of `loopbackRole` has a name.
-      const made = { name: "root", algorithm: "hmac-sha256" };
-      const posted = await httpRequest(
-        `http://localhost${SERVER}/tsigkeys`,
-        "POST",
-        site.socket,
-        made,
-      );
-      assert.equal(posted.status, 201);
-      assert.equal((await server.api(`${SERVER}/tsigkeys/root.`)).status, 403);
+      // All clients of `loopbackRole` are alike, so none counts as the setter.
+      const made = { name: "local", algorithm: "hmac-sha256" };
+      assert.equal((await server.api(`${SERVER}/tsigkeys`, "POST", made)).status, 201);
+      assert.equal((await server.api(`${SERVER}/tsigkeys/local.`)).status, 403);
+
+      const addToken = async () => {
+        const { body } = await admin("POST /api/v1/tokens", { name: "ci", role: "operate" });
+        return clientOf(server.daemon.api[0]!, body.token);
+      };
+      const first = await addToken();
+      await read(first, "PUT /tsigkeys/dhcp.", { key: secret });
+      assert.equal(await read(first), secret);
+      await sendAll(admin, [[200, "DELETE /api/v1/tokens/ci"]]);
+      const namesake = await addToken();
+      assert.equal(await read(namesake), 403);
+      assert.equal(await read(namesake, "PUT /tsigkeys/dhcp.", {}), "");
 
       await sendAll(pdns, [
         [200, "PUT /tsigkeys/dhcp.", { key: secret }],

@@ -87,8 +87,12 @@ test("a token is recognised by its hash, or by the last valid content of its fil
   ] as const;
   const credentials = make();
   credentials.read({ ...NO_ACCESS, tokens });
-  assert.deepEqual(credentials.ofToken("one"), { name: "token a", role: "read" });
-  assert.deepEqual(credentials.ofToken("two"), { name: "token b", role: "admin" });
+  assert.deepEqual(credentials.ofToken("one"), {
+    name: "token a",
+    role: "read",
+    tokenHash: sha256,
+  });
+  assert.partialDeepStrictEqual(credentials.ofToken("two"), { name: "token b", role: "admin" });
   for (const wrong of ["", "three", sha256]) assert.equal(credentials.ofToken(wrong), null);
   write("two", "not a token");
   credentials.read({ ...NO_ACCESS, tokens });
