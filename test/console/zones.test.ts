@@ -168,6 +168,10 @@ async function secondary({ page, main, server, open, click, send, wrongField, di
   await dig("copy.test", "AXFR");
   await click("Send NOTIFY");
   await sees(main, /127\.0\.0\.1\s+whole zone\s+41.*hidden \(\S+\)\s+rejected: [A-Z]+\s+41/s);
+  await sees(
+    page.getByRole("table", { name: "Serials of secondaries" }),
+    /hidden\s+up to date\s+41/,
+  );
   await assertView(page);
 }
 

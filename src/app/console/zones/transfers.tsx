@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The tab "Transfers" of a zone. It shows transfers from its primaries and to its secondaries, the
- * NOTIFY messages sent, and its catalogs, each with the latest results.
+ * serials of those, the NOTIFY messages sent, and its catalogs, each with the latest results.
  */
 
 import { apiCall } from "../../../base/common/api.ts";
@@ -21,6 +21,8 @@ import { ruleText, serverText } from "./settings-values.ts";
 type Target = TransfersDocument["notify"][number];
 /** The last outgoing transfer to one client. */
 type Sent = TransfersDocument["sent"][number];
+/** A server that gets NOTIFY, with the serial that it gave when it was last asked. */
+type Secondary = NonNullable<ZoneStatus["secondaries"]>[number];
 type Props = { zone: ZoneStatus; transfers: TransfersDocument };
 
 export function useTransfers(zone: string) {
@@ -38,6 +40,7 @@ export function TransfersTab({ zone }: { zone: ZoneStatus }) {
               The results of NOTIFY and transfers cannot be read just now.
             </Notice>
           )}
+          <Serials zone={zone} />
           <div class="columns zones-halves">
             <Outgoing zone={zone} transfers={transfers} />
             <Notified zone={zone} transfers={transfers} />
@@ -79,6 +82,42 @@ function Incoming({ zone, transfers: { primaries } }: Props) {
   return (
     <Card title="From its primaries" actions={actions}>
       <Facts facts={facts} />
+    </Card>
+  );
+}
+
+/** The worst first. */
+const SERIAL_STATES: Readonly<Record<Secondary["state"], readonly [string, Tone]>> = {
+  behind: ["behind", "bad"],
+  late: ["late", "warn"],
+  unknown: ["gives no serial", "warn"],
+  waiting: ["not asked yet", ""],
+  current: ["up to date", "good"],
+};
+
+const SERIAL_COLUMNS: readonly Column<Secondary>[] = [
+  { title: "Server", kind: "name", cell: ({ name }) => name },
+  {
+    title: "State",
+    cell: ({ state }) => <Badge tone={SERIAL_STATES[state][1]}>{SERIAL_STATES[state][0]}</Badge>,
+  },
+  { title: "Serial", kind: "number", cell: ({ serial }) => serial },
+  { title: "Asked", cell: ({ askedAt }) => askedAt && <Ago at={askedAt} /> },
+  { title: "Error", kind: "long", cell: ({ error }) => error },
+];
+
+function Serials({ zone: { secondaries = [] } }: Pick<Props, "zone">) {
+  if (secondaries.length === 0) return null;
+  const rank = ({ state }: Secondary) => Object.keys(SERIAL_STATES).indexOf(state);
+  return (
+    <Card title="Serials of secondaries">
+      <Table
+        label="Serials of secondaries"
+        columns={SERIAL_COLUMNS}
+        rows={secondaries.toSorted((a, b) => rank(a) - rank(b))}
+        keyOf={({ name }) => name}
+        empty=""
+      />
     </Card>
   );
 }
