@@ -298,7 +298,7 @@ async function sweepSingleServer(t: TestContext, requests: ReadonlySet<string>):
   for (const way of Object.keys(databases)) {
     await sees(`the download from ${way} has failed`, async () => {
       const { text } = await api(`/api/v1/databases/${way}/update`, "POST");
-      assert.match(text, /ENETUNREACH|EADDRNOTAVAIL|ECONNREFUSED/);
+      assert.match(text, /ENETUNREACH|EADDRNOTAVAIL|connection was refused/);
     });
   }
   await ownFailures;

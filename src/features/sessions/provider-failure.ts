@@ -4,7 +4,7 @@
  * tokens in their causes, so only these texts go to the browser and the log.
  */
 import { reasonOf } from "../../base/common/reason.ts";
-import { readProxyState } from "../../base/system/http-client.ts";
+import { explainUnreachable } from "../../runtime/net/unreachable.ts";
 import type { OidcConfig } from "../../state/config/node/api.ts";
 
 export class SignInFailure extends Error {
@@ -17,26 +17,10 @@ export class SignInFailure extends Error {
   }
 }
 
-const NETWORK_REASONS: Readonly<Record<string, string>> = {
-  ECONNREFUSED: "the connection was refused",
-  ENOTFOUND: "its name does not resolve",
-  EAI_AGAIN: "its name cannot be resolved at the moment",
-  // Node's own texts quote the URL of the proxy, and anybody can read this page.
-  ERR_PROXY_INVALID_CONFIG: "HTTPS_PROXY is not a valid URL",
-  ERR_PROXY_TUNNEL: "the proxy did not connect to it",
-};
-
-const PROXY_ADVICE = {
-  none: "",
-  ignored: " HTTPS_PROXY is used only with NODE_USE_ENV_PROXY=1.",
-  used: " Check HTTPS_PROXY and NO_PROXY of this server.",
-} as const;
-
 export function createUnreachableFailure(url: URL, cause: unknown): SignInFailure {
-  const reason = NETWORK_REASONS[(cause as NodeJS.ErrnoException).code ?? ""] ?? reasonOf(cause);
+  const reason = explainUnreachable(url, cause, reasonOf(cause));
   const text = `The provider at ${url.origin} is unreachable: ${reason}.`;
-  const advice = url.protocol === "https:" ? PROXY_ADVICE[readProxyState()] : "";
-  return new SignInFailure(503, `${text}${advice} Tokens and open sessions still work.`);
+  return new SignInFailure(503, `${text} Tokens and open sessions still work.`);
 }
 
 /** The fields that the errors of the library and their causes may have. */

@@ -15,6 +15,7 @@ import type { IncomingMessage } from "node:http";
 import type { SecureContext } from "node:tls";
 import { reasonOf } from "../../base/common/reason.ts";
 import { readBody, sendRequest } from "../../base/system/http-client.ts";
+import { explainUnreachable } from "./unreachable.ts";
 
 const REDIRECTS_MAX = 5;
 const IDLE_MS = 30_000;
@@ -75,7 +76,10 @@ export async function download(request: DownloadRequest): Promise<Downloaded> {
     return failed(`the server redirects more than ${REDIRECTS_MAX} times`);
   } catch (error) {
     if (signal.aborted) return failed(`it took longer than ${request.timeoutMs / 1000} seconds`);
-    return failed((error as NodeJS.ErrnoException).code ?? reasonOf(error));
+    // The message of an error with a code may name the host (D3).
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === undefined) return failed(reasonOf(error));
+    return failed(`the server is unreachable: ${explainUnreachable(url, error, code)}`);
   }
 }
 

@@ -156,8 +156,11 @@ test("sign-in and downloads use a proxy, but only if the operator asks", {
   }
 
   isOpen = false;
-  if (hasProxies)
-    await assert.rejects(beginFlow(flow), /: the proxy did not connect to it\. Check/);
+  if (hasProxies) {
+    const advice = /: the proxy did not connect to it\. Check/;
+    await assert.rejects(beginFlow(flow), advice);
+    assert.match((await download({ url, ...limits })).reason, advice);
+  }
 
   delete process.env["NODE_USE_ENV_PROXY"];
   await provider.stop();

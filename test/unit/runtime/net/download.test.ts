@@ -57,7 +57,8 @@ test("D1: a download ends if it is too large, too slow or cut off", async (t) =>
   const slow = await get(`${url}/slow`, { timeoutMs: 200 });
   assert.deepEqual(slow, { kind: "failed", reason: "it took longer than 0.2 seconds" });
   const gone = await get("http://127.0.0.1:1/?key=secret");
-  assert.deepEqual(gone, { kind: "failed", reason: "ECONNREFUSED" });
+  const reason = "the server is unreachable: the connection was refused";
+  assert.deepEqual(gone, { kind: "failed", reason });
   const distrusted = await get("https://127.0.0.1:1/");
   assert.deepEqual(distrusted, { kind: "failed", reason: "no https" });
 });
