@@ -12,6 +12,10 @@ const QUOTED = /"((?:\\.|[^"\\])*)"/gs;
 const ONLY_QUOTED = /^(\(?\s*(?:"(?:\\.|[^"\\])*"\s*)+)\)?\s*$/s;
 const QUOTED_OR_COMMENT = /("(?:\\.|[^"\\])*")|;[^\n]*/gs;
 const BEGINS_QUOTED = /^\(?\s*"/;
+const BEGINS_SPF = /^[("\s]*v=spf1\s/i;
+/** Matches a line break between two terms of SPF (RFC 7208 §4.6.1), but not one inside a term. */
+const BREAK_BEFORE_SPF_TERM =
+  /(?<=[\w}])\r?\n(?=[-+~?]?(?:all|a|mx|ptr|ip[46]|include|exists)(?:[:/"\s]|$)|(?:redirect|exp)=)/gi;
 
 const encode = (text: string): number[] => [...new TextEncoder().encode(text)];
 
@@ -45,9 +49,7 @@ function quote(octets: readonly number[]): string {
 export function quotedText(typed: string, isSplit: boolean): string | InputError {
   const lines = typed.trim().replace(/^[“„](.*)[”“]$/s, '"$1"');
   const isQuoted = BEGINS_QUOTED.test(lines);
-  // Lines are joined as they are: a space at the end of one separates the words of SPF, and a key
-  // has none.
-  const text = (isQuoted ? lines.replace(QUOTED_OR_COMMENT, "$1") : lines).replace(/\r?\n/g, "");
+  const text = joinLines(isQuoted ? lines.replace(QUOTED_OR_COMMENT, "$1") : lines);
 
   const strings = isQuoted ? parseQuotedStrings(text) : [encode(text)];
   if (strings === null)
@@ -60,6 +62,17 @@ export function quotedText(typed: string, isSplit: boolean): string | InputError
     ),
   );
   return parts.map(quote).join(" ");
+}
+
+/**
+ * Joins lines without a space, as a key needs. The terms of SPF need a plain one, which mail
+ * programs drop at the end of a line, and web pages turn into a no-break space.
+ */
+function joinLines(text: string): string {
+  const spaced = BEGINS_SPF.test(text)
+    ? text.replace(BREAK_BEFORE_SPF_TERM, " ").replaceAll("\u00a0", " ")
+    : text;
+  return spaced.replace(/\r?\n/g, "");
 }
 
 /** Removes quotes and escapes, but only if typing the result would give the same record. */
