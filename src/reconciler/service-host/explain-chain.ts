@@ -39,5 +39,6 @@ export function explainChain(
 
   const note = `;; With a client subnet the reply ends here. The resolver asks the zone ${next.zone} for ${target}`;
   const replyText = `${first.replyText.trimEnd()}\n\n${note}\n${next.replyText}`;
-  return { ...chain, steering, hints, ...(reflected && { reflected }), replyText };
+  const bothReplies = { replyText, answers: [...(first.answers ?? []), ...(next.answers ?? [])] };
+  return { ...chain, ...bothReplies, steering, hints, ...(reflected && { reflected }) };
 }

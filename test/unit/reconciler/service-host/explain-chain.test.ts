@@ -17,11 +17,12 @@ test("a CNAME into another zone is explained with its own zone, and its target's
   };
 
   for (const client of [{ client: "44.1.2.3" }, { subnet: "44.1.2.3/24" }, { region: "US" }]) {
-    const { zone, serial, steering, replyText, subnet } = await explain(
+    const { zone, serial, steering, replyText, subnet, answers } = await explain(
       "shop.plain.example",
       client,
     );
     assert.deepEqual([zone, serial, steering?.region], ["plain.example.", 2, "NA/US"]);
+    assert.deepEqual(answers, ["www.example.org.", "198.51.100.1"]);
     assert.match(replyText, /CNAME\s+www\.example\.org\..*198\.51\.100\.1/s);
     assert.equal(/The resolver asks the zone example\.org/.test(replyText), subnet !== "");
   }
