@@ -54,8 +54,11 @@ function noSchemas(): never {
   throw new Breach("a route has a schema for fastify");
 }
 
-/** Creates the application. It does not listen yet. */
-export function createApp(options: AppOptions): FastifyInstance {
+/**
+ * Creates the application. It does not listen yet. Adding the routes takes a tenth of a server's start, so it waits
+ * for the first request, and is skipped if `closing` aborts before. Listen with `app.server`: `app.listen` would not wait.
+ */
+export function createApp(options: AppOptions, closing?: AbortSignal): FastifyInstance {
   const { address } = options;
   const app = fastify({
     logger: false,
@@ -65,7 +68,6 @@ export function createApp(options: AppOptions): FastifyInstance {
     bodyLimit: BODY_MAX,
     requestTimeout: REQUEST_TIMEOUT_MS,
     keepAliveTimeout: IDLE_TIMEOUT_MS,
-    forceCloseConnections: true,
     http: {
       maxHeaderSize: HEADERS_MAX,
       headersTimeout: REQUEST_TIMEOUT_MS,
@@ -77,33 +79,62 @@ export function createApp(options: AppOptions): FastifyInstance {
       send(reply, problemReply(error.statusCode ?? 400, error.message));
     },
   });
+  getReadyAtFirstRequest(app);
   boundConnections(app.server, CONNECTIONS_MAX);
   app.removeAllContentTypeParsers();
 
   // The caller of each admitted request. A request on the control socket has none, and counts as
   // its owner.
   const callers = new WeakMap<FastifyRequest, Caller>();
-  const withoutBody = servedRoutes.filter(
-    ({ body, upload }) => body === null && upload === undefined,
-  );
   const browsers = watchBrowserRequests(app, options.onBrowserRequest);
   if (address !== null) admitCallers(app, address, options, callers, browsers);
   app.addHook("onRequest", beforeBody);
+  // The option `forceCloseConnections` would apply only after `app.listen`.
+  app.addHook("preClose", async () => app.server.closeAllConnections());
 
+  app.register(async (inner) => {
+    if (!closing?.aborted) addRoutes(inner, options, callers);
+  });
+  handleErrors(app, options);
+  return app;
+}
+
+/** Holds requests until fastify has run its plug-ins, and makes it run them at the first one. */
+function getReadyAtFirstRequest(app: FastifyInstance): void {
+  let isReady = false;
+  app.server.removeAllListeners("request").on("request", (request, response) => {
+    if (isReady) return app.routing(request, response);
+    app.ready().then(() => {
+      isReady = true;
+      app.routing(request, response);
+    }, throwLater);
+  });
+}
+
+function addRoutes(
+  app: FastifyInstance,
+  options: AppOptions,
+  callers: WeakMap<FastifyRequest, Caller>,
+): void {
+  const withoutBody = servedRoutes.filter(
+    ({ body, upload }) => body === null && upload === undefined,
+  );
   for (const row of withoutBody) addRoute(app, row, options, callers);
   // Each kind of body gets a fastify context of its own, so that its parser does not apply to the
   // other routes.
-  app.register(async (inner) => {
+  app.register((inner, _options, registered) => {
     // The text is parsed later, when the work queue runs the request.
     inner.addContentTypeParser("application/json", { parseAs: "string" }, (_, text, done) =>
       done(null, text),
     );
     for (const row of routes) if (row.body !== null) addRoute(inner, row, options, callers);
+    registered();
   });
-  app.register(async (inner) => {
+  app.register((inner, _options, registered) => {
     inner.addContentTypeParser("*", (_, content, done) => done(null, content));
     for (const row of servedRoutes)
       if (row.upload !== undefined) addRoute(inner, row, options, callers);
+    registered();
   });
 
   // `rights: "own"` opens a route to callers that are limited to zones.
@@ -116,9 +147,6 @@ export function createApp(options: AppOptions): FastifyInstance {
     return send(reply, signInReply(caller, (request.query as Params)["role"]));
   });
   addOidcSignIn(app, options);
-
-  handleErrors(app, options);
-  return app;
 }
 
 function addOidcSignIn(app: FastifyInstance, options: AppOptions): void {

@@ -12,6 +12,7 @@
  *   V3  Either all requested listeners are open or none is, unless the caller handles missing ones
  *       (`onMissing`). These are opened as soon as that is possible.
  */
+import { once } from "node:events";
 import { chmodSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import type { FastifyInstance } from "fastify";
@@ -67,11 +68,11 @@ export interface Api {
   close(): Promise<void>;
 }
 
-/**
- * Opens one listener and returns its address. It adds its app to `created` even if it then fails,
- * so that the app can be closed.
- */
-type Opener = (created: FastifyInstance[]) => Promise<string>;
+/** Opens one listener and returns its address. */
+type Opener = (addApp: AddApp) => Promise<string>;
+
+/** Creates the app of a listener, which is closed again if the listener cannot be opened. */
+type AddApp = (address: AppOptions["address"]) => FastifyInstance;
 
 /**
  * Opens the listeners. If one cannot be opened, it rejects with a message for the operator: a
@@ -93,8 +94,13 @@ export async function startApi(options: ApiOptions): Promise<Api> {
   // Tries once to open a listener. After a failure it closes the app, and throws.
   const attempt = async (opener: Opener): Promise<void> => {
     const created: FastifyInstance[] = [];
+    const addApp: AddApp = (address) => {
+      const app = createApp({ ...options, address }, closing.signal);
+      created.push(app);
+      return app;
+    };
     try {
-      addresses.push(await opener(created));
+      addresses.push(await opener(addApp));
       apps.push(...created);
     } catch (error) {
       await created[0]?.close();
@@ -123,8 +129,8 @@ export async function startApi(options: ApiOptions): Promise<Api> {
     });
 
   try {
-    if (listen !== null) await open((created) => openTcp(options, listen, created));
-    if (socketPath !== null) await open((created) => openSocket(options, socketPath, created));
+    if (listen !== null) await open((addApp) => openTcp(options, listen, addApp));
+    if (socketPath !== null) await open((addApp) => openSocket(socketPath, addApp));
   } catch (error) {
     await close();
     throw error;
@@ -135,7 +141,7 @@ export async function startApi(options: ApiOptions): Promise<Api> {
 async function openTcp(
   options: ApiOptions,
   { host, port }: { readonly host: string; readonly port: number },
-  apps: FastifyInstance[],
+  addApp: AddApp,
 ): Promise<string> {
   const isLocal = isLoopbackAddress(host);
   if (!isLocal && (options.access ?? null) === null) {
@@ -144,8 +150,7 @@ async function openTcp(
     );
   }
 
-  const app = createApp({ ...options, address: host });
-  apps.push(app);
+  const app = addApp(host);
   try {
     const url = await listenOn(app, host, port);
     return isLocal ? url : url.replace(/^http:/, "https:");
@@ -160,33 +165,27 @@ async function openTcp(
  * to 0.0.0.0.
  */
 async function listenOn(app: FastifyInstance, host: string, port: number): Promise<string> {
-  // Fastify names the first address of the machine instead of a wildcard.
   const buildUrl = (address: string): string => {
     const { port: bound } = app.server.address() as { readonly port: number };
     return `http://${address.includes(":") ? `[${address}]` : address}:${bound}`;
   };
 
   try {
-    await app.listen({ host, port });
+    await once(app.server.listen({ host, port }), "listening");
     return buildUrl(host);
   } catch (error) {
     const { code = "" } = error as NodeJS.ErrnoException;
     if (host !== "::" || !["EAFNOSUPPORT", "EADDRNOTAVAIL"].includes(code)) throw error;
-    await app.listen({ host: "0.0.0.0", port });
+    await once(app.server.listen({ host: "0.0.0.0", port }), "listening");
     return buildUrl("0.0.0.0");
   }
 }
 
-async function openSocket(
-  options: ApiOptions,
-  path: string,
-  apps: FastifyInstance[],
-): Promise<string> {
+async function openSocket(path: string, addApp: AddApp): Promise<string> {
   await freeSocketPath(path);
-  const app = createApp({ ...options, address: null });
-  apps.push(app);
+  const app = addApp(null);
   try {
-    await app.listen({ path });
+    await once(app.server.listen({ path }), "listening");
   } catch (error) {
     throw new Error(`cannot listen on ${path}: ${(error as Error).message}`);
   }
