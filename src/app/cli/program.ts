@@ -30,7 +30,11 @@ import { commandSets, exitRows, verbGroups, verbs } from "./verbs.ts";
  * Creates the parser. `await createProgram(actions).parseAsync()` runs it on this process, sets the
  * exit code, and ends the process only for help, versions and usage errors.
  */
-export function createProgram(actions: Actions, terminal: Terminal = processTerminal()): Command {
+export function createProgram(
+  actions: Actions,
+  terminal: Terminal = processTerminal(),
+  rows: readonly Verb[] = verbs,
+): Command {
   const program = new Command("azimuth")
     .version(actions.version, "-v, --version", "print the version")
     .helpOption("-h, --help", "print this help")
@@ -52,7 +56,7 @@ export function createProgram(actions: Actions, terminal: Terminal = processTerm
   });
 
   const groups = new Map<string, Command>();
-  for (const row of verbs) {
+  for (const row of rows) {
     const [first, second] = row.name.split(" ") as [string, string?];
     if (second === undefined) {
       const command = program.command(first);
@@ -89,7 +93,11 @@ export async function runProgram(
 
   let words = rewriteHelpArgs(args);
   for (const { prepare } of commandSets) words = prepare?.(words) ?? words;
-  await createProgram(actions, recording).parseAsync(words, { from: "user" });
+  // All commands are needed only to suggest one.
+  const named = verbs.filter(({ name }) => name.split(" ")[0] === words[0]);
+  await createProgram(actions, recording, named.length > 0 ? named : verbs).parseAsync(words, {
+    from: "user",
+  });
   return code;
 }
 

@@ -48,6 +48,8 @@ export interface ApiAddress {
   readonly port: number;
 }
 
+export type FindApiAddress = () => Promise<ApiAddress | null>;
+
 /** A server on another machine. */
 export interface RemoteServer {
   /** `https://ns1.example.org:8443`; may have a path, for a proxy in front. */
@@ -107,18 +109,21 @@ function buildChangeHeaders(
 
 /**
  * Sends one request to the server on this machine. A server whose state folder cannot be written
- * has no control socket. It is then reached at `address`, and answers only if `socketPath` would be
+ * has no control socket. It is then reached at its address, and answers only if `socketPath` would be
  * its own.
  */
 export async function askServer<T>(
   socketPath: string,
   call: ApiCall<T>,
-  address: ApiAddress | null = null,
+  findAddress: FindApiAddress | null = null,
   user = "",
 ): Promise<ServerReply<T>> {
   const changeHeaders = buildChangeHeaders(call, user);
   const reply = await send({ socketPath, headers: changeHeaders }, call);
-  if (address === null || reply.kind !== "unreachable" || !reply.isMissing) return reply;
+  if (reply.kind !== "unreachable" || !reply.isMissing) return reply;
+
+  const address = (await findAddress?.()) ?? null;
+  if (address === null) return reply;
 
   const headers = { ...changeHeaders, [SOCKET_HEADER]: encodeURIComponent(socketPath) };
   const fallbackReply = await send({ ...address, headers }, call);

@@ -118,8 +118,8 @@ async function withSocket<Own>(
 
   const socketPath = await actions.controlSocket(chosen.path);
   if (socketPath !== null) {
-    const apiAddress = (await actions.apiAddress?.(chosen.path)) ?? null;
-    return run({ ...call, socketPath, apiAddress, serverConfig: chosen.path });
+    const findApiAddress = async () => (await actions.apiAddress?.(chosen.path)) ?? null;
+    return run({ ...call, socketPath, findApiAddress, serverConfig: chosen.path });
   }
 
   const config = printable(chosen.path);

@@ -7,9 +7,9 @@ import type { ApiCall } from "../../base/common/api.ts";
 import { findServerPid } from "../threads/claim.ts";
 
 import {
-  type ApiAddress,
   askRemote,
   askServer,
+  type FindApiAddress,
   type RemoteServer,
   type ServerReply,
 } from "./client.ts";
@@ -21,8 +21,8 @@ export interface ServerContext<Own = unknown> extends VerbContext<Own> {
   readonly socketPath: string;
   /** The configuration by which the socket was found. */
   readonly serverConfig?: string;
-  /** Tried if the socket does not exist. */
-  readonly apiAddress?: ApiAddress | null;
+  /** Called only if the socket does not exist, because it checks the configuration. */
+  readonly findApiAddress?: FindApiAddress;
   /** A server on another machine, which is used instead of the socket. */
   readonly remote?: RemoteServer | null;
 }
@@ -66,7 +66,7 @@ const NO_SOCKET =
 
 /** Sends one request, and prints nothing. It waits for a server that is starting. */
 export async function request<T>(
-  { terminal, socketPath, apiAddress, remote = null }: ServerContext,
+  { terminal, socketPath, findApiAddress, remote = null }: ServerContext,
   call: ApiCall<T>,
 ): Promise<ServerReply<T>> {
   const user = call.method === "GET" ? "" : terminal.user();
@@ -77,8 +77,7 @@ export async function request<T>(
   // one is audited.
   let refusal: ServerReply<never> | undefined;
   for (;;) {
-    const address = refusal ? null : apiAddress;
-    const reply = await askServer(socketPath, call, address, user);
+    const reply = await askServer(socketPath, call, refusal ? null : findApiAddress, user);
     if (reply.kind !== "unreachable" || !reply.isMissing) return reply;
 
     refusal ??= reply.refusal;

@@ -42,7 +42,11 @@ async function listen(t: TestContext, where: object, status: number, onRequest =
 async function upgrade(t: TestContext, socketPath: string, onRefusal?: () => void) {
   const host = "127.0.0.1";
   const { port } = (await listen(t, { host, port: 0 }, 403, onRefusal)).address();
-  const context = { terminal: { user: () => "" }, socketPath, apiAddress: { host, port } };
+  const context = {
+    terminal: { user: () => "" },
+    socketPath,
+    findApiAddress: async () => ({ host, port }),
+  };
   return request(context, apiCall("upgrade"));
 }
 
