@@ -7,12 +7,11 @@
  * (autogroup, see sched(7)), so priorities then count only within one file.
  */
 import { existsSync } from "node:fs";
-import { isMainThread } from "node:worker_threads";
 
 const SETSID = "/usr/bin/setsid";
 const { NODE_TEST_CONTEXT, AZIMUTH_TEST_SESSION } = process.env;
 
-if (isMainThread && NODE_TEST_CONTEXT !== undefined && existsSync(SETSID)) {
+if (NODE_TEST_CONTEXT !== undefined && existsSync(SETSID)) {
   if (AZIMUTH_TEST_SESSION === undefined) {
     const command = [SETSID, process.execPath, ...process.execArgv, ...process.argv.slice(1)];
     process.execve(SETSID, command, { ...process.env, AZIMUTH_TEST_SESSION: `${process.pid}` });

@@ -13,7 +13,7 @@ export function readProcessorSecs() {
 
 export const timesFile = process.env.AZIMUTH_TEST_TIMES;
 if (timesFile !== undefined) {
-  // Threads and forked processes inherit this import, and are counted already.
+  // Forked processes inherit this import, and are counted already.
   delete process.env.AZIMUTH_TEST_TIMES;
   const [, file] = process.argv;
   process.on("exit", () => {

@@ -83,11 +83,7 @@ const events = run({
   concurrency: Number(jobs),
   timeout: suite === "long" ? TIMEOUT_MS.long : TIMEOUT_MS.usual,
   signal: interruption.signal,
-  execArgv: [
-    ...ENGINE_FLAGS,
-    `--import=${import.meta.resolve("./own-session.mjs")}`,
-    `--import=${import.meta.resolve("./processor-time.mjs")}`,
-  ],
+  execArgv: [...ENGINE_FLAGS, `--require=${join(import.meta.dirname, "preload.cjs")}`],
   ...(coverage && COVERAGE),
 });
 
