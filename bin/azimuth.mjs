@@ -12,11 +12,13 @@
  * nobody would notice after an update of the checkout. An installed package has the compiled command
  * line alone, since Node reads no types below node_modules.
  */
-import { closeSync, existsSync } from "node:fs";
 import * as module from "node:module";
-import { constants } from "node:os";
 import { dirname, join, sep } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+
+// An `import` looks at every name of a module, and so loads what stands behind some of them.
+const require = module.createRequire(import.meta.url);
+const { closeSync, existsSync } = require("node:fs");
 
 /** The same as `engines` in package.json. */
 const NEEDED = [22, 18];
@@ -54,7 +56,7 @@ function fail(text) {
 function packagedNode() {
   const candidates = [join(root, "node_modules/node/bin/node")];
   try {
-    const manifest = module.createRequire(import.meta.url).resolve("node/package.json");
+    const manifest = require.resolve("node/package.json");
     candidates.push(join(dirname(manifest), "bin/node"));
   } catch {
     // The package is not installed: the first candidate decides.
@@ -83,12 +85,12 @@ async function startInstead(binary) {
   }
   child.on("error", (error) => fail(`cannot start ${binary}: ${error.message}`));
   child.on("exit", (code, signal) => {
-    process.exit(signal === null ? code : 128 + constants.signals[signal]);
+    process.exit(signal === null ? code : 128 + require("node:os").constants.signals[signal]);
   });
 }
 
 /**
- * Keeps what Node makes of the program beside the program, which saves a quarter of its start. Not
+ * Keeps what Node makes of the sources beside them, which saves a quarter of the start. Not
  * in the state folder or a temporary one: what lies there is run, so it belongs where only those write
  * who may write the program. Where nobody may, there is none.
  */
@@ -138,7 +140,8 @@ async function runHere() {
   }
   const entry = fromSource ? source : compiled;
   if (!existsSync(entry)) fail(`neither ${compiled} nor ${source} exists: install Azimuth again`);
-  keepCompiled(join(root, fromSource ? "node_modules/.cache/azimuth" : "dist/.cache"));
+  // The compiled program keeps its own cache (workers/loader.ts).
+  if (fromSource) keepCompiled(join(root, "node_modules/.cache/azimuth"));
   const { main } = await import(pathToFileURL(entry).href);
   const code = await main(process.argv.slice(2));
   if (typeof code === "number") process.exitCode = code;

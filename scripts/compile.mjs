@@ -5,18 +5,20 @@
  *
  * Each thread of the server reads its program for itself. The packages that it uses have six hundred
  * small files, which cost a thread more time than its own work until the first answer: what is made
- * here are few files, with the packages in them. THIRD-PARTY-NOTICES.txt has their licences.
+ * here are few files, with the packages in them. THIRD-PARTY-NOTICES.txt has their licences. They are
+ * scripts (compile-scripts.mjs) in src/shared, and the file of an entry only names its script.
  *
  * A module of which a thread uses no export is left out of its program, unless `sideEffects` in package.json
  * lists it. Otherwise one imported constant could make a thread build all schemas of the configuration.
  *
  * Plain JavaScript, because `npm install` may run it with a Node that cannot read types.
  */
-import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join, relative, resolve } from "node:path";
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename, dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { buildConsole } from "./build-console.mjs";
+import { describeEntry, HOST, moduleToScript } from "./compile-scripts.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
@@ -45,7 +47,7 @@ const ENTRIES = [
   "workers/impact.ts",
 ];
 
-/** Entries keep the paths that they have in released packages, which are two folders deep like those of the threads. */
+/** Entries keep the paths that they have in released packages. */
 const COMPILED_NAMES = {
   "src/app/server/main.ts": "src/server/main",
   "src/runtime/dataplane/native.ts": "src/dataplane/native",
@@ -60,32 +62,23 @@ const UNUSED = [
   "@fastify/fast-json-stringify-compiler",
   "light-my-request",
 ];
-/** Packages in the older format call it, and a module has none. */
-const REQUIRE =
-  'import { createRequire as requireFrom } from "node:module"; const require = requireFrom(import.meta.url);';
+/** Runs the scripts. */
+const LOADER = "workers/loader";
 /** Lists the packages in the program, so that a test can tell whether all are credited. */
 const BUNDLED = "bundled-packages.txt";
 
-/**
- * Takes what the program needs of Node by `require`: an `import` looks at every name of a module, and so
- * loads what stands behind some of them, in each thread anew.
- */
-const requireBuiltins = {
-  name: "require-builtins",
+/** Prepares the sources for `moduleToScript`, which finds only the imports that the bundler lists. */
+const prepareSources = {
+  name: "prepare-sources",
   setup({ onLoad }) {
     onLoad({ filter: /\/(?:src|workers)\/.*\.ts$/ }, ({ path }) => {
       const text = readFileSync(path, "utf8");
-      return { contents: text.replace(BUILTIN_IMPORT, requireInstead), loader: "ts" };
+      if (/^export let /m.test(text)) throw new Error(`${path}: an export must be constant`);
+      return { contents: text.replace(COMPUTED_IMPORT, `await ${HOST}.import(`), loader: "ts" };
     });
   },
 };
-const BUILTIN_IMPORT = /^import \{([^}]*)\} from ("node:[^"]+");/gm;
-
-function requireInstead(_statement, list, from) {
-  const names = list.split(",").map((name) => name.trim());
-  const values = names.filter((name) => name !== "" && !name.startsWith("type "));
-  return `const { ${values.join(", ").replaceAll(" as ", ": ")} } = require(${from});`;
-}
+const COMPUTED_IMPORT = /await import\((?=\w)/g;
 
 /**
  * Fastify requires these at its start, for servers and plug-ins that the API does not have. They stay in the
@@ -106,11 +99,19 @@ const deferForFastify = {
   },
 };
 
-/** By entry: its core, the module that it imports on demand and that has most of its program. */
-const CORES = {
-  "src/app/server/main.ts": "src/app/server/actions.ts",
-  "workers/control/index.ts": "workers/control/run.ts",
-};
+/**
+ * Returns the core that is loaded before `importer` runs, or null. A core is a module that an entry imports on demand, and
+ * that has most of its program.
+ */
+function findCore(entry, importer) {
+  // These choose which core is needed.
+  if (importer === entry || importer === "src/app/server/actions.ts") return null;
+  if (entry === "workers/control/index.ts") return "workers/control/run.ts";
+  if (entry !== "src/app/server/main.ts") return null;
+  return importer.startsWith("src/app/server/")
+    ? "src/app/server/serve.ts"
+    : "src/app/cli/program.ts";
+}
 
 /**
  * The bundler makes one file of the modules that the same `import()` calls lead to. Each call uses another
@@ -119,14 +120,18 @@ const CORES = {
  */
 function keepTogether(entry) {
   const setup = ({ onLoad, onResolve }) => {
-    if (!(entry in CORES)) return;
+    if (findCore(entry, "") === null) return;
     onResolve({ filter: /^\..*\.ts$/ }, ({ kind, importer, path, resolveDir }) => {
-      // The entry itself chooses whether the core is needed.
-      if (kind !== "dynamic-import" || importer === join(root, entry)) return null;
-      return { path: relative(root, join(resolveDir, path)), namespace: "on-demand" };
+      const core = kind === "dynamic-import" ? findCore(entry, relative(root, importer)) : null;
+      if (core === null) return null;
+      return {
+        path: relative(root, join(resolveDir, path)),
+        namespace: "on-demand",
+        suffix: `?${core}`,
+      };
     });
-    onLoad({ filter: /./, namespace: "on-demand" }, ({ path }) => ({
-      contents: `import "./${CORES[entry]}"; export * from "./${path}";`,
+    onLoad({ filter: /./, namespace: "on-demand" }, ({ path, suffix }) => ({
+      contents: `import "./${suffix.slice(1)}"; export * from "./${path}";`,
       resolveDir: root,
     }));
   };
@@ -142,36 +147,60 @@ export async function compile(folder = join(root, "dist")) {
   const options = {
     absWorkingDir: root,
     outdir: folder,
-    // As deep as the entries, since some look for their neighbours from where they stand.
-    chunkNames: "src/shared/[name]-[hash]",
     bundle: true,
-    splitting: true,
-    external: [...OUTSIDE, ...UNUSED],
-    banner: { js: REQUIRE },
-    metafile: true,
+    platform: "node",
+    target: `node${engines.node.replace(/[^\d.]/g, "")}`,
     // Each thread reads its text and keeps it, at two bytes a character if one comment is not ASCII.
     // Names stay, for stacks and profiles.
     minifyWhitespace: true,
     lineLimit: 160,
-    platform: "node",
-    format: "esm",
-    target: `node${engines.node.replace(/[^\d.]/g, "")}`,
     logLevel: "warning",
   };
+
   // One by one: what several threads need would else be in a hundred small files, and a thread takes
   // longer to find and open these than to read what they hold.
-  const built = await Promise.all(
-    ENTRIES.map((one) =>
-      build({
-        ...options,
-        entryPoints: [{ in: one, out: COMPILED_NAMES[one] ?? one.replace(/\.ts$/, "") }],
-        plugins: [requireBuiltins, deferForFastify, keepTogether(one)],
-      }),
-    ),
-  );
+  const inputs = await Promise.all(ENTRIES.map((entry) => compileEntry(entry, options)));
+  await build({ ...options, entryPoints: [{ in: `${LOADER}.ts`, out: LOADER }], format: "cjs" });
+  // A thread that begins with a module would first load Node's loader of modules.
+  writeFileSync(join(folder, "workers/package.json"), '{ "type": "commonjs" }\n');
+
   cpSync(join(root, "data"), join(folder, "data"), { recursive: true });
-  const inputs = built.flatMap(({ metafile }) => Object.keys(metafile.inputs));
-  writeFileSync(join(folder, BUNDLED), `${packageFolders(inputs).join("\n")}\n`);
+  writeFileSync(join(folder, BUNDLED), `${packageFolders(inputs.flat()).join("\n")}\n`);
+}
+
+/** Writes the file of an entry, and its scripts. Returns the files that they are made of. */
+async function compileEntry(entry, options) {
+  const name = COMPILED_NAMES[entry] ?? entry.replace(/\.ts$/, "");
+  const { metafile, outputFiles } = await build({
+    ...options,
+    entryPoints: [{ in: entry, out: name.replaceAll("/", "-") }],
+    entryNames: "src/shared/[name]-[hash]",
+    chunkNames: "src/shared/[name]-[hash]",
+    format: "esm",
+    splitting: true,
+    external: [...OUTSIDE, ...UNUSED],
+    define: { "import.meta": HOST },
+    plugins: [prepareSources, deferForFastify, keepTogether(entry)],
+    metafile: true,
+    write: false,
+  });
+
+  for (const { path, text } of outputFiles) {
+    const { entryPoint, imports, exports } = metafile.outputs[relative(root, path)];
+    const isEntry = entryPoint === entry;
+    writeWithFolder(path, moduleToScript(text, imports, isEntry && exports.length === 0));
+    if (!isEntry) continue;
+
+    const loader = `${"../".repeat(name.split("/").length - 1)}${LOADER}.js`;
+    const stub = { script: basename(path), exports, loader, isModule: entry in COMPILED_NAMES };
+    writeWithFolder(join(options.outdir, `${name}.js`), describeEntry(stub));
+  }
+  return Object.keys(metafile.inputs);
+}
+
+function writeWithFolder(file, text) {
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file, text);
 }
 
 /** Folders of the packages that any of these files belong to. */

@@ -12,10 +12,12 @@ import {
   globSync,
   mkdirSync,
   readdirSync,
+  readFileSync,
   renameSync,
   rmSync,
   statSync,
 } from "node:fs";
+import { createRequire } from "node:module";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { compileProgram } from "../../bench/support/server.ts";
@@ -36,7 +38,7 @@ function digestOfSources(): string {
       "{src,workers}/**/*.{ts,tsx,css,html}",
       "bin/*",
       "package*.json",
-      "scripts/{compile.mjs,build-console.mjs,gen/world.ts}",
+      "scripts/{compile*.mjs,build-console.mjs,gen/world.ts}",
     ],
     {
       cwd: ROOT,
@@ -72,18 +74,32 @@ function compiledProgram(): string {
 }
 
 const program = compiledProgram();
+const SCRIPTS = join(program, "dist/src/shared");
 
 /** Coverage does not see which lines of the sources the compiled program runs. */
 const usesSources = process.env["NODE_V8_COVERAGE"] !== undefined;
 
-/** The exports of a file that the compiler names, or of one that it puts among the shared ones. */
-async function importCompiled<T>(pattern: string, source: string): Promise<T> {
+/** The exports of the script whose name begins with `name`, or of its source. */
+async function importCompiled<T>(name: string, source: string): Promise<T> {
   if (usesSources) return import(pathToFileURL(join(ROOT, "src", source)).href);
 
-  const [file] = globSync(pattern, { cwd: join(program, "dist/src") });
-  if (file === undefined) throw new Error(`the compiled program has no ${pattern}`);
-  return (await import(pathToFileURL(join(program, "dist/src", file)).href)) as T;
+  const [script] = globSync(`${name}-*.js`, { cwd: SCRIPTS });
+  if (script === undefined) throw new Error(`the compiled program has no ${name}`);
+  return createRequire(import.meta.url)(join(program, "dist/workers/loader.js")).load(script) as T;
 }
+
+/** Names the scripts that are loaded with the one whose name begins with `name`, and that one. */
+export function listScripts(name: string): readonly string[] {
+  const names = new Set(globSync(`${name}*.js`, { cwd: SCRIPTS }));
+  if (names.size === 0) throw new Error(`the compiled program has no ${name}`);
+  for (const script of names) {
+    for (const [, loaded] of readScript(script).matchAll(/__host\.load\("(.*?)"/g))
+      names.add(loaded!);
+  }
+  return [...names];
+}
+
+export const readScript = (name: string): string => readFileSync(join(SCRIPTS, name), "latin1");
 
 /** The folder `dist` of the program. */
 export const COMPILED = join(program, "dist");
@@ -96,7 +112,7 @@ export function workerEntry(name: string): URL {
 }
 /** Starts a server in this process. */
 export const { start } = await importCompiled<{ readonly start: typeof Start }>(
-  "server/main.js",
+  "src-server-main",
   "app/server/main.ts",
 );
 
@@ -106,12 +122,9 @@ export async function commandLine(): Promise<{
   readonly createActions: typeof CreateActions;
 }> {
   return {
-    ...(await importCompiled<{ runProgram: typeof RunProgram }>(
-      "shared/program-*.js",
-      "app/cli/program.ts",
-    )),
+    ...(await importCompiled<{ runProgram: typeof RunProgram }>("program", "app/cli/program.ts")),
     ...(await importCompiled<{ createActions: typeof CreateActions }>(
-      "shared/actions-*.js",
+      "actions",
       "app/server/actions.ts",
     )),
   };

@@ -14,6 +14,7 @@ import { isOneBatch } from "../../src/reconciler/compile/batches.ts";
 import { isQuickMap } from "../../src/reconciler/compile/folded-file.ts";
 import { beginPool, HELPER_SIZE_MIN } from "../../src/reconciler/compile/pool.ts";
 import { guardThread } from "../../src/runtime/telemetry/guard.ts";
+import { locateEntry } from "../../src/runtime/threads/entries.ts";
 import type {
   ConfigurationOrder,
   ControlCommand,
@@ -25,13 +26,12 @@ import { KNOWN_ZONES_NAME } from "../../src/state/files/known-zones.ts";
 guardThread("control");
 
 const port = parentPort!;
-const extension = import.meta.url.endsWith(".ts") ? "ts" : "js";
-const compiler = new URL(`../compiler.${extension}`, import.meta.url);
-const strategy = new URL(`../strategy/index.${extension}`, import.meta.url);
-const database = new URL(`../databases/index.${extension}`, import.meta.url);
-const trial = new URL(`../trial.${extension}`, import.meta.url);
-const impact = new URL(`../impact.${extension}`, import.meta.url);
-const discovery = new URL(`../discovery/index.${extension}`, import.meta.url);
+const compiler = locateEntry("compiler");
+const strategy = locateEntry("strategy/index");
+const database = locateEntry("databases/index");
+const trial = locateEntry("trial");
+const impact = locateEntry("impact");
+const discovery = locateEntry("discovery/index");
 
 const queuedCommands: ControlCommand[] = [];
 let handle = (command: ControlCommand): void => void queuedCommands.push(command);

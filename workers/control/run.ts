@@ -124,7 +124,7 @@ export async function runControl(
 }
 
 function releaseMemory(): void {
-  // Node.js keeps the cached code of each module until it is flushed.
+  // Run from the sources, Node.js keeps the cached code of each module until it is flushed.
   flushCompileCache();
   trimMemory();
 }

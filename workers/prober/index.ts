@@ -21,6 +21,7 @@ import { startOutsideProbes } from "../../src/features/verdicts/runner.ts";
 import { createTlsContextCache } from "../../src/runtime/net/authorities.ts";
 import { createSecretHeaderCache, createTokenCache } from "../../src/runtime/net/token-file.ts";
 import { guardThread } from "../../src/runtime/telemetry/guard.ts";
+import { locateEntry } from "../../src/runtime/threads/entries.ts";
 import { findOwnKind } from "../../src/steering/discovery/addresses.ts";
 import type { ControlTarget, ProbeTarget } from "../../src/steering/health/types.ts";
 import type { ProbeResult } from "../../src/steering/plugins/probe.ts";
@@ -47,10 +48,9 @@ const probes = startProbes({
   loadIcmp: async () => (await import("../../src/runtime/dataplane/icmp.ts")).createIcmpOpener(),
 });
 
-const launcher = `../launcher.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`;
 const outsideProbes = startOutsideProbes({
   folder: commandsFolder,
-  launcher: fileURLToPath(new URL(launcher, import.meta.url)),
+  launcher: fileURLToPath(locateEntry("launcher")),
 });
 
 /** Addresses of this machine, and when they were read. */

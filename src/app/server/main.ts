@@ -15,7 +15,7 @@ import type { Daemon } from "./supervisor.ts";
 /** Starts the server of `configFile`. Rejects with a message for the operator. */
 export async function start(configFile: string): Promise<Daemon> {
   stopIdleCollections();
-  return (await import("./actions.ts")).start(configFile);
+  return (await import("./serve.ts")).start(configFile);
 }
 
 export async function main(args: readonly string[]): Promise<number | undefined> {

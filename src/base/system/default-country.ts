@@ -1,16 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the country database that is installed with the program. */
 import { existsSync } from "node:fs";
-import { fileURLToPath } from "node:url";
+import { createRequire } from "node:module";
+import { dirname, join } from "node:path";
 
 /**
  * This database needs no account. Its licence, CC BY 4.0, requires the credit in
  * THIRD-PARTY-NOTICES.txt.
  */
-const DATABASE = "@ip-location-db/geo-whois-asn-country-mmdb/geo-whois-asn-country.mmdb";
+const PACKAGE = "@ip-location-db/geo-whois-asn-country-mmdb";
+const FILE = "geo-whois-asn-country.mmdb";
 
 export function defaultCountryFile(): string {
-  return fileURLToPath(import.meta.resolve(DATABASE));
+  // The path is also needed if the file itself is missing.
+  const manifest = createRequire(import.meta.url).resolve(`${PACKAGE}/package.json`);
+  return join(dirname(manifest), FILE);
 }
 
 /**
@@ -18,5 +22,5 @@ export function defaultCountryFile(): string {
  * Otherwise returns `file`.
  */
 export function movedCountryFile(file: string): string {
-  return file.endsWith(`/${DATABASE}`) && !existsSync(file) ? defaultCountryFile() : file;
+  return file.endsWith(`/${PACKAGE}/${FILE}`) && !existsSync(file) ? defaultCountryFile() : file;
 }

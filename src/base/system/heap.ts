@@ -52,7 +52,22 @@ export function sizeHeap(kind: ThreadKind): ResourceLimits {
  * A value on the command line of Node.js stays in force.
  */
 export function limitHeapGrowth(): void {
+  setHeapGrowth(chooseBounds(measureSize()).growthPercent);
+}
+
+/** Runs `work` with V8's flags as they were before `limitHeapGrowth`. */
+export function withoutGrowthLimit<T>(work: () => T): T {
+  setHeapGrowth(0);
+  try {
+    return work();
+  } finally {
+    limitHeapGrowth();
+  }
+}
+
+/** Zero is V8's default, and leaves the growth to it. */
+function setHeapGrowth(percent: number): void {
   const flag = "--heap-growing-percent=";
   if (process.execArgv.some((word) => word.startsWith(flag))) return;
-  setFlagsFromString(`${flag}${chooseBounds(measureSize()).growthPercent}`);
+  setFlagsFromString(`${flag}${percent}`);
 }

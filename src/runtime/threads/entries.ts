@@ -23,26 +23,26 @@ export interface Entries {
   readonly store: URL;
 }
 
-/**
- * Returns the entries in `workers/`: `.ts` files in the sources, `.js` files in compiled output.
- */
-export function threadEntries(): Entries {
+/** Returns an entry in `workers/`: a `.ts` file in the sources, a `.js` file in compiled output. */
+export function locateEntry(name: string): URL {
   // The compiled program is one folder higher than its sources.
   const [root, extension] = import.meta.url.endsWith(".ts") ? ["../../..", "ts"] : ["../..", "js"];
-  const entry = (name: string): URL =>
-    new URL(`${root}/workers/${name}.${extension}`, import.meta.url);
+  return new URL(`${root}/workers/${name}.${extension}`, import.meta.url);
+}
+
+export function threadEntries(): Entries {
   return {
-    udp: entry("udp/index"),
-    stream: entry("stream/index"),
-    control: entry("control/index"),
-    prober: entry("prober/index"),
-    failover: entry("failover"),
-    transfer: entry("transfer/index"),
-    strategy: entry("strategy/index"),
-    verifier: entry("verifier"),
-    xdp: entry("xdp/index"),
-    raft: entry("cluster/index"),
-    store: entry("store"),
+    udp: locateEntry("udp/index"),
+    stream: locateEntry("stream/index"),
+    control: locateEntry("control/index"),
+    prober: locateEntry("prober/index"),
+    failover: locateEntry("failover"),
+    transfer: locateEntry("transfer/index"),
+    strategy: locateEntry("strategy/index"),
+    verifier: locateEntry("verifier"),
+    xdp: locateEntry("xdp/index"),
+    raft: locateEntry("cluster/index"),
+    store: locateEntry("store"),
   };
 }
 

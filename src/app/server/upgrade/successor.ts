@@ -3,7 +3,7 @@
 import { spawn } from "node:child_process";
 import { accessSync, constants, existsSync, realpathSync } from "node:fs";
 import { Socket } from "node:net";
-import { dirname, join, resolve } from "node:path";
+import { dirname, join } from "node:path";
 import type { Duplex } from "node:stream";
 import { getSystemErrorName } from "node:util";
 import { reasonOf } from "../../../base/common/reason.ts";
@@ -61,10 +61,6 @@ export function startSuccessor(
   const env: NodeJS.ProcessEnv = { ...process.env };
   // WATCHDOG_PID names this process, and would keep the new one from resetting systemd's watchdog.
   delete env["WATCHDOG_PID"];
-  // The launcher keeps the compile cache beside this program (bin/azimuth.mjs). Another program has
-  // its own.
-  const root = dirname(dirname(resolve(process.argv[1]!)));
-  if (env["NODE_COMPILE_CACHE"]?.startsWith(`${root}/dist`)) delete env["NODE_COMPILE_CACHE"];
 
   const script = program ?? process.argv[1]!;
   const words = [chooseNodeBinary(script, node), ...process.execArgv, script];

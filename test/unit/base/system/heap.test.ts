@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { test } from "node:test";
 import { sizeHeap } from "../../../../src/base/system/heap.ts";
-import { COMPILED } from "../../../support/program.ts";
+import { COMPILED, listScripts, readScript } from "../../../support/program.ts";
 import { read, sources } from "../../../tidy/tree.ts";
 
 test("a cgroup's limit makes heaps smaller, and live data may fill all of it", (t) => {
@@ -29,17 +29,18 @@ test("every thread gets a size for its heap", () => {
 
 test("threads that read no configuration do not build the configuration schemas", () => {
   const hasSchemas = (name: string): boolean =>
-    readFileSync(`${COMPILED}/workers/${name}.js`, "utf8").includes("ZodObject");
-  assert.deepEqual(["transfer/index", "impact"].filter(hasSchemas), []);
+    listScripts(`workers-${name}`).some((script) => readScript(script).includes("ZodObject"));
+  assert.deepEqual(["transfer-index", "impact", "databases-index"].filter(hasSchemas), [
+    "databases-index",
+  ]);
 });
 
 test("the API does not load the modules of servers that it has no use for", () => {
-  const folder = `${COMPILED}/src/shared`;
-  const entry = readdirSync(folder)
+  const entry = readdirSync(`${COMPILED}/src/shared`)
     .filter((name) => name.startsWith("server-"))
-    .find((name) => readFileSync(`${folder}/${name}`, "utf8").includes("startApi"));
+    .find((name) => readScript(name).includes("startApi"));
   const script = `
-    await import("${folder}/${entry}");
+    require("${COMPILED}/workers/loader.js").load("${entry}");
     console.log(process.moduleLoadList.filter((name) => /^NativeModule http2?$/.test(name)).join());`;
   assert.equal(String(execFileSync(process.execPath, ["-e", script])), "NativeModule http\n");
 });

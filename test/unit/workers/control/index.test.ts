@@ -1,30 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { pathToFileURL } from "node:url";
 import { MessageChannel, Worker } from "node:worker_threads";
 import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
 import type { ControlData, ControlReport } from "../../../../src/runtime/threads/messages.ts";
 import { currentRoot } from "../../../../src/serving/table/publish.ts";
 import { loadConfig } from "../../../../src/state/config/load.ts";
 import { createSite, until, zoneText } from "../../../support/daemon.ts";
-import { COMPILED, workerEntry } from "../../../support/program.ts";
-
-/** The file and all that it imports at once. */
-function filesOf(file: URL, found = new Set<string>()): ReadonlySet<string> {
-  if (found.has(file.href)) return found;
-  found.add(file.href);
-  for (const [, path] of readFileSync(file, "utf8").matchAll(/(?:from|import)\s*"(\.[^"]+\.js)"/g))
-    filesOf(new URL(path!, file), found);
-  return found;
-}
+import { listScripts, readScript, workerEntry } from "../../../support/program.ts";
 
 test("the compiled control thread starts from a few files", () => {
-  const entry = pathToFileURL(`${COMPILED}/workers/control/index.js`);
-  const [, run] = /import\(\s*"([^"]+\/run-\w+\.js)"/.exec(readFileSync(entry, "utf8"))!;
-  const { size } = filesOf(new URL(run!, entry));
-  assert.ok(size > 1 && size <= 5, `${size} files`);
+  const [entry] = listScripts("workers-control-index");
+  const [, run] = /import\(\s*"\.\/(run-\w+)\.js"/.exec(readScript(entry));
+  const { length } = listScripts(run);
+  assert.ok(length > 1 && length <= 5, `${length} files`);
 });
 
 test("the control thread publishes, reports, and exits on request", async (t) => {
