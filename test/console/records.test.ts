@@ -226,7 +226,7 @@ async function addEachType({ button, open, send, dig, ttl, server }: Hands) {
   await button("Edit @ SOA").click();
   await send({ Contact: "dns.team@example.org", Refresh: "3h" }, /Changed example\.org SOA/);
   const soa = async () => (await ask(server.v4, "example.org", "SOA"))[0]!;
-  assert.match(await soa(), / dns\\\.team\.example\.org\. \d+ 14400 /);
+  assert.match(await soa(), / dns\\\.team\.example\.org\. \d+ 10800 /);
   await button("Undo").click();
   await until("it is undone", async () => / hostmaster\S+ \d+ 7200 /.test(await soa()));
 }

@@ -45,7 +45,8 @@ longTest(
     const serverOf = (name: string) => ({ host: "127.0.0.1", port: PORTS[name]! });
     const apply = async (last: number, name: string): Promise<void> => {
       site.write("zone", zoneText(last, `www A 192.0.2.${last}`));
-      const done = await runVerb(site, "apply", "azimuth.yaml", "--yes", "--force", ...by(name));
+      const flags = ["--yes", "--force", "--base", String(last - 1)];
+      const done = await runVerb(site, "apply", "azimuth.yaml", ...flags, ...by(name));
       assert.equal(done.code, 0, done.out + done.err);
     };
     const serves = (name: string, last: number): Promise<unknown> =>
