@@ -81,6 +81,8 @@ test("the API offers record search and conditional changes for editors", async (
       "192.0.2.80": ["www A"],
       "db8::80": ["www AAAA"],
       "db8::25": ["mail AAAA"],
+      "2001:0DB8:0:0:0:0:0:25": ["mail AAAA"],
+      "2001:db8::0080": ["www AAAA"],
       "example.net": ["shop CNAME", "sub NS"],
       "5060 sip._sip._tcp.ex": ["_sip._tcp SRV"],
       "a\\.b": ["a\\.b CAA"],

@@ -9,7 +9,7 @@
  * case.
  */
 import { domainToASCII } from "node:url";
-import { ipv6Text } from "../../../base/common/address.ts";
+import { ipv6Text, normaliseAddress } from "../../../base/common/address.ts";
 import * as layout from "../../../base/layout/gen/table.ts";
 import { isAscii } from "../../../dns/formats/record-data.ts";
 import { Type } from "../../../dns/protocol/iana.ts";
@@ -66,10 +66,11 @@ const NUMBERS_BEFORE_NAME: ReadonlyMap<number, number> = new Map([
 export function createMatcher(find: string, apex: Uint8Array): Matcher {
   // Quotes around the whole text are dropped.
   const searchText = find.replace(/^"(.+)"$/s, "$1").toLowerCase();
-  // A non-ASCII text is also searched in its Punycode form.
-  const texts = [searchText, ...(isAscii(searchText) ? [] : [domainToASCII(searchText)])].filter(
-    (text) => text !== "",
-  );
+  // An IPv6 address is also searched as it is printed, and a non-ASCII text in its Punycode form.
+  const printed = isAscii(searchText)
+    ? (normaliseAddress(searchText) ?? searchText)
+    : domainToASCII(searchText);
+  const texts = [...new Set([searchText, printed])].filter((text) => text !== "");
   // A needle is a search text as octets. Only ASCII is compared without case, so a non-ASCII text
   // is also searched as it was typed.
   const needles = [...texts, ...(isAscii(find) ? [] : [find])].map(textToNeedle);
@@ -129,7 +130,7 @@ export function createMatcher(find: string, apex: Uint8Array): Matcher {
         // RDLENGTH is in the two octets before the data.
         end = rdataStart + get16(u8, rdataStart - 2);
         let size = 0;
-        if (type === Type.AAAA && ipv6Text(u8, rdataStart).includes(searchText)) return true;
+        if (type === Type.AAAA && ipv6Text(u8, rdataStart).includes(printed)) return true;
         if (type === Type.A) size = putAddress(buffer, u8, rdataStart);
         else if (isStrings) size = putStrings(buffer, u8, rdataStart, end);
         else if (numberCount !== undefined) {
