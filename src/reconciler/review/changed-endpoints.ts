@@ -69,7 +69,7 @@ export function warnOfForcedStates(states: States, forced: readonly ForcedState[
 
       const address = listAddresses(endpoint).find((candidate) => outOfService.has(candidate));
       if (address === undefined) return [];
-      return `${address} is out of service as ${outOfService.get(address)}, but gets clients as ${id}; to take it out of service in all pools, run \`azimuth drain ${address}\``;
+      return `${address} is out of service as ${outOfService.get(address)}, but gets clients as ${id}; to take it out of service in all pools, drain the machine ${address}`;
     }),
   );
   return firstLines(lines, WARNINGS_MAX);

@@ -31,7 +31,7 @@ export function findEndpointsAt({ pools }: Pick<DesiredState, "pools">, address:
 
 /**
  * Warns of addresses of the endpoints `ids` that other endpoints keep in service. `verb` is the
- * command to suggest.
+ * action to suggest.
  */
 export function warnOfOtherEndpoints(
   index: EndpointIndex,
@@ -55,7 +55,7 @@ export function warnOfOtherEndpoints(
     if (serving === undefined) return [];
 
     const names = listText([...new Set(serving.map(({ id }) => plainId(id)))], NAMED_MAX);
-    return `${address} is still in service as ${names}; to take it out of service in all pools, run \`azimuth ${verb} ${address}\``;
+    return `${address} is still in service as ${names}; to take it out of service in all pools, ${verb} the machine ${address}`;
   });
   return firstLines(lines, NAMED_MAX);
 }

@@ -136,7 +136,7 @@ test("the tasks work alongside the steering from the configuration files", async
       const text = await run("drain a/old");
       assert.match(
         text,
-        /127.0.0.21 is still in service as b\/old; to take it out of service in all pools, run `azimuth drain 127.0.0.21`/,
+        /127.0.0.21 is still in service as b\/old; to take it out of service in all pools, drain the machine 127.0.0.21/,
       );
       assert.deepEqual(await answers(), [OTHER, OLD]);
       assert.doesNotMatch(await run(`drain ${OLD}`), /still in service/);
