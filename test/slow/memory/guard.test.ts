@@ -32,6 +32,8 @@ test("the threads that take input are restarted before the kernel kills the serv
   await server.restart("SIGTERM");
   const countLost = await keepAsking(server);
 
+  // The first request takes some MiB, which the strategy would not leave.
+  assert.equal(await server.findTrouble("memory-low"), null);
   site.write("trigger", "");
   await until("the restart is a trouble", () => server.findTrouble("memory-low"));
   const record = { ttl: 5, data: ["192.0.2.9"] };
