@@ -9,12 +9,12 @@
  */
 import {
   accessSync,
+  appendFileSync,
   constants,
   mkdirSync,
   readFileSync,
   renameSync,
   rmSync,
-  statSync,
   writeFileSync,
 } from "node:fs";
 import { dirname } from "node:path";
@@ -24,14 +24,21 @@ import { threadId } from "node:worker_threads";
 import { crc32 } from "node:zlib";
 import { withoutGrowthLimit } from "./heap.ts";
 
-/** A file is the code, and then a checksum of text and code. V8 checks neither, and would crash. */
+/**
+ * A file is the code, one octet that counts the runs that have added to it, and a checksum of these and the text. V8
+ * checks neither code nor text, and would crash.
+ */
+const TRAILER_SIZE = 5;
 const CHECKSUM_SIZE = 4;
 
+/** So many runs add their functions to a cache. The first may have been `--help`, or a server that nobody asked. */
+const RUNS_MAX = 6;
+
 /**
- * A script that had no cache is saved at these times after it was compiled, and when its thread exits. Some threads are
- * ended without an exit. The first time is before `collectAfterStart` drops code, the second is for a slow start.
+ * A script is saved at these times after it was compiled, and if its thread exits before. The first time is before
+ * `collectAfterStart` drops code, the second is for a slow start.
  */
-const SAVE_AFTER_MS = [2000, 15_000];
+const SAVE_AFTER_MS = { first: 2000, last: 15_000 } as const;
 
 /** Another thread may change V8's flags during a try. */
 const SAVE_TRIES = 3;
@@ -42,6 +49,9 @@ interface Unsaved {
   readonly textChecksum: number;
   /** Identifies V8 and its flags. Code fits only those under which it was saved. */
   readonly tag: number;
+  /** With this one. */
+  readonly runs: number;
+  savedSize: number;
 }
 
 const unsaved = new Set<Unsaved>();
@@ -51,30 +61,31 @@ export function compileWithCache(text: Buffer, filename: string, stem: string): 
   const tag = cachedDataVersionTag();
   const file = `${stem}.${process.version}-${tag.toString(16)}`;
   const textChecksum = crc32(text);
-  const cachedData = readCache(file, textChecksum);
-  const script = new Script(text.toString("latin1"), { filename, cachedData });
+  const cache = readCache(file, textChecksum);
+  const script = new Script(text.toString("latin1"), { filename, cachedData: cache?.code });
 
-  const isCached = cachedData !== undefined && !script.cachedDataRejected;
-  if (!isCached && makeRoom(file)) saveLater({ script, file, textChecksum, tag });
+  const runs = cache === null || script.cachedDataRejected ? 1 : cache.runs + 1;
+  if (runs <= RUNS_MAX && canWrite(dirname(file))) {
+    saveLater({ script, file, textChecksum, tag, runs, savedSize: 0 });
+  }
   return script;
 }
 
-function readCache(file: string, textChecksum: number): Buffer | undefined {
+function readCache(file: string, textChecksum: number): { code: Buffer; runs: number } | null {
   try {
     const octets = readFileSync(file);
-    const code = octets.subarray(0, -CHECKSUM_SIZE);
-    return crc32(code, textChecksum) === octets.readUInt32LE(code.length) ? code : undefined;
+    const checked = octets.subarray(0, -CHECKSUM_SIZE);
+    if (crc32(checked, textChecksum) !== octets.readUInt32LE(checked.length)) return null;
+    return { code: octets.subarray(0, -TRAILER_SIZE), runs: checked.at(-1)! };
   } catch {
-    return undefined;
+    return null;
   }
 }
 
-/** Removes a cache that does not fit. Returns false if none can be written. */
-function makeRoom(file: string): boolean {
+function canWrite(folder: string): boolean {
   try {
-    mkdirSync(dirname(file), { recursive: true, mode: 0o755 });
-    accessSync(dirname(file), constants.W_OK);
-    rmSync(file, { force: true });
+    mkdirSync(folder, { recursive: true, mode: 0o755 });
+    accessSync(folder, constants.W_OK);
     return true;
   } catch {
     return false;
@@ -82,30 +93,46 @@ function makeRoom(file: string): boolean {
 }
 
 function saveLater(entry: Unsaved): void {
-  if (unsaved.size === 0) process.once("exit", () => unsaved.forEach(save));
+  if (unsaved.size === 0) process.on("exit", saveAll);
   unsaved.add(entry);
-  for (const afterMs of SAVE_AFTER_MS) setTimeout(save, afterMs, entry).unref();
+
+  setTimeout(save, SAVE_AFTER_MS.first, entry).unref();
+  setTimeout(() => {
+    save(entry);
+    unsaved.delete(entry);
+    if (unsaved.size === 0) process.off("exit", saveAll);
+  }, SAVE_AFTER_MS.last).unref();
+}
+
+function saveAll(): void {
+  for (const entry of unsaved) save(entry);
 }
 
 function save(entry: Unsaved): void {
-  const { file, textChecksum } = entry;
-  const temporary = `${file}.${process.pid}-${threadId}`;
   try {
     const code = serialize(entry);
-    // The larger cache has more functions. It may be that of another process.
-    const savedSize = statSync(file, { throwIfNoEntry: false })?.size ?? 0;
-    if (code === null || code.length + CHECKSUM_SIZE <= savedSize) return;
-
-    const checksum = Buffer.alloc(CHECKSUM_SIZE);
-    checksum.writeUInt32LE(crc32(code, textChecksum));
-    try {
-      writeFileSync(temporary, Buffer.concat([code, checksum]), { mode: 0o644 });
-      renameSync(temporary, file);
-    } finally {
-      rmSync(temporary, { force: true });
-    }
+    // V8 drops functions that have not run lately.
+    if (code === null || code.length <= entry.savedSize) return;
+    writeCache(entry, code);
+    entry.savedSize = code.length;
   } catch {
     // For example, the disk is full.
+  }
+}
+
+/** Others may read and write the file meanwhile. The last writer wins. */
+function writeCache({ file, textChecksum, runs }: Unsaved, code: Buffer): void {
+  const trailer = Buffer.alloc(TRAILER_SIZE);
+  trailer[0] = runs;
+  trailer.writeUInt32LE(crc32(trailer.subarray(0, 1), crc32(code, textChecksum)), 1);
+
+  const temporary = `${file}.${process.pid}-${threadId}`;
+  try {
+    writeFileSync(temporary, code, { mode: 0o644 });
+    appendFileSync(temporary, trailer);
+    renameSync(temporary, file);
+  } finally {
+    rmSync(temporary, { force: true });
   }
 }
 

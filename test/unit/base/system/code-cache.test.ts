@@ -9,12 +9,13 @@ import { createFolder } from "../../../support/control.ts";
 const locate = (name: string) => import.meta.resolve(`../../../../src/base/system/${name}.ts`);
 
 /** Runs a script in a process that then limits its heaps, as a server does. */
-function run(stem: string, word: string): string {
-  const text = `function unused() { return 1; } function say() { return "${word}"; } say();`;
+function run(stem: string, word: string, callsOther = false): string {
+  const text = `function other() { return "okapi"; } function say() { return "${word}"; } say();`;
   const program = `
     const { compileWithCache } = await import("${locate("code-cache")}");
     const script = compileWithCache(Buffer.from('${text}'), "a.js", "${stem}");
     console.log(script.runInThisContext(), script.cachedDataRejected === false ? "cached" : "compiled");
+    if (${callsOther}) other();
     (await import("${locate("heap")}")).limitHeapGrowth();`;
   return String(execFileSync(process.execPath, ["-e", program])).trim();
 }
@@ -27,7 +28,9 @@ test("a cache has the functions that ran, and is replaced if it is damaged or of
   assert.deepEqual(others, []);
   assert.ok(readFileSync(file).includes("zebra"), "only the body of a function has this word");
   assert.equal(statSync(file).mode & 0o022, 0);
-  assert.equal(run(stem, "zebra"), "zebra cached");
+  assert.ok(!readFileSync(file).includes("okapi"));
+  assert.equal(run(stem, "zebra", true), "zebra cached");
+  assert.ok(["zebra", "okapi"].every((word) => readFileSync(file).includes(word)));
 
   // V8 compares only the lengths of the texts.
   assert.equal(run(stem, "tapir"), "tapir compiled");
