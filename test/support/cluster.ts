@@ -35,6 +35,8 @@ export interface ClusterOptions {
   readonly api?: (name: string) => string;
   /** Further lines of the section `node`; those that begin with two spaces belong to `cluster`. */
   readonly more?: (name: string) => readonly string[];
+  /** Leaves out `requireForce: false`, which early releases do not know. */
+  readonly isForEarlyRelease?: boolean;
 }
 
 export interface Cluster {
@@ -107,7 +109,7 @@ export async function createCluster(
         : [`  servers: { ${servers.join(", ")} }`, `  profile: ${profile}`]),
       ...["  certificate: cert.pem", "  key: key.pem", "  ca: ../servers.pem"],
       ...more,
-      ...(setsForce ? [] : ["requireForce: false"]),
+      ...(setsForce || options.isForEarlyRelease ? [] : ["requireForce: false"]),
       ...(options.api === undefined || hasAccess ? [] : ["apiAccess: { loopbackRole: operate }"]),
     ];
     writeFileSync(config(name), `node:\n${lines.map((line) => `  ${line}\n`).join("")}`);

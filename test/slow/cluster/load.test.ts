@@ -27,7 +27,7 @@ const skip = netnsReason() || (spawnSync("dig", ["-v"]).error !== undefined && "
 const zoneOf = (change: number): string => zoneText(change + 1, `www A 192.0.2.${change}`);
 
 /** Creates a cluster in network namespaces, with helpers to change it while a client queries. */
-async function prepare(t: TestContext, count: number) {
+async function prepare(t: TestContext, count: number, isForEarlyRelease = false) {
   const names = Array.from({ length: count }, (_, i) => `ns${i + 1}`);
   const site = createSite(t, {});
   const star = createStar(t, [...names, "client"]);
@@ -36,6 +36,7 @@ async function prepare(t: TestContext, count: number) {
     folder,
     names,
     profile: "wan",
+    isForEarlyRelease,
     ...star,
   });
   site.atEnd(cluster.endAll);
@@ -122,7 +123,7 @@ longTest(
     skip: skip || lacksCommit(RELEASED),
   },
   async (t) => {
-    const { names, cluster, serve, change, whileAsked } = await prepare(t, 3);
+    const { names, cluster, serve, change, whileAsked } = await prepare(t, 3, true);
     const released = earlierProgram(RELEASED);
     const configs = names.map((name) => {
       writeFileSync(join(cluster.folder(name), "zone"), zoneOf(0));

@@ -23,10 +23,10 @@ const filesOf = (serial: number) => ({
 });
 
 /** Creates a cluster, with helpers that write records and check that all servers serve them. */
-async function prepare(t: TestContext) {
+async function prepare(t: TestContext, isForEarlyRelease = false) {
   const site = createSite(t, {});
   const folder = site.path("servers");
-  const cluster = await createCluster({ folder, names: NAMES, profile: "wan" });
+  const cluster = await createCluster({ folder, names: NAMES, profile: "wan", isForEarlyRelease });
   const stateOf = (name: string): string => join(cluster.folder(name), "state");
   const acknowledged: string[] = [];
   let count = 0;
@@ -75,7 +75,7 @@ longTest(
     skip: lacksCommit(RELEASES["0.3.0"]),
   },
   async (t) => {
-    const { site, cluster, written, allServe } = await prepare(t);
+    const { site, cluster, written, allServe } = await prepare(t, true);
     site.atEnd(cluster.endAll);
     const released = earlierProgram(RELEASES["0.3.0"]);
     for (const name of NAMES) cluster.start(name, released);
