@@ -69,6 +69,10 @@ export class ReplyMemory {
    * synchronous route stays so. The promise rejects with a refusal of the budget.
    */
   reserve(octets: number, kind = this.#kind): Promise<void> | null {
+    // A request may come here long after it arrived, as exports do. Its reply is not worth building.
+    if (this.#isGone())
+      return Promise.reject(createRefusal({ kind: "busy" }, "the client has left"));
+
     const tryToBegin = (): boolean => {
       if (this.#mustWait(octets, kind)) return false;
       this.#kind = kind;

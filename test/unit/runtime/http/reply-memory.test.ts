@@ -43,6 +43,11 @@ test("a client that has left holds nothing, and waits no longer", async (t) => {
   await waiting;
 });
 
+test("no reply is begun for a client that has left", async (t) => {
+  const abandoned = open(t, "export", () => true).reserve(0);
+  await assert.rejects(abandoned, (error) => findRefusal(error).kind === "busy");
+});
+
 test("two requests that both want more do not wait for each other", async (t) => {
   const [first, second] = [open(t, "search"), open(t, "search")];
   for (const memory of [first, second]) memory.hold(LARGE / 2);
