@@ -33,8 +33,12 @@ export const estimateScan = (textOctets: number): number => 2 * textOctets;
 /** The rest of a build after the scan, with the copy in the table. */
 export const estimateBuild = ({ records, octets }: Volume): number => 130 * records + 3 * octets;
 
-/** A whole build, from the octets that the zone takes in the table. */
-export const estimateRebuild = (tableOctets: number): number => 6 * tableOctets;
+/**
+ * A whole build, from the octets that the zone takes in the table. Its records count too, because
+ * the second address of a name takes little there, and as much as the first in a build.
+ */
+export const estimateRebuild = ({ records, octets }: Volume): number =>
+  Math.max(450 * records, 6 * octets);
 
 /** An incoming transfer of a whole zone, with its build. */
 export const estimateTransfer = (zone: Volume): number =>

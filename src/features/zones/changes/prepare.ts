@@ -14,12 +14,10 @@
  *       prepared until a transaction of its own, the rebase, has made them belong to the new file.
  */
 
-import { estimateObjects, estimateRebuild } from "../../../base/system/budget/estimates.ts";
+import { estimateObjects } from "../../../base/system/budget/estimates.ts";
 import { requireRoom } from "../../../base/system/budget/room.ts";
 import { Rcode } from "../../../dns/protocol/iana.ts";
 import { nameFromText } from "../../../dns/protocol/names.ts";
-import type { ZoneDiff } from "../../../dns/zone/diff.ts";
-import { measureVolume } from "../../../dns/zone/volume.ts";
 import { createChildZoneView } from "../../../reconciler/review/children.ts";
 import { zonesInTable } from "../../../reconciler/review/served-names.ts";
 import type { WantedZone } from "../../../runtime/dataplane/transfer-wanted.ts";
@@ -55,6 +53,7 @@ import {
   zoneScope,
 } from "../../../state/store/zone-rows.ts";
 import { evaluateChange } from "./change.ts";
+import { createRebuildMeter } from "./rebuild-need.ts";
 import { type Applied, type ChangeRequest, refuseChange } from "./request.ts";
 import { openStoredZone, type StoredZone, TableBehind } from "./stored-zone.ts";
 
@@ -173,21 +172,10 @@ function openForChanges(
   const children = createChildZoneView(table, () => root, header.apex, digest);
   const served = zonesInTable(table, root);
   const takeRoom = createRoomTaker(table, root, header.apex, basis.room);
-  const measureRebuild = createRebuildMeter(() => measureZone(table, header).octets);
+  const measureRebuild = createRebuildMeter(table, header);
   const isSigned = header.signed;
   const changeContext = { zone, isSigned, children, served, log, takeRoom, measureRebuild };
   return { stored, changeContext };
-}
-
-function createRebuildMeter(measureServed: () => number): (diff: ZoneDiff) => number {
-  let octets: number | undefined;
-  return ({ added, removed }) => {
-    const growth = measureVolume(added).octets - measureVolume(removed).octets;
-    if (growth <= 0) return 0;
-
-    octets = (octets ?? measureServed()) + growth;
-    return estimateRebuild(octets);
-  };
 }
 
 function joinRows(

@@ -12,11 +12,19 @@ import { APEX, createSharedStore, startServer } from "../../../support/zones/rec
 /** The data of a TXT record with 50 kB. */
 const makeText = (letter: string): string => `"${letter.repeat(250)}" `.repeat(200);
 
+/** 20,000 records, most of them in so few RRsets that most shards have none. */
+const makeAddressLines = (): string[] =>
+  Array.from(
+    { length: 20_000 },
+    (_, i) => `${i < 5000 ? `h${i}` : `set${i % 10}`} A 10.0.${i >> 8}.${i & 255}`,
+  );
+
 test("a zone with 2 MB of rows", async (t) => {
   const shared = createSharedStore(t);
   const server = await startServer(t, shared);
   const lines = Array.from({ length: 40 }, (_, i) => `t${i} TXT ${makeText("x")}`);
   assert.equal((await server.put(...lines)).outcome, "done");
+  const withSets = await startServer(t, createSharedStore(t), { lines: makeAddressLines() });
 
   t.mock.method(process.memoryUsage, "rss", () => 0);
   const ledger = new Ledger();
@@ -59,5 +67,12 @@ test("a zone with 2 MB of rows", async (t) => {
 
     assert.equal((await server.put("a A 192.0.2.2")).outcome, "done");
     assert.equal((await server.update("t0 0 ANY TXT")).outcome, "done");
+  });
+
+  await t.test("needs less room for its size than one with large RRsets", async () => {
+    setRoom(5);
+    assert.match((await withSets.put("b A 192.0.2.1")).reason, /after a restart: it needs 9 MiB/);
+    setRoom(10);
+    assert.equal((await withSets.put("b A 192.0.2.1")).outcome, "done");
   });
 });
