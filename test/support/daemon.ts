@@ -287,9 +287,9 @@ export function runAzimuth(
   cwd = site.folder,
   stdin: "ignore" | "pipe" = "ignore",
   under: readonly string[] = [],
-): TestProcess {
   // `under` may limit the memory.
-  const flags = under.length === 0 ? ROOMY_FLAGS : ENGINE_FLAGS;
+  flags: readonly string[] = under.length === 0 ? ROOMY_FLAGS : ENGINE_FLAGS,
+): TestProcess {
   const [command, ...words] = [...under, process.execPath, ...flags, LAUNCHER, ...args];
   const child = spawn(command!, words, {
     stdio: [stdin, "pipe", "pipe"],
@@ -322,8 +322,9 @@ export async function startProcess(
   site: Site,
   tries = 3,
   under: readonly string[] = [],
+  flags?: readonly string[],
 ): Promise<TestProcess & { readonly v4: BoundAddress; readonly url: string }> {
-  const running = runAzimuth(site, ["serve", site.configFile], site.folder, "ignore", under);
+  const running = runAzimuth(site, ["serve", site.configFile], site.folder, "ignore", under, flags);
   const said = await until("the process listens", () => {
     if (running.child.exitCode !== null && running.stderr().includes("EADDRINUSE")) return "taken";
     assert.equal(running.child.exitCode, null, running.stderr());
@@ -333,6 +334,6 @@ export async function startProcess(
       .find((one) => one.includes('"listening"'));
     return line === undefined ? null : JSON.parse(line);
   });
-  if (said === "taken" && tries > 1) return startProcess(site, tries - 1, under);
+  if (said === "taken" && tries > 1) return startProcess(site, tries - 1, under, flags);
   return { ...running, v4: said.udp[0], url: said.api[0] };
 }

@@ -8,6 +8,7 @@ import { longTest } from "../../support/long.ts";
 import { createCgroup, lacksCgroups } from "../../support/memory/cgroup.ts";
 import { addressLines } from "../../support/memory/large-inputs.ts";
 import {
+  AS_INSTALLED,
   assertUnharmed,
   type LimitedServer,
   startLimitedServer,
@@ -134,11 +135,22 @@ longTest(
   },
 );
 
+/** Adds a name to the zone's file meanwhile, which shows when the zone has been built. */
+async function restartWithName(server: LimitedServer, lines: string, name: string): Promise<void> {
+  assertUnharmed(server.process.stderr(), server.cgroup);
+  server.process.child.kill("SIGTERM");
+  await server.process.ended;
+  server.site.write("grown.zone", zoneText(1, lines, `${name} A 10.0.0.1`));
+  server.cgroup.setLimit(512);
+  await server.restart("SIGTERM");
+}
+
 const LONG_TEXT = `"${"x".repeat(250)}" `.repeat(239).trim();
 
 longTest("a zone that has grown by long records is built after a restart", { skip }, async (t) => {
   const server = await startLimitedServer(t, 512);
-  server.site.write("grown.zone", zoneText(1, addressLines(20_000)));
+  const lines = addressLines(20_000);
+  server.site.write("grown.zone", zoneText(1, lines));
   server.sections.zones["grown.example"] = { file: "grown.zone" };
   await server.reload();
   await until("the zone is served", () => server.isServed("h0.grown.example."));
@@ -151,32 +163,63 @@ longTest("a zone that has grown by long records is built after a restart", { ski
     });
     return server.api("POST", "/zones/grown.example/records", { changes });
   };
-  // The edit of the file shows when the zone has been built.
-  const restartWithName = async (name: string): Promise<void> => {
-    assertUnharmed(server.process.stderr(), server.cgroup);
-    server.process.child.kill("SIGTERM");
-    await server.process.ended;
-    server.site.write("grown.zone", zoneText(1, addressLines(20_000), `${name} A 10.0.0.1`));
-    server.cgroup.setLimit(512);
-    await server.restart("SIGTERM");
-  };
 
   let reply = await grow();
   while (reply.status === 200 && batches < 200) reply = await grow();
   t.diagnostic(`${(batches - 1) * 15} records were accepted`);
   assert.match(reply.text, /could not be built after a restart/);
-  await restartWithName("first");
+  await restartWithName(server, lines, "first");
   await until("the zone is built", () => server.isServed("first.grown.example."));
 
   // A server with more memory accepts what this one cannot build.
   server.cgroup.setLimit(1536);
   await until("it grows again", async () => (await grow()).status === 200);
   while (batches < 70) assert.equal((await grow()).status, 200);
-  await restartWithName("second");
+  await restartWithName(server, lines, "second");
   const isRefused = async () =>
     /MiB of memory/.test((await server.api("GET", "/zones/grown.example")).text);
   await until("the build is refused", isRefused);
   assert.match((await server.reload()).text, /MEMORY_SHORT/);
   assert.ok(await server.isServed("first.grown.example."));
+  assertUnharmed(server.process.stderr(), server.cgroup);
+});
+
+longTest("a zone that has grown by addresses is built after a restart", { skip }, async (t) => {
+  // A batch costs nearly a whole build, so most names come from the file.
+  const lines = addressLines(500_000);
+  const prepare = ({ zones }, site) => {
+    site.write("grown.zone", zoneText(1, lines));
+    zones["grown.example"] = { file: "grown.zone" };
+  };
+  const server = await startLimitedServer(t, 512, prepare, AS_INSTALLED);
+  await until("the zone is served", () => server.isServed("h0.grown.example."));
+
+  let names = 0;
+  const add = async (count: number, addresses: number) => {
+    const data = Array.from({ length: addresses }, (_, i) => `10.0.0.${i}`);
+    const changes = Array.from({ length: count }, (_, i) => {
+      return { name: `g${names + i}.grown.example`, type: "A", ttl: 5, data };
+    });
+    const reply = await server.api("POST", "/zones/grown.example/records", { changes });
+    if (reply.status === 200) names += count;
+    return reply;
+  };
+
+  // A zone of this size leaves room for ordinary changes.
+  for (const count of [1, 100]) {
+    const { status, text } = await add(count, 1);
+    assert.equal(status, 200, text);
+  }
+
+  // The addresses of one name take far less in the table than in a build.
+  let reply = await add(500, 50);
+  while (reply.status === 200 && names < 30_000) reply = await add(500, 50);
+  t.diagnostic(`${names} names were accepted`);
+  assert.match(reply.text, /could not be built after a restart/);
+  assert.ok(!(await server.isServed(`g${names}.grown.example.`)));
+
+  await restartWithName(server, lines, "first");
+  await until("the zone is built", () => server.isServed("first.grown.example."));
+  assert.ok(await server.isServed(`g${names - 1}.grown.example.`));
   assertUnharmed(server.process.stderr(), server.cgroup);
 });

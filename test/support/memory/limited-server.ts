@@ -59,11 +59,15 @@ function createSections(port: number): Record<Section, Record<string, unknown>> 
 
 export type LimitedServer = Awaited<ReturnType<typeof startLimitedServer>>;
 
+/** For a nearly full server. With the flags of test/support/engine.ts, its heap gathers 100 MiB more garbage. */
+export const AS_INSTALLED = { flags: [] } as const;
+
 /** Starts a server in a cgroup with a memory limit, and waits until it serves the steered name. `prepare` may add files and change the configuration. */
 export async function startLimitedServer(
   t: Pick<TestContext, "after">,
   limitMiB: number,
   prepare?: (sections: ReturnType<typeof createSections>, site: Site) => void,
+  { flags }: { readonly flags?: readonly string[] } = {},
 ) {
   const address = { host: "127.0.0.1", port: await freePort() };
   const sections = createSections(address.port);
@@ -79,7 +83,7 @@ export async function startLimitedServer(
   const isServed = async (name: string, type = "A"): Promise<boolean> =>
     (await ask(address, name, type)).length > 0;
   const start = async () => {
-    const running = await startProcess(site, 1, cgroup.under);
+    const running = await startProcess(site, 1, cgroup.under, flags);
     await until("the steered name is served", () => isServed("www.example.org."));
     return running;
   };
