@@ -13,12 +13,13 @@ import { unpackZone } from "../../../serving/table/packed-zone.ts";
 import { currentRoot } from "../../../serving/table/publish.ts";
 import type { ShardNode } from "../../../serving/table/shard-nodes.ts";
 import { servedZone, zoneNode } from "../../../serving/table/zone-records.ts";
+import { remoteFromAddressId } from "../../../steering/resource/address-remote.ts";
 import type { Remote } from "../../../steering/resource/types.ts";
 import type { Asker, Found } from "./ask.ts";
 import type { Shared } from "./context.ts";
 
 export interface Behind {
-  /** The id of a remote, or the name in an NS record. */
+  /** The id or address of a remote, or the name in an NS record. */
   readonly name: string;
   /** It has answered, with another serial. */
   readonly isPresent: boolean;
@@ -45,7 +46,7 @@ export function createSecondaries({ host, zoneOf }: Shared, asker: Asker): Secon
 
   const wanted = () => configuration.state.loaded.state;
   const remoteOf = (id: string): Remote | undefined =>
-    wanted().remotes.find((remote) => remote.id === id);
+    wanted().remotes.find((remote) => remote.id === id) ?? remoteFromAddressId(id);
   const { listen } = host.data.node;
   const context = { memory, log, listen, watch: { read }, zoneOf, remoteOf, wanted };
   const nameServers = createNameServers(context, () => {});
