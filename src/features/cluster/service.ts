@@ -20,7 +20,9 @@ import { createPool, runInPool } from "../../reconciler/compile/pool.ts";
 import { watchCertificates } from "../../reconciler/reload/expiries.ts";
 import { resourceService } from "../../reconciler/resources/service.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
+import { waitUntil } from "../../reconciler/service-host/settled.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
+import type { ForcedQuestion, SurveyPart } from "../../state/documents/survey.ts";
 import { type Symptom, symptomsFromWarnings } from "../../state/documents/symptom.ts";
 import type { ClusterReply, PromotionDocument } from "../../state/revision/documents.ts";
 import type { Tree, TreeChanges } from "../../state/revision/revision.ts";
@@ -58,11 +60,16 @@ export const service = defineService("cluster", (host): ClusterAccess => {
   const staged = openStagedRevision(host);
   host.composer.use("rollout", { extend: staged.extend });
 
+  // A survey is one question to all servers, whose answers are added up.
+  const surveys = data.node.cluster ? openSurveys(host) : null;
+  const survey: Cluster["survey"] = (question) => surveys?.ask(question) ?? null;
+
   const drains = services.get(drainService);
   const cluster = createClusterService({
     ...data,
     ...host,
     forced: drains.local,
+    survey,
     onStaged: staged.order,
   });
   // Commands for drains now go to the cluster first. `drains.local` changes this server alone.
@@ -99,14 +106,14 @@ export const service = defineService("cluster", (host): ClusterAccess => {
   const reviews = createReviews(() => ({ ...host, ask: cluster.ask }), runRevisionJob);
 
   const findFleetSymptoms = watchFleetSymptoms(host, cluster);
-  // A survey is one question to all servers, whose answers are added up.
-  const surveys = data.node.cluster ? openSurveys(host) : null;
 
   return {
     effectiveRole: cluster.effectiveRole,
     role: cluster.role,
     ask: cluster.ask,
-    survey: (question) => surveys?.ask(question) ?? null,
+    survey,
+    surveyPart: (question) =>
+      question.topic === "forced" ? confirmForced(host, cluster, question) : null,
     awaitsFirstRows: () => Boolean(configuration.state.loaded.revision) && awaitsFirstRows(),
 
     compare: runRevisionJob,
@@ -300,4 +307,22 @@ function watchFleetSymptoms(host: Host, cluster: ClusterService): FindSymptoms {
     watch ??= import("./control/symptoms.ts").then(({ watchFleet }) => watchFleet(host, cluster));
     return (await watch)();
   };
+}
+
+/** No survey waits longer for an answer. */
+const FORCED_WAIT_MS = 3000;
+
+async function confirmForced(
+  host: Host,
+  cluster: ClusterService,
+  question: ForcedQuestion,
+): Promise<SurveyPart> {
+  const hasList = () => cluster.hasForcedList(question);
+  if (!(await waitUntil(hasList, { ms: FORCED_WAIT_MS, ref: false })))
+    throw new Error("it lacks the forced states");
+  if (!host.services.get(drainService).local.isSaved())
+    throw new Error("it cannot save the forced states");
+
+  await host.awaitSaved();
+  return { sums: new Map() };
 }

@@ -60,6 +60,8 @@ export interface ForcedService {
   guard(subject: string, before: States, after: States, server: string): Refused | null;
   /** Applies and saves this list of states. `why` is recorded as the reason for those that end. */
   replace(states: readonly ForcedState[], why: string): void;
+  /** False while the disk refuses the states. */
+  isSaved(): boolean;
 }
 
 /**
@@ -92,7 +94,7 @@ export const service = defineService("drain", (host): DrainService => {
     data.forced,
     (report) => {
       post(report);
-      // The states of a cluster also change by commands on other servers, which do not wait for this one.
+      // States also change without a command that waits for the save: they expire, or arrive late.
       host.hurrySave();
     },
   );
@@ -238,7 +240,7 @@ export function createForcedService(options: ForcedServiceOptions): ForcedServic
     return planned.reply();
   };
 
-  return { tick, order, plan, guard: createGuard(options), replace };
+  return { tick, order, plan, guard: createGuard(options), replace, isSaved: () => !isUnsaved };
 }
 
 function createGuard({ loop, now }: ForcedServiceOptions): ForcedService["guard"] {

@@ -12,9 +12,20 @@ export type SurveyQuestion =
   | { readonly topic: "regions" | "pops" | "busiest" | "troubles" | "secrets" }
   | { readonly topic: "unsigned"; readonly zone: string }
   | { readonly topic: "sign-out"; readonly mark: string }
+  /** Which serials of these zones were sent to which clients. */
+  | { readonly topic: "sent"; readonly zones: readonly string[] }
+  | ForcedQuestion
   | HistoryQuestion
   | NotifiedQuestion
   | SerialsQuestion;
+
+/** A server answers when it has saved this list of forced states, or a later one. */
+export interface ForcedQuestion {
+  readonly topic: "forced";
+  readonly index: number;
+  /** Of the list. A server need not learn a new index if the list stays the same. */
+  readonly digest: string;
+}
 
 /** Compares the serials of secondary zones (src/features/zones/serial-comparison.ts). */
 export interface SerialsQuestion {

@@ -38,6 +38,7 @@ import type {
 import type { ControlCommand } from "../../../runtime/threads/messages.ts";
 import type { NodeConfig } from "../../../state/config/node.ts";
 import type { ForcedReply } from "../../../state/documents/documents.ts";
+import type { ForcedQuestion } from "../../../state/documents/survey.ts";
 import type { ClusterQuestion, ClusterReply } from "../../../state/revision/documents.ts";
 import type { Outcome } from "../../../steering/health/types.ts";
 import type { ForcedRequest } from "../../../steering/planning/forced-order.ts";
@@ -53,6 +54,8 @@ export interface ClusterService extends Pick<Cluster, "effectiveRole" | "role"> 
   ask(question: ClusterQuestion | VaultQuestion): Promise<ClusterReply>;
   /** Sets or ends a forced state: a drain, or `force up` or `force down`. See shared-forced.ts. */
   force(request: ForcedRequest): ForcedReply | Promise<ForcedReply>;
+  /** Whether the forced states of another server, or later ones, are in force here. */
+  hasForcedList(question: ForcedQuestion): boolean;
   /** Handles a command of the cluster thread. Returns false for any other command. */
   take(command: ControlCommand): boolean;
   /**
@@ -86,6 +89,7 @@ export interface ClusterServiceOptions {
   readonly transitions: Pick<TransitionRing, "record">;
   /** The service that keeps the forced states of this server alone. */
   readonly forced: ForcedService;
+  readonly survey?: Cluster["survey"];
   readonly now: () => number;
   readonly post: (message: ClusterReport) => void;
   /** Called with the revision that a share of the clients must get, and with null when its rollout ends. */
@@ -117,6 +121,7 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
     core: loop.core,
     forced,
     name,
+    survey: (question) => options.survey?.(question) ?? null,
     ask: cluster === null ? null : ask,
     /** A follower has `follow` in its settings: the servers from which it copies. */
     follows: cluster !== null && "follow" in cluster ? cluster.follow.map(({ name }) => name) : [],
@@ -129,6 +134,7 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
     latestRevision: () => figure("revision"),
     figure,
     force: sharedForced.order,
+    hasForcedList: sharedForced.hasList,
     clockOffsetMs: sharedForced.clockOffsetMs,
     take(command) {
       switch (command.kind) {

@@ -28,22 +28,29 @@ import { type Context, overlayStates, type States } from "./forced-list.ts";
 /** An attempt is repeated only if another change has succeeded in the meantime. */
 const TRIES_MAX = 50;
 
+export interface Ordered {
+  readonly reply: ForcedReply;
+  /** Only if the cluster has agreed on a change: the servers that are known to be disconnected. */
+  readonly unreachable?: readonly string[];
+}
+
 /**
  * Checks the command against the confirmed list and proposes it. Starts again if the cluster has
  * changed the list in the meantime (F5).
  */
-export async function orderForAll(context: Context, request: ForcedRequest): Promise<ForcedReply> {
+export async function orderForAll(context: Context, request: ForcedRequest): Promise<Ordered> {
   const { core, forced, ask, common } = context;
   for await (const _ of attempts({ count: TRIES_MAX })) {
     const listReply = await ask({ kind: "forced-list" });
-    if (listReply.kind !== "answer") return orderAlone(context, request, listReply.detail);
+    if (listReply.kind !== "answer")
+      return { reply: orderAlone(context, request, listReply.detail) };
     // `others` has the local states of the other servers.
     const { others, ...list } = listReply.value as ClusterAnswers["forced-list"];
     common.confirmed(list);
 
     // The plan has the subjects that the command concerns, and all states of this server after it.
     const plan = forced.plan(request);
-    if ("refusal" in plan) return plan;
+    if ("refusal" in plan) return { reply: plan };
     const { subjects } = plan;
 
     const newStates = isEnd(request)
@@ -55,32 +62,40 @@ export async function orderForAll(context: Context, request: ForcedRequest): Pro
     if (isEnd(request) && !common.states().some((entry) => isAboutSubjects(entry, subjects))) {
       const reply = forced.order(request);
       // With leftovers, the reply says that the command did not apply to all servers (`false`).
-      return leftoverWarnings.length === 0 ? reply : withScope(reply, false, leftoverWarnings);
+      return {
+        reply: leftoverWarnings.length === 0 ? reply : withScope(reply, false, leftoverWarnings),
+      };
     }
 
     const refusal = request.force ? null : findRefusalElsewhere(context, others, plan, newStates);
-    if (refusal !== null) return refusal;
+    if (refusal !== null) return { reply: refusal };
 
     const changes = listStateChanges(context, request, subjects, newStates);
     common.author = isEnd(request) ? request.author : "";
     try {
       const changeReply = await ask(buildForcedQuestion(plan, changes, list.index));
-      if (changeReply.kind !== "answer") return orderAlone(context, request, changeReply.detail);
+      if (changeReply.kind !== "answer")
+        return { reply: orderAlone(context, request, changeReply.detail) };
 
       const outcome = changeReply.value as ClusterAnswers["forced"];
       if (outcome.kind === "conflict") continue;
 
       // The command also replaces this server's local states for its subjects.
       common.confirmed(outcome, withoutSubjects(core.forced, subjects));
-      const warnings = [...leftoverWarnings, ...describeUnreachable(outcome.unreachable)];
-      return withScope(plan.reply(), leftoverWarnings.length === 0, warnings);
+      const { unreachable = [] } = outcome;
+      const warnings = [...leftoverWarnings, ...describeUnreachable(unreachable)];
+      return {
+        reply: withScope(plan.reply(), leftoverWarnings.length === 0, warnings),
+        unreachable,
+      };
     } finally {
       common.author = "";
     }
   }
-  return refuse(
+  const reply = refuse(
     "nothing was changed, because it conflicted with other changes in the cluster: try again",
   );
+  return { reply };
 }
 
 /** A null `state` ends the state of the subject. */

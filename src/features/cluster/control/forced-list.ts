@@ -3,7 +3,9 @@
  * Keeps the cluster's list of forced states in force on this server, merged with its local states.
  * The invariants are listed in shared-forced.ts.
  */
+import { hash } from "node:crypto";
 import type { CoreView } from "../../../reconciler/core/state.ts";
+import type { ForcedQuestion, Survey } from "../../../state/documents/survey.ts";
 import type {
   AgreedForced,
   ClusterQuestion,
@@ -19,6 +21,8 @@ export interface SharedForcedOptions {
   readonly forced: Omit<ForcedService, "tick">;
   /** Null without a cluster. */
   readonly ask: Ask | null;
+  /** Asks all servers and followers. */
+  readonly survey?: (question: ForcedQuestion) => Promise<Survey> | null;
   readonly name: string;
   /** The servers that this one follows. Empty if it is a member of the cluster itself. */
   readonly follows?: readonly string[];
@@ -82,6 +86,11 @@ export function createCommonList({ core, forced, name, unixNow = Date.now }: Sha
       confirmedIndex = Math.max(confirmedIndex, list.index);
       if (list.index >= (latest?.index ?? 0)) latest = list;
       common.put(localStates);
+    },
+    /** The question with which other servers are asked to confirm the present list. */
+    describe(): ForcedQuestion {
+      const digest = hash("sha256", JSON.stringify(latest?.list ?? null));
+      return { topic: "forced", index: latest?.index ?? 0, digest };
     },
     setClock(next: number): void {
       offsetMs = next;

@@ -20,10 +20,14 @@
  *       different servers cannot together drain what the guards would refuse.
  *   F6  The guards hold for each server of the cluster, with the states that it alone has.
  *   F7  Times in the common list are by the clock of the cluster (src/cluster/thread/clock.ts).
+ *   F8  The reply waits until every server and follower has saved the change, or names it. So their
+ *       first answers after a crash have it.
  */
 
+import { describeLate } from "../../../base/common/absent-text.ts";
 import { createTurns } from "../../../cluster/thread/notifier.ts";
 import type { ForcedReply } from "../../../state/documents/documents.ts";
+import type { ForcedQuestion } from "../../../state/documents/survey.ts";
 import type { AgreedForced, ClusterDocument } from "../../../state/revision/documents.ts";
 import { SERVER } from "../../../steering/planning/forced.ts";
 import type { ForcedRequest } from "../../../steering/planning/forced-order.ts";
@@ -36,6 +40,8 @@ export interface SharedForcedService {
   /** Carries out a command, or its dry run. That is what "to order" means here. */
   order(request: ForcedRequest): ForcedReply | Promise<ForcedReply>;
   agreed(list: AgreedForced): void;
+  /** Whether the list of another server, or a later one, is in force here. */
+  hasList(question: ForcedQuestion): boolean;
   /** Sets how far the clock of the cluster is ahead of this server's. */
   setClock(offsetMs: number): void;
   clockOffsetMs(): number;
@@ -52,7 +58,10 @@ export function createSharedForced(options: SharedForcedOptions): SharedForcedSe
     // waits would add up.
     const listReply = await context.ask({ kind: "forced-list" });
     if (listReply.kind !== "answer") return orderAlone(context, request, listReply.detail);
-    return inTurn(() => orderForAll(context, request));
+
+    const { reply, unreachable } = await inTurn(() => orderForAll(context, request));
+    // The next command need not wait for slow servers.
+    return unreachable ? withWarnings(reply, await awaitAllServers(context, unreachable)) : reply;
   };
 
   return {
@@ -79,9 +88,23 @@ export function createSharedForced(options: SharedForcedOptions): SharedForcedSe
       return (request.dryRun ? dryRunShared : orderShared)({ ...options, ask, common }, request);
     },
     agreed: common.announced,
+    hasList({ index, digest }) {
+      const own = common.describe();
+      return own.index >= index || own.digest === digest;
+    },
     setClock: common.setClock,
     clockOffsetMs: common.offsetMs,
   };
+}
+
+/** Returns warnings of the servers that have not confirmed the present list (F8). */
+async function awaitAllServers(
+  { common, survey }: Context,
+  unreachable: readonly string[],
+): Promise<string[]> {
+  const { missing = [] } = (await survey?.(common.describe()))?.coverage ?? {};
+  const late = missing.map(({ name }) => name).filter((name) => !unreachable.includes(name));
+  return describeLate({ late });
 }
 
 /**

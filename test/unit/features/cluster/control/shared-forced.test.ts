@@ -38,6 +38,9 @@ function createServers(t: TestContext, ...names: readonly string[]) {
     tellAll();
     return { kind: "done", ...agreed() };
   };
+  const survey = async (question) => ({
+    coverage: { missing: servers.filter((one) => !one.hasList(question)) },
+  });
   const servers = names.map((name) => {
     const ask = async (question: ClusterQuestion): Promise<ClusterReply> => {
       if (question.kind === "fleet") return { kind: "answer", value: cluster };
@@ -55,7 +58,7 @@ function createServers(t: TestContext, ...names: readonly string[]) {
     const state = desiredState(folder, CONFIG);
     drive(core, { kind: "configured", now: unixMs, state, tableInForce: false });
     const follows = isEdge(name) ? names.filter((one) => !isEdge(one)) : [];
-    const shared = createSharedForced({ core, forced, ask, name, follows, unixNow });
+    const shared = createSharedForced({ core, forced, ask, survey, name, follows, unixNow });
     const list = (): string => {
       forced.tick();
       return core.forced.map((one) => `${one.id} ${one.state}${one.shared ? "" : " here"}`).join();
@@ -85,6 +88,16 @@ test("a forced state applies on all servers, and so does its end", async (t) => 
   assert.equal(readForced(ns2.folder).states[0]?.shared, true);
   await ns2.order(wish("undrain", "fra"));
   assert.deepEqual([ns1.list(), ns2.list()], ["", ""]);
+});
+
+test("F8: the reply names the servers that have not got the change", async (t) => {
+  const { cluster, servers } = createServers(t, "ns1", "ns2", "edge1");
+  const warningsOf = async (action) =>
+    (await servers[0]!.order(wish(action, "fra"))).result.warnings;
+  const isLate = (warning: string) => warning.startsWith("edge1 is late");
+  assert.ok(!(await warningsOf("drain")).some(isLate));
+  cluster.lagging.add("edge1");
+  assert.ok((await warningsOf("undrain")).some(isLate));
 });
 
 test("a drain of the server itself applies to that server only", async (t) => {
