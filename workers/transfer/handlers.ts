@@ -37,6 +37,7 @@ import { createQueryHandler } from "../../src/runtime/threads/transfer/signed-qu
 import { dropJob } from "../../src/runtime/threads/transfer/slow-jobs.ts";
 import type { WantedState } from "../../src/runtime/threads/transfer/wanted.ts";
 import type { Work } from "../../src/runtime/threads/transfer/work.ts";
+import { SentSerials } from "../../src/serving/transfer/sent-serials.ts";
 
 /** The counter for each TSIG error. */
 const BAD_SIGNATURES: Readonly<Record<number, number>> = {
@@ -57,12 +58,14 @@ export function createHandlers(
   const { memory, udpSizeMax } = context;
   const secondaries = createSecondaries(context, keyOfId);
   const notifier = createNotifier(context);
-  const versions = createZoneVersions(context, (apex, serial) => {
+  const versions = createZoneVersions(context, (apex, serial, isFirst) => {
     notifier.announce(apex, serial);
-    serialWatch.changed(apex);
+    serialWatch.changed(apex, isFirst);
   });
+  const sentSerials = new SentSerials();
   const serialWatch: SerialWatch = new SerialWatch(context, {
     notifier,
+    sentSerials,
     serialOf: versions.serialOf,
     keyOfId,
   });
@@ -78,7 +81,7 @@ export function createHandlers(
   const handleRequest = createRequestHandler({
     handlers: {
       transfer: work.reading(
-        createOutgoing(context, versions, secondaries.expireOf, sentLog),
+        createOutgoing(context, versions, secondaries.expireOf, sentLog, sentSerials),
         drop,
       ),
       notify: work.counted(createNotifyHandler(context, secondaries), drop),
@@ -105,6 +108,7 @@ export function createHandlers(
     updates,
     forwarder,
     sentLog,
+    sentSerials,
     handleRequest,
   };
 }

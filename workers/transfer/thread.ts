@@ -7,7 +7,12 @@ import { openPassedUpdates } from "../../src/cluster/follow/passed-updates.ts";
 import { openLine } from "../../src/cluster/signed/line.ts";
 import { createClusterBackend } from "../../src/cluster/store-backend.ts";
 import { counterBlock, mapMemory } from "../../src/runtime/dataplane/memory.ts";
-import { COPY_LINE, type CopyQuestion } from "../../src/runtime/dataplane/transfer-link.ts";
+import {
+  type AskSent,
+  COPY_LINE,
+  type CopyQuestion,
+  SENT_LINE,
+} from "../../src/runtime/dataplane/transfer-link.ts";
 import { createLog } from "../../src/runtime/telemetry/log.ts";
 import type { TransferData } from "../../src/runtime/threads/messages.ts";
 import type { TransferContext } from "../../src/runtime/threads/transfer/context.ts";
@@ -61,6 +66,7 @@ export function createThread(data: TransferData): Thread {
     data,
     (job) => handle(job),
     async (question) => handlers.secondaries.readCopy(question),
+    async (zones) => zones.flatMap((apex) => handlers.sentSerials.list(apex)),
   );
 
   const context: TransferContext = {
@@ -96,16 +102,19 @@ export function createThread(data: TransferData): Thread {
 
 /**
  * Opens two channels to the cluster thread. One passes an UPDATE from a follower to the cluster.
- * The other reads another server's copy of a secondary zone.
+ * The other reads another server's copy of a secondary zone. A third, to the control thread, carries
+ * the serials that the servers have sent.
  */
 function openClusterChannels(
   data: TransferData,
   handle: SlowHandler,
   readCopy: (question: CopyQuestion) => Promise<ReturnType<Handlers["secondaries"]["readCopy"]>>,
-): Pick<TransferContext, "askCopy" | "passUpdate"> {
+  listSent: AskSent,
+): Pick<TransferContext, "askCopy" | "askSent" | "passUpdate"> {
   if (!data.hasCluster) return {};
 
   const passUpdate = openPassedUpdates(data.stateFolder, handle);
   const askCopy = openLine(data.stateFolder, readCopy, COPY_LINE).ask;
-  return data.isFollower ? { askCopy, passUpdate } : { askCopy };
+  const askSent = openLine(data.stateFolder, listSent, SENT_LINE).ask as AskSent;
+  return data.isFollower ? { askCopy, passUpdate } : { askCopy, askSent };
 }

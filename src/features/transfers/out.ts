@@ -52,7 +52,9 @@ import {
 import { createPacker, type Packer } from "../../serving/transfer/pack.ts";
 import { packShard } from "../../serving/transfer/pack-shard.ts";
 import type { TransferRecord } from "../../serving/transfer/receive.ts";
+import type { SentSerials } from "../../serving/transfer/sent-serials.ts";
 import { axfrMessages } from "../../serving/transfer/wire.ts";
+import { notifiesServers } from "../../steering/resource/roles.ts";
 import {
   assembleWholeZone,
   readClientSerial,
@@ -98,6 +100,7 @@ export function createOutgoing(
   versions: ZoneVersions,
   expireLeft: (apex: string) => number | null,
   sentLog: SentLog,
+  sentSerials: SentSerials,
 ): Handler {
   const { watch, memory, count, log } = context;
   const copies = createCopies(memory.table);
@@ -144,6 +147,12 @@ export function createOutgoing(
     return isConnected;
   };
 
+  const noteSerial = (asked: Asked, soa: TransferRecord): void => {
+    const zone = context.zoneOf(nameToText(lowerName(soa.owner)));
+    if (zone !== undefined && notifiesServers(zone.transfer))
+      sentSerials.note([zone.apex, formatSenderAddress(asked), soaSerial(soa.rdata)]);
+  };
+
   /**
    * Packs the records and sends the messages. `messages` yields each message that is full, and the
    * last one stays in the packer until `end`. Over UDP, it sends nothing and returns false if the
@@ -182,6 +191,8 @@ export function createOutgoing(
 
     count(COUNTER_TRANSFER_RECORDS, packer.records());
     recordResult(sentLog, asked, result, soa);
+    // Over UDP, a lone SOA may only ask the client to use TCP.
+    if (result !== "current" || job.request.transport !== TRANSPORT_UDP) noteSerial(asked, soa);
     await asked.reply(packer.end()!, true);
     return true;
   };

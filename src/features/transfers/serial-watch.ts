@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Watches whether the notified secondaries have our serials, and reports that to the control thread.
- * It asks them, because an acknowledged NOTIFY does not mean that a transfer has followed.
+ * It asks them, because an acknowledged NOTIFY does not mean that a transfer has followed. For one
+ * that answers no query, transfer-signs.ts finds what it has transferred.
  * src/serving/transfer/serial-checks.ts plans the queries and judges the answers.
  *
  * Nothing is saved: after a start all zones are checked again. A follower checks none, because the
@@ -11,7 +12,9 @@ import { sameValue } from "../../base/common/same-value.ts";
 import type { TsigKey } from "../../dns/protocol/tsig.ts";
 import type { CheckedSerial, SecondarySummary } from "../../runtime/dataplane/transfer-link.ts";
 import type { TransferContext, WantedChanges } from "../../runtime/threads/transfer/context.ts";
+import type { SentSerials } from "../../serving/transfer/sent-serials.ts";
 import {
+  answersNoQuery,
   type CheckedSecondary,
   findDueCheck,
   PAUSES_MS,
@@ -20,8 +23,10 @@ import {
   SerialChecks,
 } from "../../serving/transfer/serial-checks.ts";
 import { isCatalog } from "../../steering/resource/query-rules.ts";
+import { notifiesServers } from "../../steering/resource/roles.ts";
 import type { Notifier } from "./notifier.ts";
 import { type AskSerial, chooseWorstFinding, createSerialQuery } from "./serial-query.ts";
+import { TransferSigns } from "./transfer-signs.ts";
 
 const TICK_MS = 1000;
 /** The zones that one secondary is asked for in a tick, one after the other. 100,000 take 33 minutes. */
@@ -36,6 +41,7 @@ const EXAMPLES_MAX = 3;
 
 interface Dependencies {
   readonly notifier: Pick<Notifier, "listSecondaries" | "findRemote" | "outcomeOf" | "notify">;
+  readonly sentSerials: SentSerials;
   /** The serial that is served; null if the zone has had no data yet. */
   serialOf(apex: string): number | null;
   keyOfId(id: string): TsigKey | null;
@@ -45,6 +51,7 @@ export class SerialWatch {
   readonly #context: TransferContext;
   readonly #dependencies: Dependencies;
   readonly #askSerial: AskSerial;
+  readonly #signs: TransferSigns;
   readonly #checks = new SerialChecks();
   /** The zones whose secondaries are to be looked up. */
   readonly #unlisted = new Set<string>();
@@ -59,10 +66,12 @@ export class SerialWatch {
     this.#context = context;
     this.#dependencies = dependencies;
     this.#askSerial = createSerialQuery(dependencies.keyOfId);
+    this.#signs = new TransferSigns(context, dependencies.sentSerials, readClock);
   }
 
   /** Applies a change of the configuration. */
   wanted({ removed, put, isWhole }: WantedChanges): void {
+    for (const apex of removed) this.#signs.forget(apex);
     if (this.#context.isFollower) return;
     this.#timer ??= setInterval(() => this.#tick(), TICK_MS).unref();
     if (isWhole) this.#reported = null;
@@ -72,8 +81,9 @@ export class SerialWatch {
   }
 
   /** Notes that a zone has a new serial, or its first. */
-  changed(apex: string): void {
+  changed(apex: string, isFirst: boolean): void {
     if (this.#context.isFollower) return;
+    if (!isFirst) this.#signs.noteChange(apex);
     this.#checks.noteChange(apex, readClock());
     this.#queueListing(apex);
   }
@@ -93,8 +103,8 @@ export class SerialWatch {
   }
 
   #queueListing(apex: string): void {
-    const { notify = [], notifyNs } = this.#context.zoneOf(apex)?.transfer ?? {};
-    const notifies = notify.length > 0 || notifyNs !== undefined;
+    const zone = this.#context.zoneOf(apex);
+    const notifies = zone !== undefined && notifiesServers(zone.transfer);
     if (notifies || this.#checks.listOfZone(apex).length > 0) this.#unlisted.add(apex);
   }
 
@@ -166,13 +176,27 @@ export class SerialWatch {
 
     const finding = chooseWorstFinding(findings, ours);
     const notify = notifier.outcomeOf(apex, ids);
-    recordFinding(check, finding, { ours, notify, now: readClock() });
+    const transferred = answersNoQuery(check, finding)
+      ? await this.#signs.findTransferred(check, this.#listForeignHosts(check), ours)
+      : undefined;
+    recordFinding(check, finding, { ours, notify, transferred, now: readClock() });
 
-    // Consumers usually refuse queries for a catalog. If it is stale, they lack its new members.
+    // Consumers usually refuse queries for a catalog, so that is worth no notice.
     if (check.state === "unknown" && isCatalog(zone.transfer)) this.#checks.remove(check);
     // Only NOTIFY can show that this one has the zone. It may have been added, or got the zone, after the last.
     const needsNotify = check.state === "late" && finding.isUnreadable && notify === "none";
     if (needsNotify) notifier.notify(apex, ours, ids);
+  }
+
+  /** The addresses of the zone's other secondaries, without those that this one has too. */
+  #listForeignHosts(check: SerialCheck): Set<string> {
+    const { notifier } = this.#dependencies;
+    const listHosts = (ids: readonly string[]): string[] =>
+      ids.flatMap((id) => notifier.findRemote(id)?.addresses ?? []).map(({ host }) => host);
+    const { notify = [] } = this.#context.zoneOf(check.apex)?.transfer ?? {};
+    const checked = this.#checks.listOfZone(check.apex).flatMap(({ remotes }) => remotes);
+    const own = listHosts(check.remotes);
+    return new Set(listHosts([...notify, ...checked]).filter((host) => !own.includes(host)));
   }
 }
 

@@ -64,7 +64,7 @@ export interface ZoneVersions {
 interface State {
   readonly context: TransferContext;
   readonly folder: string;
-  readonly onSerial: (apex: string, serial: number) => void;
+  readonly onSerial: (apex: string, serial: number, isFirst: boolean) => void;
   /**
    * The serial that was seen last, by apex, for every tracked zone. It is null until the zone is
    * seen with data.
@@ -201,7 +201,7 @@ function compareVersions(state: State, apex: string, oldRoot: number, newRoot: n
 
   const serial = headerWord(table, ref, ZONE_SERIAL);
   state.serials.set(apex, serial);
-  if (lastSerial !== serial) state.onSerial(apex, serial);
+  if (lastSerial !== serial) state.onSerial(apex, serial, lastSerial === null);
 }
 
 /**

@@ -3,7 +3,8 @@
  * Keeps the secondary zones equal on all servers of a cluster. It connects two parts to the running
  * server: shared-notifies.ts passes each received NOTIFY on to the other servers, and
  * serial-comparison.ts finds servers whose serial stays behind. Both use surveys: questions that
- * every server of the cluster answers.
+ * every server of the cluster answers. sent-survey.ts adds what the servers have sent to secondaries
+ * outside the cluster.
  */
 
 import { reasonOf } from "../../base/common/reason.ts";
@@ -15,6 +16,7 @@ import type { SurveyPart, SurveyQuestion } from "../../state/documents/survey.ts
 import type { Symptom } from "../../state/documents/symptom.ts";
 import type { ClusterDocument } from "../../state/revision/documents.ts";
 import { describeSerials, type ServerReport } from "../../state/revision/served.ts";
+import { openSentSurvey } from "./sent-survey.ts";
 import { SerialComparison, SerialDigests } from "./serial-comparison.ts";
 import { SharedNotifies } from "./shared-notifies.ts";
 
@@ -25,13 +27,14 @@ export interface ClusterSecondaries {
   tick(): void;
   onTransfer(report: TransferNotice): void;
   /** Returns this server's answer to a survey, or null if the topic belongs to another service. */
-  surveyPart(question: SurveyQuestion): SurveyPart | null;
+  surveyPart(question: SurveyQuestion): SurveyPart | Promise<SurveyPart> | null;
   reportPart(): Partial<ServerReport>;
   listSymptoms(): Symptom[];
+  close(): void;
 }
 
 export function createClusterSecondaries(
-  { data, services, transfer, log, now }: Host,
+  { data, services, stateFolder, transfer, log, now }: Host,
   secondaries: ReadonlyMap<string, SecondaryStatus>,
 ): ClusterSecondaries {
   const cluster = getCluster(services);
@@ -39,6 +42,7 @@ export function createClusterSecondaries(
   const { wake } = transfer;
   const notifies = new SharedNotifies({ name, secondaries, survey: cluster.survey, wake, now });
 
+  const sent = openSentSurvey(stateFolder, cluster);
   const localDigests = new SerialDigests();
   const comparison = new SerialComparison({
     own: localDigests,
@@ -70,6 +74,7 @@ export function createClusterSecondaries(
     },
     surveyPart(question) {
       if (question.topic === "serials") return localDigests.answer(question);
+      if (question.topic === "sent") return sent.answer(question.zones);
       if (question.topic !== "notified") return null;
       notifies.take(question);
       return { sums: new Map() };
@@ -88,6 +93,7 @@ export function createClusterSecondaries(
         subject: difference.zone,
         details: [describeSerials(difference)],
       })),
+    close: sent.close,
   };
 }
 

@@ -12,6 +12,7 @@ import { needsTransfer } from "../../runtime/dataplane/transfer-wanted.ts";
 import type { ZoneStatus } from "../../state/documents/documents.ts";
 import { remoteFromAddressId } from "../../steering/resource/address-remote.ts";
 import { findResource } from "../../steering/resource/changes.ts";
+import { notifiesServers } from "../../steering/resource/roles.ts";
 import { printServer } from "../../steering/resource/server-address.ts";
 import type { AccessRule, Remote, Zone } from "../../steering/resource/types.ts";
 import type { TransfersDocument } from "./schemas.ts";
@@ -53,8 +54,8 @@ export function createExchanges({ transfer, configuration }: Host) {
         : { notified: [], sent: [], checked: [] };
       return buildTransfersDocument(zone, configuration.desired().remotes, exchange);
     },
-    async listSerials({ apex, transfer: { notify, notifyNs } }: Zone): Promise<SecondarySerials> {
-      const exchange = notify.length > 0 || notifyNs ? await requestResults(apex) : null;
+    async listSerials({ apex, transfer }: Zone): Promise<SecondarySerials> {
+      const exchange = notifiesServers(transfer) ? await requestResults(apex) : null;
       return (exchange?.checked ?? []).map(({ askedAtMs, ...checked }) => ({
         ...checked,
         askedAt: askedAtMs === null ? null : new Date(askedAtMs).toISOString(),

@@ -194,6 +194,7 @@ export const service = defineService("zones", (host): ZoneService => {
     }),
     surveyPart: (question) =>
       clusterSecondaries?.surveyPart(question) ?? answerLacksSurvey(host, question),
+    close: () => clusterSecondaries?.close(),
     reportPart: () => clusterSecondaries?.reportPart() ?? {},
     metrics: () => [
       ...collectCatalogMetrics(host),

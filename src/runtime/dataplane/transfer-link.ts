@@ -23,6 +23,7 @@ import type { ReceivedValue } from "../../dns/zone/received.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import type { ZoneHeader } from "../../serving/table/table-image.ts";
 import type { NotifyTask } from "../../serving/transfer/notify.ts";
+import type { SentSerial } from "../../serving/transfer/sent-serials.ts";
 import type { ChangeResult } from "../../state/documents/documents.ts";
 import type { UpstreamStatus } from "../../state/documents/upstreams.ts";
 import type { Progress, StoredChange, Unserved } from "../../state/store/progress.ts";
@@ -39,6 +40,13 @@ export const JOURNAL_FOLDER = "journal";
  * so that a server can get its copy of a secondary zone from another server of the cluster.
  */
 export const COPY_LINE = "copies of secondary zones";
+
+/**
+ * Names the channel between the transfer thread and the control thread of a server in a cluster. The
+ * first answers an `AskSent` for this server, and the second for all.
+ */
+export const SENT_LINE = "sent serials";
+export type AskSent = (zones: readonly string[]) => Promise<readonly SentSerial[]>;
 
 /** Asks a voter (a voting server of the cluster) for a piece of the file of a secondary zone. */
 export interface CopyQuestion {

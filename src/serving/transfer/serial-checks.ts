@@ -7,6 +7,7 @@
  * Invariants
  *   grace  A secondary is `behind` only if it has lacked one and the same version for GRACE_MS, or
  *          has given no serial for that long. So it may trail a zone that changes every second.
+ *          For one that answers no query, the serial of its last transfer counts.
  *   turns  The states of a secondary's checks take turns. So 100,000 zones that wait for their first
  *          check delay neither that of a changed zone nor the verdict on a late one.
  */
@@ -29,7 +30,7 @@ export const PAUSES_MS = {
   /** It lacks our serial, but not yet for GRACE_MS. */
   late: 10_000,
   behind: 30_000,
-  /** It acknowledges NOTIFY, but has never answered a query, as is usual for a provider's transfer agent. */
+  /** It follows NOTIFY, but has never answered a query, as is usual for a provider's transfer agent. */
   unknown: 300_000,
   current: 300_000,
 } as const;
@@ -45,6 +46,17 @@ export interface SerialFinding {
   /** Why a query has failed; a second one may still have got the serial. */
   readonly error: string | null;
 }
+
+/** What this server knows when it has the result of a query. */
+export interface OwnFacts {
+  readonly ours: number;
+  readonly notify: NotifyOutcome;
+  /** The last serial that it has transferred; null for none. Absent if its transfers show nothing. */
+  readonly transferred?: number | null | undefined;
+  readonly now: number;
+}
+
+const NOT_TRANSFERRED = "it has not transferred the current version";
 
 /** What became of the last NOTIFY for the zone; `none` also stands for a refusal. */
 export type NotifyOutcome = "acknowledged" | "open" | "failed" | "none";
@@ -127,29 +139,34 @@ export function findDueCheck(secondary: CheckedSecondary, now: number): SerialCh
   return undefined;
 }
 
-/** Records the result of a query. `ours` is the serial that this server has after the answer. */
-export function recordFinding(
-  check: SerialCheck,
-  finding: SerialFinding,
-  { ours, notify, now }: { ours: number; notify: NotifyOutcome; now: number },
-): void {
+/** Whether only NOTIFY and transfers can show that the secondary follows. */
+export function answersNoQuery(check: SerialCheck, finding: SerialFinding): boolean {
+  return finding.isUnreadable && !check.hasGivenSerial;
+}
+
+export function recordFinding(check: SerialCheck, finding: SerialFinding, facts: OwnFacts): void {
+  const { ours, notify, transferred = ours, now } = facts;
   const { secondary } = check;
   // The check may have been removed during its query.
   if (!secondary.checks[check.state].has(check)) return;
   secondary.turn = STATES.indexOf(check.state);
 
-  if (finding.error !== secondary.error) secondary.error = finding.error;
+  const takesNotify = notify === "acknowledged" || (notify === "open" && check.state === "unknown");
+  const isUnread = answersNoQuery(check, finding) && takesNotify;
+  const serial = isUnread ? transferred : finding.serial;
+
+  const error =
+    isUnread && serial !== ours ? `${NOT_TRANSFERRED}; ${finding.error}` : finding.error;
+  if (error !== secondary.error) secondary.error = error;
   check.error = secondary.error;
   check.serial = finding.serial;
   check.hasGivenSerial ||= finding.serial !== null;
 
-  const takesNotify = notify === "acknowledged" || (notify === "open" && check.state === "unknown");
-  const isUnknown = finding.isUnreadable && !check.hasGivenSerial && takesNotify;
-  if (finding.serial === ours || isUnknown) {
+  if (serial === ours) {
     check.lag = null;
-    moveCheck(check, isUnknown ? "unknown" : "current", now);
+    moveCheck(check, isUnread ? "unknown" : "current", now);
   } else {
-    moveCheck(check, followLag(check, ours, now), now);
+    moveCheck(check, followLag(check, serial, facts), now);
   }
 }
 
@@ -158,8 +175,12 @@ export function recordFinding(
  * we have serial 7 and it has 6, so the target is 7. At second 10 we have 17 and it has 16. It has
  * reached the target, so the grace begins again with 17. If it is ahead, we have to reach its serial.
  */
-function followLag(check: SerialCheck, ours: number, now: number): "late" | "behind" {
-  const { serial, lag } = check;
+function followLag(
+  check: SerialCheck,
+  serial: number | null,
+  { ours, now }: OwnFacts,
+): "late" | "behind" {
+  const { lag } = check;
   const wasBehind = check.state === "behind";
   const isOverdue = lag !== null && now - lag.since >= GRACE_MS;
   const hasMovedOn =

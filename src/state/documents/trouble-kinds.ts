@@ -648,7 +648,7 @@ const notice = {
     of: "secondary",
     title: "Secondary {id} gives no serial for {count} of {total} zones",
     many: "{n} secondaries give no serial",
-    effect: "It acknowledges NOTIFY, but failed transfers would go unnoticed.",
+    effect: "Only its transfers are watched, which do not show what it serves.",
     advice: "Let this server query it over TCP, or watch its serials in another way.",
   },
   "restart-needed": {

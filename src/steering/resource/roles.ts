@@ -3,7 +3,7 @@
  * Predicates for the role of a zone: primary or secondary, from a file or from the store, and its
  * use of ZONEMD. A reload may change the role at any time.
  */
-import type { Zone } from "./types.ts";
+import type { Zone, ZoneTransfer } from "./types.ts";
 
 /** The zone is transferred from primaries, by its own configuration or as a member of a catalog. */
 export function isSecondary({ transfer }: Pick<Zone, "transfer">): boolean {
@@ -29,4 +29,8 @@ export function verifiesZonemd({ file, transfer }: Pick<Zone, "file" | "transfer
 
 export function generatesZonemd({ transfer }: Pick<Zone, "transfer">): boolean {
   return transfer.zonemd === "generate" || transfer.zonemd === "both";
+}
+
+export function notifiesServers({ notify, notifyNs }: ZoneTransfer): boolean {
+  return notify.length > 0 || notifyNs !== undefined;
 }

@@ -10,7 +10,7 @@ import type { ListenAddress } from "../../../state/config/listen.ts";
 import type { StoreReader } from "../../../state/store/reader.ts";
 import type { Remote } from "../../../steering/resource/types.ts";
 import type { Memory } from "../../dataplane/memory.ts";
-import type { CopyQuestion, TransferReport } from "../../dataplane/transfer-link.ts";
+import type { AskSent, CopyQuestion, TransferReport } from "../../dataplane/transfer-link.ts";
 import type { TransferWanted, WantedZone } from "../../dataplane/transfer-wanted.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { Asked } from "./questions.ts";
@@ -41,6 +41,8 @@ export interface TransferContext extends Asked {
   readonly passUpdate?: (octets: Uint8Array) => Promise<Uint8Array | null>;
   /** In a cluster: asks the voters for a piece of a secondary zone. */
   readonly askCopy?: (question: CopyQuestion) => Promise<unknown>;
+  /** Only on a voter: asks all servers and followers which serials they have sent. */
+  readonly askSent?: AskSent;
   /** The current configuration, as the control thread has sent it. */
   wanted(): TransferWanted;
   /** Finds the configuration of a zone by its apex, as text in lower case. */

@@ -14,7 +14,7 @@ const SILENT = { serial: null, isUnreadable: true, error: "silent" };
 const NO_DATA = { serial: null, isUnreadable: false, error: "SERVFAIL" };
 
 /** Plays 20 minutes of one zone. The functions get the second; the result has each verdict with its first second. */
-function play(oursAt, findingAt, notifyAt = (_: number) => "acknowledged"): string[] {
+function play(oursAt, findingAt, notifyAt = (_: number) => "acknowledged", sentAt?): string[] {
   const checks = new SerialChecks();
   checks.setSecondaries("a.", NS2, 0);
   const [check] = checks.listOfZone("a.");
@@ -23,7 +23,8 @@ function play(oursAt, findingAt, notifyAt = (_: number) => "acknowledged"): stri
     const [now, ours] = [1000 * second, oursAt(second)];
     if (ours !== oursAt(second - 1)) checks.noteChange("a.", now);
     if (findDueCheck(check.secondary, now) === undefined) continue;
-    recordFinding(check, findingAt(second), { ours, notify: notifyAt(second), now });
+    const facts = { ours, notify: notifyAt(second), transferred: sentAt?.(second), now };
+    recordFinding(check, findingAt(second), facts);
     if (verdicts.at(-1)?.[0] !== check.state) verdicts.push([check.state, second]);
   }
   return verdicts.map((verdict) => verdict.join(" "));
@@ -87,6 +88,24 @@ test("a secondary that never answers a query is unknown as long as it takes NOTI
     ["acknowledged", "open"][Math.floor(second / 300)] ?? "failed";
   const verdicts = play(always(1), always(SILENT), notifyAt);
   assert.deepEqual(verdicts, ["unknown 3", "late 603", "behind 663"]);
+});
+
+test("a secondary that answers no query is judged by its transfers", () => {
+  const judge = (oursAt, sentAt) => play(oursAt, always(SILENT), undefined, sentAt);
+  const sentAt = (second: number) => (second < 100 ? undefined : second < 500 ? null : 2);
+  assert.deepEqual(judge(raisedAt(100), sentAt), [
+    "unknown 3",
+    "late 303",
+    "behind 363",
+    "unknown 513",
+  ]);
+
+  const ours = (second: number) => second;
+  assert.deepEqual(
+    judge(ours, (second) => second - 2),
+    ["late 3"],
+  );
+  assert.deepEqual(judge(ours, always(1)), ["late 3", "behind 63"]);
 });
 
 test("many zones that wait for their first check do not delay the verdict on a changed one", () => {
