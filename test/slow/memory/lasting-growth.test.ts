@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
 import { createSite, runAzimuth, startProcess, until, zoneText } from "../../support/daemon.ts";
+import { askUdp } from "../../support/daemon-client.ts";
 import { longTest } from "../../support/long.ts";
 import { createCgroup, lacksCgroups } from "../../support/memory/cgroup.ts";
 import { addressLines } from "../../support/memory/large-inputs.ts";
@@ -216,10 +217,14 @@ longTest("a zone that has grown by addresses is built after a restart", { skip }
   while (reply.status === 200 && names < 30_000) reply = await add(500, 50);
   t.diagnostic(`${names} names were accepted`);
   assert.match(reply.text, /could not be built after a restart/);
-  assert.ok(!(await server.isServed(`g${names}.grown.example.`)));
+  const countAddresses = async (i: number): Promise<number> => {
+    const query = { name: `g${i}.grown.example.`, type: "A", edns: {} };
+    return (await askUdp(server.address, query)).message.answers.length;
+  };
+  assert.deepEqual([await countAddresses(names - 1), await countAddresses(names)], [50, 0]);
 
   await restartWithName(server, lines, "first");
   await until("the zone is built", () => server.isServed("first.grown.example."));
-  assert.ok(await server.isServed(`g${names - 1}.grown.example.`));
+  assert.equal(await countAddresses(names - 1), 50);
   assertUnharmed(server.process.stderr(), server.cgroup);
 });

@@ -38,6 +38,8 @@ export function createGrpcServer(options: GrpcOptions): GrpcServer {
       drop(id);
       sockets.set(id, socket);
       socket.on("error", () => socket.destroy());
+      // An HTTP server leaves a socket half open, and the library would keep its calls and their unsent replies.
+      socket.once("end", () => socket.destroy());
       socket.once("close", () => sockets.get(id) === socket && sockets.delete(id));
       if (sockets.size > options.connectionsMax) drop(sockets.keys().next().value!);
 

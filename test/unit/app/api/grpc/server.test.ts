@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type ClientHttp2Session, connect, type OutgoingHttpHeaders } from "node:http2";
-import { type AddressInfo, createServer } from "node:net";
+import { type AddressInfo, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
@@ -15,7 +15,11 @@ import { view } from "../sample.ts";
 const CHECK = "/grpc.health.v1.Health/Check";
 const REFLECT = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
 
-async function start(t: TestContext, changes: Partial<GrpcOptions> = {}) {
+async function start(
+  t: TestContext,
+  changes: Partial<GrpcOptions> = {},
+  onAccept = (_: Socket) => {},
+) {
   const grpc = createGrpcServer({
     view: view(),
     log: { info() {}, warn() {}, error() {} },
@@ -26,8 +30,9 @@ async function start(t: TestContext, changes: Partial<GrpcOptions> = {}) {
     onFailure: assert.ifError,
     ...changes,
   });
-  const listener = createServer(grpc.accept).listen(0, "127.0.0.1");
-  await once(listener, "listening");
+  // The option is that of an HTTP server, which accepts the connections of the API.
+  const listener = createServer({ allowHalfOpen: true }, grpc.accept).listen(0, "127.0.0.1");
+  await once(listener.on("connection", onAccept), "listening");
   t.after(() => {
     grpc.close();
     listener.close();
@@ -113,6 +118,17 @@ test("a connection beyond the limit replaces the oldest", async (t) => {
   const others = [open(), open()];
   await closed;
   for (const session of others) assert.equal((await call(session, EMPTY)).code, 0);
+});
+
+test("a client that has left with an open call loses its connection", async (t) => {
+  const accepted = Promise.withResolvers<Socket>();
+  const session = (await start(t, {}, accepted.resolve))();
+  const head = { ":method": "POST", ":path": REFLECT, "content-type": "application/grpc" };
+  await once(session.request(head), "response");
+
+  const closed = once(await accepted.promise, "close", { signal: AbortSignal.timeout(50_000) });
+  session.destroy();
+  await closed;
 });
 
 test("R4: a deadline of 30 days does not end a call", async (t) => {
