@@ -253,7 +253,7 @@ export const OTHER_ANSWERS: Partial<Record<FaultKey, Answers>> = {
   ZONE_WARNINGS_MANY: { ...byText(COUNTED), file: COUNTED },
   ZONE_TEXT_LETTERS: byText(/^accepted.*is not valid UTF-8/s),
   ZONE_NO_SOA: byText(MENDED),
-  ZONE_NO_NS: { newText: /^refused.*nameservers: is missing/s, import: MENDED },
+  ZONE_NO_NS: { newText: /^refused.*nameservers: is required/s, import: MENDED },
   ZONE_META_TYPE: {
     ...byRecords(/^refused.*type/s),
     update: FORMERR,
