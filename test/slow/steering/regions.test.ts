@@ -134,7 +134,10 @@ test("a POP that the servers of one region cannot reach is excluded for that reg
   );
   assert.match((await verb("ns4", "transitions")).out, /web\/bos1 +up +down for EU/);
   const explain = ["explain", "www.example.org", "--subnet", EUROPE];
-  assert.match((await verb("ns3", ...explain)).out, /bos .* down for this region/);
+  // The reasons come from the control thread's copy of the health, which follows the answers.
+  await untilPasses("ns3 explains it", async () =>
+    assert.match((await verb("ns3", ...explain)).out, /bos .* down for this region/),
+  );
 
   // They cannot reach their control target either: so it is their own network, and they do not count.
   const untilSays = (name: string, isCut: boolean): Promise<unknown> =>
