@@ -5,6 +5,8 @@
  */
 
 import { attempts } from "../../base/system/attempts.ts";
+import { estimateChange } from "../../base/system/budget/estimates.ts";
+import { requireWithinLimit } from "../../base/system/budget/room.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import type { Reply } from "../../runtime/http/problem.ts";
@@ -30,8 +32,13 @@ export async function changeRecords(call: Call): Promise<Reply> {
   const zone = requireZone(call);
   const rrsets = listAt((await call.document())["rrsets"], "rrsets");
   if (rrsets === null) throw new Refusal("rrsets: is missing");
-  const edits = await finishInSlices(readEdits(rrsets, nameFromText(zone.zone)!, false));
-  return commitEdits(call, zone, edits);
+  return commitEdits(call, zone, await readChange(zone, rrsets, false));
+}
+
+/** A change that can never fit is refused first, because planning it could fill the memory. */
+function readChange({ zone }: ZoneResource, rrsets: readonly unknown[], isWholeZone: boolean) {
+  requireWithinLimit(estimateChange({ records: rrsets.length, octets: 0 }));
+  return finishInSlices(readEdits(rrsets, nameFromText(zone)!, isWholeZone));
 }
 
 /** Replaces all RRsets that clients of this API can see with `rrsets`. */
@@ -40,7 +47,7 @@ export async function replaceRecords(
   zone: ZoneResource,
   rrsets: readonly unknown[],
 ): Promise<void> {
-  const requested = await finishInSlices(readEdits(rrsets, nameFromText(zone.zone)!, true));
+  const requested = await readChange(zone, rrsets, true);
   // The SOA shows that the client means the whole zone.
   if (!requested.some(({ type, records }) => type === Type.SOA && records?.contents.length)) {
     throw new Refusal("rrsets: need a SOA, since they replace all records of the zone");

@@ -77,6 +77,16 @@ test(
   { skip },
   (t) =>
     withServer(t, async (server) => {
+      await t.test(
+        "a patch that can be parsed but never made is refused before it is planned",
+        async () => {
+          const patch = WAYS["a patch by the API of PowerDNS"]!;
+          assert.match(
+            (await patch(server, "patched.example", 0.6)).refusal!,
+            /^413 .*needs \d+ MiB/s,
+          );
+        },
+      );
       for (const way of Object.entries({ ...WAYS, ...WAYS_OF_STEERING })) {
         const skip = !MAIN_WAYS.includes(way[0]) && skipUnlessLong;
         await t.test(way[0], { skip }, async (t) => {

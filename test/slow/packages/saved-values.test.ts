@@ -20,7 +20,8 @@ const FILES = ["state/configuration.last", "state/steering.last"];
 
 function configure(site: Site, port: number, v4: string): void {
   site.configure({
-    node: { listen: [`127.0.0.1:${port}`], log: { level: "info" } },
+    // 0.3.0 does not know `requireForce`.
+    node: { listen: [`127.0.0.1:${port}`], log: { level: "info" }, requireForce: undefined },
     pops: { fra: { latitude: 50, longitude: 8 } },
     maps: { world: { default: "EU" } },
     pools: { web: { endpoints: { one: { pop: "fra", v4 } } } },

@@ -24,6 +24,7 @@ import {
   measureAvailable,
   measureReserve,
   measureRoom,
+  requireWithinLimit,
   SMALL_NEED,
 } from "./room.ts";
 import { sendSignal } from "./signals.ts";
@@ -71,9 +72,7 @@ let timer: NodeJS.Timeout | undefined;
 /** Resolves with the slot of the work, or with null if it runs without one. Rejects with a refusal. */
 export async function admit(ledger: Ledger, demand: Demand): Promise<number | null> {
   const { stage, need, needMin = need } = demand;
-  // Work that could not fit even under the whole limit is refused without waiting.
-  if (needMin > ledger.readFigure("limit") + Math.max(0, measureRoom()))
-    throw createShortage(needMin, measureRoom());
+  requireWithinLimit(needMin, ledger);
 
   // A transfer may last long, so it is not waited for if garbage is the cause.
   const isFreeOfTransfers = (): boolean => !needsMemoryOfTransfers(ledger, demand);

@@ -54,6 +54,13 @@ export function requireRoom(need: number): void {
   if (need > room) throw createShortage(need, room);
 }
 
+/** Throws a shortage if `need` octets could not fit even under the whole limit, so that waiting is in vain. */
+export function requireWithinLimit(need: number, ledger = findLedger()): void {
+  if (ledger === null || need <= ledger.readFigure("limit")) return;
+  const room = measureRoom();
+  if (need > room) throw createShortage(need, room);
+}
+
 /** Like `requireRoom`, but returns the message instead of throwing, or null if the octets fit. */
 export function explainShortage(need: number): string | null {
   const room = need < SMALL_NEED ? Infinity : measureRoom();
