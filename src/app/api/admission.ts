@@ -9,7 +9,7 @@ import type { FastifyInstance, FastifyRequest } from "fastify";
 import { Breach } from "../../base/common/assert.ts";
 import type { RouteRow } from "../../runtime/http/route.ts";
 import { USER_HEADER } from "../../state/documents/documents.ts";
-import { type Caller, type Credentials, DEFAULT_RULES } from "./access.ts";
+import { type Caller, type Credentials, DEFAULT_RULES, SOCKET_OWNER } from "./access.ts";
 import {
   type AppOptions,
   CONNECTIONS_MAX,
@@ -30,12 +30,21 @@ import { acceptTls } from "./secure.ts";
 /** Limits the log lines about refused requests of one network: ten, then one a minute. */
 const REFUSAL_LOG_RATE = { atOnce: 10, perSecond: 1 / 60 } as const;
 
+declare module "fastify" {
+  interface FastifyRequest {
+    /** Set when a request over TCP is admitted. */
+    caller: Caller | null;
+  }
+}
+
+/** A request on the control socket counts as one of its owner. */
+export const callerOf = ({ caller }: FastifyRequest): Caller => caller ?? SOCKET_OWNER;
+
 /** Checks and records the caller of a request over TCP. The control socket has all rights. */
 export function admitCallers(
   app: FastifyInstance,
   address: string,
   options: AppOptions,
-  callers: WeakMap<FastifyRequest, Caller>,
   browsers: BrowserRequests,
 ): void {
   const admit = createAdmission(address, options);
@@ -64,7 +73,7 @@ export function admitCallers(
     const admitted = admit(sender, configOf(request), request.params as Params);
     // A result with `role` is a caller. One without it is a refusal.
     if ("role" in admitted) {
-      callers.set(request, admitted);
+      request.caller = admitted;
       done();
       return;
     }
@@ -109,12 +118,15 @@ export function createAdmission(
     // `otherwise` gives advice to a caller that lacks the role. `openAs` marks a route that the
     // operator may open to all.
     const { role = null, otherwise, body = null, upload, openAs, rights } = row;
-    const { headers, peer, follower } = sender;
+    const { headers, method, peer, tls, follower } = sender;
     const authorization = headers["authorization"] as string | undefined;
     // A file may have any size.
     const bodyMax = upload !== undefined ? Infinity : body === null ? 0 : jsonMaxOf(row);
     const admitted = gate({
-      ...sender,
+      headers,
+      method,
+      peer,
+      tls,
       authorization,
       apiKey: headers["x-api-key"]?.toString(),
       expectsApiKey: row.service === "powerdns",

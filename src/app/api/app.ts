@@ -21,8 +21,7 @@ import { OPENAPI_PATH } from "../../base/common/api.ts";
 import { Breach } from "../../base/common/assert.ts";
 import { dialectRows, discoveryReply } from "../../features/powerdns/rows.ts";
 import { jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
-import { type Caller, SOCKET_OWNER } from "./access.ts";
-import { admitCallers, configOf, type Params, peerOf } from "./admission.ts";
+import { admitCallers, callerOf, configOf, type Params, peerOf } from "./admission.ts";
 import {
   type AppOptions,
   CONNECTIONS_MAX,
@@ -83,17 +82,15 @@ export function createApp(options: AppOptions, closing?: AbortSignal): FastifyIn
   boundConnections(app.server, CONNECTIONS_MAX);
   app.removeAllContentTypeParsers();
 
-  // The caller of each admitted request. A request on the control socket has none, and counts as
-  // its owner.
-  const callers = new WeakMap<FastifyRequest, Caller>();
+  app.decorateRequest("caller", null);
   const browsers = watchBrowserRequests(app, options.onBrowserRequest);
-  if (address !== null) admitCallers(app, address, options, callers, browsers);
+  if (address !== null) admitCallers(app, address, options, browsers);
   app.addHook("onRequest", beforeBody);
   // The option `forceCloseConnections` would apply only after `app.listen`.
   app.addHook("preClose", async () => app.server.closeAllConnections());
 
   app.register(async (inner) => {
-    if (!closing?.aborted) addRoutes(inner, options, callers);
+    if (!closing?.aborted) addRoutes(inner, options);
   });
   handleErrors(app, options);
   return app;
@@ -111,15 +108,11 @@ function getReadyAtFirstRequest(app: FastifyInstance): void {
   });
 }
 
-function addRoutes(
-  app: FastifyInstance,
-  options: AppOptions,
-  callers: WeakMap<FastifyRequest, Caller>,
-): void {
+function addRoutes(app: FastifyInstance, options: AppOptions): void {
   const withoutBody = servedRoutes.filter(
     ({ body, upload }) => body === null && upload === undefined,
   );
-  for (const row of withoutBody) addRoute(app, row, options, callers);
+  for (const row of withoutBody) addRoute(app, row, options);
   // Each kind of body gets a fastify context of its own, so that its parser does not apply to the
   // other routes.
   app.register((inner, _options, registered) => {
@@ -127,13 +120,12 @@ function addRoutes(
     inner.addContentTypeParser("application/json", { parseAs: "string" }, (_, text, done) =>
       done(null, text),
     );
-    for (const row of routes) if (row.body !== null) addRoute(inner, row, options, callers);
+    for (const row of routes) if (row.body !== null) addRoute(inner, row, options);
     registered();
   });
   app.register((inner, _options, registered) => {
     inner.addContentTypeParser("*", (_, content, done) => done(null, content));
-    for (const row of servedRoutes)
-      if (row.upload !== undefined) addRoute(inner, row, options, callers);
+    for (const row of servedRoutes) if (row.upload !== undefined) addRoute(inner, row, options);
     registered();
   });
 
@@ -143,7 +135,7 @@ function addRoutes(
   );
   addPages(app);
   app.get(SIGN_IN_PATH, { config: { role: "read", rights: "own" } }, (request, reply) => {
-    const caller = callers.get(request) ?? SOCKET_OWNER;
+    const caller = callerOf(request);
     return send(reply, signInReply(caller, (request.query as Params)["role"]));
   });
   addOidcSignIn(app, options);

@@ -15,6 +15,7 @@ const PARTS: ReadonlyMap<string, BrowserRequest["part"]> = new Map([
   ["GET /api/v1/latencies/targets", "targets"],
   ["POST /api/v1/latencies", "report"],
 ]);
+const PATHS: ReadonlySet<string> = new Set(PARTS.keys().map((line) => line.split(" ")[1]!));
 
 /** Longer than each of these methods and paths. */
 const LINE_START_SIZE = 64;
@@ -33,7 +34,8 @@ export function watchBrowserRequests(
   const refusals = new WeakMap<FastifyRequest, Refusal>();
 
   app.addHook("onRequest", (request, { raw: response }, done) => {
-    const part = PARTS.get(`${request.method} ${request.routeOptions.url}`);
+    const { url = "" } = request.routeOptions;
+    const part = PATHS.has(url) ? PARTS.get(`${request.method} ${url}`) : undefined;
     if (part !== undefined) {
       const { client, policy } = request.query as Readonly<Record<string, unknown>>;
       const facts = {

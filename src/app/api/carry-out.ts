@@ -35,7 +35,7 @@ export interface ApiRequest
   /** The follower that has passed the request on, as its certificate names it. */
   readonly follower?: string;
   /** Set if the memory budget refused the request before its body was read. */
-  readonly refusal?: Reply;
+  readonly refusal?: Reply | undefined;
 }
 
 /**
@@ -122,10 +122,7 @@ function runHandler(
   { view }: Recorder,
   request: ApiRequest,
 ): Reply | Promise<Reply> {
-  const { name, role, rights, session, tokenHash } = request.caller;
-  const user = row.method === "GET" ? undefined : readClaimedUser(request);
-  const caller = nameWithFollower(name, request.follower);
-  const routeRequest = { ...request, caller, user, role, rights, session, tokenHash };
+  const routeRequest = toRouteRequest(row, request);
   const refusal = refuseCaller(row, request.caller, request.params) ?? request.refusal;
   if (refusal !== undefined) return refusal;
 
@@ -136,6 +133,32 @@ function runHandler(
   } catch (error) {
     return replyToRefusal(error);
   }
+}
+
+/** Lacks no field, not even an optional one. */
+type WholeRouteRequest = RouteRequest & Record<keyof RouteRequest, unknown>;
+
+/** Each field is named, because V8 is slow to add fields to a spread object. */
+function toRouteRequest(row: RouteRow, request: ApiRequest): WholeRouteRequest {
+  const { name, role, rights, session, tokenHash } = request.caller;
+  return {
+    query: request.query,
+    params: request.params,
+    accept: request.accept,
+    peer: request.peer,
+    caller: nameWithFollower(name, request.follower),
+    user: row.method === "GET" ? undefined : readClaimedUser(request),
+    session,
+    tokenHash,
+    role,
+    rights,
+    ifMatch: request.ifMatch,
+    ifNoneMatch: request.ifNoneMatch,
+    isGone: request.isGone,
+    memory: request.memory,
+    body: request.body,
+    upload: request.upload,
+  };
 }
 
 /**
@@ -157,8 +180,9 @@ export function refuseCaller(
   params: ApiRequest["params"],
 ): Reply | null {
   // With "own", the handler checks the rights itself.
-  const refuse = { read: refuseRead, manage: refuseManage, own: null }[row.rights ?? "own"];
-  return refuse?.({ caller: name, rights }, params["zone"] ?? "") ?? null;
+  if (row.rights === undefined || row.rights === "own") return null;
+  const refuse = row.rights === "read" ? refuseRead : refuseManage;
+  return refuse({ caller: name, rights }, params["zone"] ?? "");
 }
 
 async function runAndAuditChange(

@@ -10,28 +10,39 @@
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 
-export function boundConnections(server: Server, connectionsMax: number): void {
-  /**
-   * The last reply of each connection, or null before its first. The most recently active
-   * connection is last.
-   */
-  const replies = new Map<Socket, ServerResponse | null>();
-  server.on("connection", (socket: Socket) => {
-    replies.set(socket, null);
-    socket.once("close", () => replies.delete(socket));
-    if (replies.size <= connectionsMax) return;
+interface Connection {
+  /** Its last reply, or null before the first. */
+  reply: ServerResponse | null;
+  /** The number of its last event: its opening, or a request. */
+  activity: number;
+}
 
-    for (const [candidate, reply] of replies) {
-      // A route is still working for this connection. The new connection itself ends the search at
-      // the latest.
-      if (reply !== null && !reply.writableEnded) continue;
-      replies.delete(candidate);
-      candidate.destroy();
-      return;
+export function boundConnections(server: Server, connectionsMax: number): void {
+  // A request only changes its entry. Reordering the map would keep the garbage collector busy.
+  const connections = new Map<Socket, Connection>();
+  let events = 0;
+
+  server.on("connection", (socket: Socket) => {
+    events += 1;
+    connections.set(socket, { reply: null, activity: events });
+    socket.once("close", () => connections.delete(socket));
+    if (connections.size <= connectionsMax) return;
+
+    // If a route is still working for each of the others, the new connection itself is closed.
+    let [oldest, oldestActivity] = [socket, events];
+    for (const [candidate, { reply, activity }] of connections) {
+      const isWaiting = reply === null || reply.writableEnded;
+      if (isWaiting && activity < oldestActivity) [oldest, oldestActivity] = [candidate, activity];
     }
+    connections.delete(oldest);
+    oldest.destroy();
   });
 
   server.on("request", ({ socket }: IncomingMessage, reply: ServerResponse) => {
-    if (replies.delete(socket)) replies.set(socket, reply);
+    const connection = connections.get(socket);
+    if (connection === undefined) return;
+    events += 1;
+    connection.reply = reply;
+    connection.activity = events;
   });
 }

@@ -80,8 +80,15 @@ function isLocalHost(host: string, address: string): boolean {
   return host === "localhost" || host === address || isLoopbackAddress(host);
 }
 
+/** Nearly all requests have the same Host. */
+const lastHost = { text: "", host: "" };
+
 /** The host of `host:port` in lower case, without port, brackets and final dot. */
 function parseHost(text: string): string {
+  if (text === lastHost.text) return lastHost.host;
+
   const match = /^(?:\[([^\]]*)\]|([^:[\]]*))(?::\d{1,5})?$/.exec(text);
-  return (match?.[1] ?? match?.[2] ?? "").toLowerCase().replace(/\.$/, "");
+  lastHost.text = text;
+  lastHost.host = (match?.[1] ?? match?.[2] ?? "").toLowerCase().replace(/\.$/, "");
+  return lastHost.host;
 }

@@ -53,7 +53,7 @@ export function createPace({ rate, size, now = seconds }: PaceOptions): Pace {
  * IPv4.
  */
 export function plainAddress(peer: string): string {
-  return peer.replace(/^::ffff:(?=[\d.]+$)/i, "");
+  return peer.startsWith("::") ? peer.replace(/^::ffff:(?=[\d.]+$)/i, "") : peer;
 }
 
 function networkOf(peer: string): string {

@@ -4,6 +4,7 @@
  * error is a problem document (H1 of app.ts).
  */
 
+import type { OutgoingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import type { FastifyReply } from "fastify";
 import { toPowerDnsError } from "../../features/powerdns/rows.ts";
@@ -30,26 +31,25 @@ export function send(
 
   // This changes only errors below the paths of PowerDNS. A reply with `pieces` is streamed.
   const { status, media, body, headers, pieces } = toPowerDnsError(reply.request.url, outcome);
+  const head: OutgoingHttpHeaders = {};
+  const size = Buffer.byteLength(body);
+  if (status !== 204) head["content-type"] = media;
+  if (status !== 204 && pieces === undefined) head["content-length"] = size;
+  head["cache-control"] = "no-store";
+  head["x-content-type-options"] = "nosniff";
+  if (headers !== undefined) Object.assign(head, headers);
   // Fastify also sets this header when it stops reading a body.
-  const closing = reply.hasHeader("connection") ? { connection: "close" } : {};
-  const common = {
-    "cache-control": "no-store",
-    "x-content-type-options": "nosniff",
-    ...headers,
-    ...closing,
-  };
+  if (reply.hasHeader("connection")) head["connection"] = "close";
 
   if (pieces !== undefined) {
     if (outcome.holds !== undefined) memory?.hold(outcome.holds);
-    sendPieces(raw, status, { "content-type": media, ...common }, pieces).catch(onBroken);
+    sendPieces(raw, status, head, pieces).catch(onBroken);
     return reply;
   }
 
-  const size = Buffer.byteLength(body);
   // The socket takes a copy of the text.
   memory?.hold(2 * size);
-  const content = status === 204 ? {} : { "content-type": media, "content-length": size };
-  raw.writeHead(status, { ...content, ...common });
+  raw.writeHead(status, head);
   // For ASCII text both encodings give the same octets, and latin1 is quicker.
   endInTime(raw, body, size === body.length ? "latin1" : "utf8");
   return reply;

@@ -11,12 +11,12 @@ import { ReplyMemory } from "../../runtime/http/reply-memory.ts";
 import type { RouteRow } from "../../runtime/http/route.ts";
 import { BUSY, queueWork } from "../../runtime/http/work-queue.ts";
 import { USER_HEADER } from "../../state/documents/documents.ts";
-import { type Caller, SOCKET_OWNER } from "./access.ts";
-import { type Params, peerOf } from "./admission.ts";
+import { callerOf, type Params, peerOf } from "./admission.ts";
 import { type AppOptions, jsonMaxOf, REQUEST_TIMEOUT_MS } from "./app-options.ts";
-import { carryOut, passOnOrCarryOut } from "./carry-out.ts";
+import { type ApiRequest, carryOut, passOnOrCarryOut } from "./carry-out.ts";
 import { admitLargeBody, hasLargeBody, liftTimeLimit, takeTurn } from "./large-bodies.ts";
 import { send } from "./replies.ts";
+import { LARGE_BODY_SIZE } from "./request-budget.ts";
 
 /**
  * Registers one route. `onRequest` makes a large body wait for memory, the handler queues the
@@ -26,7 +26,6 @@ export function addRoute(
   app: FastifyInstance,
   row: RouteRow,
   { address, ...recorder }: AppOptions,
-  callers: WeakMap<FastifyRequest, Caller>,
 ): void {
   const { body, upload } = row;
   // `refusal` is set if a large body was refused unread. The request still goes through `carryOut`,
@@ -41,22 +40,22 @@ export function addRoute(
 
     const isGone = (): boolean => request.raw.socket.destroyed;
     const memory = new ReplyMemory(row.id, isGone);
-    reply.raw.once("close", () => memory.release());
+    reply.raw.on("close", () => memory.release());
 
-    const apiRequest = {
+    const apiRequest: ApiRequest = {
       query: request.query as Readonly<Record<string, unknown>>,
       params: request.params as Readonly<Record<string, string>>,
       accept: headers.accept ?? "",
       peer: address === null ? null : peerOf(request),
-      caller: callers.get(request) ?? SOCKET_OWNER,
+      caller: callerOf(request),
       user: headers[USER_HEADER]?.toString(),
       ifMatch: headers["if-match"],
       ifNoneMatch: headers["if-none-match"],
       isGone,
       memory,
-      ...document,
-      ...(upload === undefined ? {} : { upload: openUpload(request, reply) }),
-      ...(refusal && { refusal }),
+      body: document.body,
+      upload: upload === undefined ? undefined : openUpload(request, reply),
+      refusal,
     };
 
     // A turn is the memory that was reserved for a large body. This takes over the duty to release
@@ -84,7 +83,7 @@ export function addRoute(
   // A large body is read only when the memory budget admits it.
   const onRequest = (request: FastifyRequest, reply: FastifyReply, done: () => void): void => {
     if (!hasLargeBody(request.raw, bodyMax)) return void done();
-    const caller = callers.get(request) ?? SOCKET_OWNER;
+    const caller = callerOf(request);
     const params = request.params as Params;
     admitLargeBody({
       row,
@@ -103,7 +102,7 @@ export function addRoute(
     url: row.path,
     config: { ...row },
     ...(body === null ? {} : { bodyLimit: jsonMaxOf(row) }),
-    onRequest,
+    onRequest: bodyMax > LARGE_BODY_SIZE ? [onRequest] : [],
     // The handler returns no promise, because most routes are synchronous.
     handler: (request, reply) => {
       const isQueued = queueWork(row.id, () => {

@@ -44,8 +44,9 @@ export const service = defineService("redirect", ({ memory, loop, explainer }): 
     return isPrivateAddress(located.family, located.high);
   };
   const isForged = (client: string, caller: string): boolean => {
+    if (!isPrivate(client)) return false;
     const { octets, family } = parseAddress(caller)!;
-    return isPrivate(client) && !maySendPrivateSubnet(settings, octets, 0, family);
+    return !maySendPrivateSubnet(settings, octets, 0, family);
   };
 
   return {

@@ -77,17 +77,23 @@ export interface FieldError {
 }
 
 /** Replies with indented JSON that ends in a newline, because people read it with curl. */
-export function jsonReply(document: unknown, status = 200, indent = 2): Reply {
-  return {
-    status,
-    media: JSON_MEDIA,
-    document,
-    // gRPC never needs the text.
-    get body() {
-      return `${JSON.stringify(document, null, indent)}\n`;
-    },
-  };
+export function jsonReply(document: unknown, status = 200, indent: 0 | 2 = 2): Reply {
+  const reply = { status, media: JSON_MEDIA, document };
+  return Object.defineProperty(reply, "body", indent === 0 ? COMPACT_BODY : INDENTED_BODY) as Reply;
 }
+
+/**
+ * The text is made when it is read, because gRPC never needs it. All replies share the getter: one
+ * of its own would keep a reply and its request in memory until a full collection.
+ */
+const describeBody = (indent: number): PropertyDescriptor => ({
+  enumerable: true,
+  get(this: Reply) {
+    return `${JSON.stringify(this.document, null, indent)}\n`;
+  },
+});
+const INDENTED_BODY = describeBody(2);
+const COMPACT_BODY = describeBody(0);
 
 export function textReply(body: string, status = 200, media = TEXT_MEDIA): Reply {
   return { status, media, body };

@@ -60,7 +60,7 @@ export class ReplyMemory {
     const before = this.#octets;
     this.#octets = this.#isReleased || octets < COUNTED_MIN ? 0 : octets;
     if (this.#octets > 0) holders.add(this);
-    else holders.delete(this);
+    else if (before > 0) holders.delete(this);
     if (this.#octets < before && waiters.size > 0) setImmediate(serveWaiters);
   }
 

@@ -42,13 +42,13 @@ export interface RouteRequest {
   /** The header If-None-Match, or metadata of that name. */
   readonly ifNoneMatch?: string | undefined;
   /** Whether the client has closed the connection, so that a long reading can end early. */
-  readonly isGone?: () => boolean;
+  readonly isGone?: (() => boolean) | undefined;
   /** Counts what the reply holds. A request that a follower has passed on has none. */
-  readonly memory?: ReplyMemory;
+  readonly memory?: ReplyMemory | undefined;
   /** The parsed JSON body; left out without a body. */
   readonly body?: unknown;
   /** The body of a route that takes a file. */
-  readonly upload?: AsyncIterable<Uint8Array>;
+  readonly upload?: AsyncIterable<Uint8Array> | undefined;
 }
 
 /** Describes one possible reply of a route, for OpenAPI. */

@@ -9,7 +9,9 @@ import { startApi } from "../../../../src/app/api/server.ts";
 import { OPEN_ACCESS } from "./open-access.ts";
 import { ask, logOf, view } from "./sample.ts";
 
-async function crowd(t: TestContext, first: string, view_ = view()) {
+const REQUEST = "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n";
+
+async function crowd(t: TestContext, first: string, view_ = view(), count = CONNECTIONS_MAX + 14) {
   const listen = { host: "127.0.0.1", port: 0 };
   const api = await startApi({
     view: view_,
@@ -29,9 +31,9 @@ async function crowd(t: TestContext, first: string, view_ = view()) {
     return socket;
   };
   const sockets: Socket[] = [await open(first)];
-  while (sockets.length < CONNECTIONS_MAX + 14)
-    sockets.push(await open("GET /healthz HTTP/1.1\r\n"));
-  return { url: api.addresses[0]!, sockets };
+  const next = first === REQUEST ? REQUEST : "GET /healthz HTTP/1.1\r\n";
+  while (sockets.length < count) sockets.push(await open(next));
+  return { url: api.addresses[0]!, sockets, open };
 }
 
 test("half-sent requests do not block the health check", async (t) => {
@@ -48,4 +50,19 @@ test("a request in progress is not closed to make room for others", async (t) =>
   resolve({ ok: true, reasons: [] });
   const [reply] = await once(sockets[0]!, "data");
   assert.match(String(reply), /^HTTP\/1\.1 200 /);
+});
+
+test("a connection that is in use outlasts newer ones that are idle", async (t) => {
+  const { sockets, open } = await crowd(t, REQUEST, view(), CONNECTIONS_MAX);
+  const askOn = async (socket: Socket): Promise<string> => {
+    socket.write(REQUEST);
+    return String((await once(socket, "data"))[0]);
+  };
+  await Promise.all(sockets.map((socket) => once(socket, "data")));
+  await askOn(sockets[0]!);
+
+  const closed = Promise.race(sockets.map((socket, i) => once(socket, "close").then(() => i)));
+  await open(REQUEST);
+  assert.notEqual(await closed, 0);
+  assert.match(await askOn(sockets[0]!), /^HTTP\/1\.1 200 /);
 });
