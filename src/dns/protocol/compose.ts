@@ -3,7 +3,7 @@
  * Encodes DNS messages from objects: queries for probes and tests, and the responses of the slow
  * path.
  *
- * Name compression looks up whole suffixes in a map, which is simple but slow. The kernel
+ * Name compression looks up whole suffixes in a map, by their hash. The kernel
  * (`src/serving/answer`) has its own method, based on prepared RRsets.
  *
  * RFC 1035 §4.1, §4.1.4; RFC 3597 §4 no compression in newer types; RFC 6891 §6.1.2; RFC 7871 §6.
@@ -11,9 +11,17 @@
 
 import { addressFromText } from "../../base/common/address.ts";
 import { assert } from "../../base/common/assert.ts";
+import { hashLabel } from "../../base/common/hash.ts";
 import { Class, EdnsOption, Type, typeNumber } from "./iana.ts";
-import type { ClientSubnet, Edns, EdnsOptionValue, Message, ResourceRecord } from "./message.ts";
-import { lowerName, nameFromText } from "./names.ts";
+import {
+  type ClientSubnet,
+  type Edns,
+  type EdnsOptionValue,
+  type Message,
+  optionsSize,
+  type ResourceRecord,
+} from "./message.ts";
+import { equalSpan, lowerName, nameFromText } from "./names.ts";
 import { rdataNames } from "./rdata.ts";
 import { createSink, put8, put16, put32, reserve, type Sink } from "./sink.ts";
 
@@ -32,9 +40,9 @@ export interface QueryOptions {
   readonly cd?: boolean;
   readonly opcode?: number;
   /** EDNS with these fields; the payload is 1232 octets, the version 0 unless given. */
-  readonly edns?: Partial<Edns>;
+  readonly edns?: Partial<Edns> | undefined;
   /** A client subnet, `192.0.2.0/24` or in parts. Turns EDNS on. */
-  readonly ecs?: ClientSubnet | string;
+  readonly ecs?: ClientSubnet | string | undefined;
 }
 
 /** The UDP payload size that avoids fragments nearly everywhere (RFC 9715). */
@@ -50,10 +58,11 @@ export function composeQuery(query: QueryOptions): Uint8Array {
   if (query.ecs !== undefined) {
     options.push({ code: EdnsOption.ECS, data: encodeClientSubnet(parseClientSubnet(query.ecs)) });
   }
+  const { payload = PAYLOAD_DEFAULT, version = 0, dnssecOk = false } = query.edns ?? {};
   const edns: Edns | null =
     query.edns === undefined && query.ecs === undefined
       ? null
-      : { payload: PAYLOAD_DEFAULT, version: 0, dnssecOk: false, ...query.edns, options };
+      : { payload, version, dnssecOk, options };
 
   return composeMessage({
     id: query.id ?? 0,
@@ -100,7 +109,18 @@ function encodeClientSubnet(ecs: ClientSubnet): Uint8Array {
 }
 
 /** Offsets of names written so far, by the lower-case octets of each suffix. */
-type Suffixes = Map<string, number>;
+interface Suffix {
+  /** It is the end of this name, from the offset `from` on. */
+  readonly name: Uint8Array;
+  readonly from: number;
+  /** Its offset in the message. */
+  readonly at: number;
+}
+
+type Suffixes = Map<number, Suffix>;
+
+/** All messages are written here, and then copied out. Its origin, the root, is not used. */
+const scratch = createSink(new Uint8Array(1), 512);
 
 /** A pointer has 14 bits. */
 const POINTER_MAX = 0x3fff;
@@ -113,14 +133,19 @@ function putName(sink: Sink, name: Uint8Array, suffixes: Suffixes): void {
   const lower = lowerName(name);
   let offset = 0;
   while (name[offset] !== 0) {
-    const key = String.fromCharCode(...lower.subarray(offset));
-    const suffixOffset = suffixes.get(key);
-    if (suffixOffset !== undefined) {
-      put16(sink, 0xc000 | suffixOffset);
+    const rest = name.length - offset;
+    const key = hashLabel(0, lower, offset, rest);
+    const known = suffixes.get(key);
+    const isKnown =
+      known !== undefined &&
+      known.name.length - known.from === rest &&
+      equalSpan(known.name, known.from, lower, offset, rest);
+    if (isKnown) {
+      put16(sink, 0xc000 | known.at);
       return;
     }
 
-    if (sink.at <= POINTER_MAX) suffixes.set(key, sink.at);
+    if (sink.at <= POINTER_MAX) suffixes.set(key, { name: lower, from: offset, at: sink.at });
     const size = 1 + name[offset]!;
     for (let i = offset; i < offset + size; i += 1) put8(sink, name[i]!);
     offset += size;
@@ -155,41 +180,38 @@ function putRecord(sink: Sink, record: ResourceRecord, suffixes: Suffixes): void
   sink.octets[sizeAt + 1] = size;
 }
 
-/** Builds the OPT record, which also carries the upper bits of the RCODE. */
-function buildOptRecord(edns: Edns, rcode: number): ResourceRecord {
-  // The first argument is the origin, here the root. A sink is a growing buffer, and writing a
-  // message does not use its origin.
-  const sink = createSink(new Uint8Array(1), 0);
+/** Writes the OPT record, which also carries the upper bits of the RCODE. */
+function putOpt(sink: Sink, edns: Edns, rcode: number): void {
+  const size = optionsSize(edns.options);
+  reserve(sink, size + 16);
+  // The owner is the root, and the class holds the payload size. The TTL holds the upper eight bits
+  // of the RCODE, the version and the DO bit.
+  put8(sink, 0);
+  put16(sink, Type.OPT);
+  put16(sink, edns.payload);
+  put32(sink, ((rcode >> 4) << 24) | (edns.version << 16) | (edns.dnssecOk ? 0x8000 : 0));
+  put16(sink, size);
   for (const { code, data } of edns.options) {
-    reserve(sink, data.length + 4);
     put16(sink, code);
     put16(sink, data.length);
     sink.octets.set(data, sink.at);
     sink.at += data.length;
   }
-
-  // In OPT the TTL holds the upper eight bits of the RCODE, the version and the DO bit. The class
-  // holds the payload size.
-  const ttl = ((rcode >> 4) << 24) | (edns.version << 16) | (edns.dnssecOk ? 0x8000 : 0);
-  const rdata = sink.octets.slice(0, sink.at);
-  return { owner: new Uint8Array(1), type: Type.OPT, class: edns.payload, ttl: ttl >>> 0, rdata };
 }
 
 /** The octets of an OPT record, with the upper bits of this RCODE. */
 export function composeOpt(edns: Edns, rcode: number): Uint8Array {
-  const sink = createSink(new Uint8Array(1), 64);
-  putRecord(sink, buildOptRecord(edns, rcode), new Map());
-  return sink.octets.slice(0, sink.at);
+  scratch.at = 0;
+  putOpt(scratch, edns, rcode);
+  return scratch.octets.slice(0, scratch.at);
 }
 
 /** Encodes a message, with compressed names. It is the inverse of `readMessage`. */
 export function composeMessage(message: Message): Uint8Array {
-  const sink = createSink(new Uint8Array(1), 512);
+  const sink = scratch;
+  sink.at = 0;
   const suffixes: Suffixes = new Map();
-  const additionals =
-    message.edns === null
-      ? message.additionals
-      : [...message.additionals, buildOptRecord(message.edns, message.rcode)];
+  const { additionals, edns } = message;
   const flags =
     (message.qr ? 0x8000 : 0) |
     ((message.opcode & 15) << 11) |
@@ -206,7 +228,7 @@ export function composeMessage(message: Message): Uint8Array {
   put16(sink, message.questions.length);
   put16(sink, message.answers.length);
   put16(sink, message.authorities.length);
-  put16(sink, additionals.length);
+  put16(sink, additionals.length + (edns === null ? 0 : 1));
 
   for (const question of message.questions) {
     reserve(sink, question.name.length + 4);
@@ -217,5 +239,6 @@ export function composeMessage(message: Message): Uint8Array {
   for (const section of [message.answers, message.authorities, additionals]) {
     for (const record of section) putRecord(sink, record, suffixes);
   }
+  if (edns !== null) putOpt(sink, edns, message.rcode);
   return sink.octets.slice(0, sink.at);
 }

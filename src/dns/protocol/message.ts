@@ -159,17 +159,6 @@ export function readMessageStreamingAnswers(
   const edns = opt === undefined ? null : readEdns(cursor, opt);
   if (cursor.error !== "") return { error: cursor.error, at: cursor.at };
 
-  return {
-    ...readHeader(octets, opt),
-    questions,
-    answers,
-    authorities,
-    additionals: additionals.filter((record) => record.type !== Type.OPT),
-    edns,
-  };
-}
-
-function readHeader(octets: Uint8Array, opt: ResourceRecord | undefined): Header {
   const flags = get16(octets, 2);
   // The top octet of OPT's TTL holds the upper bits of the RCODE.
   const extendedRcode = opt === undefined ? 0 : opt.ttl >>> 24;
@@ -184,6 +173,11 @@ function readHeader(octets: Uint8Array, opt: ResourceRecord | undefined): Header
     ad: (flags & 0x0020) !== 0,
     cd: (flags & 0x0010) !== 0,
     rcode: (extendedRcode << 4) | (flags & 15),
+    questions,
+    answers,
+    authorities,
+    additionals: additionals.filter((record) => record.type !== Type.OPT),
+    edns,
   };
 }
 
