@@ -25,11 +25,9 @@ import {
 import { monotonicMs } from "../../base/system/clock.ts";
 import { withTimeout } from "../../base/system/timeout.ts";
 import { Rcode, Type } from "../../dns/protocol/iana.ts";
-import type { Message } from "../../dns/protocol/message.ts";
 import { labelCount, lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
-import type { Upstream, UpstreamQuery } from "../../runtime/net/upstream.ts";
-import { firstAnswer } from "../../runtime/net/upstream.ts";
+import { firstAnswer, type Upstream } from "../../runtime/net/upstream.ts";
 import { mayAsk, parseAccessRules } from "../../runtime/threads/transfer/asker.ts";
 import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
 import type { Asked, Handler } from "../../runtime/threads/transfer/requests.ts";
@@ -105,7 +103,7 @@ export function createForwarder(context: TransferContext, next: Handler): Forwar
     return apex;
   };
 
-  const forward = async (request: Asked, zone: ForwardedZone): Promise<void> => {
+  const forward = async (request: Asked, zone: ForwardedZone, nameText: string): Promise<void> => {
     // `room` is the most octets that the reply may have.
     const { message, room } = request;
     const servers = findUpstreams(zone.forward);
@@ -123,8 +121,10 @@ export function createForwarder(context: TransferContext, next: Handler): Forwar
 
     const apexLabels = labelCount(shareAccessList(zone));
     const dnssecOk = message.edns?.dnssecOk ?? false;
-    const query = { ...message.questions[0]!, dnssecOk, cd: message.cd, apexLabels };
-    const { cached, counter } = await resolve(query, servers);
+    const { name, type, class: cls } = message.questions[0]!;
+    const query = { name, type, class: cls, dnssecOk, cd: message.cd, apexLabels };
+    const key = `${type} ${cls} ${dnssecOk} ${message.cd} ${nameText}`;
+    const { cached, counter } = await resolve(query, key, servers);
     context.count(counter);
     if (cached === null) await request.refuse(Rcode.SERVFAIL, EDE_NO_AUTHORITY);
     else
@@ -135,8 +135,12 @@ export function createForwarder(context: TransferContext, next: Handler): Forwar
 
   return {
     handle(request) {
-      const zone = findForwardedZone(context, request.message);
-      return zone === null ? next(request) : forward(request, zone);
+      const question = request.message.questions[0];
+      if (question === undefined) return next(request);
+
+      const nameText = nameToText(lowerName(question.name));
+      const zone = findForwardedZone(context, nameText, question.type);
+      return zone === null ? next(request) : forward(request, zone, nameText);
     },
     wanted() {
       for (const [zone, apex] of sharedZones) {
@@ -151,15 +155,14 @@ export function createForwarder(context: TransferContext, next: Handler): Forwar
 
 /**
  * Returns a function that resolves a query: from the cache if the entry is fresh, else from the
- * first upstream that answers, else from a stale entry.
+ * first upstream that answers, else from a stale entry. Identical questions have the same `key`.
  */
 function createResolver(cache: AnswerCache, inFlight: QueriesInFlight) {
   let waiting = 0;
   /** The number of waiting clients, by the first upstream of their zone. */
   const waitingFor = new WeakMap<Upstream, number>();
 
-  const queryUpstreams = (query: CacheKey, upstreams: readonly Upstream[]) => {
-    const key = questionToKey(query);
+  const queryUpstreams = (query: CacheKey, key: string, upstreams: readonly Upstream[]) => {
     const existing = inFlight.get(key);
     if (existing !== undefined) return existing;
 
@@ -186,7 +189,11 @@ function createResolver(cache: AnswerCache, inFlight: QueriesInFlight) {
     return pending;
   };
 
-  return async (query: CacheKey, upstreams: readonly Upstream[]): Promise<Resolution> => {
+  return async (
+    query: CacheKey,
+    key: string,
+    upstreams: readonly Upstream[],
+  ): Promise<Resolution> => {
     const cached = cache.find(query, monotonicMs());
     if (cached?.isFresh === true) return { cached, counter: COUNTER_FORWARD_CACHED };
 
@@ -202,7 +209,7 @@ function createResolver(cache: AnswerCache, inFlight: QueriesInFlight) {
     waiting += 1;
     waitingFor.set(firstUpstream, waitingForUpstream + 1);
     try {
-      const pending = queryUpstreams(query, upstreams);
+      const pending = queryUpstreams(query, key, upstreams);
       const answer = await (cached === null ? pending : withTimeout(pending, STALE_WAIT_MS));
       // A stale entry is preferred to a SERVFAIL from upstream.
       if (answer === null || (cached !== null && isFailure(answer)))
@@ -222,27 +229,28 @@ function isFailure({ rcode }: CachedAnswer): boolean {
 /**
  * Returns the forwarded zone of a query, or null if the closest enclosing zone is not forwarded.
  */
-function findForwardedZone(context: TransferContext, { questions }: Message): ForwardedZone | null {
-  const [question] = questions;
-  if (question === undefined) return null;
-
-  const name = lowerName(question.name);
+function findForwardedZone(
+  context: TransferContext,
+  name: string,
+  type: number,
+): ForwardedZone | null {
   // The DS record of a zone belongs to its parent, if this server has the parent too (RFC 4035
-  // §3.1.4.1). So the first label is skipped: `name[0]` is its length, and 0 for the root.
-  const startOffset = question.type === Type.DS && name[0] !== 0 ? 1 + name[0]! : 0;
-  const zone = findEnclosingZone(context, name, startOffset) ?? findEnclosingZone(context, name, 0);
+  // §3.1.4.1).
+  const parent = type === Type.DS ? findEnclosingZone(context, dropFirstLabel(name)) : undefined;
+  const zone = parent ?? findEnclosingZone(context, name);
   return zone?.forward === undefined ? null : (zone as ForwardedZone);
 }
 
-function findEnclosingZone({ zoneOf }: TransferContext, name: Uint8Array, from: number) {
-  // Each turn removes one label. The loop ends at the root, whose length octet is 0.
-  for (let offset = from; ; offset += 1 + name[offset]!) {
-    const zone = zoneOf(nameToText(name, offset));
-    if (zone !== undefined || name[offset] === 0) return zone;
+function findEnclosingZone({ zoneOf }: TransferContext, name: string): WantedZone | undefined {
+  for (let rest = name; ; rest = dropFirstLabel(rest)) {
+    const zone = zoneOf(rest);
+    if (zone !== undefined || rest === ".") return zone;
   }
 }
 
-function questionToKey({ name, type, class: cls, dnssecOk, cd }: UpstreamQuery): string {
-  const flags = (dnssecOk ? 1 : 0) | (cd ? 2 : 0);
-  return String.fromCharCode(type, cls, flags, ...lowerName(name));
+/** `name` ends in a dot, and a backslash escapes the next character. The root stays as it is. */
+function dropFirstLabel(name: string): string {
+  let at = 0;
+  while (name[at] !== ".") at += name[at] === "\\" ? 2 : 1;
+  return name.slice(at + 1) || ".";
 }

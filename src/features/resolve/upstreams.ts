@@ -31,6 +31,7 @@ export function createUpstreams(
   let lastConfig: TransferWanted | null = null;
   let lastForwardsJson = "";
   let byAddress = new Map<string, Upstream>();
+  let byZone = new WeakMap<Forwarding, readonly Upstream[]>();
   let isReporting = false;
   const filterForwarded = createFilter<WantedZone>(apexOf, ({ forward }) => forward !== undefined);
 
@@ -50,6 +51,7 @@ export function createUpstreams(
         return [address, byAddress.get(address) ?? createUpstream(server, monotonicMs, log)];
       }),
     );
+    byZone = new WeakMap();
     onChange();
   };
 
@@ -64,9 +66,14 @@ export function createUpstreams(
     }, REPORT_MS).unref();
   };
 
-  return ({ upstreams }) => {
+  return (forward) => {
     if (lastConfig !== wanted()) applyConfig();
     if (!isReporting) reportSoon();
-    return upstreams.map((server) => byAddress.get(printServer(server))!);
+    if (!byZone.has(forward))
+      byZone.set(
+        forward,
+        forward.upstreams.map((server) => byAddress.get(printServer(server))!),
+      );
+    return byZone.get(forward)!;
   };
 }

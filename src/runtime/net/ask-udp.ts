@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Sends one DNS query to a server over UDP, from a new socket, and waits for the reply. */
-import { createSocket } from "node:dgram";
+import { createSocket, type SocketOptions } from "node:dgram";
+import { isIP } from "node:net";
 
 export interface AskOptions {
   /**
@@ -12,6 +13,19 @@ export interface AskOptions {
   readonly againMs?: number;
 }
 
+/** The default lookup takes a turn for `bind` and one for `connect`, even for an address. */
+const keepAddress =
+  (family: number): NonNullable<SocketOptions["lookup"]> =>
+  (address, _, done) =>
+    done(null, address, family);
+
+/** By the family of the host. 0 is that of a name. */
+const SOCKETS: Readonly<Record<number, SocketOptions>> = {
+  0: { type: "udp4" },
+  4: { type: "udp4", lookup: keepAddress(4) },
+  6: { type: "udp6", lookup: keepAddress(6) },
+};
+
 /**
  * Resolves to the answer, or to null after `waitMs`. An error of the network, such as a closed port
  * or an address without a route, gives null at once. Never rejects.
@@ -20,32 +34,38 @@ export function askUdp(
   { host, port }: { readonly host: string; readonly port: number },
   query: Uint8Array,
   waitMs: number,
-  { accepts = () => true, againMs }: AskOptions = {},
+  { accepts = () => true, againMs = waitMs }: AskOptions = {},
 ): Promise<Uint8Array | null> {
   return new Promise((resolve) => {
-    const socket = createSocket(host.includes(":") ? "udp6" : "udp4");
+    const socket = createSocket(SOCKETS[isIP(host)]!);
+    let isOver = false;
     const finish = (reply: Uint8Array | null): void => {
+      if (isOver) return;
+      isOver = true;
       clearTimeout(timer);
-      clearTimeout(resendTimer);
-      socket.removeAllListeners();
-      // An error that is still on its way must not end the process.
-      socket.on("error", () => {});
       socket.close();
       resolve(reply);
     };
 
-    const send = (): void => socket.send(query);
-    const timer = setTimeout(finish, waitMs, null);
-    let resendTimer: NodeJS.Timeout | undefined;
+    let isConnected = false;
+    const send = (): void => {
+      if (isConnected && !isOver) socket.send(query);
+    };
+    const sendAgain = (): void => {
+      timer = setTimeout(finish, waitMs - againMs, null);
+      send();
+    };
+    let timer =
+      againMs < waitMs ? setTimeout(sendAgain, againMs) : setTimeout(finish, waitMs, null);
 
     socket.on("message", (reply) => {
-      if (accepts(reply)) finish(reply);
+      if (!isOver && accepts(reply)) finish(reply);
     });
-    socket.once("error", () => finish(null));
+    socket.on("error", () => finish(null));
     // A callback of `connect` would also be called after a failure, when `send` throws.
-    socket.once("connect", () => {
+    socket.on("connect", () => {
+      isConnected = true;
       send();
-      if (againMs !== undefined) resendTimer = setTimeout(send, againMs);
     });
     socket.connect(port, host);
   });

@@ -185,14 +185,9 @@ async function askOnce(
 ): Promise<Message | string> {
   const id = randomInt(0x1_0000);
   const { name, type, class: cls, dnssecOk, cd, subnet } = query;
-  const edns =
-    ednsState === null
-      ? {}
-      : {
-          edns: { dnssecOk, options: [buildCookieOption(ednsState)] },
-          ...(subnet && { ecs: subnet }),
-        };
-  const octets = composeQuery({ name, type, class: cls, id, cd, rd: true, ...edns });
+  const edns = ednsState ? { dnssecOk, options: [buildCookieOption(ednsState)] } : undefined;
+  const ecs = edns && subnet;
+  const octets = composeQuery({ name, type, class: cls, id, cd, rd: true, edns, ecs });
 
   // Why the last reply was rejected. `accepts` sets either this or `answer`.
   let reason = "it did not answer";
@@ -210,7 +205,9 @@ async function askOnce(
   };
 
   let isTruncated = false;
-  const acceptsDatagram = (reply: Uint8Array): boolean => {
+  const acceptsDatagram = ({ buffer, byteOffset, length }: Uint8Array): boolean => {
+    // A plain array is quicker to slice than a Buffer.
+    const reply = new Uint8Array(buffer, byteOffset, length);
     const head = readTruncatedHead(reply);
     // A truncated reply only triggers TCP, so it needs neither a cookie nor a question.
     const isBare = head?.qr === true && head.id === id && head.questions.length === 0;
@@ -300,7 +297,7 @@ export function firstAnswer(
     };
     const start = async (upstream: Upstream): Promise<void> => {
       running += 1;
-      const timer = setTimeout(askNext, HEDGE_MS);
+      const timer = untried.length === 0 ? undefined : setTimeout(askNext, HEDGE_MS);
       const answer = await upstream.ask(query);
       clearTimeout(timer);
       running -= 1;

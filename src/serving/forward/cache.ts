@@ -136,7 +136,8 @@ export function createAnswerCache(memory: TableViews, seed: number): AnswerCache
  */
 function answerKey({ name, type, class: cls, dnssecOk, cd, apexLabels }: CacheKey): EntryKey {
   const flags = (dnssecOk ? FORWARD_FLAG_DNSSEC_OK : 0) | (cd ? FORWARD_FLAG_CHECKING_DISABLED : 0);
-  const [question, variant] = [(type << 16) | cls, (apexLabels << 8) | flags];
+  const question = (type << 16) | cls;
+  const variant = (apexLabels << 8) | flags;
   return { name: lowerName(name), from: 0, to: name.length, question, variant };
 }
 

@@ -18,7 +18,7 @@ import {
   type Question,
   readMessage,
 } from "../../dns/protocol/message.ts";
-import { equalName, lowerName, nameSize } from "../../dns/protocol/names.ts";
+import { equalName, nameSize } from "../../dns/protocol/names.ts";
 import { get16, get32 } from "../../dns/protocol/sink.ts";
 
 const TTL_SECS_MAX = 86_400;
@@ -65,7 +65,7 @@ export function findReplyMismatch(message: Message, id: number, asked: Question)
     message.questions.length === 1 &&
     question.type === asked.type &&
     question.class === asked.class &&
-    equalName(lowerName(question.name), lowerName(asked.name));
+    equalName(question.name, asked.name);
   return isSame ? null : "the answer is for another question";
 }
 
@@ -87,7 +87,6 @@ export function readTruncatedHead(reply: Uint8Array): Message | null {
 
 export function packAnswerForCache(message: Message, question: Question): CachedAnswer {
   const octets = composeMessage({
-    ...message,
     id: 0,
     opcode: 0,
     qr: true,
@@ -97,8 +96,11 @@ export function packAnswerForCache(message: Message, question: Question): Cached
     ad: false,
     cd: false,
     ra: true,
+    rcode: message.rcode,
     questions: [question],
+    answers: message.answers,
     authorities: capTtlsAtSoaMinimum(message.authorities),
+    additionals: message.additionals,
     edns: null,
   });
   return cachedAnswerFromOctets(octets, message.rcode, computeCacheTtl(message));
@@ -135,11 +137,12 @@ function computeCacheTtl({ rcode, answers, authorities, additionals }: Message):
   if (isNegative && (soa === undefined || soa.rdata.length < 22)) return 0;
 
   const minimum = soa === undefined ? TTL_SECS_MAX : get32(soa.rdata, soa.rdata.length - 4);
-  // RFC 2181 §8: a TTL with the highest bit set counts as 0.
-  const ttls = [...answers, ...authorities, ...additionals].map(({ ttl }) =>
-    ttl > 2 ** 31 - 1 ? 0 : ttl,
-  );
-  return Math.min(minimum, isNegative ? NEGATIVE_TTL_SECS_MAX : TTL_SECS_MAX, ...ttls);
+  let ttlSecs = Math.min(minimum, isNegative ? NEGATIVE_TTL_SECS_MAX : TTL_SECS_MAX);
+  for (const section of [answers, authorities, additionals]) {
+    // RFC 2181 §8: a TTL with the highest bit set counts as 0.
+    for (const { ttl } of section) ttlSecs = Math.min(ttlSecs, ttl > 2 ** 31 - 1 ? 0 : ttl);
+  }
+  return ttlSecs;
 }
 
 /** The offsets of all TTLs in a message from `composeMessage` that has one question. */
@@ -184,13 +187,12 @@ export function writeAnswer(
   const end = isTruncated ? HEADER_SIZE + name.length + 4 : octets.length;
 
   const out = new Uint8Array(end + opt.length);
-  out.set(octets.subarray(0, end));
-  out.set(opt, end);
+  out.set(isTruncated ? octets.subarray(0, end) : octets);
+  if (edns !== null) out.set(opt, end);
   // The name keeps the case that the client used (RFC 4343 §4.1); other names may point to it.
   out.set(name, HEADER_SIZE);
 
-  const view = new DataView(out.buffer);
-  view.setUint16(0, request.id);
+  set16(out, 0, request.id);
   // Octet 2 has QR, TC and RD. Octet 3 has RA, CD and the low four bits of the RCODE.
   out[2] = 0x80 | (isTruncated ? 0x02 : 0) | (request.rd ? 0x01 : 0);
   out[3] = 0x80 | (request.cd ? 0x10 : 0) | (rcode & 15);
@@ -200,13 +202,20 @@ export function writeAnswer(
   if (isTruncated) out.fill(0, 6, HEADER_SIZE);
   else {
     for (const ttlOffset of ttlsAt) {
-      const left = Math.max(view.getUint32(ttlOffset) - ageSecs, 0);
-      view.setUint32(ttlOffset, isStale ? STALE_TTL_SECS : left);
+      const ttl = isStale ? STALE_TTL_SECS : Math.max(get32(out, ttlOffset) - ageSecs, 0);
+      set16(out, ttlOffset, ttl >>> 16);
+      set16(out, ttlOffset + 2, ttl);
     }
   }
   // ARCOUNT counts the OPT.
-  if (edns !== null) view.setUint16(10, view.getUint16(10) + 1);
+  if (edns !== null) set16(out, 10, get16(out, 10) + 1);
   return out;
+}
+
+/** A DataView would make V8 move a small array out of its heap. */
+function set16(octets: Uint8Array, at: number, value: number): void {
+  octets[at] = value >>> 8;
+  octets[at + 1] = value;
 }
 
 function addExtendedError(edns: Edns, code: number): Edns {

@@ -61,7 +61,7 @@ export function putEntry(
 
   const { memory } = ring;
   const { u8, u16, i32 } = memory;
-  const name = key.name.subarray(key.from, key.to);
+  const name = key.name.slice(key.from, key.to);
   makeRoom(ring, entrySize(name.length, data.length));
 
   const entry = entryAt(i32[NEXT]!);

@@ -27,7 +27,7 @@ export function identifyRequestSender(context: TransferContext, { job, key }: As
 export function describeClient({ request }: SlowJob, key: string | null): Client {
   const { client, family, transport, certificate } = request;
   return {
-    address: client.subarray(0, family === 4 ? 4 : 16),
+    address: client.slice(0, family === 4 ? 4 : 16),
     key,
     tls: transport === TRANSPORT_TLS,
     ...(certificate && { hasCertificateFor: (name) => isValidFor(certificate, name) }),

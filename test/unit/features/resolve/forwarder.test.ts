@@ -87,7 +87,7 @@ test("F1: only listed clients are served, and only for names whose nearest zone 
   const upstream = await server(t, 1);
   const { ask, last } = create([upstream]);
   assert.equal((await ask("a.corp.example.", [192, 0, 2, 1])).rcode, 5);
-  for (const name of ["a.own.corp.example.", "example.", "a.example."]) {
+  for (const name of ["a.own.corp.example.", "example.", "a.example.", "a\\.corp.example.", "."]) {
     assert.equal((await ask(name)).rcode, 9, name);
   }
   assert.equal(upstream.queries.length, 0);

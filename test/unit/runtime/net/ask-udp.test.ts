@@ -27,3 +27,24 @@ test("the first answer is returned; silence and a closed port give none", async 
   await new Promise<void>((resolve) => server.close(() => resolve()));
   assert.equal(await askUdp(at, question, 60_000), null);
 });
+
+test("each query leaves from a port of its own, over both families", async (t) => {
+  for (const [type, host] of [
+    ["udp4", "127.0.0.1"],
+    ["udp6", "::1"],
+  ] as const) {
+    const server = createSocket(type).bind(0, host);
+    t.after(() => server.close());
+    await once(server, "listening");
+    const ports = new Set<number>();
+    server.on("message", (octets, { port }) => {
+      ports.add(port);
+      server.send(octets, port, host);
+    });
+    const at = { host, port: server.address().port };
+    for (let i = 0; i < 8; i += 1)
+      assert.notEqual(await askUdp(at, Uint8Array.of(i), 60_000), null);
+    // The system draws them, so one may repeat.
+    assert.ok(ports.size >= 6);
+  }
+});
