@@ -27,6 +27,7 @@ import type {
   NativePumpOptions,
 } from "../../src/runtime/dataplane/native-addon.ts";
 import { type NativePump, openNativePump } from "../../src/runtime/dataplane/native-pump.ts";
+import { createDatagramPacker } from "../../src/runtime/dataplane/slow-datagrams.ts";
 import {
   createDatagramAsker,
   readSlowQuestion,
@@ -88,9 +89,9 @@ export async function startPump(reader: Reader, seed: number, slow: SlowLink): P
     const since = performance.now();
     // Wait up to `idleMs` for datagrams, but not when closing. While slow replies are due, a
     // message from another thread ends the turn early.
-    const received = pump.run(answer, onClosed === null ? idleMs : 0, slow.waiting);
+    const received = pump.run(answer, onClosed === null ? idleMs : 0, slow.repliesDue);
     // The turn has waited its full time, with no datagram and no slow request pending.
-    const isQuiet = received + slow.waiting === 0 && performance.now() - since >= idleMs;
+    const isQuiet = received + slow.repliesDue === 0 && performance.now() - since >= idleMs;
     idleMs = isQuiet ? Math.min(idleMs * 2, IDLE_MS.max) : IDLE_MS.min;
 
     sent?.(pump.sentAgo());
@@ -133,11 +134,15 @@ function createHandOver(
 ): () => void {
   // The number of the socket at which each slow request arrived.
   const sockets = new Uint8Array(addon.slowMax);
+  const pack = createDatagramPacker(slab);
   return () => {
     const count = pump.takeSlow(sockets);
     for (let i = 0; i < count; i += 1) {
       const slotAt = addon.slowAt + i * UDP_SLOT_STRIDE;
       const socket = sockets[i]!;
+      if (slow.pass(pack(pump.keys[socket]!, slotAt))) continue;
+
+      // The transfer thread is being started, or too many requests are pending.
       const question = readSlowQuestion(slab, slotAt);
       const { client, family, port } = question;
       const send = (octets: Uint8Array): void => {

@@ -4,8 +4,8 @@
 // wrappers only convert arguments and results. Arguments are checked in
 // src/runtime/dataplane, which can explain a wrong one, and are trusted here.
 //
-// Only writers.cc has process-wide state. Every worker thread loads the addon separately, and its
-// objects are destroyed with the thread's environment.
+// Only writers.cc and pump_handle.cc have process-wide state. Every worker thread loads the addon
+// separately, and its objects are destroyed with the thread's environment.
 #include <napi.h>
 
 #include <string>
@@ -143,6 +143,7 @@ static Napi::Object init_azimuth(Napi::Env env, Napi::Object exports) {
   export_function<StartProgram>(exports, "startProgram");
   export_function<SendNotice>(exports, "sendNotice");
   export_function<CreateMemoryFile>(exports, "createMemoryFile");
+  export_function<send_datagram>(exports, "sendDatagram");
   export_function<stamp_files>(exports, "stampFiles");
   export_function<has_writer_call>(exports, "hasWriter");
   export_function<watch_writers_call>(exports, "watchWriters");

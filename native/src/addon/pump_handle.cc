@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "src/addon/pump_handle.hh"
 
+#include <algorithm>
+#include <cerrno>
 #include <cstdint>
+#include <map>
+#include <mutex>
 #include <span>
 
 #include "src/udp/cpus.hh"
@@ -80,7 +84,36 @@ Napi::Value outcome_of(Napi::Env env, const OpenFailure& failure, uint16_t bound
   return refusal;
 }
 
+// The open sockets of all pumps, by key. A descriptor would not do as a key, since its number is
+// used again. Nor would a duplicate, which would receive queries after its pump has ended.
+struct SharedSockets {
+  std::mutex mutex;
+  std::map<uint32_t, const Socket*> by_key;
+  uint32_t last_key = 0;
+};
+
+// It is never destroyed, because threads may still run while the process exits.
+SharedSockets& shared_sockets() {
+  static auto* sockets = new SharedSockets;
+  return *sockets;
+}
+
 }  // namespace
+
+Napi::Value send_datagram(const Napi::CallbackInfo& info) {
+  const uint32_t key = info[0].As<Napi::Number>().Uint32Value();
+  const uint8_t* octets = info[1].As<Napi::Uint8Array>().Data();
+  const auto& slot = *reinterpret_cast<const PacketSlot*>(octets);
+  Address to = {.port = slot.port, .family = slot.family};
+  std::copy_n(octets + offsetof(PacketSlot, client), sizeof to.octets, to.octets);
+
+  SharedSockets& shared = shared_sockets();
+  const std::lock_guard lock(shared.mutex);
+  const auto found = shared.by_key.find(key);
+  if (found == shared.by_key.end()) return Napi::Number::New(info.Env(), EBADF);
+  const int error = found->second->send(to, {octets + sizeof(PacketSlot), slot.size_out});
+  return Napi::Number::New(info.Env(), error);
+}
 
 Napi::Function PumpHandle::define(Napi::Env env) {
   return DefineClass(env, "Pump",
@@ -88,6 +121,7 @@ Napi::Function PumpHandle::define(Napi::Env env) {
                          InstanceMethod<&PumpHandle::Add>("add"),
                          InstanceMethod<&PumpHandle::Adopt>("adopt"),
                          InstanceMethod<&PumpHandle::Descriptor>("descriptor"),
+                         InstanceMethod<&PumpHandle::Share>("share"),
                          InstanceMethod<&PumpHandle::Run>("run"),
                          InstanceMethod<&PumpHandle::KeepSlow>("keepSlow"),
                          InstanceMethod<&PumpHandle::TakeSlow>("takeSlow"),
@@ -150,6 +184,28 @@ Napi::Value PumpHandle::Adopt(const Napi::CallbackInfo& info) {
 Napi::Value PumpHandle::Descriptor(const Napi::CallbackInfo& info) {
   const uint32_t socket = info[0].As<Napi::Number>().Uint32Value();
   return Napi::Number::New(info.Env(), pump_->descriptor(socket));
+}
+
+Napi::Value PumpHandle::Share(const Napi::CallbackInfo& info) {
+  const Socket& socket = pump_->socket(info[0].As<Napi::Number>().Uint32Value());
+  SharedSockets& shared = shared_sockets();
+  const std::lock_guard lock(shared.mutex);
+  shared.last_key += 1;
+  shared.by_key[shared.last_key] = &socket;
+  keys_.push_back(shared.last_key);
+  return Napi::Number::New(info.Env(), shared.last_key);
+}
+
+void PumpHandle::unshare() {
+  SharedSockets& shared = shared_sockets();
+  const std::lock_guard lock(shared.mutex);
+  for (const uint32_t key : keys_) shared.by_key.erase(key);
+  keys_.clear();
+}
+
+void PumpHandle::Close(const Napi::CallbackInfo&) {
+  unshare();
+  pump_->close();
 }
 
 // run(answer, waitMs, requests): runs one turn, and returns the number of received requests.

@@ -7,6 +7,7 @@
 #include <napi.h>
 
 #include <optional>
+#include <vector>
 
 #include "src/addon/pacer.hh"
 #include "src/udp/pump.hh"
@@ -21,6 +22,7 @@ class PumpHandle : public Napi::ObjectWrap<PumpHandle> {
   // new Pump(slab: Uint8Array, control: Int32Array, counters: Float64Array, overload: Uint32Array,
   // nodeSettings: Int32Array, settings)
   explicit PumpHandle(const Napi::CallbackInfo& info);
+  ~PumpHandle() override { unshare(); }
 
  private:
   // add(octets: Uint8Array, family, port): binds a socket. Returns its port, or [errno,
@@ -30,6 +32,8 @@ class PumpHandle : public Napi::ObjectWrap<PumpHandle> {
   Napi::Value Adopt(const Napi::CallbackInfo& info);
   // descriptor(socket): the socket's file descriptor, to hand to a process that takes over.
   Napi::Value Descriptor(const Napi::CallbackInfo& info);
+  // share(socket): returns the key by which any thread may send from the socket while it is open.
+  Napi::Value Share(const Napi::CallbackInfo& info);
   // run(answer, waitMs, requests): runs one turn of the pump, and returns the number of received
   // requests. `answer` is a Kernel, or a function (count, root, first) whose exceptions propagate.
   // `requests` goes to Pump::expect.
@@ -43,12 +47,18 @@ class PumpHandle : public Napi::ObjectWrap<PumpHandle> {
   void Finish(const Napi::CallbackInfo&) { pump_->finish(); }
   // sentAgo(): milliseconds since the responses of the last batch were sent.
   Napi::Value SentAgo(const Napi::CallbackInfo& info);
-  void Close(const Napi::CallbackInfo&) { pump_->close(); }
+  void Close(const Napi::CallbackInfo&);
+  void unshare();
 
   Napi::ObjectReference memories_[5];
   std::span<uint8_t> slab_;
   Pacer pacer_;
   std::optional<Pump> pump_;
+  std::vector<uint32_t> keys_;
 };
+
+// sendDatagram(key, slot: Uint8Array): sends the response in a packet slot to its client, from a
+// shared socket. Returns 0 or an errno: EBADF if the socket was closed.
+Napi::Value send_datagram(const Napi::CallbackInfo& info);
 
 }  // namespace azimuth

@@ -126,6 +126,9 @@ class Pump {
   // The descriptor of a socket, for a process that takes over; -1 if there is none.
   int descriptor(uint32_t socket) const noexcept;
 
+  // A socket that `descriptor` knows. Other threads may send from it until `close`.
+  const Socket& socket(uint32_t index) const noexcept { return sockets_[index]; }
+
   // Serves for one turn (U1). Waits at most `wait_ms` for the first datagram, and warm_wait_ms for
   // each further one; 0 takes what has arrived and does not wait.
   Turn run(const Answerer& answerer, uint32_t wait_ms) noexcept;

@@ -43,6 +43,8 @@ export interface NativeAddon extends StreamClasses<NativeKernelHandle> {
     nodeSettings: Int32Array,
     settings: NativeSettings,
   ) => NativePumpHandle;
+  /** For src/runtime/dataplane/slow-datagrams.ts; described in native/src/addon/pump_handle.hh. */
+  readonly sendDatagram: (key: number, slot: Uint8Array) => number;
   /**
    * Starts a program without forking this process. `args[0]` is its path. The child gets a socket
    * to this process as descriptor 3, followed by `descriptors`. Returns its process id and this end
@@ -194,6 +196,7 @@ export interface NativePumpHandle {
   add(octets: Uint8Array, family: number, port: number): number | readonly [number, string];
   adopt(descriptor: number): number | readonly [number, string];
   descriptor(socket: number): number;
+  share(socket: number): number;
   finish(): void;
   run(answer: AnswerSlots | NativeKernelHandle, waitMs: number, repliesDue: number): number;
   keepSlow(first: number, count: number): void;

@@ -43,6 +43,8 @@ export interface NativePump {
   readonly addresses: readonly BoundAddress[];
   /** The file descriptor of each address, for a process that takes over. */
   readonly descriptors: readonly number[];
+  /** The key of each socket, by which other threads send from it (slow-datagrams.ts). */
+  readonly keys: readonly number[];
   /**
    * Binds one more address between two turns, and returns its descriptor. Throws ENOBUFS if the
    * pump has no room for it.
@@ -134,14 +136,15 @@ export function openNativePump(
     throw error;
   }
 
-  let socketCount = addresses.length;
+  const keys = addresses.map((_, i) => handle.share(i));
   return {
     addresses,
     descriptors: addresses.map((_, i) => handle.descriptor(i)),
+    keys,
     add(address) {
       bindAddress(handle, address);
-      socketCount += 1;
-      return handle.descriptor(socketCount - 1);
+      keys.push(handle.share(keys.length));
+      return handle.descriptor(keys.length - 1);
     },
     run: (answer, waitMs, repliesDue = 0) => {
       const isAnswer = typeof answer === "function" || answer instanceof addon.Kernel;

@@ -83,6 +83,7 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
   const { layMemory, packShard, sendNotice, startProgram, trimMemory, waitForRuns, Xdp } = exported;
   const { Sessions, StreamPump, signEcdsa, stampFiles, verifyImage, ZoneCompiler } = exported;
   const { createMemoryFile, detachLink, emptyLink, IcmpSocket, readRecords, syncFiles } = exported;
+  const { sendDatagram } = exported;
 
   if (
     typeof layoutFingerprint !== "function" ||
@@ -99,6 +100,7 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
     typeof Kernel !== "function" ||
     typeof layMemory !== "function" ||
     typeof packShard !== "function" ||
+    typeof sendDatagram !== "function" ||
     typeof sendNotice !== "function" ||
     typeof createMemoryFile !== "function" ||
     typeof detachLink !== "function" ||
@@ -135,6 +137,7 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
       layMemory,
       packShard,
       verifyImage,
+      sendDatagram,
       sendNotice,
       createMemoryFile,
       detachLink,

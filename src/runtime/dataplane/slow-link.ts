@@ -30,7 +30,14 @@ import {
   PACKET_SLOT_VERDICT,
 } from "../../base/layout/gen/slab.ts";
 import type { TableViews } from "../../serving/table/reader.ts";
-import type { SlowAsk, SlowReply, SlowRequest, SlowSecondaries } from "./slow.ts";
+import type {
+  SlowAsk,
+  SlowDatagram,
+  SlowOffer,
+  SlowReply,
+  SlowRequest,
+  SlowSecondaries,
+} from "./slow.ts";
 
 /** How long a request waits for a transfer thread that is being started. */
 const HELD_MS_MAX = 5000;
@@ -57,12 +64,19 @@ export interface SlowAsker {
 export interface SlowLink {
   /** Number of pending requests. */
   readonly waiting: number;
+  /** Number of those whose replies come back through this link. */
+  readonly repliesDue: number;
   /** The networks that may transfer a zone, as last reported by the transfer thread. */
   readonly secondaries: SlowSecondaries["networks"];
   /** Switches to a new port to the transfer thread. Requests pending on the old one are lost. */
   connect(port: MessagePort): void;
   /** Hands a request over. Returns its id, or 0 if the link is full or closed. */
   ask(question: SlowQuestion, asker: SlowAsker): number;
+  /**
+   * Hands over a request whose replies the transfer thread sends itself. Returns false if that is
+   * not possible now.
+   */
+  pass(datagram: SlowDatagram): boolean;
   /** Cancels a request whose client has disconnected. */
   gone(id: number): void;
   /** Closes the channel; no further reply is delivered and no request is taken. */
@@ -83,12 +97,17 @@ export function createSlowLink(waitingMax: number, onNeeded: () => void = () => 
   let lastId = 0;
   let closed = false;
   let secondaries: SlowSecondaries["networks"] = [];
+  // The datagrams that were passed over the current port, and how many of them have ended (L3).
+  let datagrams: { passed: number; readonly ended: Int32Array } | null = null;
+  const countWaiting = (): number =>
+    askers.size + (datagrams ? (datagrams.passed - Atomics.load(datagrams.ended, 0)) | 0 : 0);
 
   // The buffer is moved to the other thread, not copied.
   const handOver = ({ octets, ...rest }: SlowRequest): void =>
     currentPort?.postMessage({ octets, ...rest }, [octets.buffer as ArrayBuffer]);
   const post = (message: SlowAsk): void => currentPort?.postMessage(message);
   const failSentRequests = (): void => {
+    datagrams = null;
     const lost = [...askers].filter(([id]) => !held.has(id));
     for (const [id] of lost) askers.delete(id);
     for (const [, asker] of lost) asker.lost();
@@ -96,6 +115,9 @@ export function createSlowLink(waitingMax: number, onNeeded: () => void = () => 
 
   return {
     get waiting() {
+      return countWaiting();
+    },
+    get repliesDue() {
       return askers.size;
     },
     get secondaries() {
@@ -107,9 +129,10 @@ export function createSlowLink(waitingMax: number, onNeeded: () => void = () => 
       currentPort = port;
       failSentRequests();
 
-      port.on("message", (message: SlowReply | SlowSecondaries) => {
+      port.on("message", (message: SlowReply | SlowOffer | SlowSecondaries) => {
         if (currentPort !== port) return;
         if (message.kind === "reply") deliverReply(askers, message, post);
+        else if (message.kind === "offer") datagrams = { passed: 0, ended: message.ended };
         else secondaries = message.networks;
       });
       port.on("close", () => {
@@ -121,7 +144,7 @@ export function createSlowLink(waitingMax: number, onNeeded: () => void = () => 
       for (const request of held.takeAll()) handOver(request);
     },
     ask(question, asker) {
-      if (closed || askers.size >= waitingMax) return 0;
+      if (closed || countWaiting() >= waitingMax) return 0;
 
       lastId += 1;
       askers.set(lastId, asker);
@@ -129,6 +152,12 @@ export function createSlowLink(waitingMax: number, onNeeded: () => void = () => 
       if (currentPort === null) held.add(request);
       else handOver(request);
       return lastId;
+    },
+    pass(datagram) {
+      if (datagrams === null || countWaiting() >= waitingMax) return false;
+      datagrams.passed = (datagrams.passed + 1) | 0;
+      currentPort?.postMessage(datagram);
+      return true;
     },
     gone(id) {
       const isHeld = held.take(id) !== null;
@@ -141,6 +170,7 @@ export function createSlowLink(waitingMax: number, onNeeded: () => void = () => 
       currentPort?.removeAllListeners();
       currentPort?.close();
       currentPort = null;
+      datagrams = null;
       held.takeAll();
       askers.clear();
     },

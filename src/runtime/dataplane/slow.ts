@@ -12,6 +12,8 @@
  *   L1  A request ends with exactly one reply whose `last` is true, or with `gone`.
  *   L2  Only a few replies of a request are in transit at a time: the reader sends `written` when
  *       the octets of a reply have been passed to the socket. So a slow client fills no memory.
+ *   L3  A `SlowDatagram` gets no message back. Its replies are sent from the reader's socket, and
+ *       its end is counted once in `SlowOffer.ended`.
  */
 import type { Prefix } from "../../steering/geo/prefix.ts";
 
@@ -33,6 +35,12 @@ export interface SlowRequest {
   readonly certificate?: Uint8Array | undefined;
 }
 
+/**
+ * A request from a socket of the native pump: the key of that socket, and the packet slot in
+ * Latin-1. A text is the cheapest message, since it needs no buffer.
+ */
+export type SlowDatagram = readonly [key: number, slot: string];
+
 /** Reader → transfer thread. */
 export type SlowAsk =
   | SlowRequest
@@ -51,6 +59,13 @@ export interface SlowReply {
    */
   readonly octets: Uint8Array;
   readonly last: boolean;
+}
+
+/** Transfer thread → reader, unasked: it has the addon, and so takes a `SlowDatagram` (L3). */
+export interface SlowOffer {
+  readonly kind: "offer";
+  /** One word of shared memory. It wraps. */
+  readonly ended: Int32Array;
 }
 
 /** Transfer thread → reader, unasked: the networks that may transfer a zone. */

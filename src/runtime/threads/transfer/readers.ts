@@ -9,7 +9,9 @@ import type { ListChanges } from "../../../base/common/sorted-list.ts";
 import { Rcode } from "../../../dns/protocol/iana.ts";
 import { parsePrefix } from "../../../steering/geo/prefix.ts";
 import type { AccessRule } from "../../../steering/resource/types.ts";
-import type { SlowSecondaries } from "../../dataplane/slow.ts";
+import { loadNative } from "../../dataplane/native.ts";
+import type { SlowRequest, SlowSecondaries } from "../../dataplane/slow.ts";
+import { createDatagramEnd } from "../../dataplane/slow-datagrams.ts";
 import type { WantedZone } from "../../dataplane/transfer-wanted.ts";
 import type { Log } from "../../telemetry/log.ts";
 import { buildBareReply } from "./requests.ts";
@@ -46,6 +48,13 @@ export function createReaders(handle: SlowHandler, log: Log): Readers {
     });
   };
 
+  const onFailure = ({ octets }: SlowRequest, error: unknown): Uint8Array => {
+    log.error({ err: error }, "a request failed and gets SERVFAIL");
+    return buildBareReply(octets, Rcode.SERVFAIL);
+  };
+  const { addon } = loadNative();
+  const datagramEnd = addon && createDatagramEnd(addon);
+
   return {
     finish(ms) {
       isFinishing = true;
@@ -55,10 +64,7 @@ export function createReaders(handle: SlowHandler, log: Log): Readers {
       ports.get(name)?.close();
       ports.set(name, port);
       port.on("close", () => ports.get(name) === port && ports.delete(name));
-      serveReader(port, handleCounted, ({ octets }, error) => {
-        log.error({ err: error }, "a request failed and gets SERVFAIL");
-        return buildBareReply(octets, Rcode.SERVFAIL);
-      });
+      serveReader(port, handleCounted, onFailure, datagramEnd);
       if (secondaries !== null) port.postMessage(secondaries);
     },
     wanted(changes) {

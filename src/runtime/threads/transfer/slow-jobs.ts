@@ -11,7 +11,14 @@
  *       room for the next (slow.ts L2).
  */
 import type { MessagePort } from "node:worker_threads";
-import type { SlowAsk, SlowReply, SlowRequest } from "../../dataplane/slow.ts";
+import type {
+  SlowAsk,
+  SlowDatagram,
+  SlowOffer,
+  SlowReply,
+  SlowRequest,
+} from "../../dataplane/slow.ts";
+import type { DatagramEnd } from "../../dataplane/slow-datagrams.ts";
 
 /**
  * Replies of one request that may be in transit: enough to fill a client's TCP window without
@@ -44,25 +51,57 @@ interface RunningJob {
 
 /**
  * Serves one reader until its port closes. `onFailure` provides the final reply of a job that has
- * failed.
+ * failed. `datagramEnd` is null without the addon.
  */
 export function serveReader(
   port: MessagePort,
   handle: SlowHandler,
   onFailure: (request: SlowRequest, error: unknown) => Uint8Array,
+  datagramEnd: DatagramEnd | null = null,
 ): void {
   const jobs = new Map<number, RunningJob>();
+  let isClosed = false;
+
+  const run = (job: SlowJob, isOver: () => boolean, onEnd: () => void): void => {
+    const end = (error?: unknown): void => {
+      if (!isOver()) {
+        const failure = error ?? new Error("the handler ended without a final reply");
+        void job.send(onFailure(job.request, failure), true);
+      }
+      onEnd();
+    };
+    handle(job).then(() => end(), end);
+  };
 
   const startJob = (request: SlowRequest): void => {
     const running = createRunningJob(port, request);
-    const { job } = running;
     jobs.set(request.id, running);
-    const end = (error: unknown): void => {
-      jobs.delete(request.id);
-      if (running.ended || running.gone) return;
-      void job.send(onFailure(request, error), true);
+    run(
+      running.job,
+      () => running.ended || running.gone,
+      () => jobs.delete(request.id),
+    );
+  };
+
+  const offer: SlowOffer = { kind: "offer", ended: new Int32Array(new SharedArrayBuffer(4)) };
+  if (datagramEnd !== null) port.postMessage(offer);
+  const isGone = (): boolean => isClosed;
+
+  const startDatagramJob = (datagram: SlowDatagram): void => {
+    const request = datagramEnd!.unpack(datagram);
+    let hasEnded = false;
+    const send: SlowJob["send"] = async (octets, last) => {
+      if (isClosed || hasEnded) return false;
+      if (octets.length > 0) datagramEnd!.send(datagram[0], request, octets);
+      hasEnded = last;
+      if (last) Atomics.add(offer.ended, 0, 1);
+      return true;
     };
-    handle(job).then(() => end(new Error("the handler ended without a final reply")), end);
+    run(
+      { request, isGone, send },
+      () => isClosed || hasEnded,
+      () => {},
+    );
   };
 
   const markGone = (running: RunningJob | undefined): void => {
@@ -71,7 +110,8 @@ export function serveReader(
     running.wake?.();
   };
 
-  port.on("message", (message: SlowAsk) => {
+  port.on("message", (message: SlowAsk | SlowDatagram) => {
+    if (!("kind" in message)) return startDatagramJob(message);
     if (message.kind === "request") return startJob(message);
     const running = jobs.get(message.id);
     if (message.kind === "gone") return markGone(running);
@@ -80,6 +120,7 @@ export function serveReader(
     running.wake?.();
   });
   port.on("close", () => {
+    isClosed = true;
     for (const running of jobs.values()) markGone(running);
   });
 }

@@ -97,7 +97,7 @@ test("a missing addon gives a reason, not an exception", (t) => {
   const fake = (fingerprint: number) =>
     `module.exports = { layoutFingerprint: () => ${fingerprint}, cpuAt() {}, pinThread() {}, slabSize: 0, slowAt: 0, slowMax: 0,
       Pump: class {}, StreamPump: class {}, Sessions: class {}, Kernel: class {}, Xdp: class {}, layMemory() {}, waitForRuns() {}, trimMemory() {}, packShard() {},
-      sendNotice() {}, stampFiles() {}, syncFiles() {},
+      sendNotice() {}, sendDatagram() {}, stampFiles() {}, syncFiles() {},
       readRecords() {}, verifyImage() {},
       createMemoryFile() {}, detachLink() {}, emptyLink() {},
       ZoneCompiler: class {}, IcmpSocket: class {}, startProgram() {}, signEcdsa() {} };`;
@@ -152,6 +152,7 @@ test("a wrong argument fails an assertion and never reaches the addon", () => {
     }
     add = () => 1;
     descriptor = () => 7;
+    share = () => 1;
     run = () => 0;
     keepSlow = () => {};
     takeSlow = () => 0;

@@ -4,23 +4,34 @@ import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
+import { MessageChannel } from "node:worker_threads";
 import { READER_TURNS } from "../../../../src/base/layout/gen/control.ts";
 import { COUNTER_QUERIES_UDP } from "../../../../src/base/layout/gen/counters.ts";
 import { BATCH_MAX } from "../../../../src/base/layout/limits.ts";
 import type { BoundAddress } from "../../../../src/base/system/address.ts";
 import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
+import { Rcode } from "../../../../src/dns/protocol/iana.ts";
 import { isMessage, readMessage } from "../../../../src/dns/protocol/message.ts";
+import { createDatagramEnd } from "../../../../src/runtime/dataplane/slow-datagrams.ts";
 import { createSlowLink } from "../../../../src/runtime/dataplane/slow-link.ts";
 import type { UdpSettings } from "../../../../src/runtime/dataplane/threads.ts";
+import { type SlowJob, serveReader } from "../../../../src/runtime/threads/transfer/slow-jobs.ts";
 import { OFFLINE, observedBy } from "../../../../src/serving/table/publish.ts";
 import { type Reader, readerWord } from "../../../../workers/boot.ts";
 import { startPump } from "../../../../workers/udp/native.ts";
+import { until } from "../../../support/daemon.ts";
+import { exchange, parse } from "../../../support/daemon-client.ts";
 import { readerData, readerHere } from "../../../support/kernel/readers.ts";
-import { handsOver, refusesWithOptions, slowEnd } from "../../../support/kernel/slow-end.ts";
+import {
+  handsOver,
+  notify,
+  refusesWithOptions,
+  slowEnd,
+} from "../../../support/kernel/slow-end.ts";
 import { nativeForTests } from "../../../support/native.ts";
 import { createWorld } from "../../../support/world.ts";
 
-const { reason: skip } = nativeForTests();
+const { addon, reason: skip } = nativeForTests();
 const READER = 4;
 const ZONE = "@ 60 SOA n h 1 2 3 4 5\n@ 60 NS n.example.\n* 60 A 192.0.2.1\n";
 
@@ -133,3 +144,80 @@ for (const kernel of ["ts", "native"] as const) {
     await pump.close();
   });
 }
+
+/** A pump on both families, with room for two slow requests, whose jobs wait for `finish`. */
+async function startWithJobs(t: TestContext) {
+  const { port1, port2 } = new MessageChannel();
+  const link = createSlowLink(2);
+  link.connect(port1);
+  const offered = once(port1, "message");
+  const jobs: { job: SlowJob; finish(): void }[] = [];
+  const handle = (job: SlowJob) => new Promise<void>((finish) => jobs.push({ job, finish }));
+  serveReader(port2, handle, ({ octets }) => respondTo(octets), createDatagramEnd(addon!));
+  await offered;
+
+  const listen = [
+    { host: "127.0.0.1", port: 0, family: 4 as const },
+    { host: "::1", port: 0, family: 6 as const },
+  ];
+  const reader = newReader("native");
+  const pump = await startPump({ ...reader, data: { ...reader.data, listen } }, 1, link);
+  t.after(() => link.close());
+  return { pump, link, jobs, port2 };
+}
+
+const respondTo = (query: Uint8Array): Uint8Array => query.with(2, query[2]! | 0x80);
+
+test("L3, K2: the transfer thread replies from the pump's sockets, within the limit", {
+  skip,
+}, async (t) => {
+  const { pump, link, jobs } = await startWithJobs(t);
+  t.after(() => pump.close());
+  const replies = pump.addresses.map((at, i) => exchange(at, notify(0xfffe + i), 5000));
+  await until("both have arrived", () => jobs.length === 2);
+  assert.deepEqual([link.waiting, link.repliesDue], [2, 0]);
+  const refused = await exchange(pump.addresses[0]!, notify(3), 5000);
+  assert.equal(parse(refused!.octets).rcode, Rcode.NOTIMP);
+
+  // The second handler ends without a reply, so `onFailure` provides it.
+  await jobs[0]!.job.send(respondTo(jobs[0]!.job.request.octets), true);
+  for (const { finish } of jobs) finish();
+  for (const [i, reply] of (await Promise.all(replies)).entries())
+    assert.deepEqual(Uint8Array.from(reply!.octets), respondTo(notify(0xfffe + i)));
+  assert.equal(link.waiting, 0);
+});
+
+test("a late reply is not sent from the socket that has taken over a descriptor", {
+  skip,
+}, async (t) => {
+  const { pump, jobs } = await startWithJobs(t);
+  const client = createSocket("udp4");
+  t.after(() => client.close());
+  client.send(notify(1), pump.addresses[0]!.port, "127.0.0.1");
+  await until("it has arrived", () => jobs.length === 1);
+  await pump.close();
+  const next = await startPump(newReader(), 1, createSlowLink(0));
+  t.after(() => next.close());
+
+  await jobs[0]!.job.send(respondTo(notify(1)), true);
+  client.send(
+    composeQuery({ name: "a.t.", type: "A", id: 2 }),
+    next.addresses[0]!.port,
+    "127.0.0.1",
+  );
+  assert.equal(parse((await once(client, "message"))[0]).id, 2);
+});
+
+test("the datagrams of a transfer thread that has ended are no longer pending", {
+  skip,
+}, async (t) => {
+  const { pump, link, jobs, port2 } = await startWithJobs(t);
+  t.after(() => pump.close());
+  const client = await connectClient(t, pump.addresses[0]!);
+  void exchange(pump.addresses[0]!, notify(1), 1);
+  await until("it has arrived", () => jobs.length === 1);
+  port2.close();
+  await until("it is forgotten", () => link.waiting === 0 && jobs[0]!.job.isGone());
+  client.send(2);
+  await client.got(1);
+});
