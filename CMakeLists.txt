@@ -75,7 +75,7 @@ if(EXISTS "${NODE_API_HEADERS}/node_api.h" AND EXISTS "${NODE_ADDON_API}/napi.h"
     native/src/addon/kernel_handle.cc native/src/addon/pump_handle.cc
     native/src/addon/image_handle.cc native/src/addon/bpf.cc native/src/addon/xdp_program.cc
     native/src/addon/ecdsa.cc native/src/stream/http2.cc native/src/addon/icmp.cc
-    native/src/addon/file_sync.cc native/src/addon/writers.cc native/src/addon/xdp_link.cc
+    native/src/addon/writers.cc native/src/addon/xdp_link.cc
     native/src/addon/pacer.cc native/src/addon/sessions_handle.cc native/src/stream/tls.cc
     native/src/addon/stream_handle.cc native/src/addon/xdp_handle.cc native/src/addon/zone_handle.cc)
   set(addon_sources ${handle_sources} ${azimuth_sources} ${kernel_sources} ${image_sources} ${zone_sources})

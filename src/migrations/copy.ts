@@ -16,7 +16,7 @@ import { isKept, isReplaced } from "../features/recovery/state-files.ts";
 
 /** Files of the running server, other copies, and what is large but of no use after a return. */
 const LEFT_OUT =
-  /^(azimuth\.(pid|log.*)|history|migration|(before-upgrade|replaced|azimuth-scratch)-.*|.*\.db-shm)$/;
+  /^(azimuth\.(pid|log.*)|history|migration|(before-upgrade|replaced|azimuth-scratch)-.*)$/;
 
 /** By the path below a folder: a text that changes whenever the file is written. */
 export type Stamps = ReadonlyMap<string, string>;
@@ -47,7 +47,7 @@ export function readStamps(folder: string): Stamps {
 /** Yields files and folders, each folder before its content. Sockets are left out. */
 function* walk(root: string, below = ""): Generator<readonly [string, Stats]> {
   for (const entry of unlessForeign(below, () => readdirSync(join(root, below))) ?? []) {
-    if (below === "" && LEFT_OUT.test(entry)) continue;
+    if (entry.endsWith(".db-shm") || (below === "" && LEFT_OUT.test(entry))) continue;
 
     const name = join(below, entry);
     const stats = unlessForeign(name, () => statSync(join(root, name), { throwIfNoEntry: false }));

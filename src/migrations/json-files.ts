@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The steps for small files. */
-import { existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { LATENCIES_FILE_NAME } from "../features/latency/file.ts";
 import { RESTORED_NAME, RESTORED_TEXT } from "../reconciler/reload/first-start.ts";
-import { SAVED_ZONES_FOLDER } from "../state/config/load-sections.ts";
 import type { Step } from "./step.ts";
 
 type Document = Readonly<Record<string, unknown>>;
@@ -17,23 +16,6 @@ export const latencies: Step = {
     convertJson(join(folder, LATENCIES_FILE_NAME), (old) =>
       "forgotten" in old ? null : { compared: old["latencies"], ...old, forgotten: [] },
     );
-  },
-};
-
-/**
- * Beside a zone file with appended differences, the keys at the top described the version before
- * these, and `latest` the present one.
- */
-export const secondaryTimers: Step = {
-  from: 6,
-  name: "the timers of secondary zones",
-  run({ folder }) {
-    const zonesFolder = join(folder, SAVED_ZONES_FOLDER);
-    for (const name of globSync("**/*.json", { cwd: zonesFolder })) {
-      convertJson(join(zonesFolder, name), ({ latest, serial, baseSize, size, modifiedMs }) =>
-        latest ? { ...latest, size, modifiedMs, base: { serial, size: baseSize } } : null,
-      );
-    }
   },
 };
 

@@ -18,9 +18,11 @@ import { dirname, join } from "node:path";
 import { reasonOf } from "../base/common/reason.ts";
 import { readFileStamp } from "../base/system/file-stamp.ts";
 import { makeFolder } from "../base/system/folder.ts";
+import { SAVED_ZONES_FOLDER } from "../state/config/load-sections.ts";
 import { FORMAT_FILE, readFormat, STATE_FORMAT, writeFormat } from "../state/files/format.ts";
 import { syncToDisk, writePieces } from "../state/files/write-file.ts";
 import { checkpointStore, listReplacedStores, STORE_FILE } from "../state/store/database.ts";
+import { SAVED_ZONES_FILE } from "../steering/resource/saved-path.ts";
 import { copyFile, copyFolder, readStamps } from "./copy.ts";
 import type { Draft } from "./step.ts";
 import { STEPS } from "./steps.ts";
@@ -106,9 +108,11 @@ async function convertCopy(draft: Draft): Promise<Changes> {
   return { written, removed };
 }
 
+const SAVED_ZONES = join(SAVED_ZONES_FOLDER, SAVED_ZONES_FILE);
+
 /** Makes each store one file, which one rename can replace. */
 function checkpointStores(folder: string): void {
-  for (const name of [STORE_FILE, ...listReplacedStores(folder)]) {
+  for (const name of [STORE_FILE, SAVED_ZONES, ...listReplacedStores(folder)]) {
     try {
       checkpointStore(folder, name);
     } catch {

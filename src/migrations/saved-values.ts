@@ -9,7 +9,7 @@
  */
 import { hash } from "node:crypto";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { deserialize } from "node:v8";
 import { reasonOf } from "../base/common/reason.ts";
 import { LARGE_ANSWERS_PER_SECOND } from "../base/layout/settings.ts";
@@ -25,7 +25,10 @@ import { NODE_SIGNING_DEFAULT } from "../state/config/node/section.ts";
 import type { NodeConfig } from "../state/config/node.ts";
 import { decodePortable, encodePortable } from "../state/files/portable-value.ts";
 import { changeState, type StateChanges } from "../steering/resource/changes.ts";
+import { isSecondary } from "../steering/resource/roles.ts";
+import { buildSavedZonePath } from "../steering/resource/saved-path.ts";
 import { compactNames } from "../steering/resource/steered-names.ts";
+import type { Zone } from "../steering/resource/types.ts";
 import type { Draft, Step } from "./step.ts";
 
 const V8_FIRST_OCTET = 0xff;
@@ -98,7 +101,7 @@ function convertConfiguration(octets: Buffer, baseOctets: Buffer): Saved {
   if (edit !== null) state = changeState(state, withAllNames(state, edit.changes));
 
   // Up to 20,000 steered names were saved as plain rows.
-  const zones = state.zones.map((zone) => {
+  const zones = state.zones.map(withSavedPath).map((zone) => {
     const steered = compactNames(zone.steered);
     return steered === zone.steered ? zone : { ...zone, steered };
   });
@@ -114,6 +117,12 @@ function convertConfiguration(octets: Buffer, baseOctets: Buffer): Saved {
     reader: "",
     id: hash("sha256", octets),
   };
+}
+
+/** A secondary zone had a file of its own (secondary-zones.ts). */
+function withSavedPath(zone: Zone): Zone {
+  if (!isSecondary(zone)) return zone;
+  return { ...zone, file: buildSavedZonePath(dirname(zone.file), zone.apex) };
 }
 
 function decodeBase({ baseId, baseSize }: OldEdit, octets: Buffer, baseOctets: Buffer): OldWhole {

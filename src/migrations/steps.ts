@@ -4,9 +4,10 @@
 import { auditIds } from "./audit-ids.ts";
 import { unknownDs } from "./ds-origin.ts";
 import { journalsStep } from "./journals/import.ts";
-import { latencies, restoredMark, secondaryTimers } from "./json-files.ts";
+import { latencies, restoredMark } from "./json-files.ts";
 import { raftLog } from "./raft-log.ts";
 import { savedValues } from "./saved-values.ts";
+import { secondaryZones } from "./secondary-zones.ts";
 import type { Step } from "./step.ts";
 import { storeRows } from "./stores.ts";
 import { tableStep } from "./table.ts";
@@ -16,7 +17,7 @@ export const STEPS: readonly Step[] = [
   tableStep,
   journalsStep,
   latencies,
-  secondaryTimers,
+  secondaryZones,
   restoredMark,
   auditIds,
   storeRows,

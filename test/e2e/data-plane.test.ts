@@ -144,7 +144,7 @@ test("an addon with another layout is refused and logged once, and the TypeScrip
     "other.cjs",
     `module.exports = { layoutFingerprint: () => 1, cpuAt() {}, pinThread() {}, slabSize: 0,
       slowAt: 0, slowMax: 0, Pump: class {}, StreamPump: class {}, Sessions: class {}, Kernel: class {}, Xdp: class {}, layMemory() {},
-      waitForRuns() {}, trimMemory() {}, packShard() {}, sendNotice() {}, sendDatagram() {}, stampFiles() {}, syncFiles() {},
+      waitForRuns() {}, trimMemory() {}, packShard() {}, sendNotice() {}, sendDatagram() {}, stampFiles() {},
       readRecords() {}, verifyImage() {},
       createMemoryFile() {}, detachLink() {}, emptyLink() {},
       ZoneCompiler: class {}, IcmpSocket: class {}, startProgram() {}, signEcdsa() {} };`,

@@ -7,12 +7,7 @@ import { test } from "node:test";
 import { Type } from "../../src/dns/protocol/iana.ts";
 import type { ReadRun } from "../../src/dns/protocol/message.ts";
 import { ROOT_NAME } from "../../src/dns/protocol/names.ts";
-import { createLineWriter } from "../../src/dns/zone/line-writer.ts";
-import {
-  collectedValue,
-  collectReceivedRecord,
-  createCollector,
-} from "../../src/dns/zone/received.ts";
+import { createWire, putWireRecord, wireOf } from "../../src/dns/zone/wire-zone.ts";
 import { readNativeRun } from "../../src/runtime/dataplane/native-runs.ts";
 import {
   createReceiver,
@@ -38,6 +33,8 @@ const USUAL = [
   "@ 60 MX 0 .",
   "@ 60 MX 65535 www",
   "1 60 PTR www",
+  "a\\.b 60 CNAME \\(\\032",
+  "xexample.org. 60 A 192.0.2.1",
   "_sip._udp 60 SRV 1 20 5060 www",
   't 60 TXT "" "a;b(c)" "\\000\\031\\"\\\\\\127\\255"',
   "v6 60 AAAA ::ffff:192.0.2.1",
@@ -45,12 +42,8 @@ const USUAL = [
 ];
 
 const UNUSUAL = [
-  "a\\.b 60 A 192.0.2.1",
-  "a 60 CNAME \\(\\032",
   "a 2147483648 A 192.0.2.1",
   "a 60 NONE A 192.0.2.1",
-  "xexample.org. 60 A 192.0.2.1",
-  "org. 60 A 192.0.2.1",
   "a 60 A \\# 3 010203",
   "a 60 AAAA \\# 4 01020304",
   "a 60 TXT \\# 0",
@@ -72,18 +65,12 @@ interface Options {
 /** Receives the first message of an AXFR, and then these. */
 function receive(messages: readonly Uint8Array[], isNative: boolean, options: Options) {
   const { apex = APEX, recordsMax = Infinity } = options;
-  const pieces: Uint8Array[] = [];
-  const lines = createLineWriter((piece) => pieces.push(piece.slice()));
-  const collector = createCollector(apex);
-  const unfit: number[] = [];
+  const sink = createWire();
   let nativeCount = 0;
 
-  const onRecord = (record: TransferRecord): void => {
-    const at = lines.size();
-    if (!(lines.write(record) && collectReceivedRecord(collector, record, at))) unfit.push(at);
-  };
+  const onRecord = (record: TransferRecord): void => putWireRecord(sink, record);
   const readRun: ReadRun = (message, at, countMax) => {
-    const run = readNativeRun(addon!, { lines, collector }, message, at, countMax);
+    const run = readNativeRun(addon!, sink, message, at, countMax);
     nativeCount += run.count;
     return run;
   };
@@ -94,11 +81,7 @@ function receive(messages: readonly Uint8Array[], isNative: boolean, options: Op
   const head = [SOA, recordOf("@ 60 NS ns")].map((record) => ({ ...record, owner: apex }));
   const all = [transferMessage(Type.AXFR, head, { questions }), ...messages];
   const receipts = all.map((message) => takeMessage(receiver, message.slice()));
-  lines.flush();
-
-  const text = Buffer.concat(pieces).toString("latin1");
-  const value = collectedValue(collector, "zone");
-  return { nativeCount, result: { receipts, text, value, unfit, count: receiver.records } };
+  return { nativeCount, result: { receipts, wire: wireOf(sink), count: receiver.records } };
 }
 
 /** Returns how many records the addon has read. */
@@ -121,15 +104,7 @@ test("the addon reads common records, and resumes after each record that it cann
   assert.equal(compare([composeLines([". 60 NS .", "org. 60 NS a."])], { apex: ROOT_NAME }), 2);
 });
 
-test("IPv6 addresses are shortened alike for each pattern of zeros", { skip }, () => {
-  const lines = Array.from({ length: 256 }, (_, bits) => {
-    const groups = Array.from({ length: 8 }, (_, i) => ((bits >> i) & 1 ? "ffff" : "0"));
-    return `v6 60 AAAA ${groups.join(":")}`;
-  });
-  assert.ok(compare([composeLines(lines)]) > 250);
-});
-
-test("a large zone gets the same marks, even with records larger than the buffer", { skip }, () => {
+test("a large zone has the same octets, even with records larger than the buffer", { skip }, () => {
   const messages = Array.from({ length: 40 }, (_, i) => {
     const hosts = Array.from({ length: 300 }, (_, k) => `h${i}-${k} 60 A 192.0.2.1`);
     const large = `t${i} 60 TXT \\# 20480 ${"ff".repeat(20_480)}`;

@@ -5,6 +5,9 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { SEGMENT_ALIGN } from "../../src/base/layout/limits.ts";
+import { nameFromText } from "../../src/dns/protocol/names.ts";
+import { scanZone } from "../../src/dns/zone/scan.ts";
+import { createWire, putWireValue, wireOf } from "../../src/dns/zone/wire-zone.ts";
 import { createNativeZones } from "../../src/reconciler/compile/native-zones.ts";
 import { packZones } from "../../src/reconciler/compile/pack-zones.ts";
 import { compileZone } from "../../src/reconciler/compile/zone.ts";
@@ -30,9 +33,26 @@ function createComparison(t: TestContext): (text: string, apex?: string) => bool
   const native = createNativeZones(addon!);
   const file = join(createFolder(t).folder, "zone");
   const w = createWriter();
+  // The records of the text, as a secondary has them.
+  const compileWire = (text: string, apex: string): Uint8Array | null => {
+    const sink = createWire();
+    const { value } = scanZone(Buffer.from(text.replace(/^\xef\xbb\xbf/, ""), "latin1"), {
+      apex: nameFromText(apex)!,
+      file,
+    });
+    putWireValue(sink, value);
+    const received = { id: 1, wire: wireOf(sink) };
+    w.at = SEGMENT_ALIGN;
+    if (!native.putWire(w, apex, received.wire)) return null;
+    const job = { apex, file, received, steered: [], known: null, isSecondary: true };
+    assert.deepEqual(compileZone(job).faults, [], text);
+    return w.octets.slice(0, w.at);
+  };
   return (text, apex = APEX) => {
+    const fromWire = compileWire(text, apex);
     w.at = SEGMENT_ALIGN;
     if (!native.putText(w, apex, text)) return false;
+    assert.deepEqual(fromWire, w.octets.slice(0, w.at), text);
     writeFileSync(file, text, "latin1");
     const { octets, more } = packZones({ apexes: [apex], files: [file] }, null);
     const story = `SEED=${SEED} ${apex} ${JSON.stringify(text)} ${JSON.stringify([...more])}`;

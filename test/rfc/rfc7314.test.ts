@@ -3,7 +3,7 @@
  * RFC 7314: EXPIRE. What both kernels say is in the script; here are a secondary and those behind it.
  */
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { type BoundAddress } from "../../src/base/system/address.ts";
 import { type Message } from "../../src/dns/protocol/message.ts";
@@ -20,6 +20,7 @@ import { missing } from "../support/peers/primaries.ts";
 import { startSecondary } from "../support/peers/secondaries.ts";
 import { freePort } from "../support/ports.ts";
 import { runScript } from "../support/script.ts";
+import { findSavedZone, savedPath, saveZone } from "../support/zones/saved-zones.ts";
 import { transferQuery } from "../support/zones/transfer-thread.ts";
 
 runScript("rfc7314");
@@ -89,9 +90,11 @@ async function lateSecondary(t: TestContext): Promise<TestDaemon> {
   await serves(first);
   await first.stop();
   await primary.stop();
-  const kept = site.path("state/zones/example.org.json");
-  const known = JSON.parse(readFileSync(kept, "utf8"));
-  writeFileSync(kept, JSON.stringify({ ...known, expiresAt: Date.now() + LEFT_SECS * 1000 }));
+  const kept = savedPath(site.path("state"));
+  saveZone(kept, null, {
+    ...findSavedZone(kept)!.timers,
+    expiresAt: Date.now() + LEFT_SECS * 1000,
+  });
   const server = await startTestDaemon(site);
   await serves(server);
   return server;
@@ -142,7 +145,7 @@ test("a secondary counts down its expire time while its primary is down", async 
         return body.secondary.confirmedAt > before ? true : null;
       });
       isLeft(await leftOf());
-      const kept = JSON.parse(readFileSync(site.path("state/zones/example.org.json"), "utf8"));
+      const kept = findSavedZone(savedPath(site.path("state")))!.timers;
       isLeft(Math.floor((kept.expiresAt - Date.now()) / 1000));
     },
   );

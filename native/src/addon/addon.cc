@@ -18,7 +18,6 @@
 #include "gen/layout.hh"
 #include "src/udp/cpus.hh"
 #include "src/addon/ecdsa.hh"
-#include "src/addon/file_sync.hh"
 #include "src/addon/icmp.hh"
 #include "src/addon/image_handle.hh"
 #include "src/addon/kernel_handle.hh"
@@ -148,7 +147,6 @@ static Napi::Object init_azimuth(Napi::Env env, Napi::Object exports) {
   export_function<has_writer_call>(exports, "hasWriter");
   export_function<watch_writers_call>(exports, "watchWriters");
   export_function<read_records_call>(exports, "readRecords");
-  export_function<sync_files>(exports, "syncFiles");
   export_function<sign_ecdsa>(exports, "signEcdsa");
   export_function<verify_image>(exports, "verifyImage");
   export_function<lay_memory_call>(exports, "layMemory");

@@ -7,6 +7,7 @@
 
 #include <charconv>
 #include <climits>
+#include <cstdlib>
 #include <cstring>
 #include <memory>
 
@@ -99,6 +100,33 @@ Octets read_file(const char* path, bool is_own, struct stat& status, TextRoom& r
   return is_whole ? Octets(room).first(static_cast<size_t>(status.st_size)) : Octets();
 }
 
+// Views a typed array with one Node-API call, where Napi::TypedArrayOf makes several. One T
+// consists of `words` elements of the array.
+template <typename T>
+std::span<T> span_of(Napi::Value array, size_t words = 1) noexcept {
+  size_t length = 0;
+  void* data = nullptr;
+  napi_get_typedarray_info(array.Env(), array, nullptr, &length, &data, nullptr, nullptr);
+  return {static_cast<T*>(data), length / words};
+}
+
+// A large zone gets room for one record or placeholder for each so many octets of its wire form.
+// LARGE_GROWTH of src/reconciler/compile/native-zones.ts follows from it.
+constexpr size_t wire_size_per_record = 16;
+
+// Memory that is not initialized, so that only its used pages count. Empty if it is not available.
+template <typename T>
+struct Block {
+  explicit Block(size_t count) noexcept {
+    T* const data = static_cast<T*>(std::malloc(count * sizeof(T)));
+    items = {data, data == nullptr ? 0 : count};
+  }
+  Block(const Block&) = delete;
+  ~Block() { std::free(items.data()); }
+
+  std::span<T> items;
+};
+
 class ZoneCompiler : public Napi::ObjectWrap<ZoneCompiler> {
  public:
   using ObjectWrap::ObjectWrap;
@@ -107,6 +135,8 @@ class ZoneCompiler : public Napi::ObjectWrap<ZoneCompiler> {
     return DefineClass(env, "ZoneCompiler",
                        {InstanceMethod<&ZoneCompiler::compile_text>("compileText"),
                         InstanceMethod<&ZoneCompiler::compile_file>("compileFile"),
+                        InstanceMethod<&ZoneCompiler::compile_wire>("compileWire"),
+                        InstanceMethod<&ZoneCompiler::compile_large>("compileLarge"),
                         StaticValue("zoneSizeMax", Napi::Number::New(env, small::zone_size_max))});
   }
 
@@ -118,6 +148,30 @@ class ZoneCompiler : public Napi::ObjectWrap<ZoneCompiler> {
     char* const to = reinterpret_cast<char*>(memory_->text.data());
     napi_get_value_string_latin1(info.Env(), info[1], to, memory_->text.size(), &size);
     compile(info, Octets(memory_->text).first(size));
+  }
+
+  // compileWire(apex, wire, octets, place): the same for records in wire form.
+  void compile_wire(const Napi::CallbackInfo& info) {
+    compile(info, span_of<const uint8_t>(info[1]), small::compile_wire);
+  }
+
+  // compileLarge(apex, wire, octets, place): like compileWire, for a zone of any size that fits
+  // into the rest of `octets`. A declined zone may leave any octets there.
+  void compile_large(const Napi::CallbackInfo& info) {
+    const Octets wire = span_of<const uint8_t>(info[1]);
+    uint32_t& at = span_of<uint32_t>(info[3])[0];
+    const size_t count_max = wire.size() / wire_size_per_record;
+    const Block<small::Record> records(count_max);
+    const Block<small::DraftNode> nodes(count_max);
+    const Block<small::Draft> block(1);
+    if (records.items.empty() || nodes.items.empty() || block.items.empty()) return;
+
+    small::Draft& draft = *new (block.items.data()) small::Draft;
+    draft.records = records.items;
+    draft.node_room = nodes.items;
+    draft.out = span_of<uint8_t>(info[2]).subspan(at);
+    const Octets zone = small::compile_wire(draft, ShortText(info[0]).octets(), wire, at).octets;
+    at += static_cast<uint32_t>(zone.size());
   }
 
   // compileFile(apex, file, octets, place, isOwn): the same for a file. Returns its stamp, or
@@ -133,12 +187,12 @@ class ZoneCompiler : public Napi::ObjectWrap<ZoneCompiler> {
     return format_stamp(info.Env(), status);
   }
 
-  // Compiles `text` for either method. Returns the words of the argument `place`, or null if the
+  // Compiles `text` for any method. Returns the words of the argument `place`, or null if the
   // zone is declined, which leaves it to the TypeScript compiler.
-  uint32_t* compile(const Napi::CallbackInfo& info, Octets text) {
+  uint32_t* compile(const Napi::CallbackInfo& info, Octets text,
+                    decltype(small::compile)* run = small::compile) {
     uint32_t* const place = info[3].As<Napi::Uint32Array>().Data();
-    const Octets zone =
-        small::compile(memory_->draft, ShortText(info[0]).octets(), text, place[0]).octets;
+    const Octets zone = run(memory_->draft, ShortText(info[0]).octets(), text, place[0]).octets;
     if (zone.empty()) return nullptr;
 
     std::ranges::copy(zone, info[2].As<Napi::Uint8Array>().Data() + place[0]);
@@ -148,34 +202,19 @@ class ZoneCompiler : public Napi::ObjectWrap<ZoneCompiler> {
 
   struct Memory {
     TextRoom text;
-    small::Draft draft;
+    small::SmallDraft draft;
   };
   // Not zeroed: most of its pages are never touched.
   std::unique_ptr<Memory> memory_{new Memory};
 };
 
-// Views a typed array with one Node-API call, where Napi::TypedArrayOf makes several. One T
-// consists of `words` elements of the array.
-template <typename T>
-std::span<T> span_of(Napi::Value array, size_t words = 1) noexcept {
-  size_t length = 0;
-  void* data = nullptr;
-  napi_get_typedarray_info(array.Env(), array, nullptr, &length, &data, nullptr, nullptr);
-  return {static_cast<T*>(data), length / words};
-}
-
 }  // namespace
 
-// readRecords(message, apex, text, octets, records, place): see src/zones/record_run.hh.
+// readRecords(message, wire, place): see src/zones/record_run.hh.
 Napi::Value read_records_call(const Napi::CallbackInfo& info) {
-  const run::Zone zone = {
-      .apex = span_of<const uint8_t>(info[1]),
-      .text = span_of<uint8_t>(info[2]),
-      .octets = span_of<uint8_t>(info[3]),
-      .records = span_of<run::Record>(info[4], sizeof(run::Record) / sizeof(uint32_t)),
-  };
-  const auto place = span_of<run::Place>(info[5], sizeof(run::Place) / sizeof(uint32_t));
-  if (!place.empty()) run::read_records(span_of<const uint8_t>(info[0]), zone, place[0]);
+  const auto place = span_of<run::Place>(info[2], sizeof(run::Place) / sizeof(uint32_t));
+  if (!place.empty())
+    run::read_records(span_of<const uint8_t>(info[0]), span_of<uint8_t>(info[1]), place[0]);
   return info.Env().Undefined();
 }
 

@@ -18,10 +18,12 @@ Napi::Value stamp_files(const Napi::CallbackInfo& info);
 // decline the zone.
 //
 //   compileText(apex, text: string of Latin-1, octets: Uint8Array, place: Uint32Array)
+//   compileWire(apex, wire: Uint8Array, octets, place)
+//   compileLarge(apex, wire, octets, place): for any size that fits into `octets`
 //   compileFile(apex, file, octets, place): the file's stamp; place[1] is 1 if it ends a line, else 0
 Napi::Function define_zone_compiler(Napi::Env env);
 
-// readRecords(message, apex, text, octets, records, place): see src/zones/record_run.hh.
+// readRecords(message, wire, place): see src/zones/record_run.hh.
 Napi::Value read_records_call(const Napi::CallbackInfo& info);
 
 }  // namespace azimuth

@@ -27,15 +27,23 @@ bool verify(const Draft& draft, Octets segments, Ref base) noexcept {
   return true;
 }
 
-}  // namespace
-
-Compiled compile(Draft& draft, Octets apex, Octets text, Ref base) noexcept {
-  if (!scan(draft, apex, text) || !gather_nodes(draft) || !has_no_finding(draft)) return {};
+Compiled compile_scanned(Draft& draft, Ref base) noexcept {
+  if (!gather_nodes(draft) || !has_no_finding(draft)) return {};
 
   const Octets segments = Octets(draft.out).first(build(draft, base));
   if (segments.empty()) return {};
   if (!verify(draft, segments, base)) return {.octets = {}, .is_unsound = true};
   return {.octets = segments};
+}
+
+}  // namespace
+
+Compiled compile(Draft& draft, Octets apex, Octets text, Ref base) noexcept {
+  return scan(draft, apex, text) ? compile_scanned(draft, base) : Compiled();
+}
+
+Compiled compile_wire(Draft& draft, Octets apex, Octets wire, Ref base) noexcept {
+  return scan_wire(draft, apex, wire) ? compile_scanned(draft, base) : Compiled();
 }
 
 }  // namespace azimuth::small

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The fast compiler for small zones. It compiles the text of a small zone with common record types
-// to table segments. It declines any other text, which the TypeScript compiler then takes.
+// The fast compiler for zones with common record types. It compiles a small text, or the wire form
+// of a secondary of any size, to table segments. It declines any other zone, which the TypeScript
+// compiler then takes.
 //
 //   scan ──► gather_nodes ──► has_no_finding ──► build ──► verify         read small_zone.cc first
 //
@@ -15,7 +16,7 @@
 //       here.
 //   Z2  Any text may be declined. Rare cases are not worth code here.
 //   Z3  Nothing allocates or throws. `size_bound` is checked after each record, and keeps all writes
-//       within the arrays of the Draft.
+//       within the spans of the Draft.
 #pragma once
 #include <algorithm>
 #include <array>
@@ -31,11 +32,12 @@ using Octets = std::span<const uint8_t>;
 
 // QUICK_SIZE_MAX of src/reconciler/compile/zone-job.ts.
 constexpr size_t text_size_max = 64 * 1024;
-// The most octets that a zone may take, in the table and in the reference while it is read.
+// The most octets that a small zone may take, in the table and in the reference while it is read.
 constexpr size_t zone_size_max = 256 * 1024;
 // An upper bound for a record's overhead beyond owner and RDATA, even with its own node and RRset.
 constexpr size_t record_room = 96;
-// An upper bound for two copies of the zone's header, plus the headers of all shards.
+// An upper bound for two copies of a small zone's header, plus the headers of all its shards. In a
+// large zone, each further shard has a hundred records with more than enough to spare.
 constexpr size_t zone_room = 4096;
 constexpr size_t records_max = zone_size_max / record_room;
 
@@ -114,11 +116,25 @@ struct Draft {
   // Names and RDATA. The limit is checked only after a record is written, so there is spare room
   // for one record, which is less than twice the largest text.
   std::array<uint8_t, zone_size_max + 2 * text_size_max> pool;
-  std::array<Record, records_max> records;
-  // The storage of `nodes`.
-  std::array<DraftNode, records_max> node_room;
-  // The compiled segments.
-  alignas(segment_align) std::array<uint8_t, zone_size_max> out;
+  std::span<Record> records;
+  // The storage of `nodes`, as long as `records`.
+  std::span<DraftNode> node_room;
+  // The compiled segments. Its size is the limit of `size_bound`.
+  std::span<uint8_t> out;
+};
+
+// A draft with the memory for a small zone.
+struct SmallDraft : Draft {
+  SmallDraft() noexcept {
+    records = own_records;
+    node_room = own_nodes;
+    out = own_out;
+  }
+  SmallDraft(const SmallDraft&) = delete;
+
+  std::array<Record, records_max> own_records;
+  std::array<DraftNode, records_max> own_nodes;
+  alignas(segment_align) std::array<uint8_t, zone_size_max> own_out;
 };
 
 struct Compiled {
@@ -131,11 +147,15 @@ struct Compiled {
 // `apex` is in text form. The refs in the header assume that the zone is placed at `base` in the
 // table.
 Compiled compile(Draft& draft, Octets apex, Octets text, Ref base) noexcept;
+// The same for records in the wire form of src/dns/zone/wire-zone.ts, without differences.
+Compiled compile_wire(Draft& draft, Octets apex, Octets wire, Ref base) noexcept;
 
 // ---- The steps; each returns false to decline.
 
 // small_zone_scan.cc: sets the apex, and fills pool and records.
 bool scan(Draft& draft, Octets apex, Octets text) noexcept;
+// The records point into `wire`.
+bool scan_wire(Draft& draft, Octets apex, Octets wire) noexcept;
 // small_zone_nodes.cc
 bool gather_nodes(Draft& draft) noexcept;
 // Returns the node of a name at or below the apex, ignoring case; null if there is none.

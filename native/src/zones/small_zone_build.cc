@@ -63,7 +63,7 @@ struct Template {
   size_t fixup_count;
   std::array<End, 256> ends;
   // One for each record, but two for the SOA, which is alone.
-  std::array<uint16_t, records_max> fixups;
+  std::array<uint16_t, rrset_size_max / rr_head_size> fixups;
 };
 
 constexpr uint32_t no_place = ~uint32_t{0};
@@ -275,14 +275,14 @@ size_t build(Draft& draft, Ref base) noexcept {
   const Octets header = out.octets.first(out.at);
 
   const uint32_t shard_count = 1u << head.shard_bits;
-  std::array<uint32_t, 2 * records_max / shard_owners_max> starts;
+  const auto ref_at = [&](uint32_t shard) { return head.shards + shard * sizeof(Ref); };
   std::span<const DraftNode> rest = draft.nodes;
   for (uint32_t shard = 0; shard < shard_count; shard += 1) {
     // The nodes are sorted by mixed hash, so those of one shard are consecutive.
     size_t count = 0;
     while (count < rest.size() && shard_of(rest[count].mixed, head.shard_bits) == shard) count += 1;
     out.align(segment_align);
-    starts[shard] = out.at;
+    out.set(ref_at(shard), base + out.at);
     if (!put_shard(out, draft, rest.first(count))) return 0;
     rest = rest.subspan(count);
   }
@@ -292,8 +292,9 @@ size_t build(Draft& draft, Ref base) noexcept {
   // assembled in the free space after the segments.
   const uint32_t size = out.append(header);
   for (uint32_t shard = 0; shard < shard_count; shard += 1) {
-    out.append(out.octets.subspan(starts[shard] + offsetof(Segment, digest), digest_size));
-    out.set(head.shards + shard * sizeof(Ref), base + starts[shard]);
+    const uint32_t start = out.get<Ref>(ref_at(shard)) - base;
+    out.append(out.octets.subspan(start + offsetof(Segment, digest), digest_size));
+    out.set(size + ref_at(shard), Ref{0});
   }
   seal(out, 0, size);
   return size;

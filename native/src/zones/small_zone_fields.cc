@@ -276,6 +276,16 @@ const TypeRow* type_of(Octets token) noexcept {
   return nullptr;
 }
 
+const TypeRow* find_valid_row(uint32_t type, Octets rdata) noexcept {
+  const auto row = std::ranges::find(type_rows, type, &TypeRow::type);
+  return row != type_rows.end() && !rdata.empty() && is_valid(*row, rdata) ? &*row : nullptr;
+}
+
+Octets find_valid_name(Octets octets) noexcept {
+  const size_t size = name_size(octets);
+  return size == malformed ? Octets() : octets.first(size);
+}
+
 bool read_ipv4(Draft& draft, Octets text) noexcept {
   for (uint32_t i = 0; i < 4; i += 1) {
     if (i > 0 && text.empty()) return false;

@@ -13,11 +13,13 @@ namespace {
 
 constexpr uint32_t flag(NodeFlag node_flag) noexcept { return static_cast<uint32_t>(node_flag); }
 
-// Orders by hash, then type, then canonical RDATA (RFC 4034 §6.3). All octets from the first name
+// Orders by hash, owner, type, then canonical RDATA (RFC 4034 §6.3). All octets from the first name
 // on are lowered. Only SOA has numbers after its names, and a zone with two is declined. The target
 // of SVCB and HTTPS keeps its case (RFC 3597 §7).
 bool is_before(const Record& a, const Record& b) noexcept {
   if (a.mixed != b.mixed) return a.mixed < b.mixed;
+  if (!std::ranges::equal(a.owner, b.owner))
+    return std::ranges::lexicographical_compare(a.owner, b.owner);
   if (a.type != b.type || a.type == 0) return a.type < b.type;
 
   const size_t size = std::min(a.rdata.size(), b.rdata.size());
@@ -30,7 +32,11 @@ bool is_before(const Record& a, const Record& b) noexcept {
   return a.rdata.size() < b.rdata.size();
 }
 
-// Builds a node from all records with one hash. False for a hash collision or a duplicate record.
+bool has_same_owner(const Record& a, const Record& b) noexcept {
+  return a.mixed == b.mixed && std::ranges::equal(a.owner, b.owner);
+}
+
+// Builds a node from all records of one owner. False for a duplicate record.
 bool make_node(const Draft& draft, std::span<const Record> records, DraftNode& node) noexcept {
   const Record& first = records.front();
   const bool is_apex = first.owner.size() == draft.apex.size();
@@ -39,7 +45,6 @@ bool make_node(const Draft& draft, std::span<const Record> records, DraftNode& n
 
   const Record* previous = nullptr;
   for (const Record& record : records) {
-    if (!std::ranges::equal(record.owner, node.owner)) return false;
     if (record.type == 0) {
       node.records = node.records.subspan(1);
       continue;
@@ -81,24 +86,28 @@ uint32_t hash_name(Octets name, size_t known, uint32_t parent) noexcept {
 
 DraftNode* find_node(const Draft& draft, Octets name) noexcept {
   const uint32_t mixed = mix_hash(hash_name(name, draft.apex.size(), draft.apex_hash));
-  const auto found = std::ranges::lower_bound(draft.nodes, mixed, {}, &DraftNode::mixed);
-  return found != draft.nodes.end() && equal_folded(found->owner, name) ? &*found : nullptr;
+  auto node = std::ranges::lower_bound(draft.nodes, mixed, {}, &DraftNode::mixed);
+  // Among a million names, a hundred pairs have the same hash.
+  for (; node != draft.nodes.end() && node->mixed == mixed; ++node) {
+    if (equal_folded(node->owner, name)) return &*node;
+  }
+  return nullptr;
 }
 
 bool gather_nodes(Draft& draft) noexcept {
-  std::span<Record> records = std::span(draft.records).first(draft.record_count);
+  std::span<Record> records = draft.records.first(draft.record_count);
   std::sort(records.begin(), records.end(),
             [](const Record& a, const Record& b) { return is_before(a, b); });
 
   size_t count = 0;
   for (; !records.empty(); count += 1) {
     size_t size = 1;
-    while (size < records.size() && records[size].mixed == records[0].mixed) size += 1;
+    while (size < records.size() && has_same_owner(records[0], records[size])) size += 1;
     if (!make_node(draft, records.first(size), draft.node_room[count])) return false;
     records = records.subspan(size);
   }
 
-  draft.nodes = std::span(draft.node_room).first(count);
+  draft.nodes = draft.node_room.first(count);
   if (find_node(draft, draft.apex) == nullptr) return false;
   mark_wildcards_and_occlusion(draft);
   return true;

@@ -113,10 +113,11 @@ struct Scanner {
 // Adds `size` and a record's overhead to the zone's size bound; false if it gets too large (Z3).
 bool reserve_room(Draft& draft, size_t size) noexcept {
   draft.size_bound += record_room + size;
-  return draft.size_bound <= zone_size_max;
+  return draft.size_bound <= draft.out.size();
 }
 
 bool add_record(Draft& draft, Record record) noexcept {
+  if (draft.record_count == draft.records.size()) return false;
   if (!reserve_room(draft, record.owner.size() + record.rdata.size())) return false;
   record.mixed = mix_hash(record.hash);
   draft.records[draft.record_count] = record;
@@ -131,26 +132,35 @@ void lower_last(Draft& draft, Octets name) noexcept {
   }
 }
 
-// Sets the current owner, and adds a placeholder record for each of its ancestors below the apex.
+uint32_t hash_owner(const Draft& draft, Octets owner) noexcept {
+  return hash_name(owner, draft.apex.size(), draft.apex_hash);
+}
+
+// Adds a placeholder record for each ancestor of an owner below the apex. Those that it shares
+// with the `previous` owner exist already.
+bool add_ancestors(Draft& draft, Octets owner, Octets previous = {}) noexcept {
+  if (owner.size() == draft.apex.size()) return true;
+  for (Octets ancestor = parent_of(owner); ancestor.size() > draft.apex.size();
+       ancestor = parent_of(ancestor)) {
+    while (previous.size() > ancestor.size()) previous = parent_of(previous);
+    if (std::ranges::equal(previous, ancestor)) break;
+    // A placeholder has type 0 and no RDATA. It makes an empty non-terminal exist.
+    if (!add_record(draft, {hash_owner(draft, ancestor), 0, 0, 0, nullptr, ancestor, {}}))
+      return false;
+  }
+  return true;
+}
+
+// Sets the current owner.
 bool read_owner(Scanner& scanner, Octets token) noexcept {
   Draft& draft = scanner.draft;
   const Octets owner = read_name(draft, token, scanner.origin);
   if (owner.empty() || !is_in_zone(draft, owner)) return false;
   lower_last(draft, owner);
 
-  const auto hash_of = [&](Octets name) {
-    return hash_name(name, draft.apex.size(), draft.apex_hash);
-  };
   scanner.owner = owner;
-  scanner.owner_hash = hash_of(owner);
-
-  if (owner.size() == draft.apex.size()) return true;
-  for (Octets ancestor = parent_of(owner); ancestor.size() > draft.apex.size();
-       ancestor = parent_of(ancestor)) {
-    // A placeholder has type 0 and no RDATA. It makes an empty non-terminal exist.
-    if (!add_record(draft, {hash_of(ancestor), 0, 0, 0, nullptr, ancestor, {}})) return false;
-  }
-  return true;
+  scanner.owner_hash = hash_owner(draft, owner);
+  return add_ancestors(draft, owner);
 }
 
 // Reads the rest of a record after the owner: TTL and class in either order, type and RDATA.
@@ -240,6 +250,36 @@ bool scan(Draft& draft, Octets apex, Octets text) noexcept {
   Scanner scanner = {.draft = draft, .tokens = Tokens(text), .origin = draft.apex};
   while (!scanner.tokens.is_at_end()) {
     if (!read_entry(scanner) || !scanner.tokens.end_entry()) return false;
+  }
+  return true;
+}
+
+bool scan_wire(Draft& draft, Octets apex, Octets wire) noexcept {
+  // Type, class, TTL and the length of the RDATA.
+  constexpr size_t head_size = 10;
+  if (!begin_zone(draft, apex)) return false;
+
+  for (Octets previous; !wire.empty();) {
+    const Octets owner = find_valid_name(wire);
+    if (owner.empty() || wire.size() < owner.size() + head_size) return false;
+    const uint8_t* const head = &wire[owner.size()];
+    wire = wire.subspan(owner.size() + head_size);
+    if (wire.size() < read_u16(head + 8)) return false;
+    const Octets rdata = wire.first(read_u16(head + 8));
+    wire = wire.subspan(rdata.size());
+
+    const TypeRow* const row = find_valid_row(read_u16(head), rdata);
+    const uint32_t ttl = read_u32(head + 4);
+    if (row == nullptr || read_u16(head + 2) != class_in || ttl > ttl_max) return false;
+
+    if (!std::ranges::equal(owner, previous)) {
+      const bool is_lower = std::ranges::equal(owner, owner, {}, {}, lowered);
+      if (!is_lower || !is_in_zone(draft, owner) || !add_ancestors(draft, owner, previous))
+        return false;
+      previous = owner;
+    }
+    if (!add_record(draft, {hash_owner(draft, owner), 0, ttl, row->type, row, owner, rdata}))
+      return false;
   }
   return true;
 }

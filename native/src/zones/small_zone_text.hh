@@ -54,6 +54,10 @@ std::optional<uint32_t> number_of(Octets token, uint32_t max) noexcept;
 std::optional<uint32_t> period_of(Octets token) noexcept;
 // Looks up a mnemonic or TYPEnnn; null for an unsupported type.
 const TypeRow* type_of(Octets token) noexcept;
+// Returns the row of a type if it is supported and the RDATA is valid for it, else null.
+const TypeRow* find_valid_row(uint32_t type, Octets rdata) noexcept;
+// Returns the name at the start of any octets; empty if it is malformed or not ASCII.
+Octets find_valid_name(Octets octets) noexcept;
 
 // Removes and returns the text before the next `separator`, which stays in `text`.
 inline Octets take_part(Octets& text, uint8_t separator) noexcept {

@@ -648,11 +648,6 @@ export const faults = {
     text: "a zone file must be a text file in master file format, in ASCII, UTF-8 or UTF-16",
     see: "RFC 1035 §5",
   },
-  ZONE_DIFFERENCES: {
-    severity: "error",
-    text: "do not edit a received zone file that has IXFR differences appended; `azimuth zone dump` writes a plain zone file",
-    see: "RFC 1995",
-  },
   ZONE_INCLUDE: {
     severity: "error",
     text: "$INCLUDE may be nested 10 levels deep and open at most 4,096 files",

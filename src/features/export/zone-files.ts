@@ -30,7 +30,6 @@ import { type StorePoint, versionAt } from "../../state/store/history-rows.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import { baseOf, readRRsetRows, readZoneHead, zoneScope } from "../../state/store/zone-rows.ts";
 import { canonicalName } from "../../steering/resource/decode/decode-rows.ts";
-import { buildSavedZonePath } from "../../steering/resource/decode/decode-zones.ts";
 import { placeNowhere } from "../../steering/resource/place.ts";
 import { listSteeringRows } from "../../steering/resource/steered-names.ts";
 import type { Zone } from "../../steering/resource/types.ts";
@@ -168,7 +167,7 @@ function placeZone(zone: Zone, folder: string, survey: Survey, draft: Draft) {
   const hasOwnFile =
     !isFromStore && isSafeRelativePath(path) && zonesByFile.get(zone.file)!.length === 1;
   const keepsPath = copiedTexts !== null || hasOwnFile || isInZoneFolder(zone);
-  const exportPath = keepsPath ? path : buildSavedZonePath(EXPORTED_FOLDER, apex);
+  const exportPath = keepsPath ? path : buildExportedPath(apex);
 
   const configuredPath = draft.zoneRow(apex)["file"];
   // The entry needs no `file` if the path stays, and the zone either is in a zone folder or has a
@@ -268,4 +267,12 @@ function keepLocalZoneFolders({ raw, folder }: ZoneSources, draft: Draft): Reado
   });
   if (kept.length < rows.length) draft.set("zoneFolders", kept.length === 0 ? undefined : kept);
   return new Set(expandFolders(kept, (path) => join(folder, path), placeNowhere("")).files);
+}
+
+/** Characters that are unsafe in file names become %xx. */
+function buildExportedPath(apex: string): string {
+  // The name must not begin with a dot, which would hide the file.
+  const stem = apex === "." ? "%2e" : apex.slice(0, -1);
+  const name = stem.replaceAll(/[^a-z0-9._-]/g, (c) => `%${c.charCodeAt(0).toString(16)}`);
+  return `${EXPORTED_FOLDER}/${name.startsWith(".") ? `%2e${name.slice(1)}` : name}.zone`;
 }

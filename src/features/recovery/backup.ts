@@ -8,7 +8,7 @@
  */
 
 import { createReadStream, existsSync, mkdtempSync, renameSync, rmSync, statSync } from "node:fs";
-import { dirname, join, relative, resolve } from "node:path";
+import { basename, dirname, join, relative, resolve } from "node:path";
 import { apiCall } from "../../base/common/api.ts";
 import { isTransient, reasonOf } from "../../base/common/reason.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
@@ -24,6 +24,7 @@ import { KEYS_FOLDER, readKey } from "../../runtime/keys/key-folder.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { askServer } from "../../runtime/terminal/client.ts";
 import { loadConfig } from "../../state/config/load.ts";
+import { SAVED_ZONES_FOLDER } from "../../state/config/load-sections.ts";
 import { holdsPrivateKeys } from "../../state/config/node/cluster.ts";
 import { readStateFolder } from "../../state/config/node/written.ts";
 import { explainOtherFormat } from "../../state/files/format.ts";
@@ -33,6 +34,7 @@ import { openForReading, STORE_FILE } from "../../state/store/database.ts";
 import { KEY_SCOPES, readKeyRow } from "../../state/store/key-rows.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
 import { hasOwnFile } from "../../steering/resource/roles.ts";
+import { SAVED_ZONES_FILE } from "../../steering/resource/saved-path.ts";
 import { type AddMember, type Manifest, type Member, memberName, writeArchive } from "./archive.ts";
 import {
   findOriginal,
@@ -259,9 +261,11 @@ function createCollector(
 }
 
 async function addState(folder: string, scratch: string, { copy, put }: Collector): Promise<void> {
-  const store = join(scratch, STORE_FILE);
-  if (copyStoreTo(folder, store)) {
-    await put(join(folder, STORE_FILE), statSync(store).size, createReadStream(store));
+  const savedZones = join(SAVED_ZONES_FOLDER, SAVED_ZONES_FILE);
+  for (const name of [STORE_FILE, savedZones]) {
+    const snapshot = join(scratch, basename(name));
+    if (copyDatabaseTo(folder, name, snapshot))
+      await put(join(folder, name), statSync(snapshot).size, createReadStream(snapshot));
   }
 
   try {
@@ -275,8 +279,10 @@ async function addState(folder: string, scratch: string, { copy, put }: Collecto
   }
 
   for (const name of listFolderNames(folder).filter(isCopied)) {
-    for (const file of listFilesAt(join(folder, name)))
+    for (const file of listFilesAt(join(folder, name))) {
+      if (file.startsWith(join(folder, savedZones))) continue;
       await copy(file, { isAppendedTo: isAuditLog(name), isOwn: true });
+    }
   }
 
   // Keys exist before the rows that name them, so the copy above has them. But one may have been
@@ -285,11 +291,11 @@ async function addState(folder: string, scratch: string, { copy, put }: Collecto
 }
 
 /**
- * Writes a consistent snapshot of the store, including changes that are only in its write-ahead
- * log. False if there is no store.
+ * Writes a consistent snapshot of a SQLite file, including changes that are only in its
+ * write-ahead log. False if there is no such file.
  */
-function copyStoreTo(stateFolder: string, file: string): boolean {
-  const connection = openForReading(stateFolder);
+function copyDatabaseTo(stateFolder: string, name: string, file: string): boolean {
+  const connection = openForReading(stateFolder, name);
   try {
     connection?.sql("VACUUM INTO ?").run(file);
     return connection !== null;
@@ -331,10 +337,8 @@ async function addConfiguration(
 
   for (const file of required) await addFile(file);
 
-  // A secondary zone has no file of its own, but its saved copy is taken if there is one.
-  const zones = state.zones.filter((zone) => hasOwnFile(zone) || existsSync(zone.file));
   // The queue grows by the files that zone files include.
-  const queue = new Set(zones.map((zone) => zone.file));
+  const queue = new Set(state.zones.filter(hasOwnFile).map((zone) => zone.file));
   for (const file of queue) {
     // The function is used only to find $INCLUDE directives. Its estimate of sizes is not needed,
     // hence the 0.

@@ -75,7 +75,7 @@ export const service = defineService("status", (host): StatusService => {
 
   const failedTransfers = new Set<string>();
   const transfers = {
-    hasFailed: (apex: string) => failedTransfers.has(apex),
+    failed: failedTransfers,
     listUnreadCatalogs: host.catalogs.listUnread,
   };
   const whyUnserved = createZoneReadiness({

@@ -1,115 +1,108 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Copies the file of a secondary zone from a voter of the cluster to a server that has no version
- * of the zone and cannot get one from the primaries. The file travels in pieces, which
+ * Copies a saved secondary zone from a voter of the cluster to a server that has no version
+ * of the zone and cannot get one from the primaries. It travels in pieces, which
  * src/cluster/thread/secondary-copies.ts carries.
  *
  * Invariants
  *   same-expiry  A copy expires no later than its original, also if the clocks differ. So servers cannot
  *       keep a zone alive by copying it from each other.
- *   one-file  All pieces are of one file. Differences that are appended meanwhile are left out.
+ *   one-version  All pieces are of one version. Differences that are appended meanwhile are left out.
  *   checked  A copy passes the checks of a transferred zone before it is served.
  */
-import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+
 import { decode, encode } from "@msgpack/msgpack";
+import { estimateScan } from "../../base/system/budget/estimates.ts";
+import { requireRoom } from "../../base/system/budget/room.ts";
 import { FILE_SIZE_MAX } from "../../base/system/file.ts";
+import { allocateWire } from "../../reconciler/compile/saved-reading.ts";
 import type { CopyQuestion } from "../../runtime/dataplane/transfer-link.ts";
 import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
-import type { SavedZone } from "../../state/files/saved-zone.ts";
+import {
+  createZoneVersion,
+  peekSavedZone,
+  readSavedPiece,
+  type ZoneTimers,
+  type ZoneVersion,
+} from "../../state/store/saved-zones.ts";
 import { checkReceived } from "./received.ts";
-import { createDiskDraft } from "./zone-draft.ts";
-
-/** Small enough not to delay the heartbeats on the same connection. */
-const PIECE_SIZE = 256 * 1024;
 
 interface Piece {
   readonly apex: string;
   readonly dropsSignatures: boolean;
-  readonly fileId: string;
-  readonly fileSize: number;
+  /** The id and the size of the whole version. */
+  readonly id: number;
+  readonly size: number;
   readonly at: number;
   readonly octets: Uint8Array;
-  readonly timers: SavedZone;
+  readonly timers: ZoneTimers;
   /** The time until `timers.expiresAt` by the clock of the sender. */
   readonly leftMs: number;
 }
 
 /**
- * Reads and encodes one piece of a zone's file, which holds the version that `timers` describes.
- * Returns null if the zone has expired, or if the file is no longer the requested one.
+ * Reads and encodes one piece of a saved zone, which is the version that `timers` describes.
+ * Returns null if the zone has expired, or if the requested version was replaced.
  */
 export function readCopyPiece(
   zone: WantedZone,
-  timers: SavedZone,
-  { at, fileId: wantedId }: CopyQuestion,
+  timers: ZoneTimers,
+  { at, versionId }: CopyQuestion,
 ): Uint8Array | null {
-  const leftMs = timers.expiresAt - Date.now();
-  if (leftMs <= 0) return null;
-
   const { apex, file } = zone;
-  const dropsSignatures = zone.dropsSignatures === true;
-  const fd = openSync(file, "r");
-  try {
-    const { ino, birthtimeMs, size: fileSize } = fstatSync(fd);
-    const fileId = `${ino} ${birthtimeMs}`;
-    if (wantedId !== undefined && wantedId !== fileId) return null;
+  const leftMs = timers.expiresAt - Date.now();
+  const saved = leftMs > 0 ? peekSavedZone(file) : null;
+  if (saved === null) return null;
 
-    const buffer = new Uint8Array(Math.min(PIECE_SIZE, fileSize));
-    const octets = buffer.subarray(0, readSync(fd, buffer, 0, buffer.length, at));
-    const piece: Piece = { apex, dropsSignatures, fileId, fileSize, at, octets, timers, leftMs };
-    return encode(piece);
-  } finally {
-    closeSync(fd);
-  }
+  const { id, size } = saved;
+  const octets = readSavedPiece(file, versionId ?? id, at);
+  const dropsSignatures = zone.dropsSignatures === true;
+  return (
+    octets &&
+    encode({ apex, dropsSignatures, id, size, at, octets, timers, leftMs } satisfies Piece)
+  );
 }
 
-/**
- * Fetches a copy, replaces the zone's file with it, and returns its timers. Returns null if no
- * voter has a usable copy.
- */
+/** Fetches and checks a copy. Returns null if no voter has a usable one. */
 export async function fetchCopy(
   context: TransferContext,
-  zone: WantedZone,
+  job: Parameters<typeof checkReceived>[1],
   signal: AbortSignal,
-): Promise<SavedZone | null> {
+): Promise<{ readonly timers: ZoneTimers; readonly version: ZoneVersion } | null> {
+  const { zone } = job;
   const askedAt = Date.now();
   const firstPiece = await fetchPiece(context, zone, { at: 0 });
   if (firstPiece === null) return null;
 
-  const { fileId, fileSize, timers, leftMs } = firstPiece;
+  const { id, size, timers, leftMs } = firstPiece;
   const expiresAt = Math.min(timers.expiresAt, askedAt + leftMs);
-  if (expiresAt <= Date.now() || fileSize > FILE_SIZE_MAX) return null;
+  if (expiresAt <= Date.now() || size > FILE_SIZE_MAX) return null;
 
-  const draft = createDiskDraft(zone.file);
-  try {
-    for (let at = 0; at < fileSize; ) {
-      const piece = at === 0 ? firstPiece : await fetchPiece(context, zone, { at, fileId });
-      signal.throwIfAborted();
-      if (piece?.fileId !== fileId || piece.octets.length === 0)
-        throw new Error("the zone was replaced while it was copied");
-
-      draft.write(piece.octets.subarray(0, fileSize - at));
-      at += piece.octets.length;
-    }
-
-    const text = draft.finish();
-    await draft.sync();
-    const rejection = await checkReceived(context, zone, text);
-    if (rejection !== null) throw new Error(rejection);
-
-    await draft.commit(signal);
+  requireRoom(estimateScan(size));
+  const version = createZoneVersion(allocateWire(size));
+  for (let at = 0; at < size; ) {
+    const piece = at === 0 ? firstPiece : await fetchPiece(context, zone, { at, versionId: id });
     signal.throwIfAborted();
-    return { ...timers, confirmedAt: Math.min(timers.confirmedAt, askedAt), expiresAt };
-  } finally {
-    draft.discard();
+    if (piece?.id !== id || piece.octets.length === 0)
+      throw new Error("the zone was replaced while it was copied");
+
+    version.wire.set(piece.octets.subarray(0, size - at), at);
+    at += piece.octets.length;
   }
+
+  const rejection = await checkReceived(context, job, version);
+  if (rejection !== null) throw new Error(rejection);
+
+  signal.throwIfAborted();
+  const confirmedAt = Math.min(timers.confirmedAt, askedAt);
+  return { timers: { ...timers, confirmedAt, expiresAt }, version };
 }
 
 async function fetchPiece(
   { askCopy }: TransferContext,
   { apex, dropsSignatures }: WantedZone,
-  place: Pick<CopyQuestion, "at" | "fileId">,
+  place: Pick<CopyQuestion, "at" | "versionId">,
 ): Promise<Piece | null> {
   const encoded = await askCopy?.({ kind: "secondary-copy", apex, ...place });
   if (!(encoded instanceof Uint8Array)) return null;

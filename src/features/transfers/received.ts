@@ -4,34 +4,47 @@
  *
  * The native addon checks a small, ordinary zone at once, which costs less than a message to
  * another thread. The compilers of the control thread check all other zones while transfers go on.
- * They keep the compiled result, which is served once the file is replaced
+ * They keep the compiled result, which is served once the version is saved
  * (src/reconciler/compile/checked.ts). If the control thread is down, the zone is compiled here,
  * which blocks this thread: receiving a zone must not depend on another thread.
  */
-import { errorsOf, type Fault } from "../../base/common/faults.ts";
+import { errorsOf, type Fault, hasError } from "../../base/common/faults.ts";
 import { COUNTER_RECEIVED_UNSOUND } from "../../base/layout/gen/counters.ts";
-import type { ReceivedValue } from "../../dns/zone/received.ts";
 import { hasNoFinding } from "../../reconciler/compile/secondary-zone.ts";
 import { compileZone } from "../../reconciler/compile/zone.ts";
-import type { ReceivedText } from "../../runtime/dataplane/transfer-link.ts";
 import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
+import type { ZoneVersion } from "../../state/store/saved-zones.ts";
 import { verifiesZonemd } from "../../steering/resource/roles.ts";
+import type { SavedZones } from "./saved-zones.ts";
 
 /** The most errors of one received zone that are logged. */
 const FAULTS_REPORTED_MAX = 5;
 
-/** Returns a description of the errors in a received zone, or null if it has none. */
+/**
+ * Returns a description of the errors in a received zone, or null if it has none. A large zone is
+ * written to the disk meanwhile.
+ */
 export async function checkReceived(
   context: TransferContext,
-  zone: WantedZone,
-  text: ReceivedText,
-  value?: ReceivedValue,
+  { zone, kept }: { readonly zone: WantedZone; readonly kept: Pick<SavedZones, "writeAhead"> },
+  version: ZoneVersion,
 ): Promise<string | null> {
-  const tableOctets = context.memory.table.u8.length;
-  if (typeof text === "string" && hasNoFinding(zone, text, tableOctets)) return null;
+  if (hasNoFinding(zone, version.wire, context.memory.table.u8.length)) return null;
 
-  const faults = (await context.check(zone.apex, text, value)) ?? checkInThisThread(zone, text);
+  const checked = context
+    .check(zone.apex, version)
+    .then((faults) => faults ?? checkInThisThread(zone, version));
+  const isValid = checked.then((faults) => !hasError(faults)).catch(() => false);
+  await kept.writeAhead(zone.file, version, isValid);
+  return describeErrors(context, zone, await checked);
+}
+
+function describeErrors(
+  context: TransferContext,
+  zone: WantedZone,
+  faults: readonly Fault[],
+): string | null {
   const errors = errorsOf(faults);
   const [first] = errors;
   if (first === undefined) return null;
@@ -46,9 +59,9 @@ export async function checkReceived(
   return `the received zone has errors: ${first.key}: ${first.detail}${more}`;
 }
 
-function checkInThisThread(zone: WantedZone, text: ReceivedText): readonly Fault[] {
+function checkInThisThread(zone: WantedZone, received: ZoneVersion): readonly Fault[] {
   const { apex, file, steeredNames: steered = [], strict = false } = zone;
   const checks = { strict, verifiesZonemd: verifiesZonemd(zone) };
   const job = { apex, file, steered, ...checks, known: null, isSecondary: true };
-  return compileZone(typeof text === "string" ? { ...job, text } : { ...job, octets: text }).faults;
+  return compileZone({ ...job, received }).faults;
 }

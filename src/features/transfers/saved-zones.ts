@@ -1,36 +1,52 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Saves the versions and timers of secondary zones in the state folder. A version is the text of a
- * zone file, and its timers record its serial, its last confirmation and its expiry. Data that
+ * Saves the versions and timers of secondary zones (src/state/store/saved-zones.ts) in batches. A
+ * batch is one transaction and one report, so its zones are also published together. Data that
  * cannot be written, as on a full or read-only disk, stays in memory and is written later.
  *
  * Invariants
  *   K1  Nothing here throws. A failed write is a warning, once for each zone until it is saved.
- *   K2  The timers of a version are written after its text, never without it.
- *   K3  A difference is appended only to a file that is unchanged since it was last written here
- *       (zone-file.ts).
+ *   K2  A version is reported when it is on disk, or else together with its records.
+ *   K3  The differences of a zone take at most half the size of the version before them. So a start
+ *       reads little more than the zone, and each octet of a change causes at most two more in rewrites.
  */
-import { existsSync } from "node:fs";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { reasonOf } from "../../base/common/reason.ts";
-import { sizeOf } from "../../base/system/file.ts";
-import type { Difference } from "../../dns/zone/appended.ts";
+import { FILE_SIZE_MAX } from "../../base/system/file.ts";
+import { collectIfLarge } from "../../base/system/garbage.ts";
 import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
-import type { Log } from "../../runtime/telemetry/log.ts";
+import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
 import {
-  type AppendableFile,
-  readSavedZone,
-  removeSavedZone,
+  appendSavedDifference,
+  findSavedZone,
+  PIECE_SIZE,
+  removePiecesAhead,
+  removeSavedZones,
+  type SavedSize,
   type SavedZone,
-  writeSavedZone,
-} from "../../state/files/saved-zone.ts";
-import { writePieces } from "../../state/files/write-file.ts";
-import { appendDifference, statAppendableFile } from "./zone-file.ts";
+  writePiecesAhead,
+  writeSavedZones,
+  type ZoneTimers,
+  type ZoneVersion,
+  type ZoneWrite,
+} from "../../state/store/saved-zones.ts";
+import { closeSavedZones } from "../../state/store/saved-zones-file.ts";
+
+/** A smaller zone gets no differences, since it is rewritten and compiled within milliseconds. */
+export const APPENDABLE_SIZE_MIN = 64 * 1024;
+const DIFFERENCES_SHARE_MAX = 1 / 2;
+
+/** How long timers, and versions that others will follow, wait for their batch. */
+const BATCH_MS = 250;
+/** A transaction of this size keeps the thread from other work for some milliseconds. */
+const BATCH_SIZE_MAX = 16 * PIECE_SIZE;
+const BATCH_ZONES_MAX = 4096;
 
 /** The pause between a failed write and the next attempt. */
 const RETRY_MS = 5000;
 /**
- * An attempt ends after this many failures. One zone may fail for a reason of its own, but several
- * point to the disk.
+ * An attempt ends after this many failures. One batch may be too large for the disk, but several
+ * failures point to the disk itself.
  */
 const FAILURES_MAX = 3;
 /** How long one attempt may keep the thread from other work. */
@@ -38,170 +54,220 @@ const WORK_MS_MAX = 100;
 
 type ZoneLocation = Pick<WantedZone, "apex" | "file">;
 
-export interface SavedZones {
-  /** Reads the saved timers of a zone. Returns null if the timers or the text are missing. */
-  read(file: string): SavedZone | null;
-  /**
-   * Saves the timers, `kept`. `text` is a new version that must be written too, null if a new
-   * version is already on disk, or undefined if the version is unchanged.
-   */
-  save(zone: ZoneLocation, kept: SavedZone, text?: Uint8Array | null): void;
-  /**
-   * Whether differences can be appended to the file of a zone, as far as is known without trying.
-   */
-  takesDifferences(file: string): boolean;
-  /** Saves a new version as a difference; false if it has to be saved as a whole. */
-  append(file: string, difference: Difference): boolean;
-  /** The text of the present version, if it is not on disk. */
-  unsavedText(apex: string): Uint8Array | null;
-  /** Discards the unsaved data of a zone that is no longer a secondary. */
-  drop(apex: string): void;
-  /** Removes the files of a zone. If they cannot be removed, `read` ignores them. */
-  forget(file: string): void;
-  /**
-   * Retries the failed writes; call it periodically. With `isLast` it does not wait for the end of
-   * the pause.
-   */
-  retry(isLast?: boolean): void;
+interface Write extends ZoneWrite {
+  readonly apex: string;
 }
 
-interface Unsaved {
-  readonly file: string;
-  /** The timers. */
-  readonly kept: SavedZone;
-  /** The version that still has to be written; null if only the timers are missing. */
-  text: Uint8Array | null;
+export interface SavedZonesOwner extends Pick<TransferContext, "log" | "report"> {
+  /** Whether more versions will arrive soon. */
+  expectsMore(): boolean;
+  /** The file lacks the version of this zone, as after its damage. */
+  onLost(apex: string): void;
 }
 
-/** The file of a large zone, to which differences can be appended, and its current timers. */
-interface Appendable {
-  readonly file: AppendableFile;
-  timers: SavedZone;
-}
+export class SavedZones {
+  readonly #owner: SavedZonesOwner;
+  /** By apex: the writes of the next batch, and those that have failed. No zone is in both. */
+  readonly #waiting = new Map<string, Write>();
+  readonly #failed = new Map<string, Write>();
+  /** By file: the zones that take differences, as this thread has left them. */
+  readonly #appendable = new Map<string, SavedSize>();
+  #waitingSize = 0;
+  #timer: NodeJS.Timeout | null = null;
+  #immediate: NodeJS.Immediate | null = null;
+  #retryAt = 0;
+  #hasWarnedOfReading = false;
 
-/** `onTextSaved` is called when a version that was held in memory has been written to its file. */
-export function createSavedZones(log: Log, onTextSaved: (apex: string) => void): SavedZones {
-  // By apex.
-  const unsaved = new Map<string, Unsaved>();
-  // The files that could not be removed, and that `read` must ignore.
-  const forgotten = new Set<string>();
-  /** By file. */
-  const appendable = new Map<string, Appendable>();
-  let retryAt = 0;
+  constructor(owner: SavedZonesOwner) {
+    this.#owner = owner;
+  }
 
-  /**
-   * Writes the text, if there is one, and then the timers (K2). Returns the reason for a failure,
-   * or null.
-   */
-  const writeZone = (apex: string, entry: Unsaved): string | null => {
-    unsaved.delete(apex);
+  /** Reads the saved timers of a zone. Returns null if it has no version. */
+  read(file: string): ZoneTimers | null {
+    let saved: SavedZone | null = null;
     try {
-      if (entry.text !== null) {
-        writePieces(entry.file, [entry.text]);
-        entry.text = null;
-        noteRewrittenFile(appendable, entry.file, entry.kept);
-        onTextSaved(apex);
-      }
-      const file = appendable.get(entry.file)?.file;
-      writeSavedZone(entry.file, file === undefined ? entry.kept : { ...entry.kept, file });
-      forgotten.delete(entry.file);
-      return null;
+      saved = findSavedZone(file);
     } catch (error) {
-      // The zone goes to the end of the map, so that the next attempt begins with other zones.
-      unsaved.set(apex, entry);
+      const text = "the saved zones cannot be read, so they are transferred again";
+      if (!this.#hasWarnedOfReading) this.#owner.log.warn({ reason: reasonOf(error) }, text);
+      this.#hasWarnedOfReading = true;
+    }
+    this.#noteSize(file, saved);
+    if (saved === null) return null;
+
+    // Timers of a clock that was ahead are moved back, so that they count from now.
+    const { confirmedAt, expiresAt } = saved.timers;
+    const aheadMs = Math.max(0, confirmedAt - Date.now());
+    return { ...saved.timers, confirmedAt: confirmedAt - aheadMs, expiresAt: expiresAt - aheadMs };
+  }
+
+  /** Saves the timers, and a new version if there is one. */
+  save({ apex, file }: ZoneLocation, timers: ZoneTimers, version?: ZoneVersion): void {
+    const writes = this.#failed.has(apex) ? this.#failed : this.#waiting;
+    writes.set(apex, { apex, file, timers, version: version ?? writes.get(apex)?.version ?? null });
+    this.#timer ??= setTimeout(() => this.flush(), BATCH_MS);
+    if (version === undefined) return;
+
+    this.#appendable.delete(file);
+    // An earlier write has failed, so this one is left to `retry` (K1).
+    if (writes === this.#failed) return void this.reportUnsaved(apex);
+
+    this.#waitingSize += version.wire.length;
+    const mayWait = this.#owner.expectsMore() && this.#waitingSize < BATCH_SIZE_MAX;
+    if (!mayWait) this.#immediate ??= setImmediate(() => this.flush());
+  }
+
+  /** Writes all that waits for its batch. */
+  flush(): void {
+    clearTimeout(this.#timer ?? undefined);
+    clearImmediate(this.#immediate ?? undefined);
+    [this.#timer, this.#immediate, this.#waitingSize] = [null, null, 0];
+
+    while (this.#waiting.size > 0) {
+      const batch = takeBatch(this.#waiting);
+      const reason = this.#write(batch);
+      if (reason === null) continue;
+
+      for (const { apex } of batch) {
+        this.#owner.log.warn(
+          { zone: apex, reason },
+          "the zone cannot be saved; it is kept in memory",
+        );
+        this.reportUnsaved(apex);
+      }
+    }
+  }
+
+  /** Flushes if a version of this zone waits, so that it has been reported afterwards. */
+  flushZone(apex: string): void {
+    if (this.#waiting.get(apex)?.version) this.flush();
+  }
+
+  /** Retries the failed writes; call it periodically. */
+  retry(): void {
+    const began = performance.now();
+    if (began < this.#retryAt) return;
+
+    let failures = 0;
+    for (let left = this.#failed.size; left > 0; ) {
+      const batch = takeBatch(this.#failed);
+      left -= batch.length;
+      if (this.#write(batch) !== null) failures += 1;
+      else
+        for (const { apex } of batch)
+          this.#owner.log.info({ zone: apex }, "the zone is saved again");
+      if (failures === FAILURES_MAX || performance.now() - began > WORK_MS_MAX) break;
+    }
+    if (failures > 0) this.#retryAt = began + RETRY_MS;
+  }
+
+  /** Returns the reason for a failure, or null. */
+  #write(batch: readonly Write[]): string | null {
+    let lost: readonly Write[];
+    try {
+      lost = writeSavedZones(batch);
+    } catch (error) {
+      // They go to the end of the map, so that the next attempt begins with other zones.
+      for (const write of batch) this.#failed.set(write.apex, write);
       return reasonOf(error);
     }
-  };
 
-  return {
-    read(file) {
-      appendable.delete(file);
-      return existsSync(file) && !forgotten.has(file) ? readTimers(appendable, file, log) : null;
-    },
-    save({ apex, file }, timers, newText) {
-      // A new version that is on disk may take differences, and one that is not written yet cannot.
-      // Without a new version, only the timers change.
-      if (newText === null) noteRewrittenFile(appendable, file, timers);
-      else if (newText !== undefined) appendable.delete(file);
-      else if (appendable.has(file)) appendable.get(file)!.timers = timers;
+    const apexes: string[] = [];
+    for (const { apex, file, version } of batch) {
+      if (version === null) continue;
+      const size = version.wire.length;
+      this.#noteSize(file, { id: version.id, size, baseSize: size });
+      collectIfLarge(size);
+      apexes.push(apex);
+    }
+    if (apexes.length > 0) this.#owner.report({ kind: "zones-saved", apexes });
+    for (const { apex } of lost) queueMicrotask(() => this.#owner.onLost(apex));
+    return null;
+  }
 
-      const text = newText === undefined ? (unsaved.get(apex)?.text ?? null) : newText;
-      const entry = { file, kept: timers, text };
-      // An earlier write has failed, so this one is left to `retry` (K1).
-      if (unsaved.has(apex)) return void unsaved.set(apex, entry);
+  #noteSize(file: string, saved: SavedSize | null): void {
+    if (saved === null || saved.baseSize < APPENDABLE_SIZE_MIN) this.#appendable.delete(file);
+    else this.#appendable.set(file, saved);
+  }
 
-      const reason = writeZone(apex, entry);
-      if (reason === null) return;
-      log.warn({ zone: apex, reason }, "the zone cannot be saved; it is kept in memory");
-    },
-    takesDifferences: (file) => appendable.has(file),
-    append: (file, difference) => appendToFile(appendable, file, difference),
-    unsavedText: (apex) => unsaved.get(apex)?.text ?? null,
-    drop: (apex) => void unsaved.delete(apex),
-    forget(file) {
-      appendable.delete(file);
-      const reason = removeSavedZone(file);
-      if (reason === null) return;
-      forgotten.add(file);
-      log.warn({ file, reason }, "the file of a former secondary zone cannot be removed");
-    },
-    retry(isLast = false) {
-      const began = performance.now();
-      if (unsaved.size === 0 || (began < retryAt && !isLast)) return;
+  /**
+   * Writes most of a large version while it is checked, and leaves the thread to other work in
+   * between. The pieces are removed again unless `isValid` resolves with true.
+   */
+  async writeAhead(file: string, version: ZoneVersion, isValid: Promise<boolean>): Promise<void> {
+    if (version.wire.length <= PIECE_SIZE) return;
+    try {
+      while (writePiecesAhead(file, version, BATCH_SIZE_MAX / PIECE_SIZE)) await nextTurn();
+      if (!(await isValid)) removePiecesAhead(file, version);
+    } catch {
+      // Saving the version reports the failure.
+    }
+  }
 
-      let failures = 0;
-      for (const [apex, entry] of [...unsaved]) {
-        if (writeZone(apex, entry) === null) log.info({ zone: apex }, "the zone is saved again");
-        else failures += 1;
-        if (failures === FAILURES_MAX || performance.now() - began > WORK_MS_MAX) break;
-      }
-      if (failures > 0) retryAt = began + RETRY_MS;
-    },
-  };
+  /** Whether differences can be appended to a zone, as far as is known without trying. */
+  takesDifferences(file: string): boolean {
+    return this.#appendable.has(file);
+  }
+
+  /** Saves the version `serial` as a difference, at once. False if it has to be saved as a whole. */
+  append(file: string, serial: number, wire: Uint8Array): boolean {
+    const before = this.#appendable.get(file);
+    if (before === undefined) return false;
+
+    const size = before.size + wire.length;
+    if (size > Math.min(FILE_SIZE_MAX, before.baseSize * (1 + DIFFERENCES_SHARE_MAX))) return false;
+    try {
+      if (!appendSavedDifference(file, before, { serial, wire })) return false;
+    } catch {
+      // Saving the whole zone reports the reason, if it fails too.
+      return false;
+    }
+    this.#appendable.set(file, { ...before, size });
+    return true;
+  }
+
+  /** Whether the present version of a zone is only in memory. */
+  isUnsaved(apex: string): boolean {
+    return Boolean((this.#failed.get(apex) ?? this.#waiting.get(apex))?.version);
+  }
+
+  /** Sends the version of a zone to the control thread, if it could not be written. */
+  reportUnsaved(apex: string): void {
+    const version = this.#failed.get(apex)?.version;
+    if (version) this.#owner.report({ kind: "zone-unsaved", apex, version });
+  }
+
+  /** Discards the unsaved data of a zone that is no longer a secondary. */
+  drop(apex: string): void {
+    this.#failed.delete(apex);
+  }
+
+  /** Removes saved zones. If that fails, `read` ignores them. */
+  forget(files: readonly string[]): void {
+    for (const file of files) this.#appendable.delete(file);
+    const reason = removeSavedZones(files);
+    if (reason !== null)
+      this.#owner.log.warn({ reason }, "former secondary zones cannot be removed");
+  }
+
+  /** Makes a last attempt to save, without waiting for the end of a pause. */
+  close(): void {
+    this.flush();
+    this.#retryAt = 0;
+    this.retry();
+    closeSavedZones();
+  }
 }
 
-function readTimers(appendable: Map<string, Appendable>, path: string, log: Log): SavedZone | null {
-  const saved = readSavedZone(path, log);
-  if (saved === null) return null;
-
-  const { file, ...latest } = saved;
-  // The file may be shorter than the timers record, as in a backup taken while a difference was
-  // appended. The serial from before the differences (`base`) is then used, so that the zone is
-  // fetched again.
-  const isTruncated = file?.base && sizeOf(path) < file.size;
-  const serial = isTruncated ? file.base.serial : latest.serial;
-
-  // If the timers were written by a clock that was ahead, they are moved back so that they count
-  // from now.
-  const aheadMs = Math.max(0, latest.confirmedAt - Date.now());
-  const [confirmedAt, expiresAt] = [latest.confirmedAt - aheadMs, latest.expiresAt - aheadMs];
-  const timers = { ...latest, serial, confirmedAt, expiresAt };
-  if (file !== undefined) appendable.set(path, { file, timers });
-  return timers;
-}
-
-/** Notes, after a file was written as a whole, whether differences can be appended to it. */
-function noteRewrittenFile(
-  appendable: Map<string, Appendable>,
-  path: string,
-  timers: SavedZone,
-): void {
-  const file = statAppendableFile(path);
-  if (file === null) appendable.delete(path);
-  else appendable.set(path, { file, timers });
-}
-
-function appendToFile(
-  appendable: Map<string, Appendable>,
-  path: string,
-  difference: Difference,
-): boolean {
-  const before = appendable.get(path);
-  if (before === undefined) return false;
-
-  const { file, timers } = before;
-  const base = file.base ?? { serial: timers.serial, size: file.size };
-  const after = appendDifference(path, { ...file, base }, difference);
-  if (after !== null) appendable.set(path, { file: after, timers });
-  return after !== null;
+/** Removes the first writes from the map. A large version is a batch by itself. */
+function takeBatch(writes: Map<string, Write>): Write[] {
+  const batch: Write[] = [];
+  let size = 0;
+  for (const write of writes.values()) {
+    size += write.version?.wire.length ?? 0;
+    if (batch.length === BATCH_ZONES_MAX || (batch.length > 0 && size > BATCH_SIZE_MAX)) break;
+    batch.push(write);
+    writes.delete(write.apex);
+  }
+  return batch;
 }

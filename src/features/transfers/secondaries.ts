@@ -4,10 +4,10 @@
  * (src/serving/transfer/secondary.ts). This file feeds it with events (ticks, NOTIFY), and
  * secondary-steps.ts carries out its effects: SOA queries, transfers and expiry.
  *
- * A received zone becomes a master file in the state folder, which is checked, compiled and
- * published like any other. So a bad transfer is refused like a bad file, and after a restart the
- * stored zone is served before any primary is queried. Differences of a large zone are appended to
- * that file, and put into the table without a compilation (transfer-in.ts).
+ * A received zone is checked like a zone file, and saved in the state folder (saved-zones.ts). The
+ * control thread compiles it from there, so after a restart it is served before any primary is
+ * queried. Differences of a large zone are appended to the saved version, and put into the table
+ * without a compilation (transfer-in.ts).
  *
  * Invariants
  *   S1  A received version or a confirmation by a primary takes effect even if it cannot be saved
@@ -23,7 +23,7 @@
  *   S6  Intervals use the monotonic clock, so setting the system clock delays no refresh and no
  *       expiry. Only stored and displayed times are UNIX time.
  *   S7  A zone without a version is copied from the cluster when its primaries fail
- *       (cluster-copies.ts). A copy and a transfer write the same file, so they never run together.
+ *       (cluster-copies.ts). A copy and a transfer of one zone never run together.
  */
 
 import type { CopyQuestion, NotifiedZones } from "../../runtime/dataplane/transfer-link.ts";
@@ -36,14 +36,9 @@ import { createAgenda } from "./agenda.ts";
 import { readCopyPiece } from "./cluster-copies.ts";
 import { createPlaces } from "./places.ts";
 import { listZonePrimaries } from "./primaries.ts";
-import { createSavedZones } from "./saved-zones.ts";
-import {
-  reportIfTableDiffers,
-  reportNotified,
-  reportStatus,
-  reportVersion,
-} from "./secondary-reports.ts";
-import { abandonZone, createZoneEntry, type State } from "./secondary-state.ts";
+import { SavedZones } from "./saved-zones.ts";
+import { reportIfTableDiffers, reportNotified, reportStatus } from "./secondary-reports.ts";
+import { abandonZone, createZoneEntry, type State, type ZoneEntry } from "./secondary-state.ts";
 import { copyWaitingZones, stepZone } from "./secondary-steps.ts";
 import { machineToTimers, readInitialData, steadyNow } from "./secondary-timers.ts";
 import type { TransferEnd } from "./transfer-in.ts";
@@ -76,7 +71,7 @@ export interface Secondaries {
    * `notified`, they are not reported back.
    */
   wake(zones: NotifiedZones): void;
-  /** Removes the saved files of zones that are no longer configured. */
+  /** Removes the saved versions of zones that are no longer configured. */
   forget(files: readonly string[]): void;
   /**
    * Starts a refresh for the operator, or an AXFR if `whole` is set. It does nothing if the zone is
@@ -89,7 +84,7 @@ export interface Secondaries {
    */
   expireOf(apex: string): number | null;
   /**
-   * Reads a piece of a zone's file for another server (S7). Returns null if there is no valid
+   * Reads a piece of a saved zone for another server (S7). Returns null if there is no valid
    * version on disk.
    */
   readCopy(question: CopyQuestion): Uint8Array | null;
@@ -107,7 +102,12 @@ export function createSecondaries(
     changed: new Set(),
     notified: new Map(),
     agenda: createAgenda(TICK_MS, steadyNow()),
-    kept: createSavedZones(context.log, (apex) => reportVersion(state, apex)),
+    kept: new SavedZones({
+      log: context.log,
+      report: context.report,
+      expectsMore: () => state.transfers.waiting() + state.checking.size > 0,
+      onLost: (apex) => dispatch(apex, { kind: "outdated" }),
+    }),
     transfers: createPlaces(PLACES_PER_PRIMARY, TRANSFERS_MAX),
     queries: createPlaces(PLACES_PER_PRIMARY, QUERIES_MAX),
     copies: createPlaces(COPIES_MAX, COPIES_MAX),
@@ -131,12 +131,14 @@ export function createSecondaries(
 
   return {
     wanted({ removed, put }) {
+      kept.flush();
       const nonSecondaries = put.filter((zone) => !isSecondary(zone)).map(apexOf);
       for (const apex of [...removed, ...nonSecondaries]) {
         abandonZone(state, apex);
         kept.drop(apex);
       }
-      for (const zone of put.filter(isSecondary)) addOrUpdateZone(state, zone);
+      const entries = put.filter(isSecondary).map((zone) => addOrUpdateZone(state, zone));
+      void reportIfTableDiffers(state, entries);
       reportStatus(state);
     },
     notified(apex, primary, serial) {
@@ -149,9 +151,7 @@ export function createSecondaries(
       for (const [apex, serial] of notified)
         dispatch(apex, { kind: "notified", primary: -1, serial });
     },
-    forget(files) {
-      for (const file of files) kept.forget(file);
-    },
+    forget: (files) => kept.forget(files),
     ask: (apex, whole) => dispatch(apex, { kind: "asked", whole }),
     expireOf(apex) {
       const expiresAt = zones.get(apex)?.machine.expiresAt ?? null;
@@ -161,15 +161,13 @@ export function createSecondaries(
       const entry = zones.get(question.apex);
       // `insists` means that this server's version is unusable.
       if (entry === undefined || entry.machine.insists) return null;
-      const timers =
-        kept.unsavedText(question.apex) === null ? machineToTimers(entry.machine) : null;
+      const timers = kept.isUnsaved(question.apex) ? null : machineToTimers(entry.machine);
       return timers && readCopyPiece(entry.zone, timers, question);
     },
     close() {
       clearInterval(timer);
       for (const apex of zones.keys()) abandonZone(state, apex);
-      // A last attempt to save, without waiting for the pause.
-      kept.retry(true);
+      kept.close();
     },
   };
 }
@@ -178,13 +176,14 @@ export function createSecondaries(
  * Adds a secondary zone, or applies its new settings. A zone with other primaries gets a new entry,
  * which drops its running requests (S4).
  */
-function addOrUpdateZone(state: State, zone: WantedZone): void {
+function addOrUpdateZone(state: State, zone: WantedZone): ZoneEntry {
   const { context, zones } = state;
   const { apex } = zone;
   const primaries = listZonePrimaries(context, zone);
   const existing = zones.get(apex);
   // An entry with another file belongs to an earlier zone of this name, and is not continued.
   const before = existing?.zone.file === zone.file ? existing : undefined;
+  if (before === undefined) state.kept.drop(apex);
 
   // A change of `dropsSignatures` needs an AXFR. So does a new entry with that option, because a
   // version saved before the start may have signatures.
@@ -199,14 +198,14 @@ function addOrUpdateZone(state: State, zone: WantedZone): void {
     );
     abandonZone(state, apex);
     entry = createZoneEntry(zone, primaries, machine);
-    if (state.kept.takesDifferences(zone.file)) void reportIfTableDiffers(state, entry);
   }
 
   entry.zone = zone;
   zones.set(apex, entry);
   state.changed.add(apex);
   // The control thread may have been restarted, and then lacks a version that is only in memory.
-  if (state.kept.unsavedText(apex) !== null) reportVersion(state, apex);
+  state.kept.reportUnsaved(apex);
   // The event "outdated" makes the state machine fetch the whole zone.
   stepZone(state, entry, { kind: needsWhole ? "outdated" : "tick" });
+  return entry;
 }

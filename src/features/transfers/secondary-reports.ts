@@ -13,30 +13,29 @@ import type { State, ZoneEntry } from "./secondary-state.ts";
 import { readClockOffsetMs } from "./secondary-timers.ts";
 
 /**
- * Reports the saved version again if the table has another serial. The control thread learns of an
- * appended difference only by a report. That report is lost if this thread ends, and during an
- * upgrade the old server may append after the new one has compiled the file.
+ * Reports the saved versions again of which the table has another serial. The control thread learns
+ * of a version only by a report. That report is lost if this thread ends, and during an upgrade the
+ * old server may save a zone after the new one has compiled it.
  */
-export async function reportIfTableDiffers(state: State, entry: ZoneEntry): Promise<void> {
-  const { apex } = entry.zone;
-  const differs = (): boolean => {
-    const soa = readSoaInForce(state.context, nameFromText(apex)!, sourceZone);
-    return soa !== null && soaSerial(soa.rdata) !== entry.machine.serial;
+export async function reportIfTableDiffers(
+  { context, zones, kept }: State,
+  entries: readonly ZoneEntry[],
+): Promise<void> {
+  const differs = (entry: ZoneEntry): boolean => {
+    const { zone, machine } = entry;
+    if (zones.get(zone.apex) !== entry || machine.serial === null || machine.expired) return false;
+    const soa = readSoaInForce(context, nameFromText(zone.apex)!, sourceZone);
+    return soa === null || soaSerial(soa.rdata) !== machine.serial;
   };
 
-  if (!differs()) return;
-  await state.context.isServed(apex);
-  if (state.zones.get(apex) === entry && differs()) reportVersion(state, apex);
-}
-
-/**
- * Asks the control thread to compile the current version. A version that is not on disk is sent
- * along.
- */
-export function reportVersion({ context, kept }: State, apex: string): void {
-  const unsaved = kept.unsavedText(apex);
-  const report = { kind: "zone-written", apex } as const;
-  context.report(unsaved === null ? report : { ...report, unsaved });
+  // One question at a time is enough, since most zones are published while it waits.
+  for (const entry of entries) {
+    if (!differs(entry)) continue;
+    const { apex } = entry.zone;
+    await context.isServed(apex);
+    if (differs(entry) && !kept.isUnsaved(apex))
+      context.report({ kind: "zones-saved", apexes: [apex] });
+  }
 }
 
 export function reportNotified({ context, notified }: State): void {
@@ -45,8 +44,10 @@ export function reportNotified({ context, notified }: State): void {
 }
 
 /** Sends the status of the zones in `changed`, and empties it. */
-export function reportStatus({ context, zones, changed }: State): void {
+export function reportStatus({ context, zones, changed, kept }: State): void {
   if (changed.size === 0) return;
+  // A status must not arrive before the version that it describes.
+  kept.flush();
   const list = [...changed].flatMap((apex) => zones.get(apex) ?? []).map(buildStatus);
   const removed = [...changed].filter((apex) => !zones.has(apex));
   changed.clear();

@@ -28,7 +28,7 @@ export async function sendRequest(
   entry: ZoneEntry,
   request: PrimaryRequest,
   signal: AbortSignal,
-  queue: Pick<IncomingTransfer, "onFetched" | "hasBacklog">,
+  onFetched: IncomingTransfer["onFetched"],
 ): Promise<TransferEnd> {
   const { zone } = entry;
   const { primary } = request;
@@ -43,16 +43,16 @@ export async function sendRequest(
     return { kind: "soa", primary, serial: answer.serial, left: answer.left };
   }
 
+  // The table can have the last version only after it was reported.
+  state.kept.flushZone(zone.apex);
   const baseSoa = request.whole ? null : await findIxfrBase(state.context, entry);
-  const isUnsaved = state.kept.unsavedText(zone.apex) !== null;
   return transferIn(state.context, {
     server,
     zone,
     have: baseSoa,
-    isUnsaved,
     kept: state.kept,
     edited: entry.edited,
-    ...queue,
+    onFetched,
   });
 }
 

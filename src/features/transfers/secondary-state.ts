@@ -66,7 +66,7 @@ export interface State {
   readonly answered: Set<string>;
   /** The primaries that have never answered, and have failed since the last tick. */
   readonly unreachable: Set<string>;
-  /** The transfers that have released their places, and wait for their checks or for the disk. */
+  /** The transfers that have released their places, and wait for their checks. */
   readonly checking: Set<AbortSignal>;
 }
 

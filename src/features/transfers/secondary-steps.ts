@@ -11,7 +11,7 @@ import { createSecondary, type SecondaryEffect } from "../../serving/transfer/se
 import { spreadRefresh } from "../../serving/transfer/secondary-times.ts";
 import { fetchCopy } from "./cluster-copies.ts";
 import type { Primary } from "./primaries.ts";
-import { isUnavailable, reportVersion } from "./secondary-reports.ts";
+import { isUnavailable } from "./secondary-reports.ts";
 import {
   makeFailureEvent,
   type PrimaryRequest,
@@ -23,8 +23,8 @@ import { saveZone, steadyNow, timersToMachineData } from "./secondary-timers.ts"
 import type { TransferEnd } from "./transfer-in.ts";
 
 /**
- * Up to this many small zones release their places before they are checked and on disk. They are
- * then saved and published in batches, while the next transfers already run.
+ * Up to this many small zones release their places before they are checked. They are then checked
+ * in batches, while the next transfers already run.
  */
 const CHECKS_MAX = 256;
 /** A server that has just started needs a few seconds to reach its cluster. */
@@ -69,24 +69,21 @@ export function stepZone(state: State, entry: ZoneEntry, event: TransferEnd): vo
 }
 
 /**
- * Saves a received version, and reports it to the control thread. An `edit` is a difference that is
- * already appended to the zone's file, and needs no compilation.
+ * Saves a received version, which reports it to the control thread. An `edit` is a difference that
+ * is saved already, and needs no compilation.
  */
 function acceptVersion(
   state: State,
   entry: ZoneEntry,
-  { edit, text, serial }: Extract<TransferEnd, { readonly kind: "received" }>,
+  { edit, version, serial }: Extract<TransferEnd, { readonly kind: "received" }>,
 ): void {
   const { context } = state;
   const { apex } = entry.zone;
-  if (edit === undefined) entry.isServed = false;
-  // With an edit, only the timers are new (undefined). Otherwise `text` must be written, or the
-  // version is already on disk (null).
-  saveZone(state, entry, edit === undefined ? (text ?? null) : undefined);
+  saveZone(state, entry, version);
 
   context.log.info({ zone: apex, serial }, "zone received");
-  if (edit === undefined) reportVersion(state, apex);
-  else context.report({ kind: "zone-written", apex, edit });
+  if (edit === undefined) entry.isServed = false;
+  else context.report({ kind: "zone-edited", apex, edit });
 }
 
 /** Starts a request to a primary, or reports that the zone has expired or is valid again. */
@@ -100,6 +97,8 @@ function applyEffect(state: State, entry: ZoneEntry, effect: SecondaryEffect): v
     return;
   }
 
+  // A zone that is valid again must not be compiled from its expired version.
+  state.kept.flushZone(apex);
   const expired = effect.kind === "expired";
   context.log.warn({ zone: apex }, expired ? "zone has expired" : "zone is valid again");
   context.report({ kind: "zone-expired", apex, expired });
@@ -118,23 +117,18 @@ async function runRequest(state: State, entry: ZoneEntry, request: PrimaryReques
 
   const abort = new AbortController();
   entry.requests.add(abort);
-  // A small zone that is fetched gives up its place early, while it is checked and saved
-  // (CHECKS_MAX).
+  // A small zone that is fetched gives up its place early, while it is checked (CHECKS_MAX).
   const onFetched = (): void => {
     if (state.checking.size >= CHECKS_MAX) return;
     state.checking.add(abort.signal);
     places.leave(peer);
   };
-  // A transfer may wait to be saved together with the next ones only if it has released its place.
-  // Otherwise it would block them.
-  const hasBacklog = (): boolean => state.checking.has(abort.signal) && places.waiting(peer) > 0;
 
   try {
     if (!isWanted()) return;
-    const result = await sendRequest(state, entry, request, abort.signal, {
-      onFetched,
-      hasBacklog,
-    }).catch((error: unknown) => makeFailureEvent(request, reasonOf(error)));
+    const result = await sendRequest(state, entry, request, abort.signal, onFetched).catch(
+      (error: unknown) => makeFailureEvent(request, reasonOf(error)),
+    );
 
     if (!isWanted()) return;
     trackFailure(state, entry, request.primary, result);
@@ -213,11 +207,13 @@ async function tryCopy(state: State, entry: ZoneEntry): Promise<string | null> {
 async function installCopy(state: State, before: ZoneEntry): Promise<void> {
   const abort = new AbortController();
   before.requests.add(abort);
-  const timers = await fetchCopy(state.context, before.zone, abort.signal).finally(() =>
+  const job = { zone: before.zone, kept: state.kept };
+  const copy = await fetchCopy(state.context, job, abort.signal).finally(() =>
     before.requests.delete(abort),
   );
-  if (timers === null) return;
+  if (copy === null) return;
 
+  const { timers, version } = copy;
   const { zone, primaries } = before;
   const { apex } = zone;
   const machine = createSecondary(primaries.length, timersToMachineData(timers));
@@ -225,9 +221,7 @@ async function installCopy(state: State, before: ZoneEntry): Promise<void> {
   abandonZone(state, apex);
   state.zones.set(apex, entry);
 
-  // The null says that the text is already on disk.
-  saveZone(state, entry, null);
+  saveZone(state, entry, version);
   state.context.log.info({ zone: apex, serial: timers.serial }, "zone copied from the cluster");
-  reportVersion(state, apex);
   stepZone(state, entry, { kind: "tick" });
 }

@@ -9,7 +9,7 @@ import { readSoaInForce } from "../../runtime/threads/transfer/served-soa.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
 import { type Secondary, type SecondaryData } from "../../serving/transfer/secondary-state.ts";
 import { computeZoneExpiry } from "../../serving/transfer/secondary-times.ts";
-import type { SavedZone } from "../../state/files/saved-zone.ts";
+import type { ZoneTimers, ZoneVersion } from "../../state/store/saved-zones.ts";
 import type { State, ZoneEntry } from "./secondary-state.ts";
 import { readSoaTimes } from "./transfer-in.ts";
 
@@ -37,13 +37,13 @@ export function readInitialData({ context, kept }: State, zone: WantedZone): Sec
 
 /**
  * Saves the timers, so that a restart counts the time to expiry from the last confirmation (B2 in
- * src/serving/transfer/secondary.ts). `text` is as in `SavedZones.save`.
+ * src/serving/transfer/secondary.ts). A new `version` is saved with them.
  */
-export function saveZone({ kept }: State, entry: ZoneEntry, text?: Uint8Array | null): void {
+export function saveZone({ kept }: State, entry: ZoneEntry, version?: ZoneVersion): void {
   const timers = machineToTimers(entry.machine);
   if (timers === null) return;
   entry.savedUntil = entry.machine.expiresAt!;
-  kept.save(entry.zone, timers, text);
+  kept.save(entry.zone, timers, version);
 }
 
 /** Returns the timers of a state machine in UNIX time (S6), or null if it has no version. */
@@ -52,14 +52,14 @@ export function machineToTimers({
   times,
   confirmedAt,
   expiresAt,
-}: Secondary): SavedZone | null {
+}: Secondary): ZoneTimers | null {
   if (serial === null || times === null || confirmedAt === null || expiresAt === null) return null;
   const offsetMs = readClockOffsetMs();
   return { serial, times, confirmedAt: confirmedAt + offsetMs, expiresAt: expiresAt + offsetMs };
 }
 
 /** Converts saved timers from UNIX time to the monotonic clock (S6). */
-export function timersToMachineData(saved: SavedZone): SecondaryData {
+export function timersToMachineData(saved: ZoneTimers): SecondaryData {
   const offsetMs = readClockOffsetMs();
   return {
     ...saved,

@@ -2,22 +2,22 @@
 /**
  * Runs one incoming transfer, which fetches a whole zone (AXFR) or its differences (IXFR). A step
  * is the difference between two consecutive serials. For a large zone the steps become an edit:
- * they are applied to the version in the table, and appended to its file. In all other cases the
- * new version is written as a draft of its master file, and checked.
+ * they are applied to the version in the table, and appended to the saved one. In all other cases
+ * the new version is collected as a whole, and checked.
  *
  * Invariants
  *   T1  Steps are applied to the version in the table, if they begin with that version. Otherwise
  *       the transfer fails.
  *   T2  A new version replaces the present one only after it has passed all zone checks. So a
  *       restart, with or without a saved table, serves the last valid version (received.ts).
- *   T3  If the text cannot be written to disk, the zone is fetched once more, into memory.
+ *   T3  A whole version is returned unsaved. It is saved with its timers (saved-zones.ts).
  *   T4  An edited version is reported only when its difference is on disk.
  *   T5  A transfer that is cut short on a reused connection is repeated at once on a new one,
  *       because a primary may limit the age of connections.
  *   T6  If the differences do not fit into memory, the whole zone is fetched instead, which needs
  *       less memory for each record.
  *   T7  The whole zone is also fetched if steered names may cover (hide) records of the version.
- *       The table lacks those records, so a text that is made from it would lose them.
+ *       The table lacks those records, so a version that is made from it would lose them.
  */
 
 import { sameOctets } from "../../base/common/octets.ts";
@@ -32,9 +32,9 @@ import { lowerName, nameFromText } from "../../dns/protocol/names.ts";
 import { get32 } from "../../dns/protocol/sink.ts";
 import type { ZoneDiff } from "../../dns/zone/diff.ts";
 import { isCoveredBySteering } from "../../dns/zone/exclusion.ts";
-import { generateMasterFile } from "../../dns/zone/master.ts";
 import { soaSerial } from "../../dns/zone/serial.ts";
 import { createSteeredTypes } from "../../dns/zone/steered.ts";
+import { encodeDifference } from "../../dns/zone/wire-zone.ts";
 import { buildIndexOfSteeredNames } from "../../reconciler/compile/steered-owners.ts";
 import type { ReceivedEdit } from "../../runtime/dataplane/transfer-link.ts";
 import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
@@ -51,11 +51,11 @@ import { editByDiff } from "../../serving/transfer/step-edit.ts";
 import { diffOfSteps, patchRRsets } from "../../serving/transfer/steps.ts";
 import { SIGNER_TYPES } from "../../serving/transfer/update.ts";
 import { viewForSteps } from "../../serving/transfer/zone-view.ts";
+import type { ZoneVersion } from "../../state/store/saved-zones.ts";
 import { verifiesZonemd } from "../../steering/resource/roles.ts";
 import { checkReceived } from "./received.ts";
 import type { SavedZones } from "./saved-zones.ts";
-import { beginWholeZone, type WholeZone } from "./whole-zone.ts";
-import { createDiskDraft, createMemoryDraft, DiskError, type ZoneDraft } from "./zone-draft.ts";
+import { WholeZone } from "./whole-zone.ts";
 
 export interface IncomingTransfer {
   /** The primary. Once its `signal` is aborted, nothing of the transfer is kept. */
@@ -63,21 +63,15 @@ export interface IncomingTransfer {
   readonly zone: WantedZone;
   /** The SOA of the version from which an IXFR is requested; null for an AXFR. */
   readonly have: TransferRecord | null;
-  /** The last version could not be written to disk, so this one is received into memory. */
-  readonly isUnsaved: boolean;
-  readonly kept: Pick<SavedZones, "takesDifferences" | "append">;
+  readonly kept: Pick<SavedZones, "takesDifferences" | "append" | "writeAhead">;
   /** Data that is kept with the zone from one transfer to the next. */
   readonly edited: EditedVersion;
-  /**
-   * Called when a small zone is completely written, and only waits for its check and for the disk.
-   */
+  /** Called when a small zone is complete, and only waits for its check. */
   readonly onFetched: () => void;
-  /** Whether other zones wait for a transfer from the same primary. */
-  readonly hasBacklog: () => boolean;
 }
 
-/** The most records of a small zone. Hundreds of such zones may wait for their checks. */
-const SMALL_ZONE_MAX = 1000;
+/** The most octets of a small zone. Hundreds of such zones may wait for their checks. */
+const SMALL_SIZE_MAX = 64 * 1024;
 
 /**
  * What earlier transfers have found out about the current version, so that the next one need not
@@ -94,18 +88,17 @@ export interface EditedVersion {
 }
 
 /**
- * The result of a transfer. `text` is a received version that is not in the zone's file. `edit` is
- * set if the differences were appended to that file.
+ * The result of a transfer. A received zone has a `version` that is yet to be saved, or an `edit`
+ * whose differences are saved already.
  */
 export type TransferEnd = SecondaryReport & {
-  readonly text?: Uint8Array;
+  readonly version?: ZoneVersion;
   readonly edit?: ReceivedEdit;
 };
 
 /**
  * Runs a transfer, and repeats it in another way where the invariants ask for that. Each repetition
- * removes its own cause: it asks for the whole zone, uses a new connection, or avoids the disk. It
- * never rejects.
+ * removes its own cause: it asks for the whole zone, or uses a new connection. It never rejects.
  */
 export async function transferIn(
   context: TransferContext,
@@ -119,16 +112,10 @@ export async function transferIn(
   // Whether the answer is incremental. It is kept outside the attempt, because it is needed after a
   // failure (T6).
   const progress = { hasSteps: false };
-  const attempt = async (work: RunningWork) => {
-    const onProgress = createProgress(job.zone.apex, work, progress);
-    const draft = job.isUnsaved ? createMemoryDraft() : createDiskDraft(job.zone.file);
-    const whole = beginWholeZone(context, job.zone, draft);
-    try {
-      return await receiveAndCommit(context, job, { draft, whole, work, onProgress });
-    } finally {
-      draft.discard();
-      whole.release();
-    }
+  const attempt = (work: RunningWork) => {
+    const whole = new WholeZone(context);
+    const onProgress = createProgress(job.zone.apex, { work, whole }, progress);
+    return receiveAndCheck(context, job, { whole, work, onProgress });
   };
 
   try {
@@ -142,8 +129,6 @@ export async function transferIn(
     // The primary has closed a reused connection (T5).
     return transferIn(context, { ...job, server: { ...job.server, needsNewConnection: true } });
   } catch (error) {
-    // The disk has failed, so the zone is received into memory (T3).
-    if (error instanceof DiskError) return transferIn(context, { ...job, isUnsaved: true });
     if (findRefusal(error) === null) return makeFailure(reasonOf(error));
     // The memory budget has refused the differences, but the whole zone may fit (T6).
     if (progress.hasSteps) return transferIn(context, { ...job, have: null });
@@ -154,9 +139,7 @@ export async function transferIn(
 type OnProgress = (receiver: Readonly<Receiver>) => void;
 
 interface Attempt {
-  /** The new zone file, on disk or in memory. */
-  readonly draft: ZoneDraft;
-  /** Takes the records of an AXFR, and writes them to the draft. */
+  /** Takes the records of the new version. */
   readonly whole: WholeZone;
   /** The entry of this transfer in the memory budget. Its signal aborts when memory runs out. */
   readonly work: RunningWork;
@@ -166,7 +149,7 @@ interface Attempt {
 /** Returns the function that reports the growing size of the transfer to the memory budget. */
 function createProgress(
   apex: string,
-  work: RunningWork,
+  { work, whole }: Pick<Attempt, "work" | "whole">,
   progress: { hasSteps: boolean },
 ): OnProgress {
   let isNamed = false;
@@ -187,7 +170,8 @@ function createProgress(
       isNamed = true;
     }
     // Differences are kept as objects, and take far more memory than the records of a whole zone.
-    work.grow(progress.hasSteps ? estimateNewZone(receiver) : estimateTransfer(receiver));
+    const volume = { records: receiver.records, octets: Math.max(receiver.octets, whole.size) };
+    work.grow(progress.hasSteps ? estimateNewZone(volume) : estimateTransfer(volume));
   };
 }
 
@@ -195,17 +179,14 @@ function makeFailure(reason: string): TransferEnd {
   return { kind: "failed", reason };
 }
 
-/**
- * Makes one attempt: fetches the zone or its steps, checks the new version, and replaces the zone's
- * file.
- */
-async function receiveAndCommit(
+/** Makes one attempt: fetches the zone or its steps, and checks the new version. */
+async function receiveAndCheck(
   context: TransferContext,
   job: IncomingTransfer,
   attempt: Attempt,
 ): Promise<TransferEnd | { readonly kind: "cut-short" } | { readonly kind: "needs-whole" }> {
   const { server, zone, have } = job;
-  const { draft, whole, work } = attempt;
+  const { whole, work } = attempt;
   const apex = nameFromText(zone.apex)!;
   let soa: Uint8Array | null = null;
   const isKept = ({ type }: TransferRecord) => !(zone.dropsSignatures && SIGNER_TYPES.has(type));
@@ -237,7 +218,7 @@ async function receiveAndCommit(
   // Null for a whole zone, and for steps that do not fit. In the second case `soa` stays null too.
   const applied =
     receipt.kind === "steps"
-      ? applySteps(context, job, filterSteps(receipt.steps, isKept), draft)
+      ? applySteps(context, job, filterSteps(receipt.steps, isKept), whole)
       : null;
   soa = applied?.soa ?? soa;
   if (soa === null)
@@ -245,30 +226,16 @@ async function receiveAndCommit(
   const received = makeReceivedReport(soa, expireSecsLeft);
   if (applied?.edit) return { ...received, edit: applied.edit };
 
-  const value = whole.end();
-  // The path of the draft (a string) if it is on disk, or else its octets.
-  const text = draft.finish();
-  const isSmall = typeof text === "string" && applied === null && whole.count() <= SMALL_ZONE_MAX;
-  if (isSmall) job.onFetched();
+  const version = whole.end();
+  if (whole.size <= SMALL_SIZE_MAX) job.onFetched();
 
-  // The check need not wait for the disk. Both use the file, so both must end before it can be
-  // discarded. If more zones are waiting, the file is synced later instead, together with theirs.
-  const synced = job.hasBacklog() ? null : draft.sync();
-  const checked = checkReceived(context, zone, text, value);
-  await Promise.allSettled([synced, checked]);
-  await synced;
-
-  const rejection = await checked;
+  const rejection = await checkReceived(context, job, version);
   server.signal?.throwIfAborted();
   if (rejection !== null) return makeFailure(rejection);
 
-  // Keep `harmlessSteering` true at every moment (T7): clear it before the new file is in place,
-  // and set it only afterwards.
   if (hasCoveredRecords) job.edited.harmlessSteering = undefined;
-  await draft.commit(server.signal, job.hasBacklog());
-  server.signal?.throwIfAborted();
-  if (applied === null && !hasCoveredRecords) job.edited.harmlessSteering = zone.steeredNames;
-  return typeof text === "string" ? received : { ...received, text };
+  else if (applied === null) job.edited.harmlessSteering = zone.steeredNames;
+  return { ...received, version };
 }
 
 function chooseLimits(context: TransferContext, zone: WantedZone, { whole, onProgress }: Attempt) {
@@ -335,13 +302,13 @@ export function readSoaTimes(rdata: Uint8Array): SoaTimes {
 /**
  * Applies the steps to the version in the table (T1). Returns the RDATA of the new SOA, or null if
  * the steps do not fit that version. If no edit is returned, the new version has been written to
- * the draft.
+ * `whole`.
  */
 function applySteps(
   { memory: { table }, watch }: TransferContext,
   job: IncomingTransfer,
   steps: readonly TransferStep[],
-  draft: ZoneDraft,
+  whole: WholeZone,
 ): { readonly soa: Uint8Array; readonly edit: ReceivedEdit | null } | null {
   return watch.read((root) => {
     const header = sourceZone(table, root, nameFromText(job.zone.apex)!);
@@ -357,29 +324,26 @@ function applySteps(
     if (isNewChain && header.denialFlag === ZONE_FLAG_NSEC3) return null;
 
     const edit = editAndAppend(job, table, header, diff);
-    if (edit === null) {
-      const pieces = generateMasterFile(soa, patchRRsets(readZoneRRsets(table, header), diff));
-      for (const piece of pieces) draft.write(piece);
-    }
+    if (edit === null) whole.writeRRsets(patchRRsets(readZoneRRsets(table, header), diff));
     return { soa: soa.rdatas[0]!, edit };
   });
 }
 
 /**
- * Builds the edit of the table, and appends the difference to the zone's file (T4). Returns null if
+ * Builds the edit of the table, and appends the difference to the saved zone (T4). Returns null if
  * the version has to be written and checked as a whole, as always with `strict` or a ZONEMD to
  * verify.
  */
 function editAndAppend(
-  { zone, kept, edited, isUnsaved }: IncomingTransfer,
+  { zone, kept, edited }: IncomingTransfer,
   views: TableViews,
   header: ZoneHeader,
   diff: ZoneDiff,
 ): ReceivedEdit | null {
-  if (zone.strict === true || isUnsaved || !kept.takesDifferences(zone.file)) return null;
+  if (zone.strict === true || !kept.takesDifferences(zone.file)) return null;
   if (verifiesZonemd(zone)) return null;
 
-  const { shardDigests, denialDigests, serial } = header;
+  const { shardDigests, denialDigests } = header;
   const { last } = edited;
   const followsLastEdit = last !== null && sameOctets(last.digests, shardDigests);
   // The counts of child names are valid only if the table still has the result of the last edit.
@@ -391,6 +355,6 @@ function editAndAppend(
 
   const { built, changes } = edit;
   edited.last = { digests: built.shards.digests, children };
-  if (!kept.append(zone.file, { from: serial, to: built.serial, changes })) return null;
+  if (!kept.append(zone.file, built.serial, encodeDifference(changes))) return null;
   return { before: { shardDigests, denialDigests }, built };
 }

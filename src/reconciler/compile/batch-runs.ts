@@ -12,17 +12,17 @@ import { estimateJob } from "../../base/system/budget/estimates.ts";
 import type { WorkName } from "../../base/system/budget/ledger.ts";
 import { listSetbacks } from "../../base/system/budget/setbacks.ts";
 import type { RunningWork } from "../../base/system/budget/work.ts";
-import { sizeOf } from "../../base/system/file.ts";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { collectIfLarge } from "../../base/system/garbage.ts";
 import { trimMemory } from "../../runtime/dataplane/spare-memory.ts";
+import { isSecondary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import {
   type Batch,
   type Build,
-  getZoneTextOrFile,
   groupIntoBatches,
   isWorthMoreThreads,
+  measureInput,
   type ZoneToCompile,
 } from "./batches.ts";
 import type { PackOptions } from "./bulk.ts";
@@ -181,13 +181,11 @@ function endFirstBuild(run: Run, threadFailure: Error): void {
 
 /**
  * Names a build for the memory budget. `input` tells versions of the zone apart: it is the stamp of
- * the file. A received text is in a new file each time, so its size is used instead.
+ * the file. A received version has a new stamp each time, so its size is used instead.
  */
 function nameBuild(zone: ZoneToCompile): WorkName {
-  const text = getZoneTextOrFile(zone);
-  const name = { kind: "the build of", subject: zone.apex };
-  if (typeof text !== "string") return { ...name, input: String(text.length) };
-  return { ...name, input: zone.check ? String(sizeOf(text)) : readFileStamp(text) };
+  const input = isSecondary(zone) ? String(measureInput(zone)) : readFileStamp(zone.file);
+  return { kind: "the build of", subject: zone.apex, input };
 }
 
 /** One attempt at the zones that are left of a run. */

@@ -8,9 +8,9 @@
  */
 
 import { sizeOf } from "../../base/system/file.ts";
-import type { ReceivedValue } from "../../dns/zone/received.ts";
-import type { ReceivedText } from "../../runtime/dataplane/transfer-link.ts";
 import type { PackedZone } from "../../serving/table/packed-zone.ts";
+import { peekSavedZone, type ZoneVersion } from "../../state/store/saved-zones.ts";
+import { isSecondary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { HELPER_SIZE_MIN } from "./pool.ts";
 import type { ZoneResult } from "./zone.ts";
@@ -32,18 +32,17 @@ export const MANY_ZONES = BATCH_FILES_MAX;
 const GROW_OCTETS_MIN = 8 * 1024 * 1024;
 const GROW_ZONE_OCTETS = 4 * 1024;
 
-/** A zone to be compiled: from its file, or from a received text that is to be checked. */
+/** A zone to be compiled: from its file, or from a received version that is to be checked. */
 export type ZoneToCompile = Zone & {
-  readonly check?: TextCheck;
-  /** The text of a secondary that could not be written to its file. */
-  readonly unsaved?: Uint8Array;
+  readonly check?: VersionCheck;
+  /** The version of a secondary that could not be saved. */
+  readonly unsaved?: ZoneVersion;
 };
 
 /** A zone received by transfer, which is compiled to see whether it is valid. */
-export interface TextCheck {
-  readonly text: ReceivedText;
-  /** The records of the text, if they have been parsed already. */
-  readonly value?: ReceivedValue | undefined;
+export interface VersionCheck {
+  /** Undefined after the check, to free its memory. */
+  version: ZoneVersion | undefined;
   readonly done: (result: CompiledZone) => void;
 }
 
@@ -74,9 +73,7 @@ export function* groupIntoBatches<T extends Pick<Build, "zone">>(
 ): Generator<Batch<T>> {
   let batch = { builds: [] as T[], size: 0, isLarge: false };
   for (const build of builds) {
-    const text = getZoneTextOrFile(build.zone);
-    // A string is the path of a file. A zone from the store has no file, and its path is "".
-    const size = typeof text === "string" && !build.zone.isFromStore ? sizeOf(text) : text.length;
+    const size = measureInput(build.zone);
     batch.builds.push(build);
     batch.size += size;
     batch.isLarge ||= size >= HELPER_SIZE_MIN;
@@ -99,6 +96,13 @@ export function isWorthMoreThreads(all: readonly Batch[], count: number): boolea
   return size >= Math.max(GROW_OCTETS_MIN, GROW_ZONE_OCTETS * count);
 }
 
-export function getZoneTextOrFile({ file, check, unsaved }: ZoneToCompile): ReceivedText {
-  return check?.text ?? unsaved ?? file;
+/** Returns the version of a secondary that is to be compiled in the place of the saved one. */
+export function findReceived({ check, unsaved }: ZoneToCompile): ZoneVersion | undefined {
+  return check?.version ?? unsaved;
+}
+
+/** Returns the octets that a job has to read for the zone, without includes and rows. */
+export function measureInput(zone: ZoneToCompile): number {
+  if (!isSecondary(zone)) return zone.isFromStore ? 0 : sizeOf(zone.file);
+  return findReceived(zone)?.wire.length ?? peekSavedZone(zone.file)?.size ?? 0;
 }

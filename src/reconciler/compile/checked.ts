@@ -1,30 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Caches the results of checking zones received by transfer. A check compiles the whole zone. Its
- * result is kept until the received file replaces the zone's file, and is then served, so that no
+ * result is kept until the version is saved, and is then served, so that no
  * zone is compiled twice.
  *
  * Invariants
- *   P1  A result is used only if the text, the settings and the version in force are still those of the
+ *   P1  A result is used only if the records, the settings and the version in force are still those of the
  *       check. Otherwise the zone is compiled like any other.
- *   P2  A result that is not used within KEEP_MS is dropped: its file has not replaced that of the zone.
+ *   P2  A result that is not used within KEEP_MS is dropped: its version was not accepted.
  *   P3  The received records are taken out of their job after the check, to free their memory. The
  *       listener of a closed port may keep the job alive beyond the next garbage collection, and an
  *       idle thread runs no further one.
  */
 import { sameOctets } from "../../base/common/octets.ts";
-import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { collectIfLarge } from "../../base/system/garbage.ts";
-import { valueSize } from "../../dns/zone/records.ts";
 import { trimMemory } from "../../runtime/dataplane/spare-memory.ts";
+import { readSavedStamp, stampOfVersion } from "../../state/store/saved-zones.ts";
 import { verifiesZonemd } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import type { CompiledZone } from "./batches.ts";
-import { isSameText } from "./stamps.ts";
+import type { CompiledZone, ZoneToCompile } from "./batches.ts";
 import type { ZoneJob } from "./zone-job.ts";
 import type { ZoneInForce } from "./zone-source.ts";
 
-/** The file is renamed as soon as the check has passed. */
+/** The version is saved as soon as the check has passed. */
 const KEEP_MS = 10_000;
 
 export interface CheckedZones {
@@ -33,8 +31,8 @@ export interface CheckedZones {
    * table had at that time. `job.known` has their digests.
    */
   keep(job: ZoneJob, result: CompiledZone): void;
-  /** The result for a zone whose file is the text that was checked; null if there is none. */
-  take(zone: Zone, inForce: () => ZoneInForce | null): CompiledZone | null;
+  /** The result for a zone whose latest version is the one that was checked; null if there is none. */
+  take(zone: ZoneToCompile, inForce: () => ZoneInForce | null): CompiledZone | null;
   has(apex: string): boolean;
   close(): void;
 }
@@ -53,12 +51,11 @@ export function createCheckedZones(): CheckedZones {
   };
   return {
     keep(job, result) {
-      if (job.received !== undefined) collectIfLarge(valueSize(job.received.zone), trimMemory);
+      if (job.received !== undefined) collectIfLarge(job.received.wire.length, trimMemory);
       job.received = undefined;
 
       drop(job.apex);
-      // A text that was checked in memory (`octets`) has no file that will be renamed.
-      if (result.built === null || job.octets !== undefined) return;
+      if (result.built === null) return;
       const timer = setTimeout(() => drop(job.apex), KEEP_MS);
       timer.unref();
       cache.set(job.apex, { job, result, timer });
@@ -67,21 +64,16 @@ export function createCheckedZones(): CheckedZones {
       const cached = cache.get(zone.apex);
       if (cached === undefined) return null;
 
-      const [first, ...others] = cached.result.files;
-      const stamp = readFileStamp(zone.file);
-      // The result is usable if the text, the settings and the served version are those of the
+      const stamp = zone.unsaved ? stampOfVersion(zone.unsaved) : readSavedStamp(zone.file);
+      // The result is usable if the records, the settings and the served version are those of the
       // check (P1), and the check has verified the ZONEMD if the zone asks for that.
       const isUsable =
-        isSameText(first?.stamp ?? "", stamp) &&
+        cached.result.files[0]?.stamp === stamp &&
         serializeSettings(cached.job) === serializeSettings(zone) &&
         (cached.job.verifiesZonemd === true || !verifiesZonemd(zone)) &&
         areDigestsEqual(cached.job.known, inForce()?.header.shardDigests ?? null);
       drop(zone.apex);
-
-      // The stamp is that of the renamed file. Otherwise the watcher would take the rename for an
-      // edit.
-      const files = [{ file: zone.file, stamp }, ...others];
-      return isUsable ? { ...cached.result, files } : null;
+      return isUsable ? cached.result : null;
     },
     has: (apex) => cache.has(apex),
     close() {

@@ -3,7 +3,7 @@
  * Drops the records of a secondary zone that are replaced by the answers of steered names.
  *
  * In a zone file such a record is a mistake. A primary needs it for its other secondaries, which cannot steer.
- * The saved text keeps the record, so it is served again when the steering ends.
+ * The saved version keeps the record, so it is served again when the steering ends.
  */
 import { listSuspectSteeredOwners } from "../../dns/zone/check-steered.ts";
 import { isCoveredBySteering } from "../../dns/zone/exclusion.ts";

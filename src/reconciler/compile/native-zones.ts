@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Wraps the zone compiler of the native addon, which handles small, ordinary zones. It declines
+ * Wraps the zone compiler of the native addon, which handles ordinary zones. It declines
  * every zone that could cause an error or a warning, so all messages come from src/dns/zone.
  *
  * Its twin in C++ is native/src/addon/zone_handle.hh.
  */
+import { SEGMENT_ALIGN } from "../../base/layout/limits.ts";
 import type { NativeAddon } from "../../runtime/dataplane/native-addon.ts";
 import { currentAddon } from "../../runtime/dataplane/native-sources.ts";
 import { reserve, type Writer } from "../../serving/table/build/writer.ts";
@@ -24,7 +25,20 @@ export interface NativeZones {
   ): { stamp: string; endsLine: boolean } | null;
   /** `text` has one character for each octet. False if the zone is declined. */
   putText(w: Writer, apex: string, text: string): boolean;
+  /** The same for the wire form of a secondary zone. */
+  putWire(w: Writer, apex: string, wire: Uint8Array): boolean;
+  /**
+   * Returns a pack with this zone alone, which may have any size. Null if it is declined, or may
+   * take more than `sizeMax`.
+   */
+  packWire(apex: string, wire: Uint8Array, sizeMax: number): Uint8Array | null;
 }
+
+/** The addon's bound for the size of a zone is at most this multiple of its wire form, plus HEAD_ROOM. */
+const LARGE_GROWTH = 7;
+const HEAD_ROOM = 8192;
+/** Offsets in a pack have 32 bits. */
+const PACK_SIZE_MAX = 2 ** 31;
 
 let threadCompiler: NativeZones | null | undefined;
 
@@ -45,6 +59,11 @@ export function createNativeZones({ ZoneCompiler }: NativeAddon): NativeZones {
     reserve(w, zoneSizeMax);
     cursor[0] = w.at;
   };
+  const end = (w: Writer): boolean => {
+    const isCompiled = cursor[0]! > w.at;
+    w.at = cursor[0]!;
+    return isCompiled;
+  };
 
   return {
     zoneSizeMax,
@@ -57,9 +76,20 @@ export function createNativeZones({ ZoneCompiler }: NativeAddon): NativeZones {
     putText(w, apex, text) {
       begin(w);
       compiler.compileText(apex, text, w.octets, cursor);
-      const isCompiled = cursor[0]! > w.at;
-      w.at = cursor[0]!;
-      return isCompiled;
+      return end(w);
+    },
+    packWire(apex, wire, sizeMax) {
+      // Only the pages that are written take memory.
+      const size = Math.min(sizeMax, PACK_SIZE_MAX, HEAD_ROOM + LARGE_GROWTH * wire.length);
+      const octets = new Uint8Array(size - (size % SEGMENT_ALIGN));
+      cursor[0] = SEGMENT_ALIGN;
+      compiler.compileLarge(apex, wire, octets, cursor);
+      return cursor[0] === SEGMENT_ALIGN ? null : octets.subarray(0, cursor[0]);
+    },
+    putWire(w, apex, wire) {
+      begin(w);
+      compiler.compileWire(apex, wire, w.octets, cursor);
+      return end(w);
     },
   };
 }

@@ -3,6 +3,8 @@
 
 import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { currentAddon } from "../../runtime/dataplane/native-sources.ts";
+import { readSavedStamp } from "../../state/store/saved-zones.ts";
+import { isSavedZonePath } from "../../steering/resource/saved-path.ts";
 
 /** Fewer files are not worth loading the addon. */
 export const MANY_FILES = 32;
@@ -13,7 +15,12 @@ export const MANY_FILES = 32;
  */
 export function readFileStamps(files: readonly string[]): string[] {
   const nativeStamps = files.length < MANY_FILES ? undefined : currentAddon()?.stampFiles(files);
-  return files.map((file, i) => nativeStamps?.[i] || readFileStamp(file));
+  return files.map((file, i) => nativeStamps?.[i] || readZoneStamp(file));
+}
+
+/** Returns the stamp of a zone's file, or of the saved version of a secondary. */
+export function readZoneStamp(file: string): string {
+  return isSavedZonePath(file) ? readSavedStamp(file) : readFileStamp(file);
 }
 
 /** A file and its stamp at the time of reading. `stamp` is "" if the file could not be read. */
@@ -36,17 +43,4 @@ export function sizeOfStamp(stamp: string): number {
 
 export function inodeOf(stamp: string): string {
   return stamp.slice(stamp.lastIndexOf("-") + 1);
-}
-
-/** Whether two stamps show the same file with the same text. The ctime is ignored, since a rename changes it. */
-export function isSameText(a: string, b: string): boolean {
-  const withoutChange = (stamp: string): string => stamp.replace(/-\d+(-\d+)$/, "$1");
-  return withoutChange(a) === withoutChange(b);
-}
-
-/**
- * Whether a later stamp shows the same file (the same inode) with a greater size.
- */
-export function hasGrown(before: string, after: string): boolean {
-  return inodeOf(before) === inodeOf(after) && sizeOfStamp(after) > sizeOfStamp(before);
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The input that all steps of compiling a zone share. */
 
-import type { ReceivedValue } from "../../dns/zone/received.ts";
 import { type FileBounds } from "../../state/config/file-bounds.ts";
+import type { ZoneVersion } from "../../state/store/saved-zones.ts";
 import type { SteeredNames } from "../../steering/resource/types.ts";
 import type { AliasJob } from "./aliases.ts";
 import type { StoreJob } from "./stored-rows.ts";
@@ -11,7 +11,7 @@ export interface ZoneJob extends AliasJob {
   /** Apex in text form with a trailing dot. */
   readonly apex: string;
   readonly file: string;
-  /** The path of a temporary file that is read instead of `file`: a transfer that has not been renamed yet. */
+  /** The path of a temporary file that is read instead of `file`. */
   readonly text?: string;
   /** By absolute path: files that are read in the place of `file`, or of files that it includes. */
   readonly copies?: ReadonlyMap<string, string>;
@@ -19,8 +19,8 @@ export interface ZoneJob extends AliasJob {
   readonly bounds?: FileBounds | undefined;
   /** The text itself, if it is in no file. */
   readonly octets?: Uint8Array;
-  /** The records of the text, from the transfer that wrote it. */
-  received?: ReceivedValue | undefined;
+  /** The version of a secondary that is read instead of the saved one. */
+  received?: ZoneVersion | undefined;
   readonly steered: SteeredNames;
   /** Digests of the shards in force; equal ones are left out of the result. */
   readonly known: Uint8Array | null;

@@ -21,8 +21,11 @@ import { findSizeFault } from "../../dns/zone/scan.ts";
 import { FILES_MAX, POOL_SIZE_MAX } from "../../dns/zone/state.ts";
 import { RECORD_WORDS } from "../../dns/zone/value.ts";
 import { refuseFile } from "../../state/config/file-bounds.ts";
+import type { ZoneVersion } from "../../state/store/saved-zones.ts";
+import { isSavedZonePath } from "../../steering/resource/saved-path.ts";
 import { isFault } from "./job-faults.ts";
 import { HELPER_SIZE_MIN } from "./pool.ts";
+import { readVersion } from "./saved-reading.ts";
 import type { WorkLink } from "./shared-work.ts";
 import type { FileStamp } from "./stamps.ts";
 import { steeredSize } from "./steered-owners.ts";
@@ -34,6 +37,8 @@ export interface Reading {
   readonly apex: Uint8Array;
   /** It is in shared memory if a helper thread may scan a part of it. */
   readonly text: Uint8Array;
+  /** For a secondary, whose records take the place of the text. */
+  readonly version?: ZoneVersion;
   readonly files: FileStamp[];
   /** Digests of the files in the order in which they were read; empty unless they were requested. */
   readonly digests: Uint8Array[];
@@ -75,9 +80,8 @@ export function openReading(
   const digests: Uint8Array[] = [];
   // FILE_SIZE_MAX bounds a zone together with all files that it includes.
   let sizeLeft = FILE_SIZE_MAX;
-  const isOwn = job.isSecondary === true;
   const read = (file: string, onOpen?: (stats: BigIntStats) => void): Uint8Array | Fault => {
-    const options = { refuse: findZoneFileRefusal, onOpen, isOwn };
+    const options = { refuse: findZoneFileRefusal, onOpen };
     const octets = readRegular(findCopy(job, file), sizeLeft, options);
     if (typeof octets === "string") return unreadable(file, octets);
     sizeLeft -= octets.length;
@@ -106,6 +110,13 @@ export function openReading(
     return { ...opened, text: new Uint8Array(0), isSlow: namesSize > quickSizeMax };
   }
 
+  if (readsVersion(job)) {
+    const version = readVersion(job, files);
+    if (isFault(version)) return version;
+    const text = version.wire;
+    return { ...opened, version, text, isSlow: text.length + namesSize > quickSizeMax };
+  }
+
   const path = job.text ?? job.file;
   // Without a helper, the stamp is taken below from the open file.
   const mainFile = { file: job.file, stamp: link === null ? "" : readFileStamp(path) };
@@ -121,7 +132,7 @@ export function openReading(
   const size = sizeOf(path);
   if (size <= FILE_SIZE_MAX) requireRoom(estimateScan(size));
 
-  const sharedText = link === null || job.octets !== undefined ? null : readShared(path, isOwn);
+  const sharedText = link === null || job.octets !== undefined ? null : readShared(path);
   if (sharedText !== null) {
     noteLineEnd(files, path, sharedText);
     if (needsDigests) digests.push(sha256(sharedText));
@@ -142,6 +153,12 @@ export function openReading(
   const hasDirectives = directiveOutput.records + directiveOutput.octets > 0;
   const isSlow = text.length + namesSize > quickSizeMax || hasDirectives;
   return { ...opened, text, isSlow };
+}
+
+/** A file that has bounds must not reach the saved zones by its name. */
+function readsVersion({ file, received, octets, bounds, isSecondary }: ZoneJob): boolean {
+  if (received !== undefined) return true;
+  return octets === undefined && isSavedZonePath(file) && (isSecondary === true || !bounds);
 }
 
 const findCopy = ({ copies }: ZoneJob, file: string): string => copies?.get(resolve(file)) ?? file;
@@ -198,12 +215,12 @@ function estimateDirectives(
 }
 
 /** Reads a large text into memory that another thread can read. Null if it is small, or cannot be read. */
-function readShared(file: string, isOwn: boolean): Uint8Array | null {
+function readShared(file: string): Uint8Array | null {
   try {
     const { size } = statSync(file);
     if (size < HELPER_SIZE_MIN || size > FILE_SIZE_MAX) return null;
     // One spare octet lets `readInto` see that the file has not grown.
-    return readInto(new Uint8Array(new SharedArrayBuffer(size + 1)), file, isOwn);
+    return readInto(new Uint8Array(new SharedArrayBuffer(size + 1)), file);
   } catch {
     // The normal reader reports the error.
     return null;

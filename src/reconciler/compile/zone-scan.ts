@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The second step of compiling a zone (zone.ts): turns its text into records and an index of their owners. A large text
- * is scanned in chunks by two threads, and the records of a transfer need no scan.
+ * is scanned in chunks by two threads, and the records of a secondary need no scan.
  */
 
 import { dirname, isAbsolute, join } from "node:path";
@@ -9,25 +9,23 @@ import type { Fault } from "../../base/common/faults.ts";
 import { type Volume } from "../../base/common/volume.ts";
 import { estimateBuild } from "../../base/system/budget/estimates.ts";
 import { requireRoom } from "../../base/system/budget/room.ts";
-import { sha256 } from "../../base/system/digest.ts";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
-import { applyAppendedDifferences } from "../../dns/zone/appended.ts";
 import type { Checkpoint } from "../../dns/zone/checkpoints.ts";
 import { hashOwners, joinChunks, pushPieces } from "../../dns/zone/chunks.ts";
 import { cutZone } from "../../dns/zone/cut-zone.ts";
 import { indexZone, type ZoneIndex } from "../../dns/zone/owner-index.ts";
-import { checkpointsOf, type ReceivedValue } from "../../dns/zone/received.ts";
 import { packZone, valueSize, zoneOfRRsets } from "../../dns/zone/records.ts";
 import { createScanner, type IncludedFile } from "../../dns/zone/scan.ts";
 import type { ZoneValue } from "../../dns/zone/value.ts";
 import { measureScanned } from "../../dns/zone/volume.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
+import type { ZoneVersion } from "../../state/store/saved-zones.ts";
 import { isFault } from "./job-faults.ts";
+import { decodeVersion } from "./saved-reading.ts";
 import type { WorkLink } from "./shared-work.ts";
 import type { ZoneJob } from "./zone-job.ts";
 import { allocateChunkMemory, scanChunks } from "./zone-parts.ts";
 import { type Reading, zoneSizeMax } from "./zone-reading.ts";
-import { findDifferences } from "./zone-text.ts";
 
 export interface Scanned {
   readonly zone: ZoneValue;
@@ -46,30 +44,17 @@ export function sharedBuffer(size: number): SharedArrayBuffer {
 
 export function scanText(reading: Reading, link: WorkLink | null): Scanned {
   const { job, apex, text } = reading;
-  if (job.isFromStore) {
-    const zone = zoneOfRRsets(apex, [], STORE_FILE);
-    return { zone, faults: [], checkpoints: [], index: indexZone(zone) };
-  }
-
-  const { received } = job;
-  if (received !== undefined && fitsTable(received.zone, job)) return indexReceived(received);
+  if (job.isFromStore) return createEmptyScan(apex, STORE_FILE, []);
+  if (reading.version !== undefined) return scanVersion(reading, reading.version);
 
   // The text is in shared memory if it is large and a helper thread may take chunks of it.
   const isShared = text.buffer instanceof SharedArrayBuffer;
-  const scanned = (isShared ? scanInChunks(reading, link) : null) ?? scanWhole(reading, isShared);
+  return (isShared ? scanInChunks(reading, link) : null) ?? scanWhole(reading, isShared);
+}
 
-  // The copy of a secondary may end with the differences of later transfers.
-  const differencesAt = findDifferences(text);
-  if (differencesAt < 0) return scanned;
-  const appended = { text, at: differencesAt };
-  const latest = applyAppendedDifferences(
-    scanned,
-    appended,
-    sha256,
-    isShared ? sharedBuffer : null,
-  );
-  // The records no longer match the scanned text, so its checkpoints are of no use.
-  return { ...latest, checkpoints: [] };
+function createEmptyScan(apex: Uint8Array, file: string, faults: readonly Fault[]): Scanned {
+  const zone = zoneOfRRsets(apex, [], file);
+  return { zone, faults, checkpoints: [], index: indexZone(zone) };
 }
 
 /** A zone that does not fit is scanned by one thread, which reports the line where it becomes too large. */
@@ -77,12 +62,18 @@ function fitsTable(zone: ZoneValue, job: ZoneJob): boolean {
   return valueSize(zone) < zoneSizeMax(job);
 }
 
-function indexReceived(received: ReceivedValue): Scanned {
-  const { zone } = received;
+function scanVersion(reading: Reading, version: ZoneVersion): Scanned {
+  const { job, apex } = reading;
+  const isShared = version.wire.buffer instanceof SharedArrayBuffer;
+  const zone = decodeVersion(version, { apex, file: job.file, sizeMax: zoneSizeMax(job) });
+  if (zone instanceof Uint8Array) return scanWhole({ ...reading, text: zone }, isShared);
+  if (isFault(zone)) return createEmptyScan(apex, job.file, [zone]);
+
+  requireRoom(estimateBuild(measureScanned(zone)));
   const hashes = new Int32Array(zone.recordCount);
   hashOwners(zone, hashes);
-  const index = indexZone(zone, sharedBuffer, hashes);
-  return { zone, faults: [], checkpoints: checkpointsOf(received), index };
+  const index = indexZone(zone, isShared ? sharedBuffer : undefined, hashes);
+  return { zone, faults: [], checkpoints: [], index };
 }
 
 /** Null if the text must be scanned as a whole (zone/chunks.ts). */

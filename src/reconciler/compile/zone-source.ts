@@ -29,7 +29,7 @@ import { apexKey } from "../../serving/table/table-image.ts";
 import type { SteeredNames } from "../../steering/resource/types.ts";
 import { steeredSize } from "./steered-owners.ts";
 import { listSteeringEdits } from "./steering-diff.ts";
-import { findDifferences, readInto, SOURCE_SIZE_MAX } from "./zone-text.ts";
+import { readInto, SOURCE_SIZE_MAX } from "./zone-text.ts";
 
 /** A zone with a shorter text is compiled as quickly as it is edited. Octets. */
 export const SOURCE_SIZE_MIN = 256 * 1024;
@@ -65,8 +65,8 @@ export function createZoneSource(compiled: CompiledZone): ZoneSource | null {
   const { text, zone, steered, built } = compiled;
   const size = text.length + steeredSize(steered);
   if (size < SOURCE_SIZE_MIN || text.length === 0 || text.length > SOURCE_SIZE_MAX) return null;
-  // Includes cannot be edited, nor can the differences that a secondary has appended to its copy.
-  if (zone.files.length > 1 || findDifferences(text) >= 0) return null;
+  // Includes cannot be edited.
+  if (zone.files.length > 1) return null;
 
   // These are the name servers inside the zone; null if one of them has no address.
   const servers = listAddressedServers(zone, compiled.index);
@@ -110,12 +110,12 @@ export interface Sources {
   has(apex: string): boolean;
   retain(isWanted: (apex: string) => boolean): void;
   /**
-   * Applies the changes of the zone's file to the zone in force. `text` is the path of a temporary
-   * file to read instead. Returns null if the whole zone must be compiled. Only the thread that
+   * Applies the changes of the zone's file to the zone in force.
+   * Returns null if the whole zone must be compiled. Only the thread that
    * publishes may call this, because the table must not be reclaimed meanwhile.
    */
   edit(
-    zone: { apex: string; file: string; text?: string; steered: SteeredNames; isOwn?: boolean },
+    zone: { apex: string; file: string; steered: SteeredNames },
     inForce: () => ZoneInForce | null,
   ): SourceEdit | null;
 }
@@ -134,13 +134,13 @@ export function createSources(): Sources {
     retain(isWanted) {
       for (const apex of [...sources.keys()]) if (!isWanted(apex)) sources.delete(apex);
     },
-    edit({ apex, file, text: temporaryFile, steered, isOwn }, inForce) {
+    edit({ apex, file, steered }, inForce) {
       const source = sources.get(apex);
       if (source === undefined || source.text.file !== file) return null;
 
       const zone = inForce();
       if (zone === null || !isInForce(source, zone)) return null;
-      const octets = readInto(spareBuffer, temporaryFile ?? file, isOwn);
+      const octets = readInto(spareBuffer, file);
       if (octets === null) return null;
 
       // The buffer is in use now. After the edit, the text that is not kept, old or new, becomes
@@ -169,7 +169,6 @@ export function editSource(
   zone: ZoneInForce,
   steered = source.steered,
 ): SourceEdit | null {
-  if (findDifferences(octets) >= 0) return null;
   const { text, fixed, children } = source;
 
   const steeringEdits = listSteeringEdits(source.steered, steered, zone.policies);

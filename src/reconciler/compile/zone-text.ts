@@ -8,7 +8,6 @@ import { closeSync, fstatSync, readSync } from "node:fs";
 import { requireRoom } from "../../base/system/budget/room.ts";
 import { openRegular } from "../../base/system/file.ts";
 import { requireWhole } from "../../base/system/writers.ts";
-import { APPENDABLE_SIZE_MIN, DIFFERENCE_MARK } from "../../dns/zone/appended.ts";
 import { decodeMasterFile, findZoneFileRefusal } from "../../dns/zone/encoding.ts";
 
 /** Octets beyond which an edit would keep the control thread busy for too long. */
@@ -25,9 +24,9 @@ const SLACK_SIZE = 64 * 1024;
 /**
  * Reads a file, into `memory` if it fits, and otherwise into a new buffer. Returns null if the file
  * cannot be read, is being written, is not plain text (zone/encoding.ts), or needs a new buffer of
- * more than SOURCE_SIZE_MAX. `isOwn`: the server writes it itself, and may keep it open.
+ * more than SOURCE_SIZE_MAX.
  */
-export function readInto(memory: Uint8Array, file: string, isOwn = false): Uint8Array | null {
+export function readInto(memory: Uint8Array, file: string): Uint8Array | null {
   let fd: number;
   try {
     fd = openRegular(file);
@@ -54,7 +53,7 @@ export function readInto(memory: Uint8Array, file: string, isOwn = false): Uint8
         null,
       );
       if (readSize === 0) {
-        if (!isOwn) requireWhole(fd, opened);
+        requireWhole(fd, opened);
         const octets = buffer.subarray(0, offset);
         return decodeMasterFile(octets) === octets ? octets : null;
       }
@@ -73,17 +72,4 @@ export function readInto(memory: Uint8Array, file: string, isOwn = false): Uint8
   } finally {
     closeSync(fd);
   }
-}
-
-/**
- * Returns the offset of the differences that a secondary has appended to its copy of a zone, or -1
- * if there are none.
- */
-export function findDifferences(text: Uint8Array): number {
-  if (text.length <= APPENDABLE_SIZE_MIN) return -1;
-  const octets = Buffer.from(text.buffer, text.byteOffset, text.length);
-  let offset = octets.indexOf(DIFFERENCE_MARK);
-  while (offset > 0 && octets[offset - 1] !== LINE_FEED)
-    offset = octets.indexOf(DIFFERENCE_MARK, offset + 1);
-  return offset;
 }

@@ -24,6 +24,7 @@ import { hideOutsideZoneText } from "../../state/config/file-bounds.ts";
 import { isFault } from "./job-faults.ts";
 import type { WorkLink } from "./shared-work.ts";
 import type { FileStamp } from "./stamps.ts";
+import { buildFromWire } from "./wire-build.ts";
 import { fitAndBuild } from "./zone-build.ts";
 import { findChanges } from "./zone-changes.ts";
 import { type StoreFacts, scanWithChanges } from "./zone-contents.ts";
@@ -107,6 +108,10 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
   if (isFault(reading)) return failWith([reading]);
   if (reading.isSlow) onSlow();
 
+  const direct = reading.version ? buildFromWire(job, reading.version.wire) : null;
+  // The number of records is needed only of zone files.
+  if (direct !== null) return { ...failWith([]), built: direct };
+
   const scanned = scanWithChanges(reading, changes, link, onSlow);
   if (isFault(scanned)) return failWith([scanned]);
   const { checkpoints, storeFacts } = scanned;
@@ -122,7 +127,7 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
 
   // An edit of the kept text (the source) does not check the whole zone, and assumes that it is
   // served as written.
-  const isAsWritten = !changes.hasRows && !scanned.hasCovered;
+  const isAsWritten = !changes.hasRows && !scanned.hasCovered && reading.version === undefined;
   const needsWholeCheck = faults.length > 0 || strict || job.verifiesZonemd;
   const keepsSource = isAsWritten && !needsWholeCheck;
   const compiled = { file: job.file, text: reading.text, checkpoints, zone, index, built };

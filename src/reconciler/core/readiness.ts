@@ -8,12 +8,7 @@
 import { servingConfiguration } from "../../steering/planning/state.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
 import { isBusy } from "./publication.ts";
-import {
-  type ControlCore,
-  type CoreView,
-  isAwaitingFirstTransfer,
-  type ZoneRecord,
-} from "./state.ts";
+import { type ControlCore, type CoreView, type ZoneRecord } from "./state.ts";
 import { isUnknownPool } from "./steering-waits.ts";
 import { findZoneLack } from "./zone-lack.ts";
 
@@ -58,8 +53,8 @@ export interface ReadinessFacts {
 }
 
 export interface FirstTransfers {
-  /** Every source of the zone has been tried in vain. */
-  hasFailed(apex: string): boolean;
+  /** The zones of which every source has been tried in vain. */
+  readonly failed: ReadonlySet<string>;
   /** Catalogs whose members are not known yet. */
   listUnreadCatalogs(): readonly string[];
 }
@@ -113,18 +108,12 @@ export function judgeReadiness(core: ControlCore, facts: ReadinessFacts): Readin
  * Counts the secondary zones whose first version is on its way, and the served catalogs whose
  * members are not known yet. Zones that have failed or expired do not count.
  */
-function countAwaitedTransfers(core: CoreView, transfers: FirstTransfers): number {
-  const { zones } = core;
-  const isComing = ({ zone: { apex }, inForce, expired, faults }: ZoneRecord): boolean =>
-    !inForce &&
-    !expired &&
-    isAwaitingFirstTransfer(core, { apex, faults }) &&
-    !transfers.hasFailed(apex);
-  const records = new Set([...zones.unsettled.values(), ...zones.waiting.values()]);
+function countAwaitedTransfers({ zones }: CoreView, transfers: FirstTransfers): number {
+  const failed = [...transfers.failed].filter((apex) => zones.unreceived.has(apex));
 
   // The members of a catalog are added a moment after it is published.
   const catalogs = transfers.listUnreadCatalogs().filter((apex) => zones.get(apex)?.inForce);
-  return [...records].filter(isComing).length + catalogs.length;
+  return zones.unreceived.size - failed.length + catalogs.length;
 }
 
 /**

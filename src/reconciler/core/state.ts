@@ -88,7 +88,9 @@ export interface ZoneTable extends ZoneList {
   readonly independent: ZoneList;
   /** The zones of `waiting` that Azimuth has signed. */
   readonly signed: ZoneList;
-  /** Zones with errors or warnings. */
+  /** Secondaries whose first version is not in force yet, and that have no other fault. */
+  readonly unreceived: ZoneList;
+  /** All other zones with errors or warnings. */
   readonly faulty: ZoneList;
   /** Zones for which the table has neither data nor a placeholder. */
   readonly absent: ZoneList;
@@ -221,12 +223,15 @@ export interface CoreView
   readonly signingFaults: ReadonlyMap<string, Fault>;
 }
 
-/** True for a secondary before its first transfer. Its file is missing, which is no error. */
+/** True for a secondary before its first transfer. It has no saved version, which is no error. */
 export function isAwaitingFirstTransfer(
   core: CoreView,
   { apex, faults }: { readonly apex: string; readonly faults: readonly Fault[] },
 ): boolean {
   const zone = core.zones.get(apex)?.zone;
-  const isSecondary = zone !== undefined && zone.transfer.primaries.length > 0;
-  return isSecondary && faults.every(({ key }) => key === "FILE_UNREADABLE");
+  return zone !== undefined && lacksSavedVersion(zone, faults);
+}
+
+export function lacksSavedVersion({ transfer }: Zone, faults: readonly Fault[]): boolean {
+  return transfer.primaries.length > 0 && faults.every(({ key }) => key === "FILE_UNREADABLE");
 }

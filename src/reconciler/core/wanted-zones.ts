@@ -129,7 +129,9 @@ export function onZoneCompiled(core: ControlCore, event: ZoneCompiled): readonly
   const hasPlaceholder = next.held;
   if (next.phase === "failed" && !hasPlaceholder) core.needsPlaceholders = true;
 
-  const notes = describeZoneTransition(old, next, event);
+  // A secondary that waits for its first transfer has not failed.
+  const isUnreceived = next.phase === "failed" && core.zones.unreceived.has(event.apex);
+  const notes = isUnreceived ? [] : describeZoneTransition(old, next, event);
   return [...noteEffect(notes), ...schedulePublication(core)];
 }
 

@@ -18,7 +18,14 @@ import type { ReadyZone } from "../../serving/table/packed-zone.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
 import { sameNames } from "../../steering/resource/steered-names.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import type { ControlCore, ZoneList, ZonePhase, ZoneRecord, ZoneTable } from "./state.ts";
+import {
+  type ControlCore,
+  lacksSavedVersion,
+  type ZoneList,
+  type ZonePhase,
+  type ZoneRecord,
+  type ZoneTable,
+} from "./state.ts";
 
 /**
  * The flag bits of a row. The first LIST_COUNT of them mark membership of the lists of `ZoneTable`
@@ -33,15 +40,17 @@ const TOUCHED = 32;
 const AWAITED = 64;
 const INDEPENDENT = 128;
 const SIGNED = 256;
-const HAS_FAULTS = 512;
-const LIST_COUNT = 10;
+const FAULTY = 512;
+const UNRECEIVED = 1024;
+const LIST_COUNT = 11;
 /** The remaining bits hold fields of `ZoneRecord`, and have no list. */
-const IN_FORCE = 1024;
-const HAS_PLACEHOLDER = 2048;
-const EXPIRED = 4096;
-const WITH_STEERING = 8192;
+const IN_FORCE = 2048;
+const HAS_PLACEHOLDER = 4096;
+const EXPIRED = 8192;
+const WITH_STEERING = 16_384;
+const HAS_FAULTS = 32_768;
 /** The bits from this one up hold the index of the phase in PHASES. */
-const PHASE_SHIFT = 14;
+const PHASE_SHIFT = 16;
 const PHASES: readonly ZonePhase[] = ["loading", "loaded", "stale", "failed", "expired"];
 
 /**
@@ -190,7 +199,8 @@ export function createZoneTable(): ZoneTable {
     awaited: new List(columns, AWAITED),
     independent: new List(columns, INDEPENDENT),
     signed: new List(columns, SIGNED),
-    faulty: new List(columns, HAS_FAULTS),
+    faulty: new List(columns, FAULTY),
+    unreceived: new List(columns, UNRECEIVED),
     absent: new List(columns, ABSENT),
     unsettled: new List(columns, UNSETTLED),
     touched: new List(columns, TOUCHED),
@@ -225,6 +235,7 @@ function encodeFlags(record: ZoneRecord): number {
   // The tie to new steering ends when the version is published, or has failed.
   const isWithSteering = record.isWithSteering && (compiling || waiting !== null);
   const isSettled = phase === "loaded" && inForce && waiting === null;
+  const isUnreceived = !inForce && !expired && lacksSavedVersion(record.zone, faults);
   return (
     USED |
     TOUCHED |
@@ -240,6 +251,7 @@ function encodeFlags(record: ZoneRecord): number {
     (hasPlaceholder ? HAS_PLACEHOLDER : 0) |
     (expired ? EXPIRED : 0) |
     (faults.length > 0 ? HAS_FAULTS : 0) |
+    (isUnreceived ? UNRECEIVED : faults.length > 0 ? FAULTY : 0) |
     (PHASES.indexOf(phase) << PHASE_SHIFT)
   );
 }

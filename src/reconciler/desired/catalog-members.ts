@@ -13,9 +13,9 @@ import {
   type Membership,
   settleCatalogs,
 } from "../../serving/transfer/catalog.ts";
-import { removeSavedZone } from "../../state/files/saved-zone.ts";
+import { removeSavedZones } from "../../state/store/saved-zones.ts";
 import { apexOf, findZoneByApex } from "../../steering/resource/changes.ts";
-import { buildSavedZonePath } from "../../steering/resource/decode/decode-zones.ts";
+import { buildSavedZonePath } from "../../steering/resource/saved-path.ts";
 import { pickDnssec } from "../../steering/resource/signing.ts";
 import type { DesiredState, MemberTemplate, Zone } from "../../steering/resource/types.ts";
 import { type CatalogState, findCatalogTemplates, NAMED_MAX } from "./catalog-state.ts";
@@ -151,7 +151,7 @@ export function deleteSavedCopies({
   const inUse = new Set(Array.from(zones ?? given?.zones ?? [], ({ file }) => file));
   const files = [...copiesToDelete].map((zone) => buildSavedZonePath(folders.zones, zone));
   const unused = files.filter((file) => !inUse.has(file));
-  for (const file of unused) removeSavedZone(file);
+  removeSavedZones(unused);
   copiesToDelete.clear();
   return unused;
 }

@@ -5,7 +5,7 @@
  * replace the newer data in service, or count as expired, until a primary answers.
  */
 
-import { removeSavedZone } from "../../state/files/saved-zone.ts";
+import { removeSavedZones } from "../../state/store/saved-zones.ts";
 import { diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import { isPrimary, isSecondary } from "../../steering/resource/roles.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
@@ -14,7 +14,7 @@ type Zones = Pick<DesiredState, "zones">;
 
 /**
  * Must be called before `after` is in force. The copy is not deleted earlier, when the zone becomes
- * a primary, because the operator may need it to make the zone file.
+ * a primary, because it is the last version until the new file is loaded.
  */
 export function removeFormerCopies(
   before: Zones,
@@ -22,9 +22,9 @@ export function removeFormerCopies(
   isLoaded: (apex: string) => boolean,
 ): void {
   if (before.zones.length === 0) return;
-  for (const { apex, file } of diffZones(before, after).put.filter(isSecondary)) {
-    const former = findZoneByApex(before, apex);
-    if (former === undefined || !isPrimary(former) || former.file === file) continue;
-    if (isLoaded(apex)) removeSavedZone(file);
-  }
+  const returning = diffZones(before, after).put.filter((zone) => {
+    const former = isSecondary(zone) ? findZoneByApex(before, zone.apex) : undefined;
+    return former !== undefined && isPrimary(former) && isLoaded(zone.apex);
+  });
+  removeSavedZones(returning.map(({ file }) => file));
 }

@@ -11,6 +11,7 @@
 
 import { join } from "node:path";
 import { remembered } from "../../base/common/remembered.ts";
+import { SAVED_ZONES_FOLDER } from "../../state/config/load-sections.ts";
 import {
   findZonesChangedAfterExport,
   type LaterZone,
@@ -25,7 +26,7 @@ import { withFields } from "../../state/merge/settings/fields.ts";
 import { changedFields, lastExportIn, zoneOfFiles } from "../../state/merge/settings/home.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import { findZoneByApex } from "../../steering/resource/changes.ts";
-import { buildSavedZonePath } from "../../steering/resource/decode/decode-zones.ts";
+import { buildSavedZonePath } from "../../steering/resource/saved-path.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import { canonicalText } from "../../steering/resource/written.ts";
 import {
@@ -55,9 +56,6 @@ export interface ZoneCache {
   /** By apex: the error of a zone that refers to a key, remote or signing policy that the files lack. */
   readonly broken: Map<string, string>;
 }
-
-/** Below the state folder: the copies that the secondaries of the API have received. */
-export const COPIES_FOLDER = "zones/api";
 
 /** The row of a zone about which the store has nothing. */
 export const NO_ROW: StoredZone = { settings: null, attributes: {} };
@@ -208,7 +206,7 @@ export function findLaterZones(
 }
 
 /**
- * The path of the file of a secondary. `copy` is a random part of its name, which is new when the
+ * The path of the saved version of a secondary. `copy` is a random part of its name, which is new when the
  * zone is created again.
  */
 export function locateCopy(
@@ -216,7 +214,7 @@ export function locateCopy(
   apex: string,
   { copy = "0" }: StoredZone,
 ): string {
-  return buildSavedZonePath(join(stateFolder, COPIES_FOLDER), `${apex}${copy}.`);
+  return buildSavedZonePath(join(stateFolder, SAVED_ZONES_FOLDER), apex, copy);
 }
 
 export const settingsText = remembered((settings: ZoneSettings) => JSON.stringify(settings));

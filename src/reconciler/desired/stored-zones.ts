@@ -16,21 +16,21 @@
  *   fresh-copy  A secondary that is deleted and made again has another file, so no server takes the old copy.
  */
 
-import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { withChanges } from "../../base/common/sorted-list.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import { isSameExport } from "../../state/config/export-mark.ts";
+import { SAVED_ZONES_FOLDER } from "../../state/config/load-sections.ts";
 import { lastExportIn } from "../../state/merge/settings/home.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
+import { listSavedApiZones } from "../../state/store/saved-zones.ts";
 import { apexOf, diffZones } from "../../steering/resource/changes.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import { type ZoneSettings } from "../../steering/resource/zone-settings.ts";
 import type { StoreChanges } from "./store.ts";
 import {
-  COPIES_FOLDER,
   createStandIn,
   findLaterZones,
   locateCopy,
@@ -266,18 +266,14 @@ function setRow(cache: LiveCache, apex: string, row: StoredZone | null): boolean
 
 /** Finds the copies of secondaries that were deleted while this server was stopped. */
 function collectStrayCopies(cache: LiveCache): void {
-  const folder = join(cache.stateFolder, COPIES_FOLDER);
-  let names: readonly string[];
+  let strays: Set<string>;
   try {
-    names = readdirSync(folder);
+    strays = new Set(listSavedApiZones(join(cache.stateFolder, SAVED_ZONES_FOLDER)));
   } catch {
-    // The folder exists only after the first transfer.
+    // The compilation of a secondary reports that the file cannot be read.
     return;
   }
 
-  const strays = new Set(
-    names.filter((name) => name.endsWith(".zone")).map((name) => join(folder, name)),
-  );
   for (const [apex, row] of cache.rows)
     if (row.copy !== undefined) strays.delete(locateCopy(cache, apex, row));
   for (const file of strays) cache.unusedCopies.push(file);

@@ -14,10 +14,8 @@ import {
   findRow,
   type SortedList,
 } from "../../base/common/sorted-list.ts";
-import type { ReceivedValue } from "../../dns/zone/received.ts";
 import type {
   NotifiedZones,
-  ReceivedText,
   StoreCall,
   StoreReturns,
   TransferAction,
@@ -33,6 +31,7 @@ import type { ZoneBasis, ZoneChange } from "../../runtime/dataplane/zone-change.
 import { createPending } from "../../runtime/net/pending.ts";
 import type { ChangeResult } from "../../state/documents/documents.ts";
 import type { Progress } from "../../state/store/progress.ts";
+import type { ZoneVersion } from "../../state/store/saved-zones.ts";
 import { apexOf } from "../../steering/resource/changes.ts";
 import { isPacked } from "../../steering/resource/steered-names.ts";
 import type { Steering } from "../../steering/resource/types.ts";
@@ -74,8 +73,8 @@ export type TransferNotice = Exclude<
 /** The control thread's handlers for messages of the transfer thread. */
 export interface TransferHandlers {
   onReport(report: TransferNotice): void;
-  /** Checks a received text that is to become the file of a zone. Null if there is no such zone. */
-  check(apex: string, text: ReceivedText, value?: ReceivedValue): Promise<readonly Fault[]> | null;
+  /** Checks a received version of a zone. Null if there is no such zone. */
+  check(apex: string, version: ZoneVersion): Promise<readonly Fault[]> | null;
   /**
    * Returns the basis of the zone (the file and the version of the store that it is served from),
    * against which a change can be prepared. A string is the reason why there is none.
@@ -204,8 +203,8 @@ async function handleTransferReport(
   }
 
   if (report.kind !== "check") return handlers.onReport(report);
-  const { id, apex, text, value } = report;
-  const faults = await handlers.check(apex, text, value);
+  const { id, apex, version } = report;
+  const faults = await handlers.check(apex, version);
   port.postMessage({ kind: "checked", id, faults } satisfies TransferOrder);
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The jobs that read the files of a zone: builds, edits from a changed text, and checks of texts
+ * The jobs that read the files of a zone: builds, edits from a changed text, and checks of versions
  * received by transfer. Builds are gathered during a turn of the queue, and go to the compilers
  * together. build-results.ts takes their results. `Work` is the outstanding work of one zone
  * (queue.ts). A "shard" is one of the pieces in which the table keeps a zone's names.
@@ -22,6 +22,7 @@ import { unpackZone } from "../../serving/table/packed-zone.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import { sourceOf } from "../../serving/table/table-image.ts";
 import { type FileBounds, isOutside } from "../../state/config/file-bounds.ts";
+import type { ZoneVersion } from "../../state/store/saved-zones.ts";
 import {
   hasOwnFile,
   isPrimary,
@@ -31,7 +32,7 @@ import {
 import { type Zone } from "../../steering/resource/types.ts";
 import type { BuildOptions } from "../compile/batch-runs.ts";
 import type { CompiledZone } from "../compile/batches.ts";
-import { type Build, getZoneTextOrFile, type ZoneToCompile } from "../compile/batches.ts";
+import { type Build, findReceived, type ZoneToCompile } from "../compile/batches.ts";
 import { createCheckedZones } from "../compile/checked.ts";
 import { HELPER_SIZE_MIN } from "../compile/pool.ts";
 import { compileReceived, compileUnreceived } from "../compile/secondary-zone.ts";
@@ -53,7 +54,7 @@ export interface Builds {
   edit(work: Work): void;
   /** Begins a full build. Returns false if too many builds run, so that the zone has to wait. */
   build(work: Work): boolean;
-  /** Checks the next text that was received by transfer for the zone. */
+  /** Checks the next version that was received by transfer for the zone. */
   check(work: Work): void;
   /**
    * Hands the builds and checks since the last call to the compilers. `backlog` is the size of the
@@ -62,8 +63,8 @@ export interface Builds {
   flush(isUrgent: boolean, backlog: number): void;
   /** Ends the running build of the zone once it has taken too long (repair-passes). */
   interrupt(work: Work): void;
-  /** By apex: texts of secondaries that could not be saved, and are read in the place of their files. */
-  readonly unsaved: Map<string, Uint8Array>;
+  /** By apex: the versions of secondaries that could not be saved. */
+  readonly unsaved: Map<string, ZoneVersion>;
   /**
    * Reserves room for the ALIAS records among these policy ids. Returns the fault if the version
    * exceeds their limits and must not be served, and otherwise null. The loop sets this function.
@@ -77,7 +78,7 @@ const INTERRUPT_AFTER_MS = 3000;
 const EARLY_RETRY_MS = 60_000;
 
 export function createBuilds(parts: RowParts, edits: Edits): Builds {
-  // Keeps the results of checks, so that a received text is not compiled a second time.
+  // Keeps the results of checks, so that a received version is not compiled a second time.
   const checkResults = createCheckedZones();
   const gatheredBuilds: Build[] = [];
   const findWantedZone = ({ apex }: Work): ZoneToCompile => {
@@ -109,11 +110,8 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
     canEdit: (apex) => checkResults.has(apex) || edits.has(apex),
     edit(work) {
       const zone = findWantedZone(work);
-      // A received text that was just checked needs no edit, because the result of its check is
-      // kept.
-      const checkedResult = zone.unsaved
-        ? null
-        : checkResults.take(zone, () => sourceInForce(parts, work.apex));
+      // A received version that was just checked needs no edit, because that result is kept.
+      const checkedResult = checkResults.take(zone, () => sourceInForce(parts, work.apex));
       // Only a build checks all signatures.
       const result = checkedResult ?? (findValid(parts, zone) ? null : edits.ofFiles(zone));
       // Without a result the zone stays outdated, and its next job is a build.
@@ -145,17 +143,12 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
       const zone = work.checks[0]!;
       work.checks = work.checks.slice(1);
       parts.queue.begin(work, "check");
-      // A job in the compilers passes its own `job`. The default is for the edit below, which has
-      // none.
-      const done: Build["done"] = (result, job = makeZoneJob(parts, zone)) => {
-        // A check is never interrupted.
-        if (parts.queue.end(work)) checkResults.keep(job, result!);
+      // A check is never interrupted, and never in a pack. It has no `job` if its thread was lost.
+      const done: Build["done"] = (result, job) => {
+        if (parts.queue.end(work) && job !== undefined) checkResults.keep(job, result!);
         zone.check!.done(result!);
       };
-
-      const result = edits.has(work.apex) ? edits.ofFiles(zone) : null;
-      if (result === null) gatheredBuilds.push({ zone, done });
-      else done(result);
+      gatheredBuilds.push({ zone, done });
     },
     flush(isUrgent, backlog) {
       if (gatheredBuilds.length > 0)
@@ -195,7 +188,7 @@ function isServedVersion(served: ZoneInTable, next: BuiltZone): boolean {
 }
 
 /**
- * Compiles a secondary at once, in this thread, if its file is small (`compileReceived`) or missing
+ * Compiles a secondary at once, in this thread, if its version is small (`compileReceived`) or missing
  * (`compileUnreceived`). Returns null for any other zone.
  */
 function compileWithoutJob(
@@ -239,7 +232,6 @@ function findBounds(parts: RowParts, zone: Zone): FileBounds | undefined {
 
 function makeZoneJob(parts: RowParts, zone: ZoneToCompile): ZoneJob {
   const { apex, file, steered, aliases, strict = false } = zone;
-  const text = getZoneTextOrFile(zone);
   return {
     apex,
     file,
@@ -251,9 +243,8 @@ function makeZoneJob(parts: RowParts, zone: ZoneToCompile): ZoneJob {
     verifiesZonemd: verifiesZonemd(zone),
     ...makeStoreJob(parts, zone),
     ...(zone.isFromStore ? { isFromStore: true } : {}),
-    ...(typeof text === "string" ? { text } : { octets: text }),
     ...(findValid(parts, zone) && { nowSecs: readNowSecs() }),
-    received: zone.check?.value,
+    received: findReceived(zone),
     tableOctets: parts.publisher.memory.shared.table.byteLength,
     // The shards with these digests are left out of the result (known-shards).
     known: sourceInForce(parts, apex)?.header.shardDigests ?? null,

@@ -14,10 +14,10 @@ import { Breach } from "../../base/common/assert.ts";
 import { sha256 } from "../../base/system/digest.ts";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
-import { hasOwnFile, verifiesZonemd } from "../../steering/resource/roles.ts";
+import { isSecondary, verifiesZonemd } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { CompiledZone } from "../compile/batches.ts";
-import { getZoneTextOrFile, type ZoneToCompile } from "../compile/batches.ts";
+import { type ZoneToCompile } from "../compile/batches.ts";
 import { editRows, isQuickEdit, type RowEdit } from "../compile/row-edit.ts";
 import { createSteeringEditor, type SteeringEditor } from "../compile/steering-edit.ts";
 import type { ZoneResult } from "../compile/zone.ts";
@@ -91,9 +91,7 @@ function editByFiles(
   zone: ZoneToCompile,
 ): ZoneResult | null {
   const { apex, file } = zone;
-  const text = getZoneTextOrFile(zone);
-  // A string is the path of a file, and anything else is a text in memory, which cannot be edited.
-  if (typeof text !== "string") return null;
+  if (isSecondary(zone)) return null;
 
   // A ZONEMD covers the whole text, so only a full build can verify it.
   if (verifiesZonemd(zone)) return null;
@@ -102,8 +100,8 @@ function editByFiles(
   // With rows, only changes of steered names can be applied as an edit (rows-need-the-file).
   if (mayHaveRows(parts, zone)) return steering.edit(zone, inForce, settledBasis(parts));
 
-  const files = [{ file, stamp: readFileStamp(text) }];
-  const edit = sources.edit({ ...zone, text, isOwn: !hasOwnFile(zone) }, inForce);
+  const files = [{ file, stamp: readFileStamp(file) }];
+  const edit = sources.edit(zone, inForce);
   if (edit === null) return null;
   const result = { apex, ...edit, faults: [], files, recordCount: edit.source.recordCount };
   if (makeStoreJob(parts, zone).updatable !== true) return result;

@@ -10,7 +10,7 @@ import { isHidden } from "../../base/common/alias-id.ts";
 import { isTransient, TRANSIENT_RETRY_MS } from "../../base/common/reason.ts";
 import { lacksMemory } from "../../base/system/budget/room.ts";
 import { lacksSpareRows, reclaimAll, renewSharedRows } from "../../runtime/dataplane/publisher.ts";
-import { peekSavedZone } from "../../state/files/saved-zone.ts";
+import { peekSavedZone } from "../../state/store/saved-zones.ts";
 import type { NoteEffect } from "../../steering/planning/effect.ts";
 import { buildPlansChange } from "../../steering/planning/plan-contents.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
@@ -85,7 +85,7 @@ function renewPlanRows(loop: LoopState): void {
 function expireOldCopies(loop: LoopState, zones: readonly Zone[]): void {
   for (const { apex, file } of zones.filter(isSecondary)) {
     const savedCopy = loop.core.zones.get(apex)?.inForce === false ? peekSavedZone(file) : null;
-    if (savedCopy === null || savedCopy.expiresAt > Date.now()) continue;
+    if (savedCopy === null || savedCopy.timers.expiresAt > Date.now()) continue;
     feed(loop, { kind: "zone-expired", now: loop.now(), apex, expired: true });
   }
 }

@@ -11,12 +11,11 @@
  */
 
 import type { Fault } from "../../base/common/faults.ts";
-import type { ReceivedValue } from "../../dns/zone/received.ts";
-import type { ReceivedText } from "../../runtime/dataplane/transfer-link.ts";
 import { createFailover, type Failover } from "../../runtime/failover/link.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import { EMPTY_HEAD } from "../../state/store/database.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
+import type { ZoneVersion } from "../../state/store/saved-zones.ts";
 import { type ForcedState } from "../../steering/health/verdict.ts";
 import { apexOf } from "../../steering/resource/changes.ts";
 import { placeNowhere } from "../../steering/resource/place.ts";
@@ -59,11 +58,8 @@ export interface Loop extends Pick<LoopParts, "publisher" | "feed" | "filesRead"
    * addresses in zone transfers.
    */
   followedStates(): readonly ForcedState[];
-  /**
-   * Checks a received text that is to become the file of a zone. The text is acceptable if none of
-   * the faults is an error.
-   */
-  check(zone: Zone, text: ReceivedText, value?: ReceivedValue): Promise<readonly Fault[]>;
+  /** Checks a received version of a zone. It is acceptable if none of the faults is an error. */
+  check(zone: Zone, version: ZoneVersion): Promise<readonly Fault[]>;
   readonly expectLarge: Compilers["expectLarge"];
   /**
    * The served zone. Null if it is not in the table, another version waits, or another server signs
@@ -72,10 +68,8 @@ export interface Loop extends Pick<LoopParts, "publisher" | "feed" | "filesRead"
   inForce(apex: string): ZoneInForce | null;
   /** Replaces the served zone with an edited version of it. */
   put(apex: string, built: BuiltZone): void;
-  /**
-   * Sets the text of a secondary that could not be saved. Null means that its file is up to date.
-   */
-  setUnsaved(apex: string, text: Uint8Array | null): void;
+  /** Sets the version of a secondary that could not be saved. Null means that it is saved. */
+  setUnsaved(apex: string, version: ZoneVersion | null): void;
   /**
    * The link to the failover thread, which judges health and writes the plans: the endpoints that
    * each region gets.
@@ -123,15 +117,15 @@ export function createLoop(options: LoopOptions): Loop {
       isReceived: (apex) => loop.received.has(apex),
     }),
     expectLarge: compilers.expectLarge,
-    check: async (zone, text, value) => (await checks.add(zone, text, value)).faults,
+    check: async (zone, version) => (await checks.add(zone, version)).faults,
     watchZones(onZone, admit) {
       loop.onZone = onZone;
       builds.admit = admit;
     },
     inForce: (apex) => (received.has(apex) ? null : sourceInForce(loop, apex)),
     put: loop.edits.put,
-    setUnsaved: (apex, text) =>
-      void (text ? builds.unsaved.set(apex, text) : builds.unsaved.delete(apex)),
+    setUnsaved: (apex, version) =>
+      void (version ? builds.unsaved.set(apex, version) : builds.unsaved.delete(apex)),
     close() {
       for (const part of [loop.failover, loop.adviser, checks, builds]) part.close();
       loop.isClosed = true;

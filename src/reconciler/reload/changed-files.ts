@@ -17,15 +17,15 @@ import type { Fault } from "../../base/common/faults.ts";
 import { isTransient, TRANSIENT_RETRY_MS } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { readRegular } from "../../base/system/file.ts";
-import { readFileStamp } from "../../base/system/file-stamp.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
 import { listCredentialFiles } from "../../state/config/credential-files.ts";
 import { listMapFiles } from "../../state/config/load.ts";
 import { SHARED_FOLDER, SHARED_INCOMPLETE, SHARED_LOADED } from "../../state/revision/revision.ts";
 import { diffZones } from "../../steering/resource/changes.ts";
-import { hasOwnFile, isSecondary } from "../../steering/resource/roles.ts";
+import { hasOwnFile } from "../../steering/resource/roles.ts";
+import { isSavedZonePath } from "../../steering/resource/saved-path.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import { type FileStamp, hasGrown } from "../compile/stamps.ts";
+import { type FileStamp } from "../compile/stamps.ts";
 import type { Loop } from "../jobs/loop.ts";
 import { type Configuration, reloadAfterShortage } from "./configuration.ts";
 import type { Members } from "./folder-events.ts";
@@ -115,7 +115,7 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
     // jobs have reported already.
     const configurationFiles = loaded.files.map((file) => ({ file, stamp: "" }));
     const list = [...configurationFiles, ...listAwaitedFiles(loaded.state.zones)];
-    for (const files of zones.all()) list.push(...files);
+    for (const files of zones.all()) list.push(...files.filter(isWatched));
     for (const files of maps.all()) list.push(...files);
     watcher.setFiles(list, loaded.folders);
 
@@ -180,7 +180,7 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
       watchedConfiguration = loaded;
     },
     read(files, before) {
-      unwatchedFiles.push(...files);
+      unwatchedFiles.push(...files.filter(isWatched));
       // Files that this zone or map no longer reads are only counted, because another may still
       // read them.
       maybeUnusedCount += before.length === 0 ? 0 : countGone(before, files);
@@ -316,24 +316,15 @@ function handleChangedFiles(
     .map(({ id }) => id);
 
   const readers = new Set([...compilingZones, ...loop.filesRead.zones.readersOf(changed)]);
-  const zones = [...readers].filter((apex) => !isAnnouncedByTransfer(loop, apex));
+  const zones = [...readers];
   const maps = [...new Set([...configuredMaps, ...loop.filesRead.maps.readersOf(changed)])];
   if (zones.length + maps.length > 0) {
     loop.feed({ kind: "files-changed", now: options.now(), zones, maps });
   }
 }
 
-/**
- * Whether the zone is a secondary whose file is unchanged or has only grown. The transfer thread
- * announces such changes itself.
- */
-function isAnnouncedByTransfer({ core, filesRead }: Loop, apex: string): boolean {
-  const zone = core.zones.get(apex)?.zone;
-  const [lastRead] = filesRead.zones.get(apex) ?? [];
-  if (zone === undefined || lastRead === undefined || !isSecondary(zone)) return false;
-  const stamp = readFileStamp(lastRead.file);
-  return stamp === lastRead.stamp || hasGrown(lastRead.stamp, stamp);
-}
+/** The transfer thread announces the saved versions of secondaries itself. */
+const isWatched = ({ file }: FileStamp): boolean => !isSavedZonePath(file);
 
 /**
  * Lists the zone files that jobs will read, with AWAITED in place of a stamp. Those of secondaries

@@ -165,8 +165,8 @@ function awaitsFirstTransfer(core: CoreView, { zone, faults, phase }: ZoneRecord
 }
 
 function warnOfEmptySecondaries(core: CoreView): string[] {
-  const { length } = [...core.zones.faulty.values()].filter(
-    (record) => !record.inForce && !record.zone.isFromApi && awaitsFirstTransfer(core, record),
+  const { length } = [...core.zones.unreceived.values()].filter(
+    (record) => !record.zone.isFromApi && awaitsFirstTransfer(core, record),
   );
   return length === 0 ? [] : [`secondary zones that wait for their first transfer: ${length}`];
 }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Handles, in the control thread, the reports and requests of the transfer thread: a secondary zone
- * was written or has expired, a zone is to be checked, and so on.
+ * was saved or has expired, a zone is to be checked, and so on.
  */
 
 import { sameOctets } from "../../base/common/octets.ts";
-import { readFileStamp } from "../../base/system/file-stamp.ts";
 import type { ReceivedEdit } from "../../runtime/dataplane/transfer-link.ts";
+import { readSavedStamp } from "../../state/store/saved-zones.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
 import type { TransferHandlers, TransferNotice } from "../desired/transfer.ts";
 import type { Loop } from "../jobs/loop.ts";
@@ -32,10 +32,10 @@ export function createTransferHandlers(
       services.onTransfer(report);
       feedReport(loop, report, now());
     },
-    check(apex, text, value) {
+    check(apex, version) {
       const { loop } = targets();
       const zone = loop.core.zones.get(apex)?.zone;
-      return zone === undefined ? null : loop.check(zone, text, value);
+      return zone === undefined ? null : loop.check(zone, version);
     },
     basisOf: (apex) => targets().loop.rows.basisOf(apex),
     async isServed(apex) {
@@ -49,6 +49,9 @@ export function createTransferHandlers(
 }
 
 function feedReport(loop: Loop, report: TransferNotice, now: number): void {
+  const compile = (zones: readonly string[]): void =>
+    loop.feed({ kind: "files-changed", now, zones, maps: [] });
+
   switch (report.kind) {
     /** The status of the secondary zones. */
     case "secondaries":
@@ -61,14 +64,16 @@ function feedReport(loop: Loop, report: TransferNotice, now: number): void {
         if (isKnown) loop.feed({ kind: "zone-expired", now, apex, expired });
       }
       break;
-    case "zone-written":
-      // `unsaved` is set if the transferred zone could not be written to its file. An incremental
-      // transfer (`edit`) is applied directly if possible. Otherwise the zone is compiled, unless
-      // its saved file is loaded already.
-      loop.setUnsaved(report.apex, report.unsaved ?? null);
-      if (report.edit !== undefined && applyReceivedEdit(loop, report.apex, report.edit)) break;
-      if (report.unsaved === undefined && isLoaded(loop, report.apex)) break;
-      loop.feed({ kind: "files-changed", now, zones: [report.apex], maps: [] });
+    case "zones-saved":
+      for (const apex of report.apexes) loop.setUnsaved(apex, null);
+      compile(report.apexes.filter((apex) => !isLoaded(loop, apex)));
+      break;
+    case "zone-unsaved":
+      loop.setUnsaved(report.apex, report.version);
+      compile([report.apex]);
+      break;
+    case "zone-edited":
+      if (!applyReceivedEdit(loop, report.apex, report.edit)) compile([report.apex]);
       break;
     case "receiving-large":
       loop.expectLarge();
@@ -78,16 +83,14 @@ function feedReport(loop: Loop, report: TransferNotice, now: number): void {
   }
 }
 
-/**
- * Whether the zone's present file is already loaded. The file watcher may notice it before the
- * report arrives.
- */
+/** Whether the saved version is already loaded, as one that was compiled before it could be saved. */
 function isLoaded({ core, filesRead }: Loop, apex: string): boolean {
-  // The stamp of a file changes when the file does; "" means that it is unknown.
   const [read] = filesRead.zones.get(apex) ?? [];
   if (read === undefined || read.stamp === "") return false;
   const record = core.zones.get(apex);
-  return record?.phase === "loaded" && !record.compiling && read.stamp === readFileStamp(read.file);
+  return (
+    record?.phase === "loaded" && !record.compiling && read.stamp === readSavedStamp(read.file)
+  );
 }
 
 /**

@@ -76,16 +76,7 @@ export interface NativeAddon extends StreamClasses<NativeKernelHandle> {
    */
   readonly stampFiles: (files: readonly string[]) => string[];
   /** For src/runtime/dataplane/native-runs.ts. */
-  readonly readRecords: (
-    message: Uint8Array,
-    apex: Uint8Array,
-    text: Uint8Array,
-    octets: Uint8Array,
-    records: Uint32Array,
-    place: Uint32Array,
-  ) => void;
-  /** For src/runtime/dataplane/sync-files.ts; described in native/src/addon/file_sync.hh. */
-  readonly syncFiles: (descriptors: Int32Array) => Promise<number> | number;
+  readonly readRecords: (message: Uint8Array, wire: Uint8Array, place: Uint32Array) => void;
   /** For src/runtime/keys/ecdsa.ts; described in native/src/addon/ecdsa.hh. */
   readonly signEcdsa: (
     pkcs8: Uint8Array,
@@ -136,6 +127,8 @@ export interface NativeIcmpHandle {
 /** Described in native/src/addon/zone_handle.hh. */
 interface NativeZoneCompiler {
   compileText(apex: string, text: string, octets: Uint8Array, place: Uint32Array): void;
+  compileWire(apex: string, wire: Uint8Array, octets: Uint8Array, place: Uint32Array): void;
+  compileLarge(apex: string, wire: Uint8Array, octets: Uint8Array, place: Uint32Array): void;
   compileFile(
     apex: string,
     file: string,

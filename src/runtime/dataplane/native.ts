@@ -82,7 +82,7 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
   const { layoutFingerprint, cpuAt, pinThread, slabSize, slowAt, slowMax, Pump, Kernel } = exported;
   const { layMemory, packShard, sendNotice, startProgram, trimMemory, waitForRuns, Xdp } = exported;
   const { Sessions, StreamPump, signEcdsa, stampFiles, verifyImage, ZoneCompiler } = exported;
-  const { createMemoryFile, detachLink, emptyLink, IcmpSocket, readRecords, syncFiles } = exported;
+  const { createMemoryFile, detachLink, emptyLink, IcmpSocket, readRecords } = exported;
   const { sendDatagram } = exported;
 
   if (
@@ -109,7 +109,6 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
     typeof startProgram !== "function" ||
     typeof stampFiles !== "function" ||
     typeof readRecords !== "function" ||
-    typeof syncFiles !== "function" ||
     typeof ZoneCompiler !== "function" ||
     typeof verifyImage !== "function" ||
     typeof waitForRuns !== "function" ||
@@ -146,7 +145,6 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
       startProgram,
       stampFiles,
       readRecords,
-      syncFiles,
       ZoneCompiler,
       waitForRuns,
       Xdp,

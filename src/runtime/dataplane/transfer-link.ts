@@ -19,7 +19,6 @@ import type { Repointed } from "../../base/common/chain-end.ts";
 import type { Fault } from "../../base/common/faults.ts";
 import type { SentPages } from "../../base/common/packed-map.ts";
 import type { ListChanges } from "../../base/common/sorted-list.ts";
-import type { ReceivedValue } from "../../dns/zone/received.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import type { ZoneHeader } from "../../serving/table/table-image.ts";
 import type { NotifyTask } from "../../serving/transfer/notify.ts";
@@ -27,6 +26,7 @@ import type { SentSerial } from "../../serving/transfer/sent-serials.ts";
 import type { ChangeResult } from "../../state/documents/documents.ts";
 import type { UpstreamStatus } from "../../state/documents/upstreams.ts";
 import type { Progress, StoredChange, Unserved } from "../../state/store/progress.ts";
+import type { ZoneVersion } from "../../state/store/saved-zones.ts";
 import type { Result, Transaction } from "../../state/store/transaction.ts";
 import type { Remote, Steering } from "../../steering/resource/types.ts";
 import type { AliasRecords, TransferWanted, WantedZone } from "./transfer-wanted.ts";
@@ -48,15 +48,15 @@ export const COPY_LINE = "copies of secondary zones";
 export const SENT_LINE = "sent serials";
 export type AskSent = (zones: readonly string[]) => Promise<readonly SentSerial[]>;
 
-/** Asks a voter (a voting server of the cluster) for a piece of the file of a secondary zone. */
+/** Asks a voter (a voting server of the cluster) for a piece of a saved secondary zone. */
 export interface CopyQuestion {
   readonly kind: "secondary-copy";
   readonly apex: string;
-  /** Offset in the file: the octets received so far. */
+  /** The octets received so far. */
   readonly at: number;
-  /** The id of the file, as returned with the first piece. */
-  readonly fileId?: string;
-  /** A voter that lacks the file must not ask other voters for it. */
+  /** The id of the version, as returned with the first piece. */
+  readonly versionId?: number;
+  /** A voter that lacks the zone must not ask other voters for it. */
   readonly isLast?: true;
 }
 
@@ -77,7 +77,7 @@ export type TransferOrder =
     }
   /** A table was published. */
   | { readonly kind: "published" }
-  /** These files belong to no zone any more. Sent after their zones were removed. */
+  /** These saved zones belong to no zone any more. Sent after their zones were removed. */
   | { readonly kind: "forget"; readonly files: readonly string[] }
   /** Reply to `check`: all faults of the zone, or null if it could not be checked. */
   | { readonly kind: "checked"; readonly id: number; readonly faults: readonly Fault[] | null }
@@ -177,14 +177,12 @@ export interface SecondarySummary {
 export type TransferReport =
   /** Acknowledges an order: its zones are known, and the published table has been seen. */
   | { readonly kind: "seen" }
-  /** Asks whether the zone received as `text` is valid, and may replace its file. */
+  /** Asks whether a received version is valid, and may replace the saved one. */
   | {
       readonly kind: "check";
       readonly id: number;
       readonly apex: string;
-      readonly text: ReceivedText;
-      /** The records of the text, if they need not be scanned. */
-      readonly value?: ReceivedValue | undefined;
+      readonly version: ZoneVersion;
     }
   /** A client that may transfer the zone was refused, because the zone has steered names. */
   | { readonly kind: "steered-refused"; readonly apex: string; readonly client: string }
@@ -194,14 +192,12 @@ export type TransferReport =
   | { readonly kind: "basis"; readonly id: number; readonly apex: string }
   /** Before an IXFR: asks whether the table has the version that the differences build on. */
   | { readonly kind: "served"; readonly id: number; readonly apex: string }
-  /** Compile the zone from its file, or from `unsaved` if the file could not be written. */
-  | {
-      readonly kind: "zone-written";
-      readonly apex: string;
-      readonly unsaved?: Uint8Array;
-      /** The result of that compilation, if it can be used. */
-      readonly edit?: ReceivedEdit;
-    }
+  /** These secondary zones have new saved versions, which are to be compiled. */
+  | { readonly kind: "zones-saved"; readonly apexes: readonly string[] }
+  /** This version could not be saved, and is to be compiled from memory. */
+  | { readonly kind: "zone-unsaved"; readonly apex: string; readonly version: ZoneVersion }
+  /** A difference is saved. If `edit` cannot be used, the zone is to be compiled. */
+  | { readonly kind: "zone-edited"; readonly apex: string; readonly edit: ReceivedEdit }
   /** Reply to the action `flush`. `reason` is null on success. */
   | { readonly kind: "flushed"; readonly apex: string; readonly reason: string | null }
   /** The answer to the action `report`. */
@@ -280,9 +276,6 @@ export interface ReceivedEdit {
   /** With the changed segments only, and without the ids of its policies. */
   readonly built: BuiltZone;
 }
-
-/** The master file of a received zone: its path, or its octets if it could not be written. */
-export type ReceivedText = string | Uint8Array;
 
 /** The status of one secondary zone. Times are Unix time in milliseconds. */
 export interface SecondaryStatus {

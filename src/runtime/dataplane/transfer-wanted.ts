@@ -62,7 +62,7 @@ export interface WantedKey {
 export interface WantedZone {
   /** Absolute, lower case, text. */
   readonly apex: string;
-  /** The zone's file. For a secondary, this holds the received copy. */
+  /** The zone's file. For a secondary, the path of its saved version. */
   readonly file: string;
   readonly transfer: ZoneTransfer;
   /** Whether some of its names are steered. */

@@ -17,7 +17,7 @@ import { stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
 import { openRegular } from "../../base/system/file.ts";
-import { beginFile, replaceFile, writePieces, writeRevocably } from "./write-file.ts";
+import { beginFile, replaceFile, writePieces } from "./write-file.ts";
 
 export interface StateSchema<T> {
   /** In bytes. A larger file counts as damaged. */
@@ -26,11 +26,6 @@ export interface StateSchema<T> {
   readonly indent?: number;
   /** A background write adds spaces, as room to grow: on a full disk it overwrites the file in place. */
   readonly isPadded?: boolean;
-  /**
-   * Set if an older version of the file is harmless. `write` then does not wait until the rename is
-   * on disk.
-   */
-  readonly mayLag?: boolean;
   /** Gets any JSON value, and may throw. It ignores unknown keys. */
   readonly parse: (document: unknown) => Parsed<T>;
 }
@@ -104,8 +99,7 @@ export function defineStateFile<T>(name: string, schema: StateSchema<T>): StateF
     write(folder, document) {
       const path = join(folder, name);
       preserveUnread(path);
-      if (schema.mayLag) writeRevocably(path, encode(document));
-      else writePieces(path, [encode(document)]);
+      writePieces(path, [encode(document)]);
     },
     async writeInBackground(folder, document) {
       const path = join(folder, name);

@@ -8,7 +8,6 @@
  */
 import {
   closeSync,
-  existsSync,
   fchmodSync,
   fchownSync,
   fsyncSync,
@@ -170,22 +169,6 @@ export function writePieces(
   try {
     for (const piece of pieces) writer.write(piece);
     writer.commit();
-  } finally {
-    writer.discard();
-  }
-}
-
-/**
- * Like `writePieces`, but without syncing the folder, so a power failure may bring the old file
- * back. That saves half of the waiting. A new file replaces nothing and is not synced at all, so a
- * power failure may leave it empty.
- */
-export function writeRevocably(file: string, content: Uint8Array): void {
-  const writer = beginFile(file);
-  try {
-    writer.write(content);
-    if (existsSync(file)) writer.finish();
-    writer.commitUnsynced();
   } finally {
     writer.discard();
   }

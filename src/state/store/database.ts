@@ -85,11 +85,15 @@ export function openForReading(stateFolder: string, name = STORE_FILE): Connecti
   }
 }
 
-/** Creates the file if there is none. `isDurable`: each transaction is forced to disk. */
+/**
+ * Creates the file if there is none. `isDurable`: each transaction is forced to disk. `tablesSql` is for
+ * a file with other tables than those of the store.
+ */
 export function openForWriting(
   stateFolder: string,
   isDurable: boolean,
   name = STORE_FILE,
+  tablesSql?: string,
 ): Connection {
   const path = join(stateFolder, name);
   createPrivately(path);
@@ -103,7 +107,9 @@ export function openForWriting(
 
     // If a store was lost, its readers must see the new file as a reset.
     const resets = existsSync(join(stateFolder, STORE_USED_FILE)) ? Date.now() : 0;
-    connection.atomically("IMMEDIATE", () => createTables(connection, resets));
+    connection.atomically("IMMEDIATE", () =>
+      createTables(connection, tablesSql ?? formatStoreSql(resets)),
+    );
     return connection;
   } catch (error) {
     connection.close();
@@ -144,13 +150,16 @@ function createPrivately(path: string): void {
   }
 }
 
-function createTables({ sql, exec }: Connection, resets: number): void {
+function createTables({ sql, exec }: Connection, tablesSql: string): void {
   // Another process may have been faster.
   if (sql("PRAGMA user_version").get()!["user_version"] === FORMAT) return;
-  exec(`${formatRowsTableSql("rows", 0)};
+  exec(`${tablesSql}; PRAGMA user_version = ${FORMAT}`);
+}
+
+function formatStoreSql(resets: number): string {
+  return `${formatRowsTableSql("rows", 0)};
     CREATE TABLE head (version INTEGER, digest INTEGER, resets INTEGER, position INTEGER);
-    INSERT INTO head VALUES (0, 0, ${resets}, 0);
-    PRAGMA user_version = ${FORMAT}`);
+    INSERT INTO head VALUES (0, 0, ${resets}, 0)`;
 }
 
 /**

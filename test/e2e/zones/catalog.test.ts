@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** RFC 9432 over sockets: catalogs of BIND, of Knot and from a file, and the zones that they list. */
 import assert from "node:assert/strict";
-import { existsSync, statSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { test } from "node:test";
 import type { BoundAddress } from "../../../src/base/system/address.ts";
 import {
@@ -24,6 +24,7 @@ import {
   startKnotProducer,
 } from "../../support/peers/producers.ts";
 import { freePort } from "../../support/ports.ts";
+import { findSavedZone, savedPath } from "../../support/zones/saved-zones.ts";
 
 /** −1 for an empty NOERROR, else the RCODE: 5 is REFUSED, nobody has such a zone. */
 async function codeOf(server: { readonly v4: BoundAddress }, name: string): Promise<number> {
@@ -47,7 +48,7 @@ async function isOpen({ v4 }: { readonly v4: BoundAddress }, zone: string): Prom
   return reply!.rcode === 0;
 }
 
-const kept = (site: Site, zone: string): string => site.path(`state/zones/${zone}zone`);
+const kept = (site: Site, zone: string): string => savedPath(site.path("state"), zone);
 const zoneOf = async (server: TestDaemon, zone: string) =>
   (await server.api(`/api/v1/zones/${zone}`)).body;
 const WWW = zoneText(1, "www A 192.0.2.1");
@@ -98,7 +99,7 @@ test("BIND: members are fetched, added and removed, and a broken catalog changes
   bind.write({ "catalog.example": catalogText(4, "b.zones PTR two.example.") });
   await isGone(second, "one.example.");
   assert.equal(await codeOf(second, "www.two.example."), 0);
-  await until("what was kept of it is gone", () => !existsSync(kept(site, "one.example.")));
+  await until("what was kept of it is gone", () => !findSavedZone(kept(site, "one.example.")));
 
   await bind.stop();
   await second.stop();
@@ -175,15 +176,15 @@ longTest(
     assert.match(server.stderr(), /groups without settings/);
 
     const files = ["one", "two", "three"].map((zone) => kept(site, `${zone}.example.`));
-    const inodes = (): number[] => files.map((file) => statSync(file).ino);
-    const before = inodes();
+    const listVersions = (): number[] => files.map((file) => findSavedZone(file)!.id);
+    const before = listVersions();
     knot.list({ ...members, "one.example": null, "two.example": "public" });
     await until("the groups are others", async () => (await open()).join() === "false,true,false");
 
     configure(["127.0.0.0/8"]);
     server.child.kill("SIGHUP");
     await until("the reload is in force", async () => (await open()).join() === "true,true,true");
-    assert.deepEqual(inodes(), before, "nothing was fetched again");
+    assert.deepEqual(listVersions(), before, "nothing was fetched again");
 
     knot.list({ "two.example": "public", "four.example": "public" });
     await isGone(server, "one.example.");
@@ -261,10 +262,10 @@ test("a catalog from a file fetches its members, and handles clashes, coo and it
     return faults.some((line: string) => line.includes("CONFIG_ZONES_REMOVED"));
   });
   assert.equal(await codeOf(server, "www.one.example."), 0);
-  assert.ok(existsSync(kept(site, "one.example.")));
+  assert.ok(findSavedZone(kept(site, "one.example.")));
   await server.api("/api/v1/reload", "POST");
   await isGone(server, "one.example.");
-  await until("what was kept is gone", () => !existsSync(kept(site, "one.example.")));
+  await until("what was kept is gone", () => !findSavedZone(kept(site, "one.example.")));
 
   // The same for a version of the catalog itself.
   list("new", 3, ...["a", "b", "c"].map((name) => `${name}.zones PTR ${name}.example.`));

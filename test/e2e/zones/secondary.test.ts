@@ -4,7 +4,7 @@
  * has a zone of each story, with a primary of its own.
  */
 import assert from "node:assert/strict";
-import { readFileSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { type TestContext, test } from "node:test";
 import { composeMessage } from "../../../src/dns/protocol/compose.ts";
@@ -28,6 +28,7 @@ import {
   startPrimary,
 } from "../../support/peers/primaries.ts";
 import { freePort } from "../../support/ports.ts";
+import { readSavedText, savedPath } from "../../support/zones/saved-zones.ts";
 import { recordOf } from "../../support/zones/transfers.ts";
 
 const SECRET =
@@ -178,10 +179,10 @@ test("zones of other primaries are transferred, served and saved", async (t) => 
   );
 
   const noNsd = missing("nsd");
-  const kept = site.path("state/zones/strict.example.zone");
-  await t.test("a transferred zone is saved as a master file", { skip: noNsd }, async () => {
+  const kept = savedPath(site.path("state"), "strict.example.");
+  await t.test("a transferred zone is saved", { skip: noNsd }, async () => {
     await serves("a.strict", "192.0.2.7");
-    const file = readFileSync(kept, "utf8");
+    const file = readSavedText(kept)!;
     assert.match(
       file,
       /^strict\.example\. 300 IN SOA ns1\.strict\.example\. hostmaster\.strict\.example\. 7 /,
@@ -204,7 +205,7 @@ test("zones of other primaries are transferred, served and saved", async (t) => 
       assert.match(error, /^the received zone has errors: ZONE_STRICT/);
       assert.ok((await server.metrics()).get("azimuth_transfers_in_unsound_total")! > 0);
       assert.equal(await addressOf(server, "a.strict.example."), "0 192.0.2.7");
-      assert.match(readFileSync(kept, "utf8"), /a\.strict\.example\. 300 IN A 192\.0\.2\.7\n/);
+      assert.match(readSavedText(kept)!, /a\.strict\.example\. 300 IN A 192\.0\.2\.7\n/);
     },
   );
 

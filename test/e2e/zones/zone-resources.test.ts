@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Zones that are made, changed and deleted by API, beside those of the files. */
 import assert from "node:assert/strict";
-import { readdirSync } from "node:fs";
 import { request } from "node:http";
 import { test } from "node:test";
 import { Rcode } from "../../../src/dns/protocol/iana.ts";
 import { openStoreReader } from "../../../src/state/store/reader.ts";
+import { listSavedApiZones } from "../../../src/state/store/saved-zones.ts";
 import {
   createSite,
   startTestDaemon,
@@ -196,7 +196,7 @@ test("zones can be created, changed and deleted by API", async (t) => {
       assert.ok(await has("new.one.example"));
       await until(
         "the copy is removed",
-        () => readdirSync(other.path("state/zones/api")).length === 0,
+        () => listSavedApiZones(other.path("state/zones")).length === 0,
       );
       const bare = await second.api(ZONES, "POST", { zone: "bare.example" });
       assert.deepEqual([bare.status, bare.body.errors[0].field], [422, "nameservers"]);

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A large secondary zone that follows its primary by differences: kills, damage, and a rollback. */
+/** A large secondary zone that follows its primary by differences: kills, damage, and a full disk. */
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { appendFileSync, readFileSync, rmSync, statSync, truncateSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { soaSerial } from "../../../src/dns/zone/serial.ts";
 import { SAVED_TABLE_NAME } from "../../../src/runtime/dataplane/saved/saved-name.ts";
 import { fetchZone } from "../../../src/runtime/net/zone-client.ts";
 import { recordKey } from "../../../src/serving/transfer/difference.ts";
 import type { TransferRecord } from "../../../src/serving/transfer/receive.ts";
+import { readSavedPiece } from "../../../src/state/store/saved-zones.ts";
 import { createSite, httpRequest, startProcess, until } from "../../support/daemon.ts";
 import { askUdp } from "../../support/daemon-client.ts";
 import { skipUnlessLong } from "../../support/long.ts";
@@ -20,10 +21,19 @@ import {
   stepOfLines,
   versionLines,
 } from "../../support/zones/changing-zone.ts";
+import { findSavedZone, savedPath } from "../../support/zones/saved-zones.ts";
 import { startStepPrimary } from "../../support/zones/step-primary.ts";
 import { APEX } from "../../support/zones/transfers.ts";
 
 const noPrlimit = spawnSync("prlimit", ["--version"]).status !== 0 && "needs prlimit";
+
+/** Each difference of these tests is one piece. */
+function countDifferences(file: string): number {
+  const { id, size, baseSize } = findSavedZone(file)!;
+  let count = 0;
+  for (let at = baseSize; at < size; at += readSavedPiece(file, id, at)!.length) count += 1;
+  return count;
+}
 
 /** Starts a secondary and a mock IXFR primary, with helpers to publish and verify versions. */
 async function createStory(t: TestContext, signing: Signing) {
@@ -70,11 +80,11 @@ async function createStory(t: TestContext, signing: Signing) {
     await primary.notify(port);
     await serves();
   };
-  const file = site.path("state/zones/example.org.zone");
+  const file = savedPath(site.path("state"));
   const story = {
     ...{ primary, port, site, file, fetch, serves, publish, change },
     server: await startProcess(site),
-    differences: () => readFileSync(file, "utf8").match(/^;;end /gm)?.length ?? 0,
+    differences: () => countDifferences(file),
     wholeTransfers: () => primary.asked.filter((type) => type === "AXFR").length,
     status: async () => (await httpRequest(`${story.server.url}/api/v1/zones/example.org`)).body,
     /** With nothing but the received zone and its timers left. */
@@ -93,7 +103,7 @@ async function createStory(t: TestContext, signing: Signing) {
 
 test("IXFR differences of a signed zone are served, passed on and saved", async (t) => {
   const story = await createStory(t, "nsec3");
-  const { primary, file, change, serves, differences } = story;
+  const { primary, change, serves, differences } = story;
 
   await t.test("nothing is compiled, and further secondaries get the same steps", async () => {
     await change("new", "A 192.0.2.1");
@@ -119,36 +129,24 @@ test("IXFR differences of a signed zone are served, passed on and saved", async 
     assert.deepEqual([differences(), story.wholeTransfers()], [4, 1]);
   });
 
-  await t.test(
-    "a partly written difference is ignored, and the next version is saved in full",
-    async () => {
-      await story.kill();
-      appendFileSync(file, `;;IXFR-difference at ${statSync(file).size} from 5 to 6\n;= h1.exa`);
-      await story.start();
-      await serves();
-      await change("h6");
-      assert.deepEqual([differences(), story.wholeTransfers()], [0, 1]);
-    },
-  );
-
-  await t.test("a file that lacks its last difference is fetched again", async () => {
-    await change("h7");
-    const { size } = statSync(file);
-    await change("h8");
+  await t.test("a zone whose file is damaged is fetched again", async () => {
     await story.kill();
-    truncateSync(file, size);
+    for (const ending of ["", "-wal"])
+      writeFileSync(story.site.path(`state/zones/secondary.db${ending}`), "damage".repeat(2000));
     await story.start();
     await serves();
+    await change("h6");
+    assert.deepEqual([differences(), story.wholeTransfers()], [1, 2]);
   });
 
   await t.test(
-    "saving recovers after the disk has accepted only part of a difference",
+    "saving recovers after the disk has refused a difference",
     { skip: skipUnlessLong || noPrlimit },
     async () => {
       const limit = (size: number | string) =>
         execFileSync("prlimit", [`--pid=${story.server.child.pid}`, `--fsize=${size}:`]);
       await change("h10");
-      limit(statSync(file).size + 100);
+      limit(4096);
       await change(
         "big",
         ...[..."abcdefghijklmnopqrstuvwxyz"].map((one) => `TXT ${one.repeat(250)}`),

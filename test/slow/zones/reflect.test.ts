@@ -13,6 +13,7 @@ import { isLong, longTest } from "../../support/long.ts";
 import { findDaemon, stopDaemon } from "../../support/peers/peers.ts";
 import { freePort } from "../../support/ports.ts";
 import { runVerb } from "../../support/verbs.ts";
+import { readSavedText, savedPath } from "../../support/zones/saved-zones.ts";
 
 const SUBNETS = [undefined, "203.0.113.0/24", "198.51.0.0/17", "192.0.2.7/32", "2001:db8:7::/48"];
 
@@ -178,11 +179,10 @@ test("a record that is added by command is served, explained, transferred and ex
     const addresses = await ask(server.v4, "who.a.test.", "A", "203.0.113.0/24");
     assert.deepEqual(addresses, ["127.0.0.1", "203.0.113.0"]);
 
-    const saved = await until(
-      "it is saved",
-      () => globSync(secondary.path("state/**/a.test.zone"))[0],
+    const saved = await until("it is saved", () =>
+      readSavedText(savedPath(secondary.path("state"), "a.test.")),
     );
-    assert.match(readFileSync(saved, "utf8"), /^who\.a\.test\. \d+ IN TYPE65453 \\# 2 0405$/m);
+    assert.match(saved, /^who\.a\.test\. \d+ IN TYPE65453 \\# 2 0405$/m);
   });
 
   await t.test("an export contains the record", async () => {

@@ -2,7 +2,7 @@
 /** Zones of a running server that change their role, and secondaries on a disk that takes nothing. */
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdirSync, readFileSync, rmSync, statfsSync } from "node:fs";
+import { mkdirSync, rmSync, statfsSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { Rcode } from "../../../src/dns/protocol/iana.ts";
 import {
@@ -15,6 +15,7 @@ import {
 import { ask, askUdp } from "../../support/daemon-client.ts";
 import { longTest } from "../../support/long.ts";
 import { dynamicZone, UPDATE_SECRET } from "../../support/zones/dynamic-zone.ts";
+import { findSavedZone, readSavedText, savedPath } from "../../support/zones/saved-zones.ts";
 import { startSimplePrimary } from "../../support/zones/simple-primary.ts";
 
 const ROLES = [
@@ -188,7 +189,6 @@ test("secondaries follow their primary on a full and on a read-only disk", async
   spawnSync("dd", ["if=/dev/zero", `of=${disk}/filling`, "bs=4k"]);
   assert.equal(statfsSync(disk).bavail, 0);
   await staysUp();
-  // More than the writer buffers, so that a write fails in the middle of the transfer.
   const bulk = Array.from({ length: 2000 }, (_, i) => `t${i}.@ 60 TXT ${"x".repeat(130)}`);
   primary.lines = () => [`www.@ 60 A 198.51.100.${primary.serial}`, ...bulk];
   primary.serial = 11;
@@ -206,9 +206,9 @@ test("secondaries follow their primary on a full and on a read-only disk", async
 
   execFileSync("mount", ["-o", "remount,rw", disk]);
   for (const name of ["a", "b"]) {
-    const saved = () => JSON.parse(readFileSync(`${disk}/${name}.example.json`, "utf8")).serial;
-    await until("it is saved", () => saved() === 12);
-    assert.match(readFileSync(`${disk}/${name}.example.zone`, "utf8"), /198\.51\.100\.12\n/);
+    const file = savedPath(site.path("state"), `${name}.example.`);
+    await until("it is saved", () => findSavedZone(file)?.timers.serial === 12);
+    assert.match(readSavedText(file)!, /198\.51\.100\.12\n/);
   }
   const restarts = [...(await server.metrics())].filter(([name]) => /thread_restarts/.test(name));
   assert.ok(restarts.length > 0 && restarts.every(([, count]) => count === 0), String(restarts));

@@ -32,6 +32,7 @@ import type {
 import type { TransferWanted, WantedZone } from "../../../src/runtime/dataplane/transfer-wanted.ts";
 import type { TransferData } from "../../../src/runtime/threads/messages.ts";
 import type { BuiltZone } from "../../../src/serving/table/build/build-zone.ts";
+import type { ZoneVersion } from "../../../src/state/store/saved-zones.ts";
 import type { ZoneTransfer } from "../../../src/steering/resource/types.ts";
 import { parse } from "../daemon-client.ts";
 import { workerEntry } from "../program.ts";
@@ -76,8 +77,8 @@ interface Answer {
   readonly stalled: boolean;
 }
 
-/** What control says of a text that is to be checked: its faults, or nothing at all. */
-export type Judge = (text: string) => readonly Fault[] | null | "silence";
+/** What control says of a version that is to be checked: its faults, or nothing at all. */
+export type Judge = (version: ZoneVersion, apex: string) => readonly Fault[] | null | "silence";
 
 /** No compilers here: the thread is to see for itself. */
 const NOBODY: Judge = () => null;
@@ -204,7 +205,7 @@ async function begin(
       control.port1.postMessage({ kind: "served", id, isServed: true } satisfies TransferOrder);
     }
     if (report.kind !== "check") return;
-    const faults = typeof report.text === "string" ? judge(report.text) : null;
+    const faults = judge(report.version, report.apex);
     if (faults === "silence") return;
     control.port1.postMessage({ kind: "checked", id: report.id, faults } satisfies TransferOrder);
   });

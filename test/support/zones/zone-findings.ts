@@ -202,7 +202,6 @@ export const CASES: Record<
   ZONE_STEERED_TYPE: "is refused in the configuration",
   DNSSEC_BUDGET: "is about the configuration",
   DNSSEC_TIMES: "is about the configuration",
-  ZONE_DIFFERENCES: "is about the state folder",
   ZONE_STORE_UNREADABLE: "is about the state folder",
   ZONE_AWAITS_REVISION: "is about a cluster",
   DNSSEC_NOT_RECEIVED: "is about a cluster",

@@ -6,8 +6,9 @@ import { test } from "node:test";
 import { migrate } from "../../../src/migrations/migrate.ts";
 import { needsMigration } from "../../../src/state/files/format.ts";
 import { createFolder } from "../../support/control.ts";
+import { findSavedZone, savedPath } from "../../support/zones/saved-zones.ts";
 
-const OLD_TIMERS = JSON.stringify({ serial: 1, baseSize: 10, size: 20, latest: { serial: 2 } });
+const OLD_TIMERS = JSON.stringify({ confirmedAt: 1, expiresAt: 2 });
 
 function createOldFolder(t) {
   const { folder, write } = createFolder(t);
@@ -22,10 +23,11 @@ test("a folder may be a link to another disk", async (t) => {
   const zones = mkdtempSync("/dev/shm/azimuth-unit-");
   t.after(() => rmSync(zones, { recursive: true }));
   writeFileSync(join(zones, "a.json"), OLD_TIMERS);
+  writeFileSync(join(zones, "a.zone"), "a. 60 IN SOA ns. host. 7 1 1 1 1\n");
   symlinkSync(zones, join(folder, "zones"));
 
   await run();
-  assert.equal(JSON.parse(readFileSync(join(zones, "a.json"), "utf8")).serial, 2);
+  assert.equal(findSavedZone(savedPath(folder, "a."))!.timers.expiresAt, 2);
   const [copy] = globSync(join(folder, "before-upgrade-*/zones/a.json"));
   assert.equal(readFileSync(copy, "utf8"), OLD_TIMERS);
 });

@@ -80,7 +80,8 @@ export async function admit(ledger: Ledger, demand: Demand): Promise<number | nu
 
   const slot = await awaitTurn(ledger, demand);
   // Small work may use half of the reserve, so a full server can still be changed.
-  const measureOwnRoom = () => measureRoom() + (need < LARGE_NEED ? measureReserve(ledger) / 2 : 0);
+  const measureOwnRoom = () =>
+    measureRoomFor(ledger, demand) + (need < LARGE_NEED ? measureReserve(ledger) / 2 : 0);
   // A job that begins before garbage is collected may reach the limit before it can be stopped.
   const isLargeJob = stage === "job" && need >= LARGE_NEED && !demand.isUrgent;
   const wanted = isLargeJob ? JOB_MARGIN * need : needMin;
@@ -94,6 +95,15 @@ export async function admit(ledger: Ledger, demand: Demand): Promise<number | nu
   const shortage = createShortage(needMin, measureOwnRoom());
   release(ledger, slot);
   throw shortage;
+}
+
+/**
+ * Returns the room for work that begins. Thousands of transfers may begin in a second, with no need
+ * yet. The last measurement of the main thread is enough for them.
+ */
+export function measureRoomFor(ledger: Ledger, { stage, need }: Demand): number {
+  if (stage !== "transfer" || need > 0) return measureRoom();
+  return ledger.readFigure("available") - measureReserve(ledger);
 }
 
 export function release(ledger: Ledger, slot: number | null): void {

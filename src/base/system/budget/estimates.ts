@@ -40,6 +40,9 @@ export const estimateBuild = ({ records, octets }: Volume): number => 130 * reco
 export const estimateRebuild = ({ records, octets }: Volume): number =>
   Math.max(450 * records, 6 * octets);
 
+/** The most that the addon takes to build a secondary zone from its wire form. */
+export const estimateWireBuild = (wireOctets: number): number => 12 * wireOctets;
+
 /** An incoming transfer of a whole zone, with its build. */
 export const estimateTransfer = (zone: Volume): number =>
   estimateBuild(zone) + 50 * zone.records + 3 * zone.octets;

@@ -15,6 +15,7 @@ import {
   awaitCollection,
   type Demand,
   LARGE_NEED,
+  measureRoomFor,
   measureUnreserved,
   release,
   reserve,
@@ -127,7 +128,9 @@ class Attempt implements RunningWork {
   readonly #ledger: Ledger;
   readonly #order: WorkOrder;
   readonly #stop = new AbortController();
-  readonly signal: AbortSignal;
+  readonly signal = this.#stop.signal;
+  /** The memory guard has stopped the work. */
+  #isStopped = false;
   /** The estimate in octets, which `grow` may raise. */
   need: number;
   #slot: number | null = null;
@@ -143,8 +146,6 @@ class Attempt implements RunningWork {
     this.#order = order;
     this.#runsAlone = order.runsAlone === true;
     this.need = order.need;
-    const { signal } = this.#stop;
-    this.signal = order.signal === undefined ? signal : AbortSignal.any([signal, order.signal]);
   }
 
   async begin(): Promise<void> {
@@ -154,7 +155,7 @@ class Attempt implements RunningWork {
     this.#runsAlone ||= (setback?.ends ?? 0) > 0;
 
     this.#slot = await admit(this.#ledger, { ...this.#order, runsAlone: this.#runsAlone });
-    this.#roomAtStart = measureRoom();
+    this.#roomAtStart = measureRoomFor(this.#ledger, this.#order);
     this.#hasBegun = true;
     if (name !== undefined) this.rename(name);
   }
@@ -162,8 +163,15 @@ class Attempt implements RunningWork {
   async run<T>(work: (running: RunningWork) => Promise<T>): Promise<T> {
     await this.begin();
     // The memory guard sends "stop". `#toTotalShortage` later replaces the zeros with real sizes.
-    const stop = (): void => this.#stop.abort(createShortage(0, 0));
-    const removeListener = onSignal("stop", stop);
+    const removeListener = onSignal("stop", () => {
+      this.#isStopped = true;
+      this.#stop.abort(createShortage(0, 0));
+    });
+    // `AbortSignal.any` would leave weak references, which burden the garbage collector.
+    const { signal } = this.#order;
+    const abort = (): void => this.#stop.abort(signal!.reason);
+    if (signal?.aborted) abort();
+    signal?.addEventListener("abort", abort);
 
     try {
       return await work(this);
@@ -171,6 +179,7 @@ class Attempt implements RunningWork {
       throw this.#toTotalShortage(error);
     } finally {
       removeListener();
+      signal?.removeEventListener("abort", abort);
       this.end();
     }
   }
@@ -235,7 +244,7 @@ class Attempt implements RunningWork {
   #toTotalShortage(error: unknown): unknown {
     const room = this.#roomAtStart;
     // Work that was stopped has needed at least all the room that it began with.
-    if (this.#stop.signal.aborted) return createShortage(room, room);
+    if (this.#isStopped) return createShortage(room, room);
 
     const refusal = findRefusal(error);
     if (refusal?.kind !== "shortage" || this.#isRefusedBySetback) return error;

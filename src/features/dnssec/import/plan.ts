@@ -8,6 +8,7 @@
  *   M2  The CDS records ask the parent for nothing that the former signer has not asked for.
  *   M3  The serial is above that of the former signer.
  */
+
 import { sameOctets } from "../../../base/common/octets.ts";
 import { Type } from "../../../dns/protocol/iana.ts";
 import { nameFromText } from "../../../dns/protocol/names.ts";
@@ -23,6 +24,8 @@ import {
 } from "../../../serving/sign/key-state.ts";
 import { dateText } from "../../../serving/sign/key-status.ts";
 import { SERIAL_STEP } from "../../../serving/sign/windows.ts";
+import { peekSavedZone } from "../../../state/store/saved-zones.ts";
+import { isSecondary } from "../../../steering/resource/roles.ts";
 import { DEFAULT_SIGNING } from "../../../steering/resource/signing.ts";
 import type { Zone } from "../../../steering/resource/types.ts";
 import type { ImportDocument } from "../schemas.ts";
@@ -184,7 +187,9 @@ function findConflict({ keys, rdatasOf }: Served, zone: Zone | undefined): strin
 }
 
 function findSourceSerial({ apex, zone, servedSerial }: Destination): number | null {
-  return servedSerial ?? (zone?.file ? readSourceSerial(nameFromText(apex)!, zone.file) : null);
+  if (servedSerial !== null || !zone?.file) return servedSerial;
+  if (isSecondary(zone)) return peekSavedZone(zone.file)?.timers.serial ?? null;
+  return readSourceSerial(nameFromText(apex)!, zone.file);
 }
 
 /**

@@ -5,8 +5,8 @@
  */
 import type { MessagePort } from "node:worker_threads";
 import type { Fault } from "../../../base/common/faults.ts";
-import type { ReceivedValue } from "../../../dns/zone/received.ts";
-import type { ReceivedText, TransferOrder, TransferReport } from "../../dataplane/transfer-link.ts";
+import type { ZoneVersion } from "../../../state/store/saved-zones.ts";
+import type { TransferOrder, TransferReport } from "../../dataplane/transfer-link.ts";
 import type { ZoneBasis } from "../../dataplane/zone-change.ts";
 import { createPending } from "../../net/pending.ts";
 
@@ -15,7 +15,7 @@ export interface Asked {
   /**
    * Checks a received zone, and returns its faults. Warnings among them are no reason to refuse it.
    */
-  check(apex: string, text: ReceivedText, value?: ReceivedValue): Promise<readonly Fault[] | null>;
+  check(apex: string, version: ZoneVersion): Promise<readonly Fault[] | null>;
   /**
    * Returns the version that a change of the zone builds on, or the reason why there is none. It
    * waits for a compilation.
@@ -46,7 +46,7 @@ export function createQuestions(getControlPort: () => MessagePort | null): Quest
   };
   return {
     asked: {
-      check: (apex, text, value) => ask((id) => ({ kind: "check", id, apex, text, value })),
+      check: (apex, version) => ask((id) => ({ kind: "check", id, apex, version })),
       basisOf: (apex) => ask((id) => ({ kind: "basis", id, apex })),
       isServed: (apex) => ask((id) => ({ kind: "served", id, apex })),
     },

@@ -13,6 +13,7 @@ import { type Fault, fault, type Place } from "../../../base/common/faults.ts";
 import { isSubdomain, lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
 import { listSchemaKeys } from "../issues.ts";
 import { type Path, type PlaceOf, valueAt } from "../place.ts";
+import { buildSavedZonePath } from "../saved-path.ts";
 import { type ZoneFields, zoneFields } from "../schema/schema.ts";
 import type { ZoneDefaultsFields } from "../schema/schema-transfer.ts";
 import type { Dnssec } from "../signing.ts";
@@ -128,6 +129,8 @@ interface ZoneDecoding {
    * between threads.
    */
   sharedTransfer: ZoneTransfer | null;
+  /** The last row whose transfer settings had no fault. Rows that are written alike share both. */
+  last: { readonly fields: ZoneFields; readonly transfer: ZoneTransfer } | null;
 }
 
 /** A row of `zones` with a valid name. */
@@ -152,6 +155,7 @@ export function decodeZones(
     steers: [],
     rowKeys: new Map(),
     sharedTransfer: null,
+    last: null,
   };
   const { faults, steers, rowKeys } = decoding;
   const folderZones = indexFolderZones(options.foundZones, faults);
@@ -212,9 +216,12 @@ function decodeZone(row: ZoneRow, inFolder: FoundZone | undefined, decoding: Zon
 
   const usesDefaultTransfer =
     TRANSFER_KEYS.every((key) => fields[key] === undefined) && !fields.catalog;
-  const shared = usesDefaultTransfer ? decoding.sharedTransfer : null;
+  const alike = decoding.last?.fields === fields && !fields.catalog ? decoding.last.transfer : null;
+  const shared = usesDefaultTransfer ? decoding.sharedTransfer : alike;
+  const faultCount = options.transfer.faults.length;
   const transfer = shared ?? decodeTransferWithCatalog(row, strict, dnssec, options);
   if (usesDefaultTransfer) decoding.sharedTransfer = transfer;
+  if (options.transfer.faults.length === faultCount) decoding.last = { fields, transfer };
 
   const steered = compactNames(steers.map((steer) => steer.steered));
   // A catalog zone itself is not signed: its `dnssec` is for its members.
@@ -259,17 +266,6 @@ function buildFolderOnlyZones(
     zones.push(dnssec === undefined ? zone : { ...zone, dnssec });
   });
   return zones;
-}
-
-/**
- * Returns the file in which a secondary zone is saved. Characters that are unsafe in file names
- * become %xx.
- */
-export function buildSavedZonePath(folder: string, apex: string): string {
-  // The name must not begin with a dot, which would hide the file.
-  const stem = apex === "." ? "%2e" : apex.slice(0, -1);
-  const name = stem.replaceAll(/[^a-z0-9._-]/g, (c) => `%${c.charCodeAt(0).toString(16)}`);
-  return `${folder}/${name.startsWith(".") ? `%2e${name.slice(1)}` : name}.zone`;
 }
 
 /**

@@ -6,6 +6,7 @@
 
 import { append } from "../../../base/common/append.ts";
 import { type Fault, fault } from "../../../base/common/faults.ts";
+import { sameValue } from "../../../base/common/same-value.ts";
 import { type CountryHint, describeUnknownCountry } from "../country.ts";
 import { checkWithSchema, describeConfigValue, salvageValidPart } from "../issues.ts";
 import type { PlaceOf } from "../place.ts";
@@ -38,7 +39,14 @@ export function readSection<T>(
 
   // The parsed form of a zone's row that has only `file`. It is reused for all such rows.
   let fileOnlyRow: object | null = null;
+  // The last row of a zone without faults. Thousands of secondaries in a row may be written alike.
+  let last: { readonly row: unknown; readonly value: T } | null = null;
   for (const [id, row] of Object.entries(written)) {
+    if (last !== null && sameValue(last.row, row)) {
+      rows.set(id, last.value);
+      continue;
+    }
+
     const file = name === "zones" ? readSoleFileKey(row) : null;
     if (file !== null && fileOnlyRow !== null) {
       rows.set(id, { ...fileOnlyRow, file } as T);
@@ -58,6 +66,8 @@ export function readSection<T>(
     const value = result.value ?? salvageValidPart(sections[name], row, result.issues);
     if (value !== null && keyFaults.length === 0) rows.set(id, value as T);
     if (file !== null) fileOnlyRow = result.value;
+    const isSound = result.value !== null && result.faults.length === 0;
+    if (name === "zones" && isSound) last = { row, value: result.value as T };
   }
   return { rows, broken };
 }

@@ -8,7 +8,13 @@ import { createZoneTable, putZone } from "../../../../src/reconciler/core/zone-t
 import { NOTHING_DESIRED } from "../../../../src/steering/planning/state.ts";
 
 test("after a start, zones of the saved table are warnings until their files are read", () => {
-  const zone = (phase: string, inForce: boolean) => ({ phase, inForce, waiting: null, faults: [] });
+  const zone = (phase: string, inForce: boolean) => ({
+    zone: { transfer: { primaries: [] } },
+    phase,
+    inForce,
+    waiting: null,
+    faults: [],
+  });
   const zones = createZoneTable();
   putZone(zones, "a.", zone("loading", true) as never);
   putZone(zones, "b.", zone("loading", false) as never);

@@ -1,14 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { appendFileSync, existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fetchCopy, readCopyPiece } from "../../../../src/features/transfers/cluster-copies.ts";
 import { createSecondaries } from "../../../../src/features/transfers/secondaries.ts";
 import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
 import type { CopyQuestion } from "../../../../src/runtime/dataplane/transfer-link.ts";
+import { appendSavedDifference } from "../../../../src/state/store/saved-zones.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until, zoneText } from "../../../support/daemon.ts";
+import {
+  findSavedZone,
+  savedPath,
+  saveZone,
+  textOfVersion,
+  versionOfText,
+} from "../../../support/zones/saved-zones.ts";
 import { startSimplePrimary } from "../../../support/zones/simple-primary.ts";
 import { wantedZone } from "../../../support/zones/transfer-thread.ts";
 
@@ -19,9 +25,9 @@ const LARGE = zoneText(5, Array.from({ length: 20_000 }, (_, i) => `h${i} A 192.
 function createPair(t: TestContext, text: string, beforePiece = (_: CopyQuestion) => {}) {
   const { folder } = createFolder(t);
   const [original, copy] = ["original", "copy"].map((name) =>
-    wantedZone("example.org.", {}, { file: join(folder, `${name}.zone`) }),
+    wantedZone("example.org.", {}, { file: savedPath(folder, "example.org.", name) }),
   );
-  writeFileSync(original!.file, text);
+  saveZone(original!.file, versionOfText(text));
 
   const times = { refreshSecs: 60, retrySecs: 60, expireSecs: 86_400 };
   const timers = { serial: 5, times, confirmedAt: Date.now(), expiresAt: Date.now() + HOUR_MS };
@@ -35,26 +41,32 @@ function createPair(t: TestContext, text: string, beforePiece = (_: CopyQuestion
       return readCopyPiece(original!, timers, question);
     },
   };
-  const fetch = (zone = copy!) => fetchCopy(context as never, zone, new AbortController().signal);
+  const fetch = (zone = copy!) =>
+    fetchCopy(
+      context as never,
+      { zone, kept: { async writeAhead() {} } },
+      new AbortController().signal,
+    );
   return { original: original!.file, copy: copy!, timers, context, fetch };
 }
 
-test("one-file: a large zone is copied without what is appended meanwhile", async (t) => {
+test("one-version: a large zone is copied without what is appended meanwhile", async (t) => {
+  const difference = { serial: 6, wire: versionOfText("more 60 TXT a").wire };
   const pair = createPair(t, LARGE, ({ at }) => {
-    if (at > 0) appendFileSync(pair.original, "; more\n");
+    if (at > 0) appendSavedDifference(pair.original, findSavedZone(pair.original)!, difference);
   });
-  assert.equal((await pair.fetch())?.serial, 5);
-  assert.equal(readFileSync(pair.copy.file, "utf8"), LARGE);
+  const { timers, version } = (await pair.fetch())!;
+  assert.deepEqual(
+    [timers.serial, textOfVersion(version)],
+    [5, textOfVersion(versionOfText(LARGE))],
+  );
 });
 
-test("one-file: pieces of two versions are not mixed", async (t) => {
+test("one-version: pieces of two versions are not mixed", async (t) => {
   const pair = createPair(t, LARGE, ({ at }) => {
-    if (at === 0) return;
-    writeFileSync(`${pair.original}.next`, LARGE.replaceAll("2.1", "2.2"));
-    renameSync(`${pair.original}.next`, pair.original);
+    if (at > 0) saveZone(pair.original, versionOfText(LARGE.replaceAll("2.1", "2.2")));
   });
   await assert.rejects(pair.fetch(), /replaced/);
-  assert.ok(!existsSync(pair.copy.file));
 });
 
 test("same-expiry: a voter with a fast clock does not extend a zone's life or hand out an expired zone", async (t) => {
@@ -66,18 +78,17 @@ test("same-expiry: a voter with a fast clock does not extend a zone's life or ha
     const ahead = t.mock.method(Date, "now", () => now() + 5 * HOUR_MS);
     return askCopy(question).finally(() => ahead.mock.restore());
   };
-  assert.ok((await fetch())!.expiresAt <= Date.now() + HOUR_MS);
+  assert.ok((await fetch())!.timers.expiresAt <= Date.now() + HOUR_MS);
 
   timers.expiresAt -= HOUR_MS;
   assert.equal(await fetch(), null);
 });
 
-test("checked: a damaged file, another zone and other settings are refused", async (t) => {
-  const { copy, fetch } = createPair(t, zoneText(5, "www A nonsense"));
+test("checked: a zone with errors, another zone and other settings are refused", async (t) => {
+  const { copy, fetch } = createPair(t, zoneText(5, "@ CNAME other."));
   await assert.rejects(fetch(), /has errors/);
   assert.equal(await fetch({ ...copy, apex: "example.net." }), null);
   assert.equal(await fetch({ ...copy, dropsSignatures: true }), null);
-  assert.ok(!existsSync(copy.file));
 });
 
 test("S7: zones that wait behind a silent primary are copied once one of them has failed", async (t) => {
@@ -98,7 +109,9 @@ test("S7: zones that wait behind a silent primary are copied once one of them ha
   const secondaries = createSecondaries(context as never, () => null);
   t.after(() => secondaries.close());
 
-  const put = apexes.map((apex) => wantedZone(apex, { primaries: ["hidden"] }));
+  const put = apexes.map((apex) =>
+    wantedZone(apex, { primaries: ["hidden"] }, { file: savedPath("/nowhere", apex) }),
+  );
   secondaries.wanted({ removed: [], put, isWhole: true });
   await until("the last zone is asked for", () => asked.has(apexes.at(-1)!));
   assert.ok(!primary.asked.includes(`AXFR ${apexes.at(-1)}`));

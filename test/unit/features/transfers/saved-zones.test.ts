@@ -1,53 +1,119 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, rmSync } from "node:fs";
-import { test } from "node:test";
-import { APPENDABLE_SIZE_MIN } from "../../../../src/dns/zone/appended.ts";
-import { createSavedZones } from "../../../../src/features/transfers/saved-zones.ts";
+import { existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { APPENDABLE_SIZE_MIN, SavedZones } from "../../../../src/features/transfers/saved-zones.ts";
+import {
+  createZoneVersion,
+  PIECE_SIZE,
+  readSavedPiece,
+  readSavedVersion,
+} from "../../../../src/state/store/saved-zones.ts";
+import { closeSavedZones } from "../../../../src/state/store/saved-zones-file.ts";
 import { createFolder } from "../../../support/control.ts";
+import { savedPath } from "../../../support/zones/saved-zones.ts";
 
 const times = { refreshSecs: 2, retrySecs: 2, expireSecs: 15 };
-const timers = (serial: number, at: number) => ({
+const timers = (serial: number, at = 100) => ({
   serial,
   times,
   confirmedAt: at,
   expiresAt: at + 9,
 });
+const versionOf = (size: number) => createZoneVersion(new Uint8Array(size).map((_, i) => i % 251));
 
-test("K1, K2: failed writes give one warning and are retried later, the zone text first", (t) => {
-  const file = createFolder(t).write("a.zone", "old");
-  const zone = { apex: "a.", file };
-  const said: string[] = [];
-  const log = { warn: () => said.push("warning"), info: () => {} };
-  const kept = createSavedZones(log as never, (apex) => said.push(`saved ${apex}`));
-  kept.save(zone, timers(1, 100));
-  // A folder in the place of the new file refuses root, too.
-  mkdirSync(`${file}.new`);
-  kept.save(zone, timers(2, 200), Buffer.from("new"));
-  kept.save(zone, timers(2, 300));
-  kept.retry();
-  assert.deepEqual([kept.read(file), said], [timers(1, 100), ["warning"]]);
-  rmSync(`${file}.new`, { recursive: true });
-  kept.retry(true);
-  assert.deepEqual([kept.read(file), readFileSync(file, "utf8")], [timers(2, 300), "new"]);
-  assert.deepEqual([kept.unsavedText("a."), said], [null, ["warning", "saved a."]]);
+function create(t: TestContext, { folder, write } = createFolder(t)) {
+  const events: string[] = [];
+  const kept = new SavedZones({
+    log: { warn: () => events.push("warning"), info() {} } as never,
+    report: ({ kind, apex, apexes }) => events.push(`${kind} ${apex ?? apexes}`),
+    expectsMore: () => true,
+    onLost: (apex) => events.push(`lost ${apex}`),
+  });
+  t.after(() => kept.close());
+  const [a, b] = ["a.", "b."].map((apex) => ({ apex, file: savedPath(folder, apex) }));
+  return { folder, write, events, kept, a: a!, b: b! };
+}
+
+test("K2: zones that arrive together are saved and reported together", async (t) => {
+  const { events, kept, a, b } = create(t);
+  const version = versionOf(2 * PIECE_SIZE + 1);
+  kept.save(a, timers(1), version);
+  kept.save(b, timers(2), versionOf(10));
+  kept.save(b, timers(2, 200));
+  assert.deepEqual([events, kept.read(a.file)], [[], null]);
+
+  kept.flush();
+  assert.deepEqual([events, kept.read(b.file)], [["zones-saved a.,b."], timers(2, 200)]);
+  assert.deepEqual(readSavedVersion(a.file), version);
+  kept.forget([a.file]);
+  assert.deepEqual([kept.read(a.file), readSavedPiece(a.file, version.id, 0)], [null, null]);
 });
 
-test("K3: differences are appended only to an unchanged file, up to half its size", (t) => {
-  const file = createFolder(t).write("a.zone", "\n".repeat(APPENDABLE_SIZE_MIN));
-  const zone = { apex: "a.", file };
-  const open = () => createSavedZones({} as never, () => {});
-  const owner = Uint8Array.of(1, 0x61, 0);
-  const after = [{ owner, type: 65_280, ttl: 0, rdatas: [new Uint8Array(6000)] }];
-  const difference = { from: 1, to: 2, changes: [{ owner, after }] };
-  const first = open();
-  first.save(zone, timers(1, 100), null);
-  assert.ok(first.append(file, difference));
-  first.save(zone, timers(2, 200));
+test("K1, K2: failed writes give one warning, are reported with their records, and are retried", (t) => {
+  const { write, events, kept, a } = create(t);
+  // A file in the place of the folder refuses root, too.
+  const obstacle = write("zones", "");
+  const version = versionOf(20);
+  kept.save(a, timers(1), versionOf(10));
+  kept.flush();
+  kept.save(a, timers(2), version);
+  kept.save(a, timers(2, 300));
+  kept.retry();
+  assert.deepEqual(events.splice(0), ["warning", "zone-unsaved a.", "zone-unsaved a."]);
 
-  const second = open();
-  assert.deepEqual(second.read(file), timers(2, 200));
-  assert.ok(second.append(file, difference));
-  assert.ok(!first.append(file, difference), "another server has written");
-  assert.ok(!second.append(file, difference), "they would take too much");
+  rmSync(obstacle);
+  kept.close();
+  assert.deepEqual([kept.read(a.file), readSavedVersion(a.file)], [timers(2, 300), version]);
+  assert.deepEqual([kept.isUnsaved("a."), events], [false, ["zones-saved a."]]);
+});
+
+test("K3, own-version: differences are appended only to an unchanged zone, up to half its size", (t) => {
+  const { kept: first, a, ...folder } = create(t);
+  const difference = new Uint8Array(12_000);
+  first.save(a, timers(1), versionOf(APPENDABLE_SIZE_MIN));
+  first.flush();
+  assert.ok(first.append(a.file, 2, difference));
+
+  const second = create(t, folder).kept;
+  assert.deepEqual(second.read(a.file), timers(2));
+  assert.ok(second.append(a.file, 3, difference));
+  assert.ok(!first.append(a.file, 3, difference), "another server has written");
+  assert.ok(!second.append(a.file, 4, difference), "they would take too much");
+  assert.equal(readSavedVersion(a.file)!.wire.length, APPENDABLE_SIZE_MIN + 24_000);
+});
+
+test("whole-version: pieces that are written ahead count only when their version is saved", async (t) => {
+  const { kept, a } = create(t);
+  const [old, refused, next] = [10, 2 * PIECE_SIZE, 17 * PIECE_SIZE].map(versionOf);
+  await kept.writeAhead(a.file, refused!, Promise.resolve(false));
+  assert.equal(readSavedPiece(a.file, refused!.id, 0), null);
+
+  // The other version removes the first pieces.
+  const ahead = kept.writeAhead(a.file, next!, Promise.resolve(true));
+  kept.save(a, timers(1), old);
+  kept.flush();
+  await ahead;
+  assert.deepEqual(readSavedVersion(a.file), old);
+  kept.save(a, timers(2), next);
+  kept.flush();
+  assert.deepEqual(readSavedVersion(a.file), next);
+});
+
+test("a damaged file is set aside, and its zones are reported as lost", async (t) => {
+  const { folder, write, events, kept, a, b } = create(t);
+  kept.save(a, timers(1), versionOf(10));
+  kept.flush();
+  closeSavedZones();
+  write("zones/secondary.db", "damage".repeat(2000));
+  assert.equal(kept.read(b.file), null);
+
+  kept.save(a, timers(1, 200));
+  kept.save(b, timers(2), versionOf(10));
+  kept.flush();
+  await nextTurn();
+  assert.deepEqual(events.slice(1), ["warning", "zones-saved b.", "lost a."]);
+  assert.ok(existsSync(join(folder, "zones/secondary.db.damaged")));
 });

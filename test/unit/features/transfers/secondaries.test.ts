@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Zones that are wanted otherwise, or not at all, while their transfers are under way (S4). */
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -13,12 +13,19 @@ import { createSecondaries } from "../../../../src/features/transfers/secondarie
 import { compileZone } from "../../../../src/reconciler/compile/zone.ts";
 import type { WantedZone } from "../../../../src/runtime/dataplane/transfer-wanted.ts";
 import { createQuestions } from "../../../../src/runtime/threads/transfer/questions.ts";
-import { peekSavedZone, writeSavedZone } from "../../../../src/state/files/saved-zone.ts";
 import type { Remote } from "../../../../src/steering/resource/types.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 import { framed, parse } from "../../../support/daemon-client.ts";
 import { nativeForTests } from "../../../support/native.ts";
+import {
+  findSavedZone,
+  readSavedText,
+  savedPath,
+  saveZone,
+  textOfVersion,
+  versionOfText,
+} from "../../../support/zones/saved-zones.ts";
 import { startSimplePrimary } from "../../../support/zones/simple-primary.ts";
 import {
   startTransferThread,
@@ -59,7 +66,7 @@ function want(thread: TransferThread, port: number, zones: readonly string[]): P
   return thread.want({
     remotes,
     zones: zones.map((apex) =>
-      wantedZone(apex, { primaries: ["p"] }, { file: join(thread.folder, `${apex}zone`) }),
+      wantedZone(apex, { primaries: ["p"] }, { file: savedPath(thread.folder, apex) }),
     ),
   });
 }
@@ -93,36 +100,35 @@ test("S4: data received for a removed zone is discarded", async (t) => {
     // What it has to say of that is said by now.
     await thread.order({ kind: "published" });
   };
-  const file = join(thread.folder, "example.org.zone");
-  const files = (): boolean[] =>
-    [file, file.replace(/zone$/, "json"), `${file}.new`].map((one) => existsSync(one));
+  const file = savedPath(thread.folder);
+  const isSaved = (): boolean => findSavedZone(file) !== null;
   await want(thread, port, ["example.org."]);
   await until("it is asked", () => asked.length === 1);
   await want(thread, port, []);
   await until("its connection is closed", () => asked[0]!.socket.destroyed);
-  assert.deepEqual(files(), [false, false, false]);
-  assert.ok(!thread.reports.some((one) => one.kind === "zone-written"));
+  assert.equal(isSaved(), false);
+  assert.ok(!thread.reports.some((one) => one.kind === "zones-saved"));
 
   await want(thread, port, ["example.org."]);
   await until("it is asked again, at once", () => asked.length === 2);
   await answer(asked[1]!);
-  await until("it is kept", () => thread.reports.some((one) => one.kind === "zone-written"));
-  assert.deepEqual(files(), [true, true, false]);
+  await until("it is kept", () => thread.reports.some((one) => one.kind === "zones-saved"));
+  assert.equal(isSaved(), true);
   await want(thread, port, []);
-  assert.deepEqual(files(), [true, true, false], "an operator's own zone may come back");
+  assert.equal(isSaved(), true, "an operator's own zone may come back");
   await thread.order({ kind: "forget", files: [file] });
-  assert.deepEqual(files(), [false, false, false]);
+  assert.equal(isSaved(), false);
 });
 
 test("S5: the control thread checks a received zone; a rejected one is not saved", async (t) => {
   const { port, asked } = await startSilentPrimary(t);
   const texts: string[] = [];
   const place = { file: "example.org.zone", line: 3, column: 1 };
-  const thread = await startTransferThread(t, (text) => {
-    texts.push(readFileSync(text, "utf8"));
+  const thread = await startTransferThread(t, (version) => {
+    texts.push(textOfVersion(version));
     return texts.length === 1 ? [fault("ZONE_NO_SOA", place, "none at all")] : [];
   });
-  const file = join(thread.folder, "example.org.zone");
+  const file = savedPath(thread.folder);
   await want(thread, port, ["example.org."]);
   await until("it is asked", () => asked.length === 1);
   await giveZone(asked[0]!);
@@ -134,23 +140,24 @@ test("S5: the control thread checks a received zone; a rejected one is not saved
     texts[0]!,
     /^example\.org\. .*SOA.*\n.*\nwww\.example\.org\. 60 IN A 192\.0\.2\.1\n$/s,
   );
-  assert.deepEqual([existsSync(file), existsSync(`${file}.new`)], [false, false]);
+  assert.equal(findSavedZone(file), null);
 
   await thread.order({ kind: "zone", apex: "example.org.", action: "retransfer" });
   await until("it is asked again", () => asked.length === 2);
   await giveZone(asked[1]!);
-  await until("it is kept", () => thread.reports.some((one) => one.kind === "zone-written"));
-  assert.equal(readFileSync(file, "utf8"), texts[1]);
+  await until("it is kept", () => thread.reports.some((one) => one.kind === "zones-saved"));
+  assert.equal(readSavedText(file), texts[1]);
 });
 
 test("a record outside of the zone does not keep the rest from being served", async (t) => {
   const { port, asked } = await startSilentPrimary(t);
   const found: (readonly Fault[])[] = [];
-  const thread = await startTransferThread(t, (text) => {
+  const thread = await startTransferThread(t, (received) => {
     const strict = found.length === 1;
     const job = {
       apex: "example.org.",
-      file: text,
+      file: "zone",
+      received,
       steered: [],
       known: null,
       strict,
@@ -162,7 +169,7 @@ test("a record outside of the zone does not keep the rest from being served", as
   await want(thread, port, ["example.org."]);
   await until("it is asked", () => asked.length === 1);
   await giveZone(asked[0]!, "ns.other.example. 60 A 192.0.2.9");
-  await until("it is kept", () => thread.reports.some((one) => one.kind === "zone-written"));
+  await until("it is kept", () => thread.reports.some((one) => one.kind === "zones-saved"));
   await thread.order({ kind: "zone", apex: "example.org.", action: "retransfer" });
   await until("it is asked again", () => asked.length === 2);
   await giveZone(asked[1]!, "ns.other.example. 60 A 192.0.2.9");
@@ -184,25 +191,34 @@ test("S5: the transfer thread checks a zone itself if the control thread is gone
   await until("it is asked", () => asked.length === 1);
   await giveZone(asked[0]!);
   await until("control is asked", () => seen === 1);
-  const file = join(thread.folder, "example.org.zone");
-  assert.ok(!existsSync(file));
+  const file = savedPath(thread.folder);
+  assert.equal(findSavedZone(file), null);
   thread.loseControl();
-  await until("it is kept", () => existsSync(file));
-  assert.equal(await createQuestions(() => null).asked.check("example.org.", file), null);
+  await until("it is kept", () => findSavedZone(file));
+  assert.equal(
+    await createQuestions(() => null).asked.check("example.org.", versionOfText("")),
+    null,
+  );
 });
 
 test("S6: correcting a clock that was ahead delays neither refresh nor expiry", async (t) => {
-  const { folder, write } = createFolder(t);
-  const file = write("received.zone", "");
+  const { folder } = createFolder(t);
+  const file = savedPath(folder);
   const hour = 3_600_000;
   const times = { refreshSecs: 2, retrySecs: 1, expireSecs: 1 };
   const confirmedAt = Date.now() + hour;
-  writeSavedZone(file, { serial: 1, times, confirmedAt, expiresAt: confirmedAt + 1000 });
+  saveZone(file, versionOfText(soaLine(1)), {
+    serial: 1,
+    times,
+    confirmedAt,
+    expiresAt: confirmedAt + 1000,
+  });
   const reported: unknown[] = [];
   let failures = 0;
   const zone = wantedZone("example.org.", { primaries: ["p"] }, { file });
   const context = {
-    ...{ stateFolder: folder, remoteOf: () => undefined },
+    ...{ stateFolder: folder, remoteOf: () => undefined, watch: { read: () => null } },
+    isServed: async () => true,
     log: { warn: (_: unknown, text: string) => void (text === "transfer failed" && failures++) },
     report: (one: { kind: string }) => reported.push(one.kind),
   };
@@ -223,7 +239,7 @@ function remoteAt(id: string, ...ports: readonly number[]): Remote {
 }
 
 function secondaryOf(thread: TransferThread, apex: string, ...primaries: string[]): WantedZone {
-  return wantedZone(apex, { primaries }, { file: join(thread.folder, "zones", `${apex}zone`) });
+  return wantedZone(apex, { primaries }, { file: savedPath(thread.folder, apex) });
 }
 
 function hasSerial(thread: TransferThread, apex: string, serial: number): Promise<boolean> {
@@ -253,12 +269,12 @@ test("S1, S3: a secondary copes with several primaries, a silent one, and failin
   await thread.ask(notify, { client: "127.0.0.2" });
   await hasSerial(thread, "a.example.", 11);
   assert.ok(first.asked.slice(askedBefore).every((one) => one.startsWith("SOA")));
-  const written = () => thread.reports.findLast((one) => one.kind === "zone-written")!;
-  assert.match(Buffer.from(written().unsaved!).toString(), /A 198\.51\.100\.11\n/);
+  const written = () => thread.reports.findLast((one) => one.kind === "zone-unsaved")!;
+  assert.match(textOfVersion(written().version), /A 198\.51\.100\.11\n/);
 
   rmSync(join(thread.folder, "zones"));
   await thread.restart();
-  assert.equal(peekSavedZone(join(thread.folder, "zones", "a.example.zone"))?.serial, 11);
+  assert.equal(findSavedZone(savedPath(thread.folder, "a.example."))?.timers.serial, 11);
 });
 
 test("T5: a transfer that ends with a reused connection is repeated, and is no failure", async (t) => {
@@ -280,29 +296,28 @@ test("T5: a transfer that ends with a reused connection is repeated, and is no f
     statuses().flatMap(({ lastError }) => lastError ?? []),
     [],
   );
-  const text = readFileSync(join(thread.folder, `${zones.at(-1)}zone`), "utf8");
+  const text = readSavedText(savedPath(thread.folder, zones.at(-1)))!;
   assert.equal(text.match(/^www\./gm)?.length, 1);
 });
 
-test("S5: when many zones are saved together, a zone with an error gets no file", async (t) => {
+test("S5: when many zones are saved together, a zone with an error is left out", async (t) => {
   const wrong = "z7.example.";
   const lines = (apex: string) => [`${apex === wrong ? "" : "www."}@ 60 CNAME other.invalid.`];
   const primary = await startSimplePrimary(t, { lines });
   const checked: string[] = [];
-  const thread = await startTransferThread(t, (file) => {
-    const apex = readFileSync(file, "utf8").split(" ")[0]!;
+  const thread = await startTransferThread(t, (received, apex) => {
     checked.push(apex);
-    return compileZone({ apex, file, steered: [], known: null }).faults;
+    return compileZone({ apex, file: "zone", received, steered: [], known: null }).faults;
   });
   const apexes = Array.from({ length: 300 }, (_, i) => `z${i}.example.`);
   const zones = apexes.map((apex) => secondaryOf(thread, apex, "p"));
   await thread.want({ remotes: [remoteAt("p", primary.port)], zones });
 
-  const countWritten = () => thread.reports.filter(({ kind }) => kind === "zone-written").length;
+  const listBatches = () =>
+    thread.reports.flatMap((one) => (one.kind === "zones-saved" ? [one.apexes] : []));
+  const countWritten = () => new Set(listBatches().flat()).size;
   await until("all are checked", () => countWritten() === 299 && checked.includes(wrong));
-  for (const { apex, file } of zones) {
-    const isSaved = apex !== wrong;
-    assert.deepEqual([existsSync(file), peekSavedZone(file) !== null], [isSaved, isSaved], apex);
-  }
+  for (const { apex, file } of zones) assert.equal(findSavedZone(file) === null, apex === wrong);
+  assert.ok(listBatches().length < 299);
   assert.equal(new Set(checked).size, addon === null ? 300 : 1);
 });

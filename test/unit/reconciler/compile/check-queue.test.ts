@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCheckQueue } from "../../../../src/reconciler/compile/check-queue.ts";
 
-test("small texts that come during other work share a job; each gets its own result", async (t) => {
+test("small zones that come during other work share a job; each gets its own result", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const jobs = [];
   const start = (zones) => {
@@ -12,7 +12,9 @@ test("small texts that come during other work share a job; each gets its own res
   };
   const { add } = createCheckQueue(start, () => jobs.length > 0);
   const sizes = { first: 100, a: 100, large: 100_000, b: 100 };
-  const results = Object.entries(sizes).map(([apex, size]) => add({ apex }, new Uint8Array(size)));
+  const results = Object.entries(sizes).map(([apex, size]) =>
+    add({ apex }, { wire: new Uint8Array(size) }),
+  );
   assert.deepEqual(jobs, [["first"], ["large"]]);
   t.mock.timers.runAll();
   assert.deepEqual(jobs.slice(2), [["a", "b"]]);

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { test } from "node:test";
 import type { ZoneToCompile } from "../../../../src/reconciler/compile/batches.ts";
 import {
@@ -14,6 +13,7 @@ import { loadConfigText } from "../../../../src/state/config/load.ts";
 import { createFolder } from "../../../support/control.ts";
 import { zoneText } from "../../../support/daemon.ts";
 import { nativeForTests } from "../../../support/native.ts";
+import { savedPath, saveZone, versionOfText } from "../../../support/zones/saved-zones.ts";
 import { wantedZone } from "../../../support/zones/transfer-thread.ts";
 
 const { reason: skip } = nativeForTests();
@@ -33,47 +33,50 @@ const [plain, steered, digested] = loadConfigText("azimuth.yaml", Buffer.from(CO
   defaultCountryFile: "",
 }).value!.state.zones;
 
-test("same-result: a secondary without a file gets the same result as from a full compilation", (t) => {
-  const { folder, write } = createFolder(t);
-  const zone = { ...plain!, file: join(folder, "zone") };
+test("same-result: a secondary without a version gets the same result as from a full compilation", (t) => {
+  const zone = { ...plain!, file: savedPath(createFolder(t).folder) };
   const { apex, built, faults, files } = compileZone({ ...zone, known: null });
   assert.deepEqual(compileUnreceived(zone), { apex, built, faults, files });
 
-  assert.equal(compileUnreceived({ ...zone, unsaved: Buffer.from(zoneText(1)) }), null);
-  write("zone", zoneText(1));
+  assert.equal(compileUnreceived({ ...zone, unsaved: versionOfText(zoneText(1)) }), null);
+  saveZone(zone.file, versionOfText(zoneText(1)));
   assert.equal(compileUnreceived(zone), null);
 });
 
-test("same-result: an ordinary received text gets the result of a full compilation, others get none", {
+test("same-result: an ordinary received zone gets the result of a full compilation, others get none", {
   skip,
 }, (t) => {
-  const { write } = createFolder(t);
+  const { folder } = createFolder(t);
+  const write = (name: string, text: string) =>
+    saveZone(savedPath(folder, name), versionOfText(text));
   const check = (zone: ZoneToCompile, file: string, tableSize = TABLE_SIZE) =>
     compileReceived({ ...zone, file }, tableSize);
 
   const texts = [write("long", zoneText(1, "more TXT text")), write("short", zoneText(2))];
   const results = texts.map((text) => check(plain!, text)!);
   for (const [i, { built, faults, files }] of results.entries()) {
-    const whole = compileZone({ ...plain!, text: texts[i]!, known: null, isSecondary: true });
+    const whole = compileZone({ ...plain!, file: texts[i]!, known: null, isSecondary: true });
     assert.deepEqual([...shardDigestsOf(built!)], [...shardDigestsOf(whole.built!)]);
     assert.deepEqual([faults, files[0]!.stamp], [whole.faults, whole.files[0]!.stamp]);
   }
 
-  for (const zone of [steered!, digested!, { ...plain!, unsaved: Buffer.from(zoneText(3)) }])
-    assert.equal(check(zone, texts[0]!), null);
+  for (const zone of [steered!, digested!]) assert.equal(check(zone, texts[0]!), null);
+  assert.equal(
+    check({ ...plain!, unsaved: versionOfText(zoneText(3)) }, texts[0]!)!.built!.serial,
+    3,
+  );
   assert.equal(check(plain!, texts[0]!, 1024), null);
   for (const line of ["@ CNAME other.example.", "a ALIAS other.example."]) {
     assert.equal(check(plain!, write("unusual", zoneText(1, line))), null, line);
   }
 });
 
-test("only a usual text of a zone without further checks is sure to pass", { skip }, (t) => {
-  const { write } = createFolder(t);
+test("only a usual zone without further checks is sure to pass", { skip }, () => {
   const zone = wantedZone("example.org.", { primaries: ["main"] });
-  const usual = write("usual", zoneText(1));
+  const usual = versionOfText(zoneText(1)).wire;
   assert.ok(hasNoFinding(zone, usual, TABLE_SIZE));
 
-  assert.ok(!hasNoFinding(zone, write("wrong", zoneText(1, "@ CNAME other.")), TABLE_SIZE));
+  assert.ok(!hasNoFinding(zone, versionOfText(zoneText(1, "@ CNAME other.")).wire, TABLE_SIZE));
   assert.ok(!hasNoFinding({ ...zone, steered: true }, usual, TABLE_SIZE));
   assert.ok(!hasNoFinding({ ...zone, transfer: digested!.transfer }, usual, TABLE_SIZE));
 });

@@ -29,7 +29,11 @@ function createWorld() {
   const view = createServingView(core, jobs);
   const set = (apex: string, fields: object = {}): void => {
     const sound = { phase: "loaded", inForce: true, faults: [], waiting: null, compiling: false };
-    putZone(core.zones, apex, { zone: { apex, steered: [] }, ...sound, ...fields });
+    putZone(core.zones, apex, {
+      zone: { apex, steered: [], transfer: { primaries: [] } },
+      ...sound,
+      ...fields,
+    });
   };
   set("a.");
   const ofAll = (): Serving => {

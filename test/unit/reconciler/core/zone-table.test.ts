@@ -46,7 +46,7 @@ test("exact-lists: after any changes the table agrees with a plain map of record
     phase: fc.constantFrom("loading", "loaded", "stale", "failed", "expired"),
     serial: fc.constantFrom(0, 7, 2 ** 32 - 1),
     owners: fc.nat(),
-    faults: fc.constantFrom([], [{ key: "ZONEMD_NOT_MADE" }]),
+    faults: fc.constantFrom([], [{ key: "ZONEMD_NOT_MADE" }], [{ key: "FILE_UNREADABLE" }]),
     waiting: fc.constantFrom(null, { serial: 1 }),
     compiling: fc.boolean(),
     isWithSteering: fc.boolean(),
@@ -56,7 +56,14 @@ test("exact-lists: after any changes the table agrees with a plain map of record
     loadedAt: fc.constantFrom(null, 0, 1.5),
   });
   const changes = fc.array(fc.tuple(fc.nat(5), fc.option(record, { freq: 4 })), { size: "medium" });
+  const isUnreceived = ({ zone, inForce, expired, faults }) =>
+    zone.transfer.primaries.length > 0 &&
+    !inForce &&
+    !expired &&
+    faults[0]?.key !== "ZONEMD_NOT_MADE";
   const lists = {
+    unreceived: isUnreceived,
+    faulty: (one) => one.faults.length > 0 && !isUnreceived(one),
     compiling: (one) => one.compiling,
     waiting: (one) => one.waiting !== null,
     awaited: (one) => one.compiling && one.isWithSteering,
@@ -73,9 +80,10 @@ test("exact-lists: after any changes the table agrees with a plain map of record
         model.delete(apex);
         continue;
       }
-      putZone(table, apex, { ...fields, zone: { apex } });
+      const zone = { apex, transfer: { primaries: i % 2 === 0 ? [] : ["p"] } };
+      putZone(table, apex, { ...fields, zone });
       const isWithSteering = fields.isWithSteering && (fields.compiling || fields.waiting !== null);
-      model.set(apex, { ...fields, isWithSteering, zone: { apex } });
+      model.set(apex, { ...fields, isWithSteering, zone });
     }
     assert.deepEqual(new Map(table.keys().map((apex) => [apex, table.get(apex)])), model);
     for (const [name, belongs] of Object.entries(lists)) {

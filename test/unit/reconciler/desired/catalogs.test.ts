@@ -20,6 +20,12 @@ import type {
 } from "../../../../src/steering/resource/types.ts";
 import { apexText, builtZone, name } from "../../../support/table/tables.ts";
 import { NO_TRANSFER } from "../../../support/zones/no-transfer.ts";
+import {
+  findSavedZone,
+  savedPath,
+  saveZone,
+  versionOfText,
+} from "../../../support/zones/saved-zones.ts";
 
 const place = { file: "", line: 0, column: 0 };
 const own: Zone = { apex: "own.example.", file: "g", steered: [], transfer: NO_TRANSFER, place };
@@ -80,11 +86,7 @@ function createBench(t: TestContext, given: DesiredState = state) {
     zones: () => bench.catalogs.extend(bench.state).zones.map((zone) => zone.apex),
     zone: (apex: string) => bench.catalogs.extend(bench.state).zones.find((z) => z.apex === apex),
     kept(apex: string): string {
-      mkdirSync(folders.zones, { recursive: true });
-      const file = join(folders.zones, `${apex}zone`);
-      writeFileSync(file, "kept");
-      writeFileSync(file.replace(/zone$/, "json"), "{}");
-      return file;
+      return saveZone(savedPath(folder, apex), versionOfText("a 60 TXT a"));
     },
     restart: () => {
       bench.catalogs = begin();
@@ -95,6 +97,8 @@ function createBench(t: TestContext, given: DesiredState = state) {
 }
 
 const V2 = 'version TXT "2"';
+
+const isSaved = (file: string): boolean => findSavedZone(file) !== null;
 
 test("members follow the catalog in the table, and a broken catalog changes nothing", (t) => {
   const bench = createBench(t);
@@ -110,7 +114,7 @@ test("members follow the catalog in the table, and a broken catalog changes noth
   const member = bench.zone("z.example.")!;
   assert.deepEqual(
     [member.transfer.primaries, member.transfer.notify, member.file],
-    [["p"], ["n"], `${bench.folder}/zones/z.example.zone`],
+    [["p"], ["n"], savedPath(bench.folder, "z.example.")],
   );
   assert.equal(bench.check(), false);
   assert.equal(bench.put("catalog.example.", 'version TXT "7"'), false);
@@ -161,7 +165,7 @@ test("§4.4.2: members get the settings of their group, and follow changes of gr
   bench.state = stateOf(catalogRow("catalog.example.", { ...row, groups: [silver, bronze] }));
   bench.handOn();
   assert.deepEqual(settings().primaries, ["b"], "a reload reaches members");
-  assert.ok(existsSync(file), "its data stays whatever its settings");
+  assert.ok(isSaved(file), "its data stays whatever its settings");
 });
 
 test("§5.3: a removed member's saved data is deleted, unless the operator now owns the zone", (t) => {
@@ -172,10 +176,10 @@ test("§5.3: a removed member's saved data is deleted, unless the operator now o
   const mine: Zone = { ...own, apex: "y.example.", file: y };
   bench.state = stateOf(one, own, mine);
   bench.handOn();
-  assert.deepEqual([existsSync(y), existsSync(z)], [true, true]);
+  assert.deepEqual([isSaved(y), isSaved(z)], [true, true]);
   bench.state = stateOf(own, mine);
   assert.deepEqual(bench.handOn(), [z], "the catalog is gone, and its member with it");
-  assert.deepEqual([existsSync(y), existsSync(z)], [true, false]);
+  assert.deepEqual([isSaved(y), isSaved(z)], [true, false]);
   assert.deepEqual(bench.zones(), ["own.example.", "y.example."]);
 });
 
@@ -186,17 +190,17 @@ test("§5.6: a reset member stays removed until the table has dropped it, even a
   const file = bench.kept("z.example.");
   assert.equal(bench.put("catalog.example.", V2, "b.zones PTR z.example."), true);
   assert.deepEqual(bench.zones(), ["catalog.example.", "own.example."]);
-  assert.equal(existsSync(file), false);
+  assert.equal(isSaved(file), false);
   assert.equal(bench.check(), false, "the table has it still");
   bench.kept("z.example.");
   bench.restart();
-  assert.equal(existsSync(file), false, "what was not finished is done again");
+  assert.equal(isSaved(file), false, "what was not finished is done again");
   bench.publish({ remove: [name("z.example.")] });
   assert.equal(bench.check(), true);
   assert.ok(bench.zone("z.example."));
   bench.kept("z.example.");
   bench.restart();
-  assert.deepEqual([existsSync(file), bench.zones().length], [true, 3], "once is enough");
+  assert.deepEqual([isSaved(file), bench.zones().length], [true, 3], "once is enough");
 });
 
 test("the members of another configuration can be previewed without changing the served ones", (t) => {
@@ -218,7 +222,7 @@ test("G4: a saved table older than the saved member list removes no members", (t
   const file = bench.kept("z.example.");
   bench.publish({ put: [old] });
   bench.restart();
-  assert.deepEqual([bench.zones().length, existsSync(file)], [3, true]);
+  assert.deepEqual([bench.zones().length, isSaved(file)], [3, true]);
   bench.put("catalog.example.", V2, "b.zones PTR y.example.");
   assert.deepEqual(bench.zones(), ["catalog.example.", "own.example.", "y.example."]);
 });
@@ -251,10 +255,10 @@ test("G5: a version that drops most zones removes none until that is confirmed",
   bench.put("catalog.example.", V2, ...members.slice(0, 2), "new.zones PTR new.example.");
   bench.catalogs.retryHeld(false);
   bench.handOn();
-  assert.deepEqual([bench.zones().length, existsSync(file)], [15, true]);
+  assert.deepEqual([bench.zones().length, isSaved(file)], [15, true]);
   bench.catalogs.retryHeld(true);
   bench.handOn();
-  assert.deepEqual([bench.zones().length, existsSync(file), broken()], [5, false, null]);
+  assert.deepEqual([bench.zones().length, isSaved(file), broken()], [5, false, null]);
   bench.put("catalog.example.", V2);
   assert.equal(bench.zones().length, 5, "a confirmation counts once");
   bench.put("catalog.example.", V2, ...members.slice(0, 2));

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { mkdirSync, writeFileSync } from "node:fs";
-import { dirname } from "node:path";
 import { type TestContext, test } from "node:test";
 import {
   encodeStoredZone,
@@ -17,6 +15,7 @@ import { diffZones } from "../../../../src/steering/resource/changes.ts";
 import type { DesiredState } from "../../../../src/steering/resource/types.ts";
 import { createFolder } from "../../../support/control.ts";
 import { NO_TRANSFER } from "../../../support/zones/no-transfer.ts";
+import { saveZone, versionOfText } from "../../../support/zones/saved-zones.ts";
 
 const PRIMARY: StoredZone = { settings: {}, attributes: {} };
 const ofFiles = { apex: "b.", file: "b", steered: [], transfer: NO_TRANSFER };
@@ -135,8 +134,7 @@ test("fresh-copy: the copy of a former secondary is discarded, even if the serve
   zones.take(put("a.", secondary("2")));
   const second = fileNow();
   assert.deepEqual([zones.handedOn(), first === second], [[first], false]);
-  mkdirSync(dirname(first), { recursive: true });
-  for (const file of [first, second]) writeFileSync(file, "");
+  for (const file of [first, second]) saveZone(file, versionOfText("a 60 TXT a"));
   const later = start();
   assert.deepEqual([fileNow(later), later.handedOn()], [second, [first]]);
 });

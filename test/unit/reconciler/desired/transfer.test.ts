@@ -55,7 +55,7 @@ test("a new transfer thread gets the full state, and a running one gets the chan
   const second = listen();
   link.published();
   await until("the new one hears", () => second.got.length === 3);
-  second.port2.postMessage({ kind: "zone-written", apex: "a." });
+  second.port2.postMessage({ kind: "zone-edited", apex: "a." });
   await until("control hears", () => reports.length === 1);
   assert.equal(first.got.length, 4);
   for (const [id, apex] of ["a.", "b."].entries()) {

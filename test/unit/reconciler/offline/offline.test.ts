@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { createLoop } from "../../../../src/reconciler/jobs/loop.ts";
@@ -17,6 +17,7 @@ import { createLog } from "../../../../src/runtime/telemetry/log.ts";
 import { createTransitionRing } from "../../../../src/runtime/telemetry/transitions.ts";
 import { CONFIG, createFolder, desiredState } from "../../../support/control.ts";
 import { countryMmdb, until, zoneText } from "../../../support/daemon.ts";
+import { savedPath, saveZone, versionOfText } from "../../../support/zones/saved-zones.ts";
 
 const QUERY = {
   name: "www.example.org",
@@ -77,8 +78,7 @@ zones: { example.org: { primaries: [hidden] } }
 `,
   );
   assert.deepEqual((await checkConfig(config)).faults, []);
-  mkdirSync(join(dirname(config), "zones"));
-  write("zones/example.org.zone", "broken\n");
+  saveZone(savedPath(dirname(config)), versionOfText("a 60 TXT without-soa"));
   assert.ok((await checkConfig(config)).faults.length > 0);
 });
 

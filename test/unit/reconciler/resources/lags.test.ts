@@ -153,7 +153,7 @@ test("a change does not get the failure of a later one, and still waits for its 
 test("a name lags while a second compilation of its zone follows the first", () => {
   let isCompiling = true;
   const [core, lags] = open(() => isCompiling);
-  const zone = { apex: "example.org.", steered: [] };
+  const zone = { apex: "example.org.", steered: [], transfer: { primaries: [] } };
   const record = { zone, phase: "loaded", faults: [], waiting: null, compiling: false };
   putZone(core.zones, zone.apex, record);
   lags.note([{ key: "names example.org. www.example.org.", version: 3 }]);
@@ -164,7 +164,7 @@ test("a name lags while a second compilation of its zone follows the first", () 
 
 test("a name whose signer is still working lags, and fails only if no signer can be asked", () => {
   const [core, lags] = open();
-  const zone = { apex: "example.org.", steered: [] };
+  const zone = { apex: "example.org.", steered: [], transfer: { primaries: [] } };
   const lacks = (detail: string, isLate?: true) => {
     const missing = fault("DNSSEC_NOT_RECEIVED", { file: "", line: 0, column: 0 }, detail);
     const faults = [{ ...missing, isLate }];

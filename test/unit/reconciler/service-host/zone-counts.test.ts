@@ -13,7 +13,11 @@ test("a version that the table refuses is not counted as loaded", () => {
   ];
   const zones = createZoneTable();
   for (const [i, record] of records.entries())
-    putZone(zones, `z${i}.`, { ...record, faults: [] } as never);
+    putZone(zones, `z${i}.`, {
+      ...record,
+      zone: { transfer: { primaries: [] } },
+      faults: [],
+    } as never);
   const loopWith = (refusal: readonly unknown[]) => ({ core: { zones, refusal } }) as never;
   const phasesWith = (refusal: readonly unknown[]) =>
     records.map((one) => getShownPhase(loopWith(refusal).core, one as never));

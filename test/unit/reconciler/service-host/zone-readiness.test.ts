@@ -79,7 +79,7 @@ function createStart(parts = {}, awaitsFirstRows = () => false, unread: string[]
   const clock = { ms: 0 };
   const record = (apex: string, inForce: boolean, faults: readonly object[]) =>
     putZone(core.zones, apex, {
-      zone: { apex, steered: [] },
+      zone: { apex, steered: [], transfer: { primaries: [] } },
       phase: inForce ? "loaded" : "failed",
       faults,
       inForce,
@@ -100,7 +100,7 @@ function createStart(parts = {}, awaitsFirstRows = () => false, unread: string[]
     awaitsRevision: () => false,
     awaitsStore: () => false,
     awaitsFirstRows,
-    transfers: { hasFailed: () => false, listUnreadCatalogs: () => unread },
+    transfers: { failed: new Set(), listUnreadCatalogs: () => unread },
     now: () => clock.ms,
   });
   publish(publisher, { revision: 1 });

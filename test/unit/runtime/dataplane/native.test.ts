@@ -97,7 +97,7 @@ test("a missing addon gives a reason, not an exception", (t) => {
   const fake = (fingerprint: number) =>
     `module.exports = { layoutFingerprint: () => ${fingerprint}, cpuAt() {}, pinThread() {}, slabSize: 0, slowAt: 0, slowMax: 0,
       Pump: class {}, StreamPump: class {}, Sessions: class {}, Kernel: class {}, Xdp: class {}, layMemory() {}, waitForRuns() {}, trimMemory() {}, packShard() {},
-      sendNotice() {}, sendDatagram() {}, stampFiles() {}, syncFiles() {},
+      sendNotice() {}, sendDatagram() {}, stampFiles() {},
       readRecords() {}, verifyImage() {},
       createMemoryFile() {}, detachLink() {}, emptyLink() {},
       ZoneCompiler: class {}, IcmpSocket: class {}, startProgram() {}, signEcdsa() {} };`;

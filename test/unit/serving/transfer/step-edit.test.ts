@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Also the property of edit-denial.ts, check-edit.ts and appended.ts: all ways give the same zone. */
+/** Also the property of edit-denial.ts, check-edit.ts and wire-zone.ts: all ways give the same zone. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hasError } from "../../../../src/base/common/faults.ts";
-import { APPENDABLE_SIZE_MIN, differenceText } from "../../../../src/dns/zone/appended.ts";
+import { encodeDifference } from "../../../../src/dns/zone/wire-zone.ts";
 import { compileZone } from "../../../../src/reconciler/compile/zone.ts";
 import { findZone, readZoneHeader } from "../../../../src/serving/table/table-image.ts";
 import { computeZoneDifference, recordKey } from "../../../../src/serving/transfer/difference.ts";
@@ -22,6 +22,7 @@ import {
   versionLines,
 } from "../../../support/zones/changing-zone.ts";
 import { one } from "../../../support/zones/random-zone.ts";
+import { versionOfText } from "../../../support/zones/saved-zones.ts";
 import { APEX } from "../../../support/zones/transfers.ts";
 
 const textOf = (lines: readonly string[]): Buffer => Buffer.from(`${lines.join("\n")}\n`);
@@ -75,12 +76,12 @@ const keysOf = ({ from, removed, to, added }: TransferStep) =>
   ].map((side) => side.map(recordKey).sort());
 
 for (const signing of SIGNINGS) {
-  test(`${signing}: an edited zone, its file and a fresh compilation are equal`, () => {
+  test(`${signing}: an edited zone, its saved form and a fresh compilation are equal`, () => {
     const random = createPrng(7);
     let owners = hostsOf(rounds(130, 700));
     let lines = versionLines(1, owners, signing);
     const { image, header, edit } = secondaryOf(lines);
-    let file = Buffer.concat([Buffer.alloc(APPENDABLE_SIZE_MIN, "\n"), textOf(lines)]);
+    let { wire } = versionOfText(textOf(lines).toString());
     let edits = 0;
     for (let serial = 2; serial < rounds(7, 60); serial += 1) {
       const next = changed(random, owners);
@@ -94,9 +95,9 @@ for (const signing of SIGNINGS) {
       const before = header();
       assert.deepEqual(applied(image, { revision: 1, put: [made.built] }).digest, wanted);
       assert.deepEqual(keysOf(computeZoneDifference(image.views, before, header())!), keysOf(step));
-      const difference = { from: before.serial, to: serial, changes: made.changes };
-      file = Buffer.concat([file, differenceText(difference, file.length, digest)]);
-      const again = compiled(file).built!;
+      wire = Buffer.concat([wire, encodeDifference(made.changes)]);
+      const job = { apex: "example.org.", file: "zone", steered: [], known: null };
+      const again = compileZone({ ...job, received: { id: 1, wire } }).built!;
       assert.deepEqual(applied(newImage(), { revision: 1, put: [again] }).digest, wanted);
       [owners, lines, edits] = [next, nextLines, edits + 1];
     }

@@ -64,8 +64,8 @@ zones:
   assert.deepEqual(faults, []);
   const files = value!.state.zones.map((zone) => zone.file);
   assert.deepEqual(files, [
-    "/var/lib/azimuth/zones/a.example.zone",
-    "/var/lib/azimuth/zones/x%2fy.example.zone",
+    "/var/lib/azimuth/zones/secondary.db#a.example.",
+    "/var/lib/azimuth/zones/secondary.db#x/y.example.",
   ]);
   assert.deepEqual(value!.state.zones[0]!.transfer.primaries, ["ns1", "ns2"]);
 });
