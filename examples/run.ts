@@ -9,7 +9,7 @@ import { rmSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { start } from "../src/app/server/main.ts";
+import { start } from "../src/app/server/launch.ts";
 import { apiCall } from "../src/base/common/api.ts";
 import { defaultCountryFile } from "../src/base/system/default-country.ts";
 import { HEALTH_FILE_NAME } from "../src/features/probes/health-file.ts";

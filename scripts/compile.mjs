@@ -22,9 +22,11 @@ import { describeEntry, HOST, moduleToScript } from "./compile-scripts.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
-/** What is started or imported by its path: the program, the threads, the loader of the addon. */
+/** The program. It imports the server, which is compiled apart: the command line would cut it into small files. */
+const [MAIN, SERVER] = ["src/app/server/main.ts", "src/app/server/launch.ts"];
+
+/** What else is started or imported by its path: the threads, the loader of the addon. */
 const ENTRIES = [
-  "src/app/server/main.ts",
   "src/runtime/dataplane/native.ts",
   ...[
     "cluster",
@@ -49,7 +51,7 @@ const ENTRIES = [
 
 /** Entries keep the paths that they have in released packages. */
 const COMPILED_NAMES = {
-  "src/app/server/main.ts": "src/server/main",
+  [MAIN]: "src/server/main",
   "src/runtime/dataplane/native.ts": "src/dataplane/native",
 };
 
@@ -80,38 +82,45 @@ const prepareSources = {
 };
 const COMPUTED_IMPORT = /await import\((?=\w)/g;
 
+/** Modules that many import and few use, with their importers. Fastify's are for servers and plug-ins that the API lacks. */
+const DEFERRED = [
+  [/^(?:yaml|node:(?:child_process|crypto|dgram|tls))$/, /\.ts$/],
+  [/^node:child_process$/, /node_modules.commander/],
+  [/^(?:semver|node:http2|node:https)$/, /node_modules.fastify.lib/],
+];
+
 /**
- * Fastify requires these at its start, for servers and plug-ins that the API does not have. They stay in the
- * program, and run when one of their names is first read.
+ * Such a module stays in the program, and runs when one of its names is first read. The proxy is the
+ * prototype, because the bundler copies only that and own properties. A name that was read becomes one of these.
  */
-const deferForFastify = {
-  name: "defer-for-fastify",
+const deferModules = {
+  name: "defer-modules",
   setup({ onLoad, onResolve }) {
-    onResolve({ filter: /^(?:semver|node:http2|node:https)$/ }, ({ path, importer, resolveDir }) =>
-      /node_modules.fastify.lib/.test(importer)
-        ? { path, namespace: "deferred", pluginData: resolveDir }
-        : null,
-    );
+    for (const [filter, importers] of DEFERRED) {
+      onResolve({ filter, namespace: "file" }, ({ path, kind, importer, resolveDir }) =>
+        kind !== "dynamic-import" && importers.test(importer)
+          ? { path, namespace: "deferred", pluginData: resolveDir }
+          : null,
+      );
+    }
     onLoad({ filter: /./, namespace: "deferred" }, ({ path, pluginData }) => ({
-      contents: `module.exports = new Proxy({}, { get: (_, name) => require("${path}")[name] });`,
+      contents: `
+        const get = (_, name, owner) => Object.defineProperty(owner, name, { value: require("${path}")[name] })[name];
+        module.exports = Object.create(new Proxy({}, { get }));`,
       resolveDir: pluginData,
     }));
   },
 };
 
-/**
- * Returns the core that is loaded before `importer` runs, or null. A core is a module that an entry imports on demand, and
- * that has most of its program.
- */
-function findCore(entry, importer) {
-  // These choose which core is needed.
-  if (importer === entry || importer === "src/app/server/actions.ts") return null;
-  if (entry === "workers/control/index.ts") return "workers/control/run.ts";
-  if (entry !== "src/app/server/main.ts") return null;
-  return importer.startsWith("src/app/server/")
-    ? "src/app/server/serve.ts"
-    : "src/app/cli/program.ts";
-}
+/** A core is what an entry imports on demand, and has most of its program. Nearly every command uses that of MAIN. */
+const CORES = {
+  [MAIN]: [
+    "src/app/server/actions.ts",
+    ...["command", "request", "checks"].map((name) => `src/runtime/terminal/${name}.ts`),
+  ],
+  [SERVER]: ["src/app/server/serve.ts"],
+  "workers/control/index.ts": ["workers/control/run.ts"],
+};
 
 /**
  * The bundler makes one file of the modules that the same `import()` calls lead to. Each call uses another
@@ -120,22 +129,26 @@ function findCore(entry, importer) {
  */
 function keepTogether(entry) {
   const setup = ({ onLoad, onResolve }) => {
-    if (findCore(entry, "") === null) return;
+    const core = CORES[entry]?.map((file, i) => `export * as __core${i} from "./${file}";`);
+    if (core === undefined) return;
     onResolve({ filter: /^\..*\.ts$/ }, ({ kind, importer, path, resolveDir }) => {
-      const core = kind === "dynamic-import" ? findCore(entry, relative(root, importer)) : null;
-      if (core === null) return null;
-      return {
-        path: relative(root, join(resolveDir, path)),
-        namespace: "on-demand",
-        suffix: `?${core}`,
-      };
+      // The entry runs before the core.
+      if (kind !== "dynamic-import" || relative(root, importer) === entry) return null;
+      return { path: relative(root, join(resolveDir, path)), namespace: "on-demand" };
     });
-    onLoad({ filter: /./, namespace: "on-demand" }, ({ path, suffix }) => ({
-      contents: `import "./${suffix.slice(1)}"; export * from "./${path}";`,
+    onLoad({ filter: /./, namespace: "on-demand" }, ({ path }) => ({
+      contents: `${core.join("")} export * from "./${path}";`,
       resolveDir: root,
     }));
   };
   return { name: "keep-together", setup };
+}
+
+/** Leads the imports of the server to its script. */
+function linkServer(script) {
+  const link = ({ path, resolveDir }) =>
+    join(resolveDir, path) === join(root, SERVER) ? { path: `./${script}`, external: true } : null;
+  return { name: "link-server", setup: ({ onResolve }) => onResolve({ filter: /\.ts$/ }, link) };
 }
 
 /** Writes the compiled program into `folder`; what was there before goes away. */
@@ -154,22 +167,29 @@ export async function compile(folder = join(root, "dist")) {
     // Names stay, for stacks and profiles.
     minifyWhitespace: true,
     lineLimit: 160,
+    // Otherwise `import { type A }` would load its module.
+    tsconfigRaw: { compilerOptions: { useDefineForClassFields: true } },
     logLevel: "warning",
   };
 
   // One by one: what several threads need would else be in a hundred small files, and a thread takes
   // longer to find and open these than to read what they hold.
-  const inputs = await Promise.all(ENTRIES.map((entry) => compileEntry(entry, options)));
+  const server = await compileEntry(SERVER, options);
+  const others = await Promise.all([
+    compileEntry(MAIN, options, [linkServer(server.script)]),
+    ...ENTRIES.map((entry) => compileEntry(entry, options)),
+  ]);
+  const inputs = [server, ...others].flatMap((compiled) => compiled.inputs);
   await build({ ...options, entryPoints: [{ in: `${LOADER}.ts`, out: LOADER }], format: "cjs" });
   // A thread that begins with a module would first load Node's loader of modules.
   writeFileSync(join(folder, "workers/package.json"), '{ "type": "commonjs" }\n');
 
   cpSync(join(root, "data"), join(folder, "data"), { recursive: true });
-  writeFileSync(join(folder, BUNDLED), `${packageFolders(inputs.flat()).join("\n")}\n`);
+  writeFileSync(join(folder, BUNDLED), `${packageFolders(inputs).join("\n")}\n`);
 }
 
-/** Writes the file of an entry, and its scripts. Returns the files that they are made of. */
-async function compileEntry(entry, options) {
+/** Writes the file of an entry, and its scripts. Returns its first script, and the files that they are made of. */
+async function compileEntry(entry, options, plugins = []) {
   const name = COMPILED_NAMES[entry] ?? entry.replace(/\.ts$/, "");
   const { metafile, outputFiles } = await build({
     ...options,
@@ -180,22 +200,24 @@ async function compileEntry(entry, options) {
     splitting: true,
     external: [...OUTSIDE, ...UNUSED],
     define: { "import.meta": HOST },
-    plugins: [prepareSources, deferForFastify, keepTogether(entry)],
+    plugins: [...plugins, prepareSources, deferModules, keepTogether(entry)],
     metafile: true,
     write: false,
   });
 
+  let script = "";
   for (const { path, text } of outputFiles) {
     const { entryPoint, imports, exports } = metafile.outputs[relative(root, path)];
     const isEntry = entryPoint === entry;
     writeWithFolder(path, moduleToScript(text, imports, isEntry && exports.length === 0));
     if (!isEntry) continue;
 
+    script = basename(path);
     const loader = `${"../".repeat(name.split("/").length - 1)}${LOADER}.js`;
-    const stub = { script: basename(path), exports, loader, isModule: entry in COMPILED_NAMES };
+    const stub = { script, exports, loader, isModule: entry in COMPILED_NAMES };
     writeWithFolder(join(options.outdir, `${name}.js`), describeEntry(stub));
   }
-  return Object.keys(metafile.inputs);
+  return { script, inputs: Object.keys(metafile.inputs) };
 }
 
 function writeWithFolder(file, text) {

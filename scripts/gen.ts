@@ -27,6 +27,7 @@ const generators = [
   "log2",
   "landmarks",
   "cli",
+  "command-files",
   "agent",
   "metrics",
   "notices",

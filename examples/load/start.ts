@@ -3,7 +3,7 @@
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { start } from "../../src/app/server/main.ts";
+import { start } from "../../src/app/server/launch.ts";
 import { defaultCountryFile } from "../../src/base/system/default-country.ts";
 import { loadConfig } from "../../src/state/config/load.ts";
 import { startClients } from "./clients.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The page of the command line from its verbs, and the description of the API from its routes. */
 import { openApiDocument } from "../../src/app/api/openapi.ts";
-import { argumentText, type ArgumentRow, ofServer, type OptionRow, type VerbRow } from "../../src/runtime/terminal/verb-rows.ts";
-import { exitRows, verbGroups, verbs } from "../../src/app/cli/verbs.ts";
+import { argumentText, type ArgumentRow, exitRows, ofServer, type OptionRow, type VerbRow } from "../../src/runtime/terminal/verb-rows.ts";
+import { verbGroups, verbs } from "../../src/app/cli/verbs.ts";
 
 const PAGE = "<!-- Generated from src/app/cli/verbs.ts by scripts/gen.ts. Not edited. -->\n\n";
 

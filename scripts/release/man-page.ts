@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The page azimuth(1), from the table of commands. */
-import { exitRows, programExamples, verbs } from "../../src/app/cli/verbs.ts";
+import { programExamples, verbs } from "../../src/app/cli/verbs.ts";
 import {
   argumentText,
   CONFIG_PLACES,
   type ExampleRow,
+  exitRows,
   type OptionRow,
   ofServer,
   type VerbRow,

@@ -2,9 +2,9 @@
 /**
  * The registry of features: one line for each folder here. README.md has the steps for a new one.
  *
- * `npm run gen` writes one list of imports for each part to gen/, so the command line loads only
- * commands, and the control thread only services. Lazy imports in one common list would do that
- * too, but the bundler would then cut the program into many small files, which slows the start.
+ * `npm run gen` writes one list of imports for each part to gen/, so the control thread loads no
+ * commands. Lazy imports in one common list would do that too, but the bundler would then cut the
+ * program into many small files, which slows the start.
  */
 
 /**

@@ -6,6 +6,7 @@
  * It is made when the first test wants it, in a folder that is named after the sources, so that none
  * is ever older than they are and tests side by side share one.
  */
+import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import {
   existsSync,
@@ -20,10 +21,11 @@ import {
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { promisify } from "node:util";
 import { compileProgram } from "../../bench/support/server.ts";
 import type { runProgram as RunProgram } from "../../src/app/cli/program.ts";
 import type { createActions as CreateActions } from "../../src/app/server/actions.ts";
-import type { start as Start } from "../../src/app/server/main.ts";
+import type { start as Start } from "../../src/app/server/launch.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const PARENT = join(ROOT, "dist/tests");
@@ -101,6 +103,21 @@ export function listScripts(name: string): readonly string[] {
 
 export const readScript = (name: string): string => readFileSync(join(SCRIPTS, name), "latin1");
 
+/** Runs a command, and returns the texts of the scripts that it has loaded. */
+export async function listLoadedScripts(args: readonly string[]): Promise<readonly string[]> {
+  const spy = `
+    const vm = process.getBuiltinModule("node:vm");
+    vm.Script = class extends vm.Script {
+      constructor(text, options) {
+        super(text, options);
+        console.error(options.filename);
+      }
+    };`;
+  const flags = ["--import", `data:text/javascript,${encodeURIComponent(spy)}`];
+  const { stderr } = await promisify(execFile)(process.execPath, [...flags, LAUNCHER, ...args]);
+  return [...stderr.matchAll(/shared\/(.*\.js)$/gm)].map(([, name]) => readScript(name!));
+}
+
 /** The folder `dist` of the program. */
 export const COMPILED = join(program, "dist");
 /** The command `azimuth`. */
@@ -112,8 +129,8 @@ export function workerEntry(name: string): URL {
 }
 /** Starts a server in this process. */
 export const { start } = await importCompiled<{ readonly start: typeof Start }>(
-  "src-server-main",
-  "app/server/main.ts",
+  "src-app-server-launch",
+  "app/server/launch.ts",
 );
 
 /** The command line, for verbs that run in this process. */
@@ -121,11 +138,5 @@ export async function commandLine(): Promise<{
   readonly runProgram: typeof RunProgram;
   readonly createActions: typeof CreateActions;
 }> {
-  return {
-    ...(await importCompiled<{ runProgram: typeof RunProgram }>("program", "app/cli/program.ts")),
-    ...(await importCompiled<{ createActions: typeof CreateActions }>(
-      "actions",
-      "app/server/actions.ts",
-    )),
-  };
+  return importCompiled("actions", "app/server/actions.ts");
 }

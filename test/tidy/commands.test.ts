@@ -57,7 +57,7 @@ async function refusalOf({ line, inText }: Written): Promise<string> {
     return more.filter((word) => word.startsWith("--") && !isKnown(word)).join(" ");
   }
   const terminal = fakeTerminal();
-  const program = createProgram(fakeActions(), terminal);
+  const program = createProgram(fakeActions(), terminal, { verbs, groups: verbGroups });
   for (const verb of program.commands) {
     for (const one of [verb, ...verb.commands]) if (one.commands.length === 0) one.action(() => {});
   }

@@ -7,8 +7,8 @@
  */
 import type { ExampleRow, GroupRow, VerbRow } from "../../runtime/terminal/verb-rows.ts";
 
-interface Table {
-  readonly verbs: readonly (VerbRow & { readonly heading: string })[];
+export interface CommandTable<Row = VerbRow> {
+  readonly verbs: readonly (Row & { readonly heading: string })[];
   readonly groups: readonly GroupRow[];
 }
 
@@ -22,7 +22,7 @@ const HEAD = `Usage: azimuth <command> [arguments] [options]
 An authoritative DNS server that sends each client to the nearest healthy edge.
 `;
 
-export function shortHelp(table: Table): string {
+export function shortHelp(table: CommandTable): string {
   const entries = listTopLevelEntries(table);
   const everyday = EVERYDAY.flatMap((word) => entries.filter(({ name }) => name === word));
   const others = entries.map(({ name }) => name).filter((name) => !EVERYDAY.includes(name));
@@ -33,7 +33,7 @@ Other commands ("azimuth help all" describes them):
 ${wrapText("  ", others.toSorted().join(" "))}`;
 }
 
-export function fullHelp(table: Table): string {
+export function fullHelp(table: CommandTable): string {
   const entries = listTopLevelEntries(table);
   const sections = [...Map.groupBy(entries, ({ heading }) => heading)].map(
     ([heading, rows]) => `\n${heading}:\n${formatEntries(rows, entries)}`,
@@ -60,7 +60,7 @@ interface Entry {
   readonly heading: string;
 }
 
-function listTopLevelEntries({ verbs, groups }: Table): readonly Entry[] {
+function listTopLevelEntries({ verbs, groups }: CommandTable): readonly Entry[] {
   return [...Map.groupBy(verbs, ({ name }) => name.split(" ")[0]!)].map(([name, rows]) => {
     const { summary } = [...rows, ...groups].find((row) => row.name === name)!;
     return { name, summary, heading: rows[0]!.heading };

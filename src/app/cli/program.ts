@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Builds the `azimuth` command line parser from the table of commands (verbs), and runs it.
+ * Builds the `azimuth` command line parser from the rows of the commands (verbs), and runs it. Only the
+ * files with the first word of the command are imported, which gen/command-files.ts names.
  *
  * The commands get the server as `Actions` and the process as `Terminal`, so tests can run the whole
  * command line.
@@ -12,7 +13,7 @@
  */
 import { Argument, Command, InvalidArgumentError, Option } from "commander";
 import type { Actions } from "../../runtime/terminal/actions.ts";
-import type { Call, Outcome, Verb } from "../../runtime/terminal/command.ts";
+import type { Call, Commands, Outcome, Verb } from "../../runtime/terminal/command.ts";
 import { reportFailure } from "../../runtime/terminal/failure.ts";
 import { processTerminal, type Terminal } from "../../runtime/terminal/terminal.ts";
 import {
@@ -20,20 +21,22 @@ import {
   argumentText,
   type Check,
   exitCodes,
+  exitRows,
+  type GroupRow,
   type OptionRow,
   type VerbRow,
 } from "../../runtime/terminal/verb-rows.ts";
-import { helpFooter, shortHelp } from "./help.ts";
-import { commandSets, exitRows, verbGroups, verbs } from "./verbs.ts";
+import { commandFiles } from "./gen/command-files.ts";
+import { type CommandTable, helpFooter, shortHelp } from "./help.ts";
 
 /**
- * Creates the parser. `await createProgram(actions).parseAsync()` runs it on this process, sets the
- * exit code, and ends the process only for help, versions and usage errors.
+ * Creates the parser. Its `parseAsync` runs a command, sets the exit code, and ends the process only
+ * for help, versions and usage errors.
  */
 export function createProgram(
   actions: Actions,
-  terminal: Terminal = processTerminal(),
-  rows: readonly Verb[] = verbs,
+  terminal: Terminal,
+  table: CommandTable<Verb>,
 ): Command {
   const program = new Command("azimuth")
     .version(actions.version, "-v, --version", "print the version")
@@ -56,21 +59,22 @@ export function createProgram(
   });
 
   const groups = new Map<string, Command>();
-  for (const row of rows) {
+  for (const row of table.verbs) {
     const [first, second] = row.name.split(" ") as [string, string?];
     if (second === undefined) {
       const command = program.command(first);
       groups.set(first, command);
       addVerb(command, row, actions, terminal);
     } else {
-      const group = groups.get(first) ?? addGroup(program, first);
+      const group =
+        groups.get(first) ?? addGroup(program, table.groups.find(({ name }) => name === first)!);
       groups.set(first, group);
       addVerb(group.command(second), row, actions, terminal);
     }
   }
 
   // Last, because commands inherit the settings that the program has when they are added.
-  return program.configureHelp({ formatHelp: () => shortHelp({ verbs, groups: verbGroups }) });
+  return program.configureHelp({ formatHelp: () => shortHelp(table) });
 }
 
 /**
@@ -91,30 +95,47 @@ export async function runProgram(
     },
   };
 
-  let words = rewriteHelpArgs(args);
-  for (const { prepare } of commandSets) words = prepare?.(words) ?? words;
-  // All commands are needed only to suggest one.
-  const named = verbs.filter(({ name }) => name.split(" ")[0] === words[0]);
-  await createProgram(actions, recording, named.length > 0 ? named : verbs).parseAsync(words, {
-    from: "user",
-  });
+  let words = await rewriteHelpArgs(args);
+  const sets = await loadCommands(words[0]);
+  for (const { prepare } of sets) words = prepare?.(words) ?? words;
+
+  const table = await createTable(sets, words[0]);
+  await createProgram(actions, recording, table).parseAsync(words, { from: "user" });
   return code;
+}
+
+function loadCommands(firstWord = ""): Promise<readonly Commands[]> {
+  const files = commandFiles.filter(({ words }) => words.includes(firstWord));
+  return Promise.all(files.map(({ load }) => load()));
+}
+
+/** Without a known first word the table has all commands, for the help and to suggest one. */
+async function createTable(sets: readonly Commands[], firstWord = ""): Promise<CommandTable<Verb>> {
+  if (sets.length === 0) {
+    const { verbs, verbGroups } = await import("./verbs.ts");
+    return { verbs, groups: verbGroups };
+  }
+
+  const all = sets.flatMap(({ heading, verbs }) => verbs.map((verb) => ({ ...verb, heading })));
+  const verbs = all.filter(({ name }) => name.split(" ")[0] === firstWord);
+  return { verbs, groups: sets.flatMap(({ groups = [] }) => groups) };
 }
 
 /**
  * Rewrites `help zone check` as `zone check --help`. An unknown command is left for the parser to
  * report.
  */
-function rewriteHelpArgs(args: readonly string[]): readonly string[] {
+async function rewriteHelpArgs(args: readonly string[]): Promise<readonly string[]> {
   const [first, ...rest] = args;
   const name = rest.join(" ");
   if (first !== "help" || name === "" || name === "all" || name.startsWith("-")) return args;
+
+  const verbs = (await loadCommands(name.split(" ")[0])).flatMap((set) => set.verbs);
   const isKnown = verbs.some((verb) => verb.name === name || verb.name.startsWith(`${name} `));
   return isKnown ? [...rest, "--help"] : rest;
 }
 
-function addGroup(program: Command, name: string): Command {
-  const { summary, doc } = verbGroups.find((group) => group.name === name)!;
+function addGroup(program: Command, { name, summary, doc }: GroupRow): Command {
   return program
     .command(name)
     .summary(summary)

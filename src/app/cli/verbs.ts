@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The table of all commands: those of this folder, and those of the registered features. The parser,
- * its help, the completion scripts and docs/reference/gen/cli.md are generated from it.
+ * The table of all commands: those of this folder, and those of the registered features. The help,
+ * the completion scripts, docs/reference/gen/cli.md and gen/command-files.ts are generated from it.
  */
 import { commands as featureCommands } from "../../features/gen/commands.ts";
 import type { Commands, Verb } from "../../runtime/terminal/command.ts";
 import { printDocument } from "../../runtime/terminal/context.ts";
-import { type ExampleRow, exitCodes, json } from "../../runtime/terminal/verb-rows.ts";
+import { type ExampleRow, exitCodes, exitRows, json } from "../../runtime/terminal/verb-rows.ts";
 import { completionScript, type Shell, shells } from "./completion.ts";
 import { configCommands } from "./config-commands.ts";
 import { explainCommands } from "./explain-commands.ts";
@@ -78,13 +78,15 @@ const helpVerbs: readonly Verb[] = [
   },
 ];
 
+export const helpCommands: Commands = { heading: "Help", verbs: helpVerbs };
+
 export const commandSets: readonly Commands[] = [
   processCommands,
   configCommands,
   explainCommands,
   statusCommands,
   ...featureCommands,
-  { heading: "Help", verbs: helpVerbs },
+  helpCommands,
 ];
 
 /**
@@ -109,17 +111,6 @@ export const verbs: readonly (Verb & Pick<Commands, "heading">)[] = sortForHelp(
 );
 
 export const verbGroups = sortForHelp(commandSets.flatMap(({ groups = [] }) => groups));
-
-export const exitRows: readonly (readonly [number, string])[] = [
-  [exitCodes.GOOD, "Success."],
-  [
-    exitCodes.NEGATIVE,
-    "Negative result: an error was found, the request was refused, or the server is not ready.",
-  ],
-  [exitCodes.USAGE, "The command line is not valid."],
-  [exitCodes.UNREACHABLE, "No server answered."],
-  [exitCodes.BREACH, "Internal error. Please report the output."],
-];
 
 export const programExamples: readonly ExampleRow[] = [
   { line: "azimuth check azimuth.yaml", doc: "check a configuration for errors" },

@@ -66,8 +66,9 @@ export function beginEarly(guess: NodeGuess | null, spares: Spares): Early {
       if (control === null || file !== guess?.file) return null;
       // The thread must keep the process alive meanwhile, because nothing else may.
       control.ref();
-      // The main thread is idle by now, so a processor is free for the UDP thread.
+      // The main thread is idle by now, so a processor is free for the threads that answer.
       loading ??= guess.hasXdp ? null : loadInSpareThread(guess, spares);
+      spares.start("stream-0");
       return reading;
     },
     spare: spares.take,

@@ -189,7 +189,7 @@ async function readConfiguration(
  * A wrong guess only decides which thread lists the folders.
  */
 function hasLargeSavedTable(file: string): boolean {
-  const guess = guessNode([file]);
+  const guess = guessNode(file);
   return guess?.hasTable === true && hadLargeFolders(guess.folder);
 }
 

@@ -5,14 +5,10 @@
  *
  * A guess is wrong for JSON and anchors. It may only begin work that is discarded unless the loader agrees.
  */
-import { statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { textOf } from "../../base/common/text.ts";
-import { readYamlStrings } from "../../base/common/yaml.ts";
 import { hasSavedTable } from "../../runtime/dataplane/saved/saved-name.ts";
-import { CONFIG_PLACES } from "../../runtime/terminal/verb-rows.ts";
-import { extractNodeSection, STATE_DEFAULT, TABLE_MIB } from "../../state/config/node/section.ts";
-import { readConfig } from "../../state/config/read-text.ts";
+import { readPlainSection } from "../../state/config/node/plain-section.ts";
+import { STATE_DEFAULT, TABLE_MIB } from "../../state/config/node/section.ts";
 
 export interface NodeGuess {
   /** Absolute paths of the configuration and of its state folder. */
@@ -23,24 +19,10 @@ export interface NodeGuess {
   readonly hasXdp: boolean;
 }
 
-/** What the file is assumed to hold. Nothing has checked it yet. */
-interface WrittenFile {
-  readonly node?: { state?: string; limits?: { tableMiB?: string }; xdp?: unknown };
-}
-
-/**
- * Parses only the section `node`, and not with the schema, whose import takes longer than the early
- * work. Null if the file cannot be read.
- */
-export function guessNode(args: readonly string[]): NodeGuess | null {
-  const fileArgument = args.find((arg, i) => !arg.startsWith("-") || args[i - 1] === "--config");
+/** `file` is an absolute path. Null if the file cannot be read. */
+export function guessNode(file: string): NodeGuess | null {
   try {
-    const file = fileArgument === undefined ? findDefaultConfig() : resolve(fileArgument);
-    const documents = readYamlStrings(extractNodeSection(textOf(readConfig(file))));
-    const written = Array.isArray(documents)
-      ? (documents[0] as WrittenFile | undefined)
-      : undefined;
-    const { state, limits, xdp } = written?.node ?? {};
+    const { state, limits, xdp } = readPlainSection(file) ?? {};
     const folder = resolve(dirname(file), state ?? STATE_DEFAULT);
 
     const size = Number(limits?.tableMiB);
@@ -52,12 +34,4 @@ export function guessNode(args: readonly string[]): NodeGuess | null {
     // The full loader reports the error.
     return null;
   }
-}
-
-function findDefaultConfig(): string {
-  const path = CONFIG_PLACES.map((place) => resolve(place)).find((place) => {
-    return statSync(place, { throwIfNoEntry: false }) !== undefined;
-  });
-  if (path === undefined) throw new Error("no configuration was found");
-  return path;
 }

@@ -4,8 +4,8 @@
  * with a handler. The `with...` helpers give a handler the configuration, the running server or
  * extra functions.
  *
- * The `commands.ts` of every feature is imported for each command, also for `azimuth status`. So it
- * imports only light modules at the top, and everything else with `lazy`.
+ * The `commands.ts` of a feature is imported for each of its commands, and for the help. So it imports
+ * only light modules at the top, and everything else with `lazy`.
  */
 
 import { resolve } from "node:path";
@@ -47,7 +47,7 @@ export interface Commands {
   readonly heading: string;
   readonly groups?: readonly GroupRow[];
   readonly verbs: readonly Verb[];
-  /** Rewrites the words of any command line before they are parsed. */
+  /** Rewrites the words of one of these commands before they are parsed. */
   readonly prepare?: (words: readonly string[]) => readonly string[];
 }
 

@@ -4,6 +4,7 @@
 import { dirname } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import type { ApiCall } from "../../base/common/api.ts";
+import { nowMs } from "../../base/system/clock.ts";
 import { findServerPid } from "../threads/claim.ts";
 
 import {
@@ -72,7 +73,7 @@ export async function request<T>(
   const user = call.method === "GET" ? "" : terminal.user();
   if (remote !== null) return askRemote(remote, call, user);
 
-  const deadline = performance.now() + START_WAIT_MS;
+  const deadline = nowMs() + START_WAIT_MS;
   // The API's address opens before the socket. After a refusal it is not tried again, because each
   // one is audited.
   let refusal: ServerReply<never> | undefined;
@@ -81,7 +82,7 @@ export async function request<T>(
     if (reply.kind !== "unreachable" || !reply.isMissing) return reply;
 
     refusal ??= reply.refusal;
-    if (findServerPid(dirname(socketPath)) === null || performance.now() > deadline)
+    if (findServerPid(dirname(socketPath)) === null || nowMs() > deadline)
       return refusal?.kind === "problem" ? { ...refusal, reasons: [NO_SOCKET] } : reply;
     await pause(START_POLL_MS);
   }

@@ -8,6 +8,7 @@
  */
 import { existsSync } from "node:fs";
 import { userInfo } from "node:os";
+import { isatty } from "node:tty";
 import { wantsColour } from "./report.ts";
 import { openScreen, type Screen } from "./screen.ts";
 
@@ -53,7 +54,7 @@ export function processTerminal(): Terminal {
     exists: existsSync,
     user: () => userName(process.env["SUDO_USER"]),
     openScreen,
-    ...(process.stdin.isTTY === true ? { ask: askUser } : {}),
+    ...(isatty(0) ? { ask: askUser } : {}),
     exit: (code) => process.exit(code),
     finish: (code) => {
       process.exitCode = code;

@@ -114,3 +114,14 @@ export const exitCodes = {
   UNREACHABLE: 3,
   BREACH: 70,
 } as const;
+
+export const exitRows: readonly (readonly [number, string])[] = [
+  [exitCodes.GOOD, "Success."],
+  [
+    exitCodes.NEGATIVE,
+    "Negative result: an error was found, the request was refused, or the server is not ready.",
+  ],
+  [exitCodes.USAGE, "The command line is not valid."],
+  [exitCodes.UNREACHABLE, "No server answered."],
+  [exitCodes.BREACH, "Internal error. Please report the output."],
+];

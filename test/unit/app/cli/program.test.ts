@@ -2,7 +2,7 @@
 /** Every verb from words to calls, and every end with its exit code. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createProgram } from "../../../../src/app/cli/program.ts";
+import { runProgram } from "../../../../src/app/cli/program.ts";
 import { verbs } from "../../../../src/app/cli/verbs.ts";
 import { Breach } from "../../../../src/base/common/assert.ts";
 import type { ExplainQuery } from "../../../../src/state/documents/documents.ts";
@@ -239,7 +239,7 @@ test("the program exits with the exit code of the server", async () => {
 
 test("the program runs a command when it is called as the entry point does", async () => {
   const terminal = fakeTerminal();
-  await createProgram(fakeActions(), terminal).parseAsync(["node", "azimuth", "check"]);
+  await runProgram(fakeActions(), ["check"], terminal);
   assert.equal(terminal.output.finished, 0);
   assert.equal(terminal.output.out, "Read: zones 3, policies 2.\nNo findings.\n");
 });

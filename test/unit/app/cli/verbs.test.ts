@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { exitRows, programExamples, verbGroups, verbs } from "../../../../src/app/cli/verbs.ts";
-import { exitCodes, type VerbRow } from "../../../../src/runtime/terminal/verb-rows.ts";
+import { programExamples, verbGroups, verbs } from "../../../../src/app/cli/verbs.ts";
+import { exitCodes, exitRows, type VerbRow } from "../../../../src/runtime/terminal/verb-rows.ts";
 import { run } from "./fake.ts";
 
 const rows: readonly VerbRow[] = verbs;

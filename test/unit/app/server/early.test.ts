@@ -13,7 +13,7 @@ const gone = (worker: Worker) =>
 
 function begin(t: TestContext, file: string) {
   const spares = createSpares(threadEntries());
-  const early = beginEarly(guessNode([file]), spares);
+  const early = beginEarly(guessNode(file), spares);
   t.after(() => early.end());
   return { early, spares };
 }
@@ -43,7 +43,7 @@ test("unused early threads are stopped", async (t) => {
   await saved(folder);
   const reading = createSpares(threadEntries());
   const reader = reading.start("udp-0");
-  beginEarly(guessNode([write("azimuth.yaml", `node: { state: ${folder} }\n`)]), reading).end();
+  beginEarly(guessNode(write("azimuth.yaml", `node: { state: ${folder} }\n`)), reading).end();
   await gone(reader);
 });
 

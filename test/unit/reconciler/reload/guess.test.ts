@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
-import { chdir, cwd } from "node:process";
 import { test } from "node:test";
 import { guessNode } from "../../../../src/reconciler/reload/guess.ts";
-import { CONFIG_PLACES } from "../../../../src/runtime/terminal/verb-rows.ts";
 import { loadConfig } from "../../../../src/state/config/load.ts";
 import { createFolder } from "../../../support/control.ts";
 
@@ -23,8 +21,7 @@ test("the guess agrees with the full loader", (t) => {
     const { node } = loadConfig(file, { defaultCountryFile: "" }).value!;
     const { stateFolder: folder, limits } = node;
     const expected = { file, folder, tableMiB: limits.tableMiB, hasTable: false, hasXdp: false };
-    assert.deepEqual(guessNode([file]), expected, text);
-    assert.deepEqual(guessNode(["--config", file]), expected, text);
+    assert.deepEqual(guessNode(file), expected, text);
   }
 });
 
@@ -32,22 +29,17 @@ test("a configuration in UTF-16 is read, too", (t) => {
   const { folder } = createFolder(t);
   const file = `${folder}/azimuth.yaml`;
   writeFileSync(file, Buffer.from("\ufeffnode:\r\n  state: /var/lib/x\r\n", "utf16le"));
-  assert.equal(guessNode([file])?.folder, "/var/lib/x");
+  assert.equal(guessNode(file)?.folder, "/var/lib/x");
 });
 
-test("without a readable configuration there is no guess; the usual places are searched", (t) => {
+test("without a readable configuration there is no guess", (t) => {
   const { folder, write } = createFolder(t);
-  assert.equal(guessNode([`${folder}/none`]), null);
+  assert.equal(guessNode(`${folder}/none`), null);
   const many = write("many", "node: { limits: { tableMiB: many } }\n");
-  assert.equal(guessNode([many])?.tableMiB, 1024);
+  assert.equal(guessNode(many)?.tableMiB, 1024);
   const large = write("large", "node: { limits: { tableMiB: 2048 } }\n");
-  assert.equal(guessNode([large])?.tableMiB, 1024);
+  assert.equal(guessNode(large)?.tableMiB, 1024);
   // The memories of the program at XDP are made once.
   const xdp = write("xdp", "node: { xdp: { interfaces: [eth0] } }\n");
-  assert.equal(guessNode([xdp])?.hasXdp, true);
-  const before = cwd();
-  t.after(() => chdir(before));
-  chdir(folder);
-  write(CONFIG_PLACES[0], "node: { state: here }\n");
-  assert.equal(guessNode([])?.folder, `${cwd()}/here`);
+  assert.equal(guessNode(xdp)?.hasXdp, true);
 });
