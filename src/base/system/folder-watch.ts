@@ -22,13 +22,13 @@ export function createFolderWatch(
    * Called when a watch begins or ends, so that events may be missing. The inode cannot show that,
    * since a new folder often gets that of the old one.
    */
-  onGap: (folder: string) => void,
+  onGap: (folder: string, hasEnded: boolean) => void,
 ): FolderWatch {
   const watchers = new Map<string, FSWatcher>();
   const drop = (folder: string): void => {
     watchers.get(folder)?.close();
     watchers.delete(folder);
-    onGap(folder);
+    onGap(folder, true);
   };
 
   const add = (folder: string): void => {
@@ -49,7 +49,7 @@ export function createFolderWatch(
       });
       watcher.on("error", () => drop(folder));
       watchers.set(folder, watcher);
-      onGap(folder);
+      onGap(folder, false);
     } catch {
       // The folder is missing, or there are too many watches. The slow poll still finds its
       // changes.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Decides which files are watched (watch.ts does the watching), and handles their changes. A change
- * of the configuration or of a zone folder causes a reload. A changed certificate or secret is read
+ * of the configuration or of the members of a zone folder causes a reload. A changed certificate or secret is read
  * again. Any other file becomes a `files-changed` event for the zones and maps that have read it. A
  * "revision" is a numbered set of files that a cluster distributes. The "members" of a zone folder
  * are its zone files.
@@ -11,11 +11,12 @@
  *       new serial with the old addresses of steered names, and keep those.
  */
 
-import { existsSync } from "node:fs";
+import { existsSync, lstatSync } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
 import type { Fault } from "../../base/common/faults.ts";
 import { isTransient, TRANSIENT_RETRY_MS } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
+import { findRow } from "../../base/common/sorted-list.ts";
 import { readRegular } from "../../base/system/file.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
 import { listCredentialFiles } from "../../state/config/credential-files.ts";
@@ -279,6 +280,29 @@ function retryTransient({ state, reload, refresh }: Configuration): void {
   else if (hasTransient(state.credentialFaults)) refresh();
 }
 
+/**
+ * Whether the zone folders still have the files of the configuration in force. That is so if a known
+ * file was replaced, also by way of a temporary one in the same folder.
+ */
+function keepsMembers(
+  { loaded, isRefused, isHeld }: Configuration["state"],
+  members: Members,
+): boolean {
+  const { zoneFiles } = loaded;
+  if (members === null || zoneFiles === undefined || isRefused || isHeld) return false;
+
+  try {
+    return [...members].every((path) => {
+      const stats = lstatSync(path, { throwIfNoEntry: false });
+      const wasMember = findRow(zoneFiles, path, (file) => file) !== undefined;
+      return wasMember ? stats?.isDirectory() === false : stats === undefined;
+    });
+  } catch {
+    // The reload reports that the folder cannot be read.
+    return false;
+  }
+}
+
 function handleChangedFiles(
   options: ChangedFilesOptions,
   backgroundReload: ReturnType<typeof createBackgroundReload>,
@@ -291,7 +315,8 @@ function handleChangedFiles(
   const { folders } = state.loaded;
   const hasChanged = (path: string): boolean => changed.has(path);
 
-  const needsReload = hasChanged(resolve(options.configFile)) || folders.some(hasChanged);
+  const mayHaveOtherZones = folders.some(hasChanged) && !keepsMembers(state, members);
+  const needsReload = hasChanged(resolve(options.configFile)) || mayHaveOtherZones;
   let isReloaded = false;
   if (needsReload && members === null && hasLargeFolders(state.loaded)) {
     // The changed members are unknown, and listing large folders here would block the thread.

@@ -122,8 +122,12 @@ export function createWatcher(
     isClosed: false,
   };
 
-  // A "place" is a watched folder. After a gap in its watch, any member may have changed.
-  const onGap = (place: string) => state.folderNames.has(place) && state.events.note(null);
+  // A "place" is a watched folder. Any member may have changed if its watch has ended, or if the
+  // folder has changed before its watch began.
+  const onGap = (place: string, hasEnded: boolean): void => {
+    if (!state.folderNames.has(place)) return;
+    if (hasEnded || readFileStamp(place) !== state.files.get(place)?.stamp) state.events.note(null);
+  };
   const places = createFolderWatch(
     active,
     (place, event, name) => onEvent(state, place, event, name),
@@ -174,6 +178,7 @@ function recheck(state: WatchState, files: readonly string[], readAt: number): v
     // The made-up stamp differs from any real one. It keeps the inode, so that an unfinished writer
     // is still waited for (W2).
     state.files.set(file, { ...known, stamp: `unread-${inodeOf(known.stamp)}` });
+    if (state.folderNames.has(file)) state.events.note(null);
     state.touched?.add(file);
     state.timers.soon();
   }

@@ -3,7 +3,9 @@ import assert from "node:assert/strict";
 import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
 import { readFileStamp } from "../../../../src/base/system/file-stamp.ts";
+import { CLOCK_LAG_MS } from "../../../../src/base/system/writers.ts";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
 import { createFilesRead } from "../../../../src/reconciler/jobs/files-read.ts";
 import type { Loop } from "../../../../src/reconciler/jobs/loop.ts";
@@ -26,7 +28,12 @@ function readConfiguration(t: TestContext, configFile: string) {
     onApply: () => {},
   });
   const filesRead = { zones: createFilesRead(), maps: createFilesRead() };
-  const loop = { core: createCore(), filesRead } as Loop;
+  const changed: string[] = [];
+  const loop = {
+    core: createCore(),
+    filesRead,
+    feed: ({ zones }) => changed.push(...zones),
+  } as Loop;
   const files = createChangedFiles({
     configFile,
     active: true,
@@ -36,7 +43,13 @@ function readConfiguration(t: TestContext, configFile: string) {
     loop: () => loop,
   });
   t.after(files.close);
-  return { watch: files.configured, zones: () => configuration.desired().zones.map((z) => z.apex) };
+  return {
+    configuration,
+    filesRead,
+    changed,
+    watch: files.configured,
+    zones: () => configuration.desired().zones.map((z) => z.apex),
+  };
 }
 
 test("W9: an edit between the first reading and the watch is loaded", async (t) => {
@@ -58,6 +71,29 @@ test("W9: a file added to a zone folder between the first reading and the watch 
   watch();
   assert.deepEqual(zones(), ["example.org."]);
   await until("the zone is found", () => zones().includes("plain.example."));
+});
+
+test("a replaced file of a zone folder causes no reload, and a new one is found by its name", async (t) => {
+  const { folder, write } = createFolder(t);
+  const file = write("zones/example.org", zoneText(1));
+  const configFile = write("azimuth.yaml", "zoneFolders: [zones]\n");
+  // A file that is as new as the reading counts as changed (W9).
+  await pause(2 * CLOCK_LAG_MS);
+  const { configuration, filesRead, changed, watch, zones } = readConfiguration(t, configFile);
+  const reload = t.mock.method(configuration, "reload");
+  filesRead.zones.set("example.org.", [{ file, stamp: readFileStamp(file) }]);
+  watch();
+
+  renameSync(write("zones/.new", zoneText(2)), file);
+  await until("the zone is read", () => changed.includes("example.org."));
+  await pause(100);
+  const added = join(folder, "zones/plain.example");
+  renameSync(write("zones/.new", zoneText(1)), added);
+  await until("the zone is found", () => zones().includes("plain.example."));
+  assert.deepEqual(
+    reload.mock.calls.map(({ arguments: [, members] }) => members?.has(added)),
+    [true],
+  );
 });
 
 test("revision-is-whole: a revision's zone files wait until it is loaded, and other files do not", async (t) => {

@@ -49,6 +49,8 @@ test("W8: a folder is reported with its added and removed members, but without t
   const watcher = createWatcher((_, members) => reports.push(members && [...members].sort()));
   t.after(() => watcher.close());
   watcher.setFiles([], [folder]);
+  // The folder has changed since it was listed.
+  watcher.recheck([folder], 0);
   const [from, to] = [join(folder, "plain.example.zone"), join(folder, "other.example.zone")];
   renameSync(from, to);
   await until("what happened before the watch is reported", () => reports.length === 1);
