@@ -4,12 +4,17 @@
  * Only the signatures at the apex are read.
  */
 
-import { SEGMENT_DIGEST } from "../../base/layout/gen/table.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
 import type { Memory } from "../../runtime/dataplane/memory.ts";
 import { readApexValidity } from "../../serving/table/apex-validity.ts";
-import { listZonesSignedElsewhere } from "../../serving/table/find-zone.ts";
+import {
+  indexShards,
+  isSignedElsewhere,
+  listHeadersInShard,
+  readShortDigest,
+} from "../../serving/table/find-zone.ts";
 import { currentEpoch, currentRoot } from "../../serving/table/publish.ts";
+import type { TableViews } from "../../serving/table/reader.ts";
 import { readZoneHeader } from "../../serving/table/table-image.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
 
@@ -24,56 +29,69 @@ const READ_MAX = 500;
 /** When the first RRset at the apex of a zone loses its last valid signature. */
 interface ZoneExpiry {
   readonly apex: string;
-  /**
-   * The first word of the zone's digest. It distinguishes versions, because another version may get
-   * the same ref.
-   */
-  readonly digest: number;
   /** UNIX time in milliseconds, as is `warnAtMs`. */
   readonly atMs: number;
   readonly warnAtMs: number;
 }
 
+/** Versions are told apart by their digests, because another version may get the same ref. */
+interface ShardExpiries {
+  /** Null while some of its zones are still to be read. */
+  readonly digest: number | null;
+  /** By the digest of the zone. */
+  readonly expiries: ReadonlyMap<number, ZoneExpiry>;
+}
+
 /**
- * Returns a function that lists the current symptoms. It reads the table again only after a
- * publication.
+ * Returns a function that lists the current symptoms. After a publication it reads only the shards
+ * of the table's index that have changed.
  */
 export function watchForeignSignatures({
   table,
   control,
 }: Pick<Memory, "table" | "control">): (nowMs: number) => readonly Symptom[] {
-  /** By the ref (the offset in the table) of the zone header. */
-  let expiries = new Map<number, ZoneExpiry>();
+  /** By the position of the shard in the index. */
+  let shards: readonly ShardExpiries[] = [];
   let readEpoch = -1;
 
-  const readExpiry = (ref: number, digest: number): ZoneExpiry => {
-    const header = readZoneHeader(table, ref);
-    const { inception, expiration } = readApexValidity(table, header);
-    const atMs = 1000 * expiration;
-    const warnAtMs = atMs - 1000 * WARN_SHARE * Math.max(0, expiration - inception);
-    return { apex: nameToText(header.apex), digest, atMs, warnAtMs };
-  };
-
   const refreshExpiries = (): void => {
-    const next = new Map<number, ZoneExpiry>();
     let readsLeft = READ_MAX;
-    for (const ref of listZonesSignedElsewhere(table, currentRoot(control))) {
-      const [cached, digest] = [expiries.get(ref), table.i32[(ref + SEGMENT_DIGEST) >> 2]!];
-      if (cached?.digest === digest) next.set(ref, cached);
-      else if (readsLeft-- > 0) next.set(ref, readExpiry(ref, digest));
-    }
+    shards = Array.from(indexShards(table, currentRoot(control)), (shard, i) => {
+      const [before, digest] = [shards[i], readShortDigest(table, shard)];
+      if (before?.digest === digest) return before;
 
-    [expiries, readEpoch] = [next, readsLeft < 0 ? -1 : currentEpoch(control)];
+      const expiries = new Map<number, ZoneExpiry>();
+      const zones = listHeadersInShard(table, shard).filter((zone) =>
+        isSignedElsewhere(table, zone),
+      );
+      for (const zone of zones) {
+        const key = readShortDigest(table, zone);
+        const expiry = before?.expiries.get(key) ?? (readsLeft-- > 0 && readExpiry(table, zone));
+        if (expiry) expiries.set(key, expiry);
+      }
+      return { digest: expiries.size === zones.length ? digest : null, expiries };
+    });
+    readEpoch = readsLeft < 0 ? -1 : currentEpoch(control);
   };
 
   return (nowMs) => {
     if (readEpoch !== currentEpoch(control)) refreshExpiries();
 
     const symptoms: Symptom[] = [];
-    for (const expiry of expiries.values())
-      if (expiry.warnAtMs <= nowMs) symptoms.push(expiryToSymptom(expiry, nowMs));
+    for (const { expiries } of shards) {
+      for (const expiry of expiries.values())
+        if (expiry.warnAtMs <= nowMs) symptoms.push(expiryToSymptom(expiry, nowMs));
+    }
     return symptoms;
   };
+}
+
+function readExpiry(table: TableViews, zone: number): ZoneExpiry {
+  const header = readZoneHeader(table, zone);
+  const { inception, expiration } = readApexValidity(table, header);
+  const atMs = 1000 * expiration;
+  const warnAtMs = atMs - 1000 * WARN_SHARE * Math.max(0, expiration - inception);
+  return { apex: nameToText(header.apex), atMs, warnAtMs };
 }
 
 function expiryToSymptom({ apex: subject, atMs, warnAtMs }: ZoneExpiry, nowMs: number): Symptom {

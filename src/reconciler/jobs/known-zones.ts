@@ -14,11 +14,11 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { reasonOf } from "../../base/common/reason.ts";
 import { findLowerBound, type SortedList } from "../../base/common/sorted-list.ts";
-import { SEGMENT_DIGEST } from "../../base/layout/gen/table.ts";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
 import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
+import { readShortDigest } from "../../serving/table/find-zone.ts";
 import {
   findHeaderRef,
   findZone,
@@ -282,13 +282,7 @@ function storedBasis({ file, serial, version }: ZoneHead, resets: number): ZoneB
 function readZoneDigest(image: TableImage, apex: string): number | null {
   const name = nameFromText(apex);
   const headerRef = name === null ? 0 : findHeaderRef(image, name);
-  if (headerRef === 0) return null;
-
-  const { u32 } = image.views;
-  // `>> 2` turns the offset in octets into an index of 32-bit words.
-  const word = (headerRef + SEGMENT_DIGEST) >> 2;
-  // All 32 bits of the first word and the upper 21 of the second, which a number holds exactly.
-  return u32[word]! * 2 ** 21 + (u32[word + 1]! >>> 11);
+  return headerRef === 0 ? null : readShortDigest(image.views, headerRef);
 }
 
 /**

@@ -67,20 +67,25 @@ const flagsAt = ({ u16 }: TableViews, zone: number): number =>
 export const isSignedAt = (views: TableViews, zone: number): boolean =>
   (flagsAt(views, zone) & ZONE_FLAG_SIGNED) !== 0;
 
+/** Whether it is signed, but lacks the unsigned source that Azimuth keeps of a zone that it signs. */
+export const isSignedElsewhere = (views: TableViews, zone: number): boolean =>
+  (flagsAt(views, zone) & (ZONE_FLAG_SIGNED | ZONE_FLAG_SOURCE)) === ZONE_FLAG_SIGNED;
+
 /** The refs of the headers of the zones that have signatures of another signer. */
 export function listZonesSignedElsewhere(views: TableViews, root: number): number[] {
-  const headers: number[] = [];
-  const visit = (zone: number): void => {
-    const flags = flagsAt(views, zone);
-    // Signed, but without the unsigned source that Azimuth stores beside a zone that it signs.
-    if ((flags & (ZONE_FLAG_SIGNED | ZONE_FLAG_SOURCE)) === ZONE_FLAG_SIGNED) headers.push(zone);
-  };
-  for (const shard of indexShards(views, root)) forEachSlot(views, shard, visit);
-  return headers;
+  return [...indexShards(views, root)].flatMap((shard) =>
+    listHeadersInShard(views, shard).filter((zone) => isSignedElsewhere(views, zone)),
+  );
+}
+
+/** The first 53 bits of the digest of the segment at `ref`, which a number holds exactly. */
+export function readShortDigest({ u32 }: TableViews, ref: number): number {
+  const word = (ref + layout.SEGMENT_DIGEST) >> 2;
+  return u32[word]! * 2 ** 21 + (u32[word + 1]! >>> 11);
 }
 
 /** The refs of the index shards; none for root 0. */
-function indexShards({ u32 }: TableViews, root: number): Uint32Array {
+export function indexShards({ u32 }: TableViews, root: number): Uint32Array {
   if (root === 0) return u32.subarray(0, 0);
   const directory = root + layout.SEGMENT_SIZE;
   const bits = u32[(directory + layout.DIRECTORY_INDEX_BITS) >> 2]!;
