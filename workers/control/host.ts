@@ -150,7 +150,12 @@ function openLoop(host: WithSources) {
     const storeSynced = data.node.cluster ? syncStoreLog(stateFolder) : null;
     return () => Promise.all([saveRules(), storeSynced]).then(saveVoucher);
   };
-  const saver = createSaver(publisher, stateFolder, log, { historyMiB, onSaved, onSaving });
+  const saver = createSaver(publisher, stateFolder, log, {
+    historyMiB,
+    onSaved,
+    onSaving,
+    maySkipSync: voucher.isBound,
+  });
 
   const { promise: firstTable, resolve: onFirstTable } = Promise.withResolvers<void>();
   if (host.servesSaved) onFirstTable();

@@ -220,7 +220,7 @@ function tick(host: ControlHost): void {
 }
 
 async function close(
-  { services, loop, transfer, files, saver, store }: ControlHost,
+  { services, loop, transfer, files, saver, voucher, store }: ControlHost,
   api: { close(): Promise<void> },
 ): Promise<void> {
   services.stopping();
@@ -232,5 +232,6 @@ async function close(
   await api.close();
   await Promise.all([services.close(), compilersEnd]);
   await saver.close();
+  voucher.release();
   store.close();
 }

@@ -112,7 +112,7 @@ export function openSources(
 
 function openStore(
   sources: Basics & Pick<Host, "composer" | "configuration" | "joining" | "transfer">,
-  host: () => Host,
+  host: () => ControlHost,
 ): ControlStore {
   const { data, services, post, composer, configuration, transfer } = sources;
   const store = createControlStore({
@@ -134,7 +134,12 @@ function openStore(
     transfer.progressed(progress);
     if (data.node.cluster) post({ kind: "store-progress", progress });
   };
-  const sendWhenSaved = delayUntilSaved(send, () => host().awaitSaved(), store.head().version);
+  const awaitSaved = (): Promise<void> => {
+    // After a power failure, a server of a cluster may need the others to catch up.
+    if (!data.node.cluster) host().voucher.bind();
+    return host().awaitSaved();
+  };
+  const sendWhenSaved = delayUntilSaved(send, awaitSaved, store.head().version);
   return store;
 }
 

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+import { readFileSync } from "node:fs";
+
 /** Whether a process with this id exists, whichever user it belongs to. */
 export function isRunning(pid: number): boolean {
   try {
@@ -6,5 +8,14 @@ export function isRunning(pid: number): boolean {
   } catch (error) {
     // EPERM means that the process exists, but may not be signalled.
     return (error as NodeJS.ErrnoException).code === "EPERM";
+  }
+}
+
+/** Identifies the time from the start of the machine to its next; "" if the system does not tell. */
+export function readBootId(): string {
+  try {
+    return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
+  } catch {
+    return "";
   }
 }

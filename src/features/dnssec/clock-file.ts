@@ -3,9 +3,9 @@
  * Connects the signing clock (clock.ts) to this machine's clocks, and saves its state in
  * `signing.json` in the state folder, so that it survives a restart.
  */
-import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
 import { reasonOf } from "../../base/common/reason.ts";
+import { readBootId } from "../../base/system/running.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { defineStateFile, logReadProblem } from "../../state/files/state-file.ts";
 import { createSigningClock, type SavedClock, type SigningClock } from "./clock.ts";
@@ -64,12 +64,4 @@ export function openSigningClock({ stateFolder, log, data }: Host): KeptClock {
     },
   };
   return clock;
-}
-
-function readBootId(): string {
-  try {
-    return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
-  } catch {
-    return "";
-  }
 }

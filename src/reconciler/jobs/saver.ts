@@ -74,6 +74,8 @@ export interface SaverOptions {
   readonly flushMs?: number;
   /** The room for earlier tables, which `azimuth explain --at` reads. */
   readonly historyMiB?: number;
+  /** Whether an increment may be appended without a sync (src/reconciler/reload/table-voucher.ts). */
+  readonly maySkipSync?: () => boolean;
   /** Writes what belongs to a table that was saved. Never rejects. */
   readonly onSaved?: () => Promise<void>;
   /**
@@ -92,7 +94,7 @@ export function createSaver(
   options: SaverOptions = {},
 ): Saver {
   const { retryMs = RETRY_MS, flushMs = FLUSH_MS_MAX, historyMiB = 0 } = options;
-  const { onSaved = async () => {}, onSaving } = options;
+  const { onSaved = async () => {}, onSaving, maySkipSync } = options;
   const file = join(folder, SAVED_TABLE_NAME);
   const table = createTableFile(file, publisher);
   let timer: NodeJS.Timeout | null = null;
@@ -118,7 +120,7 @@ export function createSaver(
       const saveRelatedData = onSaving?.();
       // A save appends an increment to the file if it can. If nothing was appended (0 octets), or
       // at the end, it replaces the file.
-      const appended = closed ? 0 : await table.append(changedAtSecs);
+      const appended = closed ? 0 : await table.append(changedAtSecs, !maySkipSync?.());
       const inForceSecs = changedAtSecs;
       const octets = appended || (await table.replace(nowSecs()));
       if (octets > 0) addToHistory(folder, inForceSecs, historyMiB, log);

@@ -5,24 +5,35 @@
  *
  *   a digest     The table has the access lists of the settings with this digest, and every
  *                acknowledged change. After an edit of those settings, the start waits for the lists.
+ *   with a boot  The same, but only until the machine is restarted, and then like an empty file.
  *   no file      A list has changed since the last save. The start waits for the lists.
  *   empty        The table is "behind": it may lack an acknowledged change. The start waits until the
  *                store and the files are served.
  *
  * A change is acknowledged when the table has been saved with it. So the file is emptied only if that
  * fails or takes long, which needs no room on the disk. A later save writes the digest again.
+ *
+ * A single server has each change durably in its store, and need not wait for the disk a second time.
+ * While changes come, it "binds" the voucher to the boot id of the machine. Increments of the table
+ * are then written without a sync: they outlast the process, though not a power failure.
  */
 import { hash } from "node:crypto";
-import { rmSync, statSync, writeFileSync } from "node:fs";
+import { appendFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
 import { readFileStart } from "../../base/system/file.ts";
+import { readBootId } from "../../base/system/running.ts";
+import { SAVED_TABLE_NAME } from "../../runtime/dataplane/saved/saved-name.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
 import { syncToDisk, writePieces } from "../../state/files/write-file.ts";
 
 export const VOUCHER_NAME = "table.voucher";
 const DIGEST_LENGTH = 64;
+/** With a boot id, which is a UUID. */
+const BOUND_LENGTH = DIGEST_LENGTH + 36;
+/** How long the voucher stays bound after the last change. Binding and releasing take four syncs. */
+const BOUND_MS = 600_000;
 /** The longest wait of a start for a table that is behind. Silence beyond it would be an outage. */
 export const CATCH_UP_MS_MAX = 60_000;
 
@@ -50,7 +61,7 @@ export function digestAccessSettings({ state, digest }: Configuration): string {
 /** Returns "" if there is none. */
 export function readVoucher(folder: string): string {
   const octets = readFileStart(join(folder, VOUCHER_NAME), DIGEST_LENGTH);
-  return octets[0] === 0 ? "" : octets.toString("latin1");
+  return octets[0] === 0 || isSavedTableBehind(folder) ? "" : octets.toString("latin1");
 }
 
 export function writeVoucher(folder: string, digest: string): void {
@@ -58,10 +69,19 @@ export function writeVoucher(folder: string, digest: string): void {
 }
 
 export function isSavedTableBehind(folder: string): boolean {
+  const size = measureVoucher(folder);
+  if (size === null || size <= DIGEST_LENGTH) return size === 0;
+
+  const octets = readFileStart(join(folder, VOUCHER_NAME), BOUND_LENGTH);
+  return octets.toString("latin1", DIGEST_LENGTH) !== readBootId();
+}
+
+/** Returns null if there is no file. */
+function measureVoucher(folder: string): number | null {
   try {
-    return statSync(join(folder, VOUCHER_NAME)).size === 0;
+    return statSync(join(folder, VOUCHER_NAME)).size;
   } catch {
-    return false;
+    return null;
   }
 }
 
@@ -75,7 +95,16 @@ function removeVoucher(folder: string): void {
   syncToDisk(folder);
 }
 
-export interface VoucherKeeper {
+interface Binding {
+  /** Binds the voucher to this boot if it can, until BOUND_MS after the last call. */
+  bind(): void;
+  /** Whether increments of the table need no sync. */
+  isBound(): boolean;
+  /** Syncs the table, and ends the binding. */
+  release(): void;
+}
+
+export interface VoucherKeeper extends Binding {
   /**
    * Call it with each configuration that comes into force. `changes` counts the changed lists.
    * Returns true if the table must be saved, so that the file is written.
@@ -114,6 +143,7 @@ export function createVoucherKeeper(
   /** The digest that the running save will write; "" if it will write none. */
   let taken = "";
   let hasFailed = false;
+  const binding = createBinding(folder, () => saved);
 
   // Returns false if the file could not be changed.
   const withdraw = (change: (folder: string) => void): boolean => {
@@ -135,7 +165,9 @@ export function createVoucherKeeper(
       last = configuration;
       if (changes !== knownChanges) {
         taken = "";
-        if (saved !== "") withdraw(removeVoucher);
+        // Without a file, nothing would show that a power failure may have taken increments.
+        if (binding.isBound()) isBehind = withdraw(markSavedTableBehind);
+        else if (saved !== "") withdraw(removeVoucher);
       }
       knownChanges = changes;
       return saved !== digest;
@@ -144,7 +176,7 @@ export function createVoucherKeeper(
       taken = isPublished() && !isCatchingUp ? digest : "";
       return () => {
         if (taken === "" || taken === saved) return;
-        writeVoucher(folder, taken);
+        writeVoucher(folder, binding.isBound() ? taken + readBootId() : taken);
         saved = taken;
         isBehind = false;
       };
@@ -157,9 +189,42 @@ export function createVoucherKeeper(
       isBehind ||= withdraw(markSavedTableBehind);
       saver.soon();
     },
+    ...binding,
     isCatchingUp: () => isCatchingUp,
     caughtUp() {
       isCatchingUp = false;
+    },
+  };
+}
+
+/**
+ * `readSaved` returns the digest in the file, or "" if it has none. The file alone tells whether it
+ * is bound, since an earlier process may have done that. A failure only costs time.
+ */
+function createBinding(folder: string, readSaved: () => string): Binding {
+  const measure = (): number => (readSaved() === "" ? 0 : (measureVoucher(folder) ?? 0));
+  const release = (): void => {
+    if (measure() <= DIGEST_LENGTH) return;
+    try {
+      syncToDisk(join(folder, SAVED_TABLE_NAME));
+      writeVoucher(folder, readSaved());
+    } catch {
+      timer.refresh();
+    }
+  };
+  const timer = setTimeout(release, BOUND_MS).unref();
+
+  return {
+    release,
+    isBound: () => measure() === BOUND_LENGTH,
+    bind() {
+      timer.refresh();
+      const bootId = measure() === DIGEST_LENGTH ? readBootId() : "";
+      try {
+        if (bootId !== "") appendFileSync(join(folder, VOUCHER_NAME), bootId, { flush: true });
+      } catch {
+        // Increments are synced then. A part of the id counts as that of another boot.
+      }
     },
   };
 }

@@ -19,7 +19,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { explainListenFailure, reasonOf } from "../../base/common/reason.ts";
 import { hasInterface, type ListenAddress } from "../../base/system/address.ts";
-import { isRunning } from "../../base/system/running.ts";
+import { isRunning, readBootId } from "../../base/system/running.ts";
 
 export async function claimAddresses(
   addresses: readonly ListenAddress[],
@@ -227,7 +227,7 @@ function readProcessIdentity(pid: number): string {
   const stat = readOrEmpty(`/proc/${pid}/stat`);
   const words = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   const start = words[0] === "Z" ? "" : (words[19] ?? "");
-  return start === "" ? "" : `${readOrEmpty("/proc/sys/kernel/random/boot_id").trim()}/${start}`;
+  return start === "" ? "" : `${readBootId()}/${start}`;
 }
 
 function readOrEmpty(file: string): string {

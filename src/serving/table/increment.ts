@@ -12,8 +12,8 @@
  * Invariants
  *   G1  For any n, the image with its first n increments is a table that was once published.
  *   G2  An increment contains the digest of the one before it, or of the image, and fits nowhere else.
- *   G3  Each increment is on the disk before the next is begun. So only the last one can be
- *       unfinished, and it is ignored. Any other difference is damage.
+ *   G3  Each increment is written before the next is begun, so only the last one can be unfinished,
+ *       and it is ignored. Any other difference is damage.
  *   G4  `used` and `planRows` only grow, so those of the last increment cover all that was read.
  */
 import type { Ref } from "../../base/common/units.ts";

@@ -10,8 +10,16 @@
  *   T2  Increments take at most half the size of the image. So a start reads little more than the
  *       table, and each octet of a change causes at most two more in whole saves.
  */
-import type { BigIntStats } from "node:fs";
-import { constants, open } from "node:fs/promises";
+import {
+  appendFileSync,
+  type BigIntStats,
+  closeSync,
+  constants,
+  fdatasync,
+  fstatSync,
+  openSync,
+} from "node:fs";
+import { promisify } from "node:util";
 import { sha256 } from "../../../base/system/digest.ts";
 import { DIGEST_SIZE } from "../../../serving/table/digest.ts";
 import type { ImageOutline } from "../../../serving/table/image.ts";
@@ -25,9 +33,10 @@ import { createUnsaved, describeUnsavedChange } from "./unsaved.ts";
 export interface TableFile {
   /**
    * Appends the unsaved changes, which came into force at `inForceSecs`. Returns the octets
-   * written, or 0 if the whole table must be saved instead.
+   * written, or 0 if the whole table must be saved instead. Without `isSynced` they are in the
+   * file, but may not be on the disk yet.
    */
-  append(inForceSecs: number): Promise<number>;
+  append(inForceSecs: number, isSynced?: boolean): Promise<number>;
   /**
    * Saves the whole table. Returns the octets written, or 0 if there is no table. Rejects with the
    * system's error.
@@ -64,7 +73,7 @@ export function createTableFile(file: string, publisher: Publisher): TableFile {
 
   return {
     hasIncrements: () => hasIncrements,
-    async append(savedAtSecs) {
+    async append(savedAtSecs, isSynced = true) {
       const before = fileState;
       fileState = null;
       const increment = before && takeIncrement(publisher, savedAtSecs, before);
@@ -74,7 +83,9 @@ export function createTableFile(file: string, publisher: Publisher): TableFile {
       const room = before.room - Math.max(octets.length, COUNTED_SIZE_MIN);
       // The whole save that follows a failure reports its reason.
       const stamp =
-        room < 0 ? null : await appendIfUnchanged(file, before.stamp, octets).catch(() => null);
+        room < 0
+          ? null
+          : await appendIfUnchanged(file, before.stamp, octets, isSynced).catch(() => null);
       if (stamp === null) return 0;
 
       fileState = { stamp, outline, digest: octets.slice(-DIGEST_SIZE), room };
@@ -121,20 +132,24 @@ function takeIncrement(
   return { octets: buildIncrement(increment, memories, before.digest, sha256), outline };
 }
 
-/** Appends only if the file still has `stamp`. Returns the new stamp, or null. */
+/**
+ * Appends only if the file still has `stamp`. Returns the new stamp, or null. Only the sync waits for
+ * the disk. The other calls take less time than handing them to another thread.
+ */
 async function appendIfUnchanged(
   file: string,
   stamp: string,
   octets: Uint8Array,
+  isSynced: boolean,
 ): Promise<string | null> {
-  const handle = await open(file, constants.O_WRONLY | constants.O_APPEND);
+  const fd = openSync(file, constants.O_WRONLY | constants.O_APPEND | constants.O_NONBLOCK);
   try {
-    if (stampFromStats(await handle.stat({ bigint: true })) !== stamp) return null;
-    await handle.appendFile(octets);
-    await handle.datasync();
-    return stampFromStats(await handle.stat({ bigint: true }));
+    if (stampFromStats(fstatSync(fd, { bigint: true })) !== stamp) return null;
+    appendFileSync(fd, octets);
+    if (isSynced) await promisify(fdatasync)(fd);
+    return stampFromStats(fstatSync(fd, { bigint: true }));
   } finally {
-    await handle.close();
+    closeSync(fd);
   }
 }
 

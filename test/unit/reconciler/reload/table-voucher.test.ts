@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import {
   createVoucherKeeper,
@@ -7,6 +8,7 @@ import {
   isSavedTableBehind,
   markSavedTableBehind,
   readVoucher,
+  VOUCHER_NAME,
 } from "../../../../src/reconciler/reload/table-voucher.ts";
 import { createSite } from "../../../support/daemon.ts";
 
@@ -76,4 +78,44 @@ test("after a start the mark stays until the table has caught up", (t) => {
   keeper.caughtUp();
   keeper.take()();
   assert.equal(isSavedTableBehind(folder), false);
+});
+
+test("a bound voucher outlasts the process, and not the boot", {
+  skip: process.platform !== "linux",
+}, (t) => {
+  const { folder, path, write } = createSite(t, {});
+  const configuration = { state: { zones: [], remotes: [] }, digest: "" };
+  const digest = digestAccessSettings(configuration);
+  const keeper = createVoucherKeeper(folder, () => true, console);
+  const isBehindAfterBoot = (): boolean => {
+    const text = readFileSync(path(VOUCHER_NAME), "latin1");
+    write(VOUCHER_NAME, text.replace(/-.{12}$/, "-other-boot-1"));
+    const isBehind = isSavedTableBehind(folder);
+    assert.equal(readVoucher(folder), isBehind ? "" : digest);
+    write(VOUCHER_NAME, text);
+    return isBehind;
+  };
+  write("table.azimuth", "table");
+
+  // Without a voucher, nothing could show the loss of an increment.
+  keeper.bind();
+  assert.equal(keeper.isBound(), false);
+  keeper.configured(configuration, 0);
+  keeper.take()();
+  keeper.bind();
+  assert.deepEqual(
+    [keeper.isBound(), readVoucher(folder), isBehindAfterBoot()],
+    [true, digest, true],
+  );
+
+  const next = createVoucherKeeper(folder, () => true, console);
+  next.release();
+  assert.deepEqual([keeper.isBound(), isBehindAfterBoot()], [false, false]);
+
+  // A changed list must not remove the file, while increments may be missing on the disk.
+  keeper.bind();
+  keeper.configured(configuration, 1);
+  assert.deepEqual([keeper.isBound(), isSavedTableBehind(folder)], [false, true]);
+  keeper.take()();
+  assert.equal(isBehindAfterBoot(), false);
 });
