@@ -61,7 +61,11 @@ export function createThread(data: TransferData): Thread {
   // These callbacks run only once the thread is complete, so they may use parts that come later.
   const backend = data.hasCluster
     ? createClusterBackend(data.stateFolder)
-    : createLocalBackend(data.stateFolder, () => context.report({ kind: "store-changed" }));
+    : createLocalBackend(
+        data.stateFolder,
+        () => context.report({ kind: "store-changed" }),
+        (rows) => context.report({ kind: "store-writing", rows }),
+      );
   const clusterCalls = openClusterChannels(
     data,
     (job) => handle(job),

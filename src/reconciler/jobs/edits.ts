@@ -24,6 +24,7 @@ import type { ZoneResult } from "../compile/zone.ts";
 import { digestOfFiles } from "../compile/zone-digest.ts";
 import { createSources, type Sources } from "../compile/zone-source.ts";
 import { mayBeOfRows, uncompiledText } from "../desired/unserved-text.ts";
+import { createEditsAhead, type EditsAhead, takeChildren } from "./edits-ahead.ts";
 import { reloadZone, sourceInForce, withHold } from "./parts.ts";
 import { putDraft, type Work } from "./queue.ts";
 import { makeStoreJob, mayHaveRows, type RowParts, settledBasis } from "./wanted-rows.ts";
@@ -39,6 +40,8 @@ export interface Edits {
   ofFiles(zone: ZoneToCompile): ZoneResult | null;
   /** Edits the zone to include `work.rows`. Sets `work.isEditRefused` if it has to be built. */
   ofRows(work: Work): void;
+  /** Prepares the edits for rows that are still going to disk (edits-ahead.ts). */
+  readonly ahead: EditsAhead["prepare"];
   /** Takes a zone that the transfer thread has edited. */
   put(apex: string, built: BuiltZone): void;
 }
@@ -48,6 +51,7 @@ export function createEdits(parts: RowParts): Edits {
   // an edit of steered names needs.
   const sources = createSources();
   const steering = createSteeringEditor();
+  const ahead = createEditsAhead(parts);
 
   return {
     keep(result, zone) {
@@ -74,8 +78,9 @@ export function createEdits(parts: RowParts): Edits {
     ofRows(work) {
       // The kept text does not describe the zone after this edit, so it is dropped (null).
       sources.keep(work.apex, null);
-      editByRows(parts, work);
+      editByRows(parts, work, ahead);
     },
+    ahead: ahead.prepare,
     put(apex, built) {
       sources.keep(apex, null);
       parts.queue.want([apex], (work) => putEdited(parts, work, built, () => {}));
@@ -117,7 +122,7 @@ function editByFiles(
  * Applies the changed rows to the served zone: at once if the edit is small, and otherwise in the
  * pool.
  */
-function editByRows(parts: RowParts, work: Work): void {
+function editByRows(parts: RowParts, work: Work, ahead: EditsAhead): void {
   const { apex } = work;
   const rows = work.rows!;
   const basis = parts.bases.served.get(apex)!;
@@ -130,12 +135,10 @@ function editByRows(parts: RowParts, work: Work): void {
   for (const [key, { version }] of rows.changed)
     if (version <= basis.version) rows.changed.delete(key);
 
-  // `children` has the counts of the names below each name, which are null until an edit needs
-  // them.
-  const children = parts.bases.children.get(apex) ?? { counts: null };
-  // The edit changes these counts in place, so they would be wrong if its result is dropped.
-  parts.bases.children.delete(apex);
-  const job = { inForce, basis, rows: rows.changed, children };
+  const prepared = ahead.take(apex, rows.changed);
+  if (prepared !== null) return void takeEdit(prepared);
+
+  const job = { inForce, basis, rows: rows.changed, children: takeChildren(parts, apex) };
 
   // A quick edit is made in this thread. Undefined: it is too large for that. Null: it is refused.
   let edit: RowEdit | null | undefined = null;

@@ -30,7 +30,7 @@ import { type CoreView } from "../core/state.ts";
 import { createAdviser } from "./advice.ts";
 import { createBases } from "./bases.ts";
 import { type Builds, createBuilds } from "./builds.ts";
-import { createEdits } from "./edits.ts";
+import { createEdits, type Edits } from "./edits.ts";
 import { feed, recordTransitions } from "./effects.ts";
 import { createFilesRead } from "./files-read.ts";
 import { logFaults } from "./log-faults.ts";
@@ -61,6 +61,7 @@ export interface Loop extends Pick<LoopParts, "publisher" | "feed" | "filesRead"
   /** Checks a received version of a zone. It is acceptable if none of the faults is an error. */
   check(zone: Zone, version: ZoneVersion): Promise<readonly Fault[]>;
   readonly expectLarge: Compilers["expectLarge"];
+  readonly editAhead: Edits["ahead"];
   /**
    * The served zone. Null if it is not in the table, another version waits, or another server signs
    * it.
@@ -118,6 +119,7 @@ export function createLoop(options: LoopOptions): Loop {
     }),
     expectLarge: compilers.expectLarge,
     check: async (zone, version) => (await checks.add(zone, version)).faults,
+    editAhead: loop.edits.ahead,
     watchZones(onZone, admit) {
       loop.onZone = onZone;
       builds.admit = admit;

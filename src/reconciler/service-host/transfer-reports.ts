@@ -28,6 +28,7 @@ export function createTransferHandlers(
   return {
     onReport(report) {
       const { loop, services, store } = targets();
+      if (report.kind === "store-writing") return loop.editAhead(report.rows);
       if (report.kind === "store-changed") return store.poll();
       services.onTransfer(report);
       feedReport(loop, report, now());

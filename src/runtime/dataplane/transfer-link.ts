@@ -27,7 +27,7 @@ import type { ChangeResult } from "../../state/documents/documents.ts";
 import type { UpstreamStatus } from "../../state/documents/upstreams.ts";
 import type { Progress, StoredChange, Unserved } from "../../state/store/progress.ts";
 import type { ZoneVersion } from "../../state/store/saved-zones.ts";
-import type { Result, Transaction } from "../../state/store/transaction.ts";
+import type { Result, Row, Transaction } from "../../state/store/transaction.ts";
 import type { Remote, Steering } from "../../steering/resource/types.ts";
 import type { AliasRecords, TransferWanted, WantedZone } from "./transfer-wanted.ts";
 import type { ZoneBasis, ZoneChange } from "./zone-change.ts";
@@ -235,6 +235,8 @@ export type TransferReport =
       readonly apex: string;
       readonly targets: readonly (readonly [owner: string, target: string])[];
     }
+  /** These rows of zones are going to disk. They may never get there. */
+  | { readonly kind: "store-writing"; readonly rows: readonly Row[] }
   /** This thread has written the file of the store. */
   | { readonly kind: "store-changed" }
   /** The result of a call; `error` is "" unless it has failed. */

@@ -28,8 +28,15 @@ import {
 
 /** All methods block the thread, and throw errors of SQLite. `position`: see `LocalHead`. */
 export interface StoreWriter {
-  /** Applies the transactions in order, and skips those that have a conflict. */
-  apply(transactions: readonly Transaction[], position?: number): Result[];
+  /**
+   * Applies the transactions in order, and skips those that have a conflict. `onWritten` gets the
+   * rows of their puts and increments before these go to disk, which may still fail.
+   */
+  apply(
+    transactions: readonly Transaction[],
+    position?: number,
+    onWritten?: (rows: readonly Row[]) => void,
+  ): Result[];
   /**
    * Applies all rows that the store with this head has written since our version. Returns false,
    * and changes nothing, if the digests then differ (W3).
@@ -97,10 +104,15 @@ export function openStoreWriter(stateFolder: string, isDurable: boolean): StoreW
   };
 
   return {
-    apply: (transactions, position) =>
+    apply: (transactions, position, onWritten) =>
       inTransaction((connection, head) => {
         head.position = position ?? head.position;
-        return transactions.map((transaction) => applyTransaction(connection, head, transaction));
+        const rows: Row[] = [];
+        const results = transactions.map((transaction) =>
+          applyTransaction(connection, head, transaction, rows),
+        );
+        onWritten?.(rows);
+        return results;
       }),
     merge: (rows, wanted, position) =>
       unlessMismatch(() =>
@@ -121,7 +133,12 @@ export function openStoreWriter(stateFolder: string, isDurable: boolean): StoreW
   };
 }
 
-function applyTransaction(connection: Connection, head: Draft, transaction: Transaction): Result {
+function applyTransaction(
+  connection: Connection,
+  head: Draft,
+  transaction: Transaction,
+  written: Row[],
+): Result {
   if (hasConflict(connection, head, transaction)) return { kind: "conflict" };
 
   const version = head.version + 1;
@@ -150,7 +167,9 @@ function applyTransaction(connection: Connection, head: Draft, transaction: Tran
     }
 
     const value = write.kind === "put" ? write.value : encodeCounter(counters.at(-1)!);
-    head.digest = putRow(connection, "rows", head.digest, { scope, key, value, version });
+    const row = { scope, key, value, version };
+    head.digest = putRow(connection, "rows", head.digest, row);
+    written.push(row);
   }
 
   purgeDeletedRows(connection, head.version, version);

@@ -24,7 +24,7 @@ import { currentRoot } from "../../../src/serving/table/publish.ts";
 import { readZoneRRsets, servedZone, zoneSoa } from "../../../src/serving/table/zone-records.ts";
 import { rrsetText } from "../../../src/state/merge/records/judge.ts";
 import { openStoreReader } from "../../../src/state/store/reader.ts";
-import type { Result, Transaction, Write } from "../../../src/state/store/transaction.ts";
+import type { Result, Row, Transaction, Write } from "../../../src/state/store/transaction.ts";
 import { openStoreWriter } from "../../../src/state/store/writer.ts";
 import { readRRsetRows, zoneScope } from "../../../src/state/store/zone-rows.ts";
 import { NOTHING_DESIRED } from "../../../src/steering/planning/state.ts";
@@ -54,7 +54,12 @@ export function createSharedStore(t: TestContext) {
   const [writer, reader] = [openStoreWriter(folder, false), openStoreReader(folder)];
   t.after(() => [writer, reader].map((one) => one.close()));
   const listeners: (() => void)[] = [];
+  const loops: Loop[] = [];
+  const announce = (rows: readonly Row[]) => {
+    for (const loop of loops) loop.editAhead(rows);
+  };
   const shared = {
+    loops,
     folder,
     reader,
     writer,
@@ -68,7 +73,7 @@ export function createSharedStore(t: TestContext) {
       if (shared.failure !== "") throw new Error(shared.failure);
       const results = transactions.map((one): Result => {
         const isOld = one.revision !== undefined && one.revision !== shared.revision;
-        return isOld ? { kind: "conflict" } : writer.apply([one])[0]!;
+        return isOld ? { kind: "conflict" } : writer.apply([one], undefined, announce)[0]!;
       });
       shared.results.push(...results);
       for (const listener of listeners) setImmediate(listener);
@@ -207,6 +212,7 @@ function createParts(
   });
   const poll = (): void => void (state.isDeaf || store.poll());
   shared.listeners.push(poll);
+  shared.loops.push(loop);
   const ticks = setInterval(() => {
     poll();
     loop.feed({ kind: "tick", now: performance.now() });

@@ -24,6 +24,7 @@ import {
   type ChangeContext,
   createSteering,
   hideForeignZones,
+  listChangedOwners,
   type PendingChange,
   withDiff,
   withoutSerial,
@@ -87,11 +88,14 @@ export function evaluateChange(
   if (hiddenSetRefusal !== null && request.isStrict && !request.allowsHidden)
     return hiddenSetRefusal;
 
+  const changed = withoutSerial(diff);
   const pending: PendingChange = {
     stored,
     before: { view, steering: oldSteering },
     after: { view: after, steering },
     diff,
+    changed,
+    owners: listChangedOwners(changed),
   };
   return reviewAndApply(context, request, pending, { serial, hidden: hiddenSetRefusal });
 }
@@ -123,7 +127,7 @@ function reviewAndApply(
     rcode: Rcode.NOERROR,
     outcome: "done",
     reason: "",
-    diff: withoutSerial(diff),
+    diff: pending.changed,
     ...(warnings.length > 0 && { warnings }),
     ...effects,
   } as const;

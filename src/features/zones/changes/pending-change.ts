@@ -62,6 +62,9 @@ export interface PendingChange {
   readonly before: ZoneVersion;
   readonly after: ZoneVersion;
   readonly diff: ZoneDiff;
+  /** `diff` without a SOA that only has a new serial, and the owners in that. */
+  readonly changed: ZoneDiff;
+  readonly owners: readonly Uint8Array[];
 }
 
 export interface ZoneVersion {
@@ -129,9 +132,8 @@ export function withoutSerial({ removed, added }: ZoneDiff): ZoneDiff {
   return { removed: dropSoa(removed), added: dropSoa(added) };
 }
 
-/** Lists each changed owner once. A new serial alone does not count as a change of the apex. */
-export function listChangedOwners(diff: ZoneDiff): Uint8Array[] {
-  const { removed, added } = withoutSerial(diff);
+/** Lists each changed owner once. */
+export function listChangedOwners({ removed, added }: ZoneDiff): Uint8Array[] {
   return [
     ...new Map([...removed, ...added].map(({ owner }) => [nameToText(owner), owner])).values(),
   ];

@@ -25,10 +25,8 @@ import { diffSteeredNames } from "../../../steering/resource/steered-names.ts";
 import { listNewCheckWarnings } from "./findings.ts";
 import {
   type ChangeContext,
-  listChangedOwners,
   listSteeredNear,
   type PendingChange,
-  withoutSerial,
   type ZoneVersion,
 } from "./pending-change.ts";
 import type { StoredZone } from "./stored-zone.ts";
@@ -47,9 +45,8 @@ export const NO_HARMS: Harms = { harms: [] };
 
 export function reviewHarms(
   { children, served }: ChangeContext,
-  { stored, before, after, diff }: PendingChange,
+  { stored, before, after, diff, changed }: PendingChange,
 ): Harms {
-  const changed = withoutSerial(diff);
   const changedSteering = diffSteeredNames(before.steering.names, after.steering.names);
   // The owners whose steering changes.
   const resteered = Array.from(changedSteering, ([owner]) => owner);
@@ -100,19 +97,14 @@ function addsDanglingTarget({ added }: ZoneDiff, zone: ChangedZone): boolean {
  * of an RRset below a zone cut; warnings on that RRset are left out.
  */
 export function listNewFindings(
-  { before, after, diff }: PendingChange,
+  { before, after, changed, owners }: PendingChange,
   hidden: ChangeResult | null,
 ): readonly string[] {
-  if (onlyReplacesValues(withoutSerial(diff))) return [];
+  if (onlyReplacesValues(changed)) return [];
 
-  const steeredAt = (owners: readonly Uint8Array[]) => listSteeredNear(after, owners);
+  const steeredAt = (names: readonly Uint8Array[]) => listSteeredNear(after, names);
   const ignored = hidden?.about?.set;
-  return listNewCheckWarnings(
-    [before.view, after.view],
-    listChangedOwners(diff),
-    steeredAt,
-    ignored,
-  );
+  return listNewCheckWarnings([before.view, after.view], owners, steeredAt, ignored);
 }
 
 /** Most changes only replace the addresses or texts of existing RRsets. They need no review. */

@@ -21,12 +21,7 @@ import { refusesZone } from "../../../dns/zone/strict.ts";
 import { buildIndexOfSteeredNames } from "../../../reconciler/compile/steered-owners.ts";
 import { patchRRsets } from "../../../serving/transfer/steps.ts";
 import { type UpdateView } from "../../../serving/transfer/update.ts";
-import {
-  type ChangeContext,
-  listChangedOwners,
-  listSteeredNear,
-  type PendingChange,
-} from "./pending-change.ts";
+import { type ChangeContext, listSteeredNear, type PendingChange } from "./pending-change.ts";
 import type { StoredZone } from "./stored-zone.ts";
 
 /**
@@ -34,11 +29,10 @@ import type { StoredZone } from "./stored-zone.ts";
  */
 export function findZoneError(
   { zone, log }: ChangeContext,
-  { stored, after, diff }: PendingChange,
+  { stored, after, diff, owners }: PendingChange,
 ): string | null {
   const { apex, file, strict = false } = zone;
   const { view, steering } = after;
-  const owners = listChangedOwners(diff);
   const isServed = ({ owner, type }: RRset): boolean =>
     steering.typesOf(lowerName(owner)).length === 0 || view.rrset(owner, type) !== null;
   const rrsets = strict

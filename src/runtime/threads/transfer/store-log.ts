@@ -16,8 +16,9 @@ import {
   type StoredChange,
   type Unserved,
 } from "../../../state/store/progress.ts";
-import type { Result, Transaction } from "../../../state/store/transaction.ts";
+import type { Result, Row, Transaction } from "../../../state/store/transaction.ts";
 import { openStoreWriter } from "../../../state/store/writer.ts";
+import { apexOfRow } from "../../../state/store/zone-rows.ts";
 
 /** Orders and stores transactions. Each method rejects with a reason for people. */
 export interface StoreBackend {
@@ -52,14 +53,26 @@ const BATCH_SIZE_MAX = 1024 * 1024;
 /** The backend refuses this transaction for its size, but accepts others. */
 export class TooLarge extends Error {}
 
-export function createLocalBackend(stateFolder: string, onChange: () => void): StoreBackend {
+/** More rows would take longer to pass on and to build than the disk takes for them. */
+const ANNOUNCED_ROWS_MAX = 64;
+
+/** `onWriting` gets the rows of zones in a small change, while that goes to disk. */
+export function createLocalBackend(
+  stateFolder: string,
+  onChange: () => void,
+  onWriting: (rows: readonly Row[]) => void = () => {},
+): StoreBackend {
+  const announce = (written: readonly Row[]): void => {
+    const rows = written.filter((row) => apexOfRow(row) !== null);
+    if (rows.length > 0 && rows.length <= ANNOUNCED_ROWS_MAX) onWriting(rows);
+  };
   // With `true`, each change is on disk when `apply` returns.
   const writer = openStoreWriter(stateFolder, true);
   return {
     async apply(transactions) {
       // The 0 is the position in a cluster's log. It lets a cluster that this server joins later
       // see that it lacks these changes.
-      const results = writer.apply(transactions, 0);
+      const results = writer.apply(transactions, 0, announce);
       onChange();
       return results;
     },
