@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Compiles thousands of small zones at once, as at a start. They go to the pool in packs: one job
- * compiles up to PACK_ZONES_MAX zones into one buffer (pack-zones.ts).
+ * compiles up to PACK_ZONES_MAX zones into one buffer (pack-zones.ts). The few zones of a small
+ * change form a pack in the calling thread, as far as the addon takes them.
  *
  * Invariant
  *   errors-go-alone   Each zone gets a result, or is handed back to be compiled by itself. So batch-runs.ts
@@ -11,10 +12,10 @@
 import { PACK_NEED } from "../../base/system/budget/estimates.ts";
 import { PackedZone } from "../../serving/table/packed-zone.ts";
 import { viewsOf } from "../../serving/table/reader.ts";
-import { isPrimary } from "../../steering/resource/roles.ts";
+import { hasOwnFile, isPrimary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { Build } from "./batches.ts";
-import type { PackedZones, PackJob } from "./pack-zones.ts";
+import { type PackedZones, type PackJob, packZones } from "./pack-zones.ts";
 import { growPool, type Pools } from "./pool.ts";
 import type { FileStamp } from "./stamps.ts";
 import type { ZoneResult } from "./zone.ts";
@@ -38,39 +39,71 @@ export interface PackOptions {
   isCommon(zone: Zone): boolean;
 }
 
+interface PackState {
+  readonly pools: Pools;
+  readonly jobMs: number;
+}
+
 /**
  * Builds the simple zones in packs. All other builds, and those that fail in a pack, are passed to
  * `onOthers`.
  */
 export function buildPacks(
-  { pools, jobMs }: { readonly pools: Pools; readonly jobMs: number },
+  state: PackState,
   builds: readonly Build[],
-  { backlog, common, isCommon }: PackOptions,
+  options: PackOptions & { readonly isUrgent: boolean; readonly ownSizeMax: number },
   onOthers: (builds: readonly Build[]) => void,
 ): void {
-  if (backlog === 0 && builds.length < BULK_ZONES_MIN) return void onOthers(builds);
+  const isFew = options.backlog === 0 && builds.length < BULK_ZONES_MIN;
+  const mayBuildHere = options.isUrgent && options.ownSizeMax > 0;
+  if (isFew && !mayBuildHere) return void onOthers(builds);
 
-  // A pack takes only primaries without steered names, ALIAS records or settings of their own.
-  const { plain = [], other = [] } = Object.groupBy(builds, ({ zone }) => {
-    const isSimple = isPrimary(zone) && zone.steered.length === 0 && !zone.aliases && !zone.check;
-    return isSimple && isCommon(zone) ? "plain" : "other";
-  });
+  // A zone that takes updates would have to be read again for the first of them, to get its basis.
+  const isStatic = (zone: Zone) => hasOwnFile(zone) && zone.transfer.allowUpdate.length === 0;
+  const { plain = [], other = [] } = Object.groupBy(builds, ({ zone }) =>
+    (!isFew || isStatic(zone)) && isPackable(zone, options) ? "plain" : "other",
+  );
+  if (isFew) {
+    // The addon needs less time for a small zone than this thread needs to wake another.
+    const job = { ...makePackJob(plain.map(zoneOf), options), isAddonOnly: true };
+    const declined = plain.length === 0 ? [] : reportPackedZones(plain, packZones(job));
+    return void onOthers([...declined, ...other]);
+  }
 
   while (plain.length > 0) {
     const pack = plain.splice(0, PACK_ZONES_MAX);
-    const apexes = pack.map(({ zone }) => zone.apex);
-    const job: PackJob = { ...common, apexes, files: pack.map(({ zone }) => zone.file) };
-    const packed = pools.run({ need: PACK_NEED }, (pool, running): Promise<PackedZones> => {
-      if (backlog >= GROW_ZONES_MIN) growPool(pool);
-      const signal = AbortSignal.any([running.signal, AbortSignal.timeout(jobMs)]);
-      return pool.run(job, { name: "packed", signal });
-    });
-    void packed
-      .catch(() => null)
-      .then((result) => onOthers(result ? reportPackedZones(pack, result) : pack));
+    void runPack(state, pack.map(zoneOf), options).then((result) =>
+      onOthers(result ? reportPackedZones(pack, result) : pack),
+    );
   }
-
   onOthers(other);
+}
+
+const zoneOf = ({ zone }: Build): Zone => zone;
+
+/** A pack takes only primaries without steered names, ALIAS records or settings of their own. */
+export function isPackable(zone: Build["zone"], { isCommon }: PackOptions): boolean {
+  const isSimple = isPrimary(zone) && zone.steered.length === 0 && !zone.aliases && !zone.check;
+  return isSimple && isCommon(zone);
+}
+
+function makePackJob(zones: readonly Zone[], { common }: PackOptions): PackJob {
+  return { ...common, apexes: zones.map(({ apex }) => apex), files: zones.map(({ file }) => file) };
+}
+
+/** Compiles one pack in the pool. Resolves to null if its thread is lost, or memory is short. */
+export function runPack(
+  { pools, jobMs }: PackState,
+  zones: readonly Zone[],
+  options: PackOptions,
+): Promise<PackedZones | null> {
+  const job = makePackJob(zones, options);
+  const packed = pools.run({ need: PACK_NEED }, (pool, running): Promise<PackedZones> => {
+    if (options.backlog >= GROW_ZONES_MIN) growPool(pool);
+    const signal = AbortSignal.any([running.signal, AbortSignal.timeout(jobMs)]);
+    return pool.run(job, { name: "packed", signal });
+  });
+  return packed.catch(() => null);
 }
 
 /**
@@ -107,6 +140,10 @@ const NO_FAULTS: ZoneResult["faults"] = [];
  */
 const ENDS_LINE = [false, true, undefined];
 
-function listFileStamps({ file }: Zone, { stamps, endsLine }: PackedZones, i: number): FileStamp[] {
+export function listFileStamps(
+  { file }: Zone,
+  { stamps, endsLine }: PackedZones,
+  i: number,
+): FileStamp[] {
   return file === "" ? [] : [{ file, stamp: stamps[i]!, endsLine: ENDS_LINE[endsLine[i]!] }];
 }

@@ -21,6 +21,7 @@ import { estimateObjects } from "../../base/system/budget/estimates.ts";
 import { collectIfLarge } from "../../base/system/garbage.ts";
 import { trimMemory } from "../../runtime/dataplane/spare-memory.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
+import type { Zone } from "../../steering/resource/types.ts";
 import {
   type BatchState,
   type BuildOptions,
@@ -28,9 +29,10 @@ import {
   setDeadlineTimer,
 } from "./batch-runs.ts";
 import type { Build } from "./batches.ts";
-import { buildPacks } from "./bulk.ts";
+import { buildPacks, type PackOptions, runPack } from "./bulk.ts";
 import type { MapJob, MapResult } from "./map.ts";
 import { type MapState, runMap } from "./map-runs.ts";
+import type { PackedZones } from "./pack-zones.ts";
 import { createPools } from "./pool.ts";
 import type { RowEdit, RowsJob } from "./row-edit.ts";
 import type { SignJob } from "./sign-job.ts";
@@ -39,6 +41,8 @@ import { estimateWrittenSize } from "./zone.ts";
 
 export interface Compilers {
   build(builds: readonly Build[], options: BuildOptions): void;
+  /** Compiles one pack, whose zones must be packable. Null if that has failed. */
+  pack(zones: readonly Zone[], options: PackOptions): Promise<PackedZones | null>;
   interrupt(apex: string, afterMs: number): void;
   /** Compiles a map. The result is null if a later job for the same map has replaced this one. */
   map(job: MapJob): Promise<MapResult | null>;
@@ -80,6 +84,7 @@ export function createCompilers(entry: URL, jobMs = JOB_MS): Compilers {
   return {
     build: (builds, options) =>
       buildPacks(state, builds, options, (others) => buildBatches(state, others, options)),
+    pack: (zones, options) => runPack(state, zones, options),
     interrupt(apex, afterMs) {
       const run = state.runs.get(apex);
       if (run?.interruptAfterMs.set(apex, afterMs)) setDeadlineTimer(run);

@@ -47,6 +47,8 @@ export interface PackJob {
   readonly store?: StoreJob | undefined;
   /** The size of the table, which limits that of a zone. */
   readonly tableOctets?: number;
+  /** The zones that the addon declines are not packed. */
+  readonly isAddonOnly?: boolean;
 }
 
 export interface PackedZones {
@@ -126,8 +128,8 @@ export function packZones(
   // nothing is written, and the zone's range in `at` is empty.
   for (let i = 0; i < count; i += 1) {
     const storedText = stored.get(i);
-    if (usableNative === null || !packWithAddon(packing, i, usableNative, storedText))
-      packWithTypeScript(packing, i, storedText !== undefined);
+    const isPacked = usableNative !== null && packWithAddon(packing, i, usableNative, storedText);
+    if (!isPacked && !job.isAddonOnly) packWithTypeScript(packing, i, storedText !== undefined);
     at[i + 1] = w.at;
   }
 

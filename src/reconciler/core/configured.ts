@@ -109,6 +109,7 @@ function adoptSavedTable(core: ControlCore, event: Configured): void {
  * whose `allowQuery` differs from that of the saved table.
  */
 function prepareFirstPublication(core: ControlCore, saved: DesiredState, event: Configured): void {
+  if (event.apexesInForce?.size === 0) core.mayHaveUnwantedData = false;
   core.hasStarted = continuesSavedTable(core, saved, event);
   if (!core.hasStarted && hasServedZones(core)) tieCompilingZonesToSteering(core);
   for (const apex of event.findOtherAccess?.() ?? []) core.changedAccess.add(apex);

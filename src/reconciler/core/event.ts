@@ -57,7 +57,8 @@ export interface ZoneCompiled {
 }
 
 /**
- * These zones need no compiling, because the served versions were built from their current files.
+ * These zones of a start need no job. Either the served versions were built from their current
+ * files, or they come from a pack.
  */
 export interface ZonesKnown {
   readonly kind: "zones-known";
@@ -67,6 +68,8 @@ export interface ZonesKnown {
     /** The number of owner names in the served version. */
     readonly owners: number;
     readonly faults: readonly Fault[];
+    /** The first version of a zone that the table lacks. */
+    readonly built?: ReadyZone | undefined;
   }[];
 }
 

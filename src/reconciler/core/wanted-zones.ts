@@ -190,15 +190,15 @@ export function onZoneSigned(core: ControlCore, event: ZoneSigned): readonly Con
   return schedulePublication(core);
 }
 
-/** Ends the compilation of zones whose served version was built from their current files. */
+/** Ends the compilation of zones that need no job. None of them is noted as a transition. */
 export function onZonesKnown(
   core: ControlCore,
   { now, zones }: ZonesKnown,
 ): readonly ControlEffect[] {
-  for (const { apex, owners, faults } of zones) {
+  for (const { apex, owners, faults, built } of zones) {
     const old = core.zones.get(apex);
     if (old === undefined || !old.compiling) continue;
-    const record = { ...old, owners, faults, compiling: false };
+    const record = { ...old, owners, faults, compiling: false, waiting: built ?? old.waiting };
     // An expired zone keeps its phase (expired-has-no-data).
     putZone(core.zones, apex, old.expired ? record : { ...record, phase: "loaded", loadedAt: now });
   }

@@ -201,7 +201,11 @@ function compileWithoutJob(
   return (core.hasStarted ? compileReceived(zone, tableOctets) : null) ?? compileUnreceived(zone);
 }
 
-function makeBuildOptions(parts: RowParts, isUrgent: boolean, backlog: number): BuildOptions {
+export function makeBuildOptions(
+  parts: RowParts,
+  isUrgent: boolean,
+  backlog: number,
+): BuildOptions {
   const { shared, control } = parts.publisher.memory;
   return {
     isUrgent,

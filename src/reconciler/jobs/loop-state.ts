@@ -7,6 +7,7 @@
 import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import { type Failover, type FailoverOptions } from "../../runtime/failover/link.ts";
 import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
+import type { ReadyZone } from "../../serving/table/packed-zone.ts";
 import type { KnownZone } from "../../state/files/known-zones.ts";
 import { type ForcedState } from "../../steering/health/verdict.ts";
 import { type PlaceOf } from "../../steering/resource/place.ts";
@@ -58,6 +59,8 @@ export interface LoopState extends RowParts, Pick<LoopOptions, "known" | "transi
 export type UnchangedZone = Pick<KnownZone, "files" | "owners" | "faults"> & {
   readonly zone: Zone;
   readonly basis: ZoneBasis | undefined;
+  /** The version to publish, if the table does not have it (first-packs.ts). */
+  readonly built?: ReadyZone;
 };
 
 export interface UnchangedZones {

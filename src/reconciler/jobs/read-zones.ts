@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Carries out the effect `compile-zones`. At a start, zones that are unchanged in the saved table
- * (known-zones.ts) are reported to the core without a job.
+ * (known-zones.ts) are reported to the core without a job. So are the ordinary zones of a start
+ * without a table (first-packs.ts).
  */
 
 import { apexOf } from "../../steering/resource/changes.ts";
 import type { Zone } from "../../steering/resource/types.ts";
+import { packFirstZones } from "./first-packs.ts";
 import type { LoopState, UnchangedZone } from "./loop-state.ts";
 import { queueRowsOfNewZones } from "./wanted-rows.ts";
 
@@ -38,17 +40,22 @@ export function readZones(loop: LoopState, wanted: readonly Zone[]): void {
   loop.known.take(zones, onKnown, (others) => {
     const text = "zone files are as they were when the saved table was built";
     if (unchangedCount > 0) loop.log.info({ zones: unchangedCount }, text);
-    queueOutdatedZones(loop, others.filter(isStillUnhandled));
+    packFirstZones(
+      loop,
+      others,
+      (packed) => acceptUnchangedZones(loop, packed),
+      (rest) => queueOutdatedZones(loop, rest.filter(isStillUnhandled)),
+    );
   });
 }
 
 function acceptUnchangedZones(loop: LoopState, known: readonly UnchangedZone[]): void {
   if (known.length === 0 || loop.isClosed) return;
-  const zones = known.map(({ zone: { apex }, files, basis, owners, faults }) => {
+  const zones = known.map(({ zone: { apex }, files, basis, owners, faults, built }) => {
     if (basis !== undefined) loop.bases.serve(apex, basis);
     loop.filesRead.zones.set(apex, files);
     loop.onFiles(files, []);
-    return { apex, owners, faults };
+    return { apex, owners, faults, built };
   });
 
   loop.feed({ kind: "zones-known", now: loop.now(), zones });

@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BULK_ZONES_MIN } from "../../../../src/reconciler/compile/bulk.ts";
+import { loadNativeZones } from "../../../../src/reconciler/compile/native-zones.ts";
+import { QUICK_SIZE_MAX } from "../../../../src/reconciler/compile/zone-job.ts";
 import { PackedZone } from "../../../../src/serving/table/packed-zone.ts";
 import { openCompilers } from "../../../support/compilers.ts";
 import { createFolder } from "../../../support/control.ts";
@@ -41,4 +43,27 @@ test("errors-go-alone: among many zones the plain ones are packed, and each zone
   assert.deepEqual(of("including."), [false, 1, undefined, 2]);
   assert.deepEqual(of("steered."), [false, 1, undefined, 1]);
   assert.deepEqual(of("alias."), [false, 1, undefined, 1]);
+});
+
+test("the addon compiles the ordinary zones of a small change", {
+  skip: loadNativeZones() === null,
+}, async (t) => {
+  const { write } = createFolder(t);
+  const { buildAll } = openCompilers(t, workerEntry("compiler"));
+  const texts = { plain: zoneText(1), warned: zoneText(1, "ns1 A 127.0.0.1") };
+  const zones = Object.entries(texts).map(([name, text]) => {
+    return { apex: `${name}.`, file: write(name, text), steered: [], transfer: NO_TRANSFER };
+  });
+  const results = await buildAll(zones, { ownSizeMax: QUICK_SIZE_MAX });
+  assert.deepEqual(
+    results.map(({ built, faults }) => [
+      built instanceof PackedZone,
+      built?.serial,
+      faults.at(-1)?.key,
+    ]),
+    [
+      [true, 1, undefined],
+      [false, 1, "ZONE_DUPLICATE"],
+    ],
+  );
 });

@@ -7,6 +7,7 @@ import { MessageChannel } from "node:worker_threads";
 import { Piscina } from "piscina";
 import { HELPER_SIZE_MIN, THREADS } from "../../../../src/reconciler/compile/pool.ts";
 import { compileZone, type ZoneResult } from "../../../../src/reconciler/compile/zone.ts";
+import { shardDigestsOf } from "../../../../src/serving/table/packed-zone.ts";
 import { openCompilers } from "../../../support/compilers.ts";
 import { createFolder, desiredState } from "../../../support/control.ts";
 import { until, zoneText } from "../../../support/daemon.ts";
@@ -78,7 +79,7 @@ test("small-at-once: small jobs run without a thread, and jobs that may take lon
   const build = (one) => opened.build(one, { ownSizeMax: 1000 });
   const here = compileZone({ ...small, known: null });
   const own = await build(small);
-  assert.deepEqual([own.faults, own.built?.shards.digests], [[], here.built!.shards.digests]);
+  assert.deepEqual([own.faults, shardDigestsOf(own.built!)], [[], here.built!.shards.digests]);
   // The compiler of this pool says seven records of whatever it is given.
   assert.equal((await build(generated)).recordCount, 7);
   // An urgent build would be done here if the thread's slow start made its first job count as long.

@@ -4,6 +4,7 @@ import { readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { indexZone, iterateRRsets } from "../../../../src/dns/zone/owner-index.ts";
+import { BULK_ZONES_MIN } from "../../../../src/reconciler/compile/bulk.ts";
 import { createKnownZones } from "../../../../src/reconciler/jobs/known-zones.ts";
 import { createLoop } from "../../../../src/reconciler/jobs/loop.ts";
 import { type UnchangedZones } from "../../../../src/reconciler/jobs/loop-state.ts";
@@ -72,6 +73,39 @@ async function startOn(...given: Parameters<typeof beginOn>) {
   });
   return server;
 }
+
+test("changes-win: at a first start only zones with a finding or a change get a job", async (t) => {
+  const { folder, write } = createFolder(t);
+  const file = write("plain", zoneText(1));
+  const files = {
+    "edited.": write("edited", zoneText(1)),
+    "warned.": write("warned", zoneText(1, "ns1 A 127.0.0.1")),
+  };
+  const apexes = [
+    ...Object.keys(files),
+    ...Array.from({ length: BULK_ZONES_MIN }, (_, i) => `z${i}.`),
+  ];
+  const zones = apexes
+    .sort()
+    .map((apex) => ({ apex, file: files[apex] ?? file, steered: [], transfer: NO_TRANSFER }));
+  const { loop, compiled } = beginOn(t, folder, zones);
+
+  // The edit is compiled at once. The pack comes later, and has other records.
+  write("edited", zoneText(2));
+  loop.feed({ kind: "files-changed", now: 0, zones: ["edited."], maps: [] });
+  await Promise.resolve();
+  assert.deepEqual(compiled, ["edited."]);
+  write("edited", zoneText(1));
+
+  await until("all is published", () => loop.core.zones.unsettled.size === 0);
+  assert.deepEqual(compiled, ["edited.", "warned."]);
+  assert.deepEqual(
+    ["edited.", "warned.", "z7."].map((apex) => loop.core.zones.get(apex)!.serial),
+    [2, 1, 1],
+  );
+  assert.equal(loop.publisher.image.zoneCount, zones.length);
+  assert.equal(loop.filesRead.zones.get("z7.")![0]!.file, file);
+});
 
 test("a start on a saved table compiles the zones that have changed, and no others", async (t) => {
   const { folder, write } = createFolder(t);
