@@ -75,6 +75,10 @@ function isLeaf(leaf: number, regionCount: number, lengthMax: number): boolean {
   );
 }
 
+/** For at most 32 bits. `**` and `%` call the C library, which would take most of the time of a check. */
+const powerOfTwo = (bits: number): number => (bits === 32 ? 2 ** 32 : (1 << bits) >>> 0);
+const isAligned = (address: number, size: number): boolean => (address & (size - 1)) === 0;
+
 function checkV4(part: Part, regionCount: number): Fault | null {
   const bad = (detail: string): Fault => makeSegmentFault("TABLE_MAP", part, 0, `IPv4: ${detail}`);
   const count = field(part, layout.MAP_V4_COUNT);
@@ -93,8 +97,8 @@ function checkV4(part: Part, regionCount: number): Fault | null {
       // The key has the low 16 bits of the network's first address.
       const start = bucket * 0x10000 + half(part, keys + i * 2);
       if (!isLeaf(leaf, regionCount, 32)) return bad(`network ${i} has no leaf`);
-      const addressCount = 2 ** (32 - ((leaf >>> 16) & 0xff));
-      if (start !== end || start % addressCount !== 0) return bad(`network ${i} leaves a gap`);
+      const addressCount = powerOfTwo(32 - ((leaf >>> 16) & 0xff));
+      if (start !== end || !isAligned(start, addressCount)) return bad(`network ${i} leaves a gap`);
       end = start + addressCount;
     }
   }
@@ -133,12 +137,12 @@ function checkV6(part: Part, regionCount: number): Fault | null {
     // A network of /32 or shorter ends in the high word. A longer one ends in the low word, which
     // may carry.
     if (length <= 32) {
-      const size = 2 ** (32 - length);
-      if (low !== 0 || high % size !== 0) return bad(`network ${i} is not aligned`);
+      const size = powerOfTwo(32 - length);
+      if (low !== 0 || !isAligned(high, size)) return bad(`network ${i} is not aligned`);
       endHigh = high + size;
     } else {
-      const size = 2 ** (64 - length);
-      if (low % size !== 0) return bad(`network ${i} is not aligned`);
+      const size = powerOfTwo(64 - length);
+      if (!isAligned(low, size)) return bad(`network ${i} is not aligned`);
       endLow = low + size;
       if (endLow === 2 ** 32) {
         endLow = 0;
