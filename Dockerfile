@@ -60,7 +60,10 @@ COPY --from=build /azimuth/node_modules ./node_modules
 COPY --from=build /azimuth/bin ./bin
 COPY --from=build /azimuth/dist ./dist
 COPY --from=native /addon ./native/prebuilt
-RUN ln -s /azimuth/bin/azimuth.mjs /usr/local/bin/azimuth
+# The user of the server may not write the code caches, so they are filled now.
+COPY --from=build /azimuth/scripts/warm-cache.ts ./scripts/
+RUN node scripts/warm-cache.ts bin/azimuth.mjs \
+ && ln -s /azimuth/bin/azimuth.mjs /usr/local/bin/azimuth
 
 # The state folder is the one place that is written; it belongs to the user that runs.
 RUN mkdir -p /etc/azimuth /var/lib/azimuth \

@@ -87,6 +87,9 @@ try {
 
   stageProgram(program, version);
   const binaries = stageBinaries(program);
+  // The server may not write its code caches. A Node.js of another platform cannot make them here.
+  if (cpu === process.arch)
+    run(binaries[0]!, ["scripts/warm-cache.ts", join(program, "bin/azimuth.mjs")]);
   stageSystem(stage);
   stageControl(stage, version, architecture, binaries);
 

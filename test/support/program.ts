@@ -110,7 +110,7 @@ export async function listLoadedScripts(args: readonly string[]): Promise<readon
     vm.Script = class extends vm.Script {
       constructor(text, options) {
         super(text, options);
-        console.error(options.filename);
+        console.error(options?.filename);
       }
     };`;
   const flags = ["--import", `data:text/javascript,${encodeURIComponent(spy)}`];

@@ -59,7 +59,7 @@ const unsaved = new Set<Unsaved>();
 /** Compiles `text`, which is ASCII. The name of its cache begins with `stem`. */
 export function compileWithCache(text: Buffer, filename: string, stem: string): Script {
   const tag = cachedDataVersionTag();
-  const file = `${stem}.${process.version}-${tag.toString(16)}`;
+  const file = `${stem}.${process.version}-${nameFlags(tag)}`;
   const textChecksum = crc32(text);
   const cache = readCache(file, textChecksum);
   const script = new Script(text.toString("latin1"), { filename, cachedData: cache?.code });
@@ -69,6 +69,19 @@ export function compileWithCache(text: Buffer, filename: string, stem: string): 
     saveLater({ script, file, textChecksum, tag, runs, savedSize: 0 });
   }
   return script;
+}
+
+/** The header of cached code has the hashes of V8's version, of the length of the text, and of the flags. */
+const HEADER_SIZE = 16;
+const namesByTag = new Map<number, string>();
+
+/** The tag itself also depends on the processor. Cached code does not, and a package takes it to other machines. */
+function nameFlags(tag: number): string {
+  if (!namesByTag.has(tag)) {
+    const header = new Script("").createCachedData().subarray(0, HEADER_SIZE);
+    namesByTag.set(tag, crc32(header).toString(16));
+  }
+  return namesByTag.get(tag)!;
 }
 
 function readCache(file: string, textChecksum: number): { code: Buffer; runs: number } | null {

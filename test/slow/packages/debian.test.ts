@@ -2,7 +2,7 @@
 /** What the Debian package contains. pop.test.ts installs it. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -69,6 +69,12 @@ test("the copyright file covers Azimuth, third-party code and Node.js", { skip }
   assert.ok(copyright.startsWith(readSource("LICENSE")));
   assert.ok(copyright.includes(readSource(NOTICES)));
   assert.match(copyright, /Node\.js is licensed for use as follows.*- V8, located at/s);
+});
+
+test("the threads of a server have code caches", { skip }, () => {
+  const caches = readdirSync(join(unpacked, "usr/lib/azimuth/package/dist/.cache")).join();
+  for (const thread of ["control", "udp", "stream", "failover"])
+    assert.match(caches, new RegExp(`workers-${thread}-`));
 });
 
 test("each file but the configuration has its checksum", { skip }, async () => {
