@@ -45,11 +45,23 @@ export function moduleToScript(text, imports, mayAwait) {
 }
 
 /** The file by which a thread is started, or a module imported. `loader` is the path from there to the loader. */
-export function describeEntry({ script, exports, loader, isModule }) {
+export function describeEntry({ script, exports, loader, isModule, readAhead }) {
   if (isModule) {
     const require = 'process.getBuiltinModule("node:module").createRequire(import.meta.url)';
     return `export const { ${exports.join(", ")} } = ${require}("${loader}").load("${script}");\n`;
   }
   if (exports.length > 0) return `module.exports = require("${loader}").load("${script}");\n`;
-  return `require("${loader}").runEntry("${script}");\n`;
+  return `require("${loader}").runEntry("${script}", ${JSON.stringify(readAhead)});\n`;
+}
+
+/** Names the scripts that an `import()` of `module` runs. `outputs` are those that the bundler lists. */
+export function listScriptsOf(module, outputs) {
+  const files = new Set(
+    Object.keys(outputs).filter((file) => outputs[file].entryPoint?.endsWith(module)),
+  );
+  for (const file of files) {
+    for (const { path, kind, external } of outputs[file].imports)
+      if (kind === "import-statement" && !external) files.add(path);
+  }
+  return [...files].map((file) => basename(file));
 }

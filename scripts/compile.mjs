@@ -18,7 +18,7 @@ import { basename, dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { buildConsole } from "./build-console.mjs";
-import { describeEntry, HOST, moduleToScript } from "./compile-scripts.mjs";
+import { describeEntry, HOST, listScriptsOf, moduleToScript } from "./compile-scripts.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
@@ -64,6 +64,8 @@ const UNUSED = [
   "@fastify/fast-json-stringify-compiler",
   "light-my-request",
 ];
+/** What a thread imports at the request for an upgrade, when the files are already those of the next program. */
+const READ_AHEAD = "src/app/api/app.ts";
 /** Runs the scripts. */
 const LOADER = "workers/loader";
 /** Lists the packages in the program, so that a test can tell whether all are credited. */
@@ -214,7 +216,8 @@ async function compileEntry(entry, options, plugins = []) {
 
     script = basename(path);
     const loader = `${"../".repeat(name.split("/").length - 1)}${LOADER}.js`;
-    const stub = { script, exports, loader, isModule: entry in COMPILED_NAMES };
+    const readAhead = listScriptsOf(READ_AHEAD, metafile.outputs);
+    const stub = { script, exports, loader, readAhead, isModule: entry in COMPILED_NAMES };
     writeWithFolder(join(options.outdir, `${name}.js`), describeEntry(stub));
   }
   return { script, inputs: Object.keys(metafile.inputs) };

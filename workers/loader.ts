@@ -23,6 +23,7 @@ interface Host {
 }
 
 const exportsByName = new Map<string, unknown>();
+const textsByName = new Map<string, Buffer>();
 
 /** Runs a script, unless it has run, and returns its exports. Scripts do not import each other in a circle. */
 export function load(name: string): unknown {
@@ -30,9 +31,13 @@ export function load(name: string): unknown {
   return exportsByName.get(name);
 }
 
-/** Runs an entry that may await at its top level. A failure ends the thread, whatever listens for errors. */
-export async function runEntry(name: string): Promise<void> {
+/**
+ * Runs an entry that may await at its top level. A failure ends the thread, whatever listens for errors.
+ * The scripts of `readAhead` can run even after their files were removed.
+ */
+export async function runEntry(name: string, readAhead: readonly string[]): Promise<void> {
   try {
+    for (const script of readAhead) textsByName.set(script, readFileSync(join(SCRIPTS, script)));
     await runScript(name);
   } catch (error) {
     process.nextTick(() => {
@@ -45,7 +50,9 @@ export async function runEntry(name: string): Promise<void> {
 function runScript(name: string): unknown {
   const file = join(SCRIPTS, name);
   const url = pathToFileURL(file).href;
-  const script = compileWithCache(readFileSync(file), url, join(CACHE, name));
+  const text = textsByName.get(name) ?? readFileSync(file);
+  textsByName.delete(name);
+  const script = compileWithCache(text, url, join(CACHE, name));
   const host: Host = { load, import: importOnDemand, url, dirname: SCRIPTS };
   return script.runInThisContext()(host, require);
 }

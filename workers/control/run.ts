@@ -46,7 +46,7 @@ import { createTicks } from "./ticks.ts";
 export { readFirstConfiguration } from "../../src/reconciler/reload/config-reader.ts";
 
 /**
- * The longest time that the API waits for the first table. Loading its libraries blocks this thread for longer than
+ * The longest time that the API waits for the first table. Its first request blocks this thread for longer than
  * a usual zone takes to compile, and would delay the first answer. Milliseconds.
  */
 const API_AFTER_MS = 1000;

@@ -8,7 +8,18 @@ import type { BrowserRequest } from "../../runtime/http/browser-request.ts";
 import type { OpenKind, RouteRow } from "../../runtime/http/route.ts";
 import type { AccessRules, Credentials } from "./access.ts";
 import type { Passer } from "./carry-out.ts";
-import type { Refusal } from "./gate.ts";
+
+/** Why requests are refused: the labels of `azimuth_api_refused_total`. */
+export const refusals = [
+  "origin",
+  "body",
+  "rate",
+  "token",
+  "credentials",
+  "role",
+  "rights",
+] as const;
+export type Refusal = (typeof refusals)[number];
 
 /** The access rights and the encryption of the API over TCP. */
 export interface Access extends Credentials {

@@ -53,11 +53,8 @@ function noSchemas(): never {
   throw new Breach("a route has a schema for fastify");
 }
 
-/**
- * Creates the application. It does not listen yet. Adding the routes takes a tenth of a server's start, so it waits
- * for the first request, and is skipped if `closing` aborts before. Listen with `app.server`: `app.listen` would not wait.
- */
-export function createApp(options: AppOptions, closing?: AbortSignal): FastifyInstance {
+/** Creates the application. It does not listen yet. */
+export function createApp(options: AppOptions): FastifyInstance {
   const { address } = options;
   const app = fastify({
     logger: false,
@@ -78,7 +75,6 @@ export function createApp(options: AppOptions, closing?: AbortSignal): FastifyIn
       send(reply, problemReply(error.statusCode ?? 400, error.message));
     },
   });
-  getReadyAtFirstRequest(app);
   boundConnections(app.server, CONNECTIONS_MAX);
   app.removeAllContentTypeParsers();
 
@@ -89,23 +85,9 @@ export function createApp(options: AppOptions, closing?: AbortSignal): FastifyIn
   // The option `forceCloseConnections` would apply only after `app.listen`.
   app.addHook("preClose", async () => app.server.closeAllConnections());
 
-  app.register(async (inner) => {
-    if (!closing?.aborted) addRoutes(inner, options);
-  });
+  app.register(async (inner) => addRoutes(inner, options));
   handleErrors(app, options);
   return app;
-}
-
-/** Holds requests until fastify has run its plug-ins, and makes it run them at the first one. */
-function getReadyAtFirstRequest(app: FastifyInstance): void {
-  let isReady = false;
-  app.server.removeAllListeners("request").on("request", (request, response) => {
-    if (isReady) return app.routing(request, response);
-    app.ready().then(() => {
-      isReady = true;
-      app.routing(request, response);
-    }, throwLater);
-  });
 }
 
 function addRoutes(app: FastifyInstance, options: AppOptions): void {

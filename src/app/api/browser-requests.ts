@@ -7,7 +7,7 @@
 
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import type { BrowserRequest } from "../../runtime/http/browser-request.ts";
-import type { Refusal } from "./gate.ts";
+import type { Refusal } from "./app-options.ts";
 import { plainAddress } from "./pace.ts";
 
 const PARTS: ReadonlyMap<string, BrowserRequest["part"]> = new Map([

@@ -33,6 +33,7 @@ import {
   isBearer,
   type Proof,
 } from "./access.ts";
+import type { Refusal } from "./app-options.ts";
 import {
   type GuardedRequest,
   isLoopbackAddress,
@@ -41,18 +42,6 @@ import {
 } from "./guard.ts";
 import { createPace } from "./pace.ts";
 import { tokenAdvice } from "./sign-in.ts";
-
-/** Why requests are refused: the labels of `azimuth_api_refused_total`. */
-export const refusals = [
-  "origin",
-  "body",
-  "rate",
-  "token",
-  "credentials",
-  "role",
-  "rights",
-] as const;
-export type Refusal = (typeof refusals)[number];
 
 export interface GateOptions {
   /** The listener's own address. */

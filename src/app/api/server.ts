@@ -14,18 +14,17 @@
  */
 import { once } from "node:events";
 import { chmodSync } from "node:fs";
+import type { Server } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
-import type { FastifyInstance } from "fastify";
 import type { Breach } from "../../base/common/assert.ts";
 import { explainListenFailure, reasonOf, TRANSIENT_RETRY_MS } from "../../base/common/reason.ts";
 import { freeSocketPath } from "../../runtime/http/socket.ts";
 import type { ControlView } from "../../runtime/http/view.ts";
 import type { AuditDocument } from "../../state/documents/documents.ts";
-import { createApp } from "./app.ts";
-import type { Access, AppOptions } from "./app-options.ts";
+import type { Access, AppOptions, Refusal } from "./app-options.ts";
 import type { ApiLog } from "./carry-out.ts";
-import type { Refusal } from "./gate.ts";
 import { isLoopbackAddress } from "./guard.ts";
+import { createListener, type Listener } from "./listener.ts";
 
 export interface ApiOptions {
   readonly view: ControlView;
@@ -69,17 +68,17 @@ export interface Api {
 }
 
 /** Opens one listener and returns its address. */
-type Opener = (addApp: AddApp) => Promise<string>;
+type Opener = (addServer: AddServer) => Promise<string>;
 
-/** Creates the app of a listener, which is closed again if the listener cannot be opened. */
-type AddApp = (address: AppOptions["address"]) => FastifyInstance;
+/** Creates the server of a listener, which is closed again if the listener cannot be opened. */
+type AddServer = (address: AppOptions["address"]) => Promise<Server>;
 
 /**
  * Opens the listeners. If one cannot be opened, it rejects with a message for the operator: a
  * public address without credentials, a port or socket in use, or a path that is too long.
  */
 export async function startApi(options: ApiOptions): Promise<Api> {
-  const apps: FastifyInstance[] = [];
+  const listeners: Listener[] = [];
   const addresses: string[] = [];
   const closing = new AbortController();
   const retries: Promise<void>[] = [];
@@ -87,21 +86,21 @@ export async function startApi(options: ApiOptions): Promise<Api> {
   const close = async () => {
     closing.abort();
     await Promise.allSettled(retries);
-    await Promise.all(apps.splice(0).map((app) => app.close()));
+    await Promise.all(listeners.splice(0).map((listener) => listener.close()));
   };
 
   const { listen, socketPath, onMissing } = options;
-  // Tries once to open a listener. After a failure it closes the app, and throws.
+  // Tries once to open a listener. After a failure it closes it, and throws.
   const attempt = async (opener: Opener): Promise<void> => {
-    const created: FastifyInstance[] = [];
-    const addApp: AddApp = (address) => {
-      const app = createApp({ ...options, address }, closing.signal);
-      created.push(app);
-      return app;
+    const created: Listener[] = [];
+    const addServer: AddServer = async (address) => {
+      const listener = await createListener({ ...options, address });
+      created.push(listener);
+      return listener.server;
     };
     try {
-      addresses.push(await opener(addApp));
-      apps.push(...created);
+      addresses.push(await opener(addServer));
+      listeners.push(...created);
     } catch (error) {
       await created[0]?.close();
       throw error;
@@ -129,8 +128,8 @@ export async function startApi(options: ApiOptions): Promise<Api> {
     });
 
   try {
-    if (listen !== null) await open((addApp) => openTcp(options, listen, addApp));
-    if (socketPath !== null) await open((addApp) => openSocket(socketPath, addApp));
+    if (listen !== null) await open((addServer) => openTcp(options, listen, addServer));
+    if (socketPath !== null) await open((addServer) => openSocket(socketPath, addServer));
   } catch (error) {
     await close();
     throw error;
@@ -141,7 +140,7 @@ export async function startApi(options: ApiOptions): Promise<Api> {
 async function openTcp(
   options: ApiOptions,
   { host, port }: { readonly host: string; readonly port: number },
-  addApp: AddApp,
+  addServer: AddServer,
 ): Promise<string> {
   const isLocal = isLoopbackAddress(host);
   if (!isLocal && (options.access ?? null) === null) {
@@ -150,9 +149,9 @@ async function openTcp(
     );
   }
 
-  const app = addApp(host);
+  const server = await addServer(host);
   try {
-    const url = await listenOn(app, host, port);
+    const url = await listenOn(server, host, port);
     return isLocal ? url : url.replace(/^http:/, "https:");
   } catch (error) {
     const reason = explainListenFailure(error, port);
@@ -164,28 +163,28 @@ async function openTcp(
  * Listens and returns the URL. `::` covers both families; on a machine without IPv6 it falls back
  * to 0.0.0.0.
  */
-async function listenOn(app: FastifyInstance, host: string, port: number): Promise<string> {
+async function listenOn(server: Server, host: string, port: number): Promise<string> {
   const buildUrl = (address: string): string => {
-    const { port: bound } = app.server.address() as { readonly port: number };
+    const { port: bound } = server.address() as { readonly port: number };
     return `http://${address.includes(":") ? `[${address}]` : address}:${bound}`;
   };
 
   try {
-    await once(app.server.listen({ host, port }), "listening");
+    await once(server.listen({ host, port }), "listening");
     return buildUrl(host);
   } catch (error) {
     const { code = "" } = error as NodeJS.ErrnoException;
     if (host !== "::" || !["EAFNOSUPPORT", "EADDRNOTAVAIL"].includes(code)) throw error;
-    await once(app.server.listen({ host: "0.0.0.0", port }), "listening");
+    await once(server.listen({ host: "0.0.0.0", port }), "listening");
     return buildUrl("0.0.0.0");
   }
 }
 
-async function openSocket(path: string, addApp: AddApp): Promise<string> {
+async function openSocket(path: string, addServer: AddServer): Promise<string> {
   await freeSocketPath(path);
-  const app = addApp(null);
+  const server = await addServer(null);
   try {
-    await once(app.server.listen({ path }), "listening");
+    await once(server.listen({ path }), "listening");
   } catch (error) {
     throw new Error(`cannot listen on ${path}: ${(error as Error).message}`);
   }

@@ -2,8 +2,8 @@
 /**
  * The service that owns the API: its listeners, credentials, audit log and counters.
  *
- * The listeners open only after the start. Making a certificate and loading the HTTP libraries would
- * otherwise delay the first table.
+ * The listeners open only after the start. Making a certificate would otherwise
+ * delay the first table.
  */
 
 import { join } from "node:path";
@@ -24,11 +24,10 @@ import type { NodeConfig } from "../../state/config/node.ts";
 import type { AuditDocument, Status } from "../../state/documents/documents.ts";
 import { symptomsFromWarnings } from "../../state/documents/symptom.ts";
 import type { LoadReading } from "../../steering/health/types.ts";
-import type { AppOptions } from "./app-options.ts";
+import { type AppOptions, type Refusal, refusals } from "./app-options.ts";
 import { createAuditQueue } from "./audit-queue.ts";
 import type { ApiCredentials } from "./credentials.ts";
-import type { Refusal } from "./gate.ts";
-import type { Api, MissingListener } from "./server.ts";
+import { type Api, type MissingListener, startApi } from "./server.ts";
 import { findSignInUrl } from "./sign-in.ts";
 
 /** A request to stop the server takes effect after this time, so that its reply is still sent. Milliseconds. */
@@ -110,14 +109,9 @@ export function createApiService(options: ApiServiceOptions): ApiService {
 
   return {
     async open(view, mayMiss) {
-      const [{ startApi }, { createApiCredentials }, { refusals }] = await Promise.all([
-        import("./server.ts"),
-        import("./credentials.ts"),
-        import("./gate.ts"),
-      ]);
-
       for (const reason of refusals) refusalCounts.set(reason, 0);
       if (node.api !== null) {
+        const { createApiCredentials } = await import("./credentials.ts");
         credentials = createApiCredentials({ ...node, stored, sessions, log });
         credentials.read(access());
       }

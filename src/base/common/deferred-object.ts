@@ -5,8 +5,8 @@
  * Each call of zod, even `optional` or `describe`, makes a schema of about 1 KiB, and the program has thousands.
  * A server needs few of them: it never checks its own replies, and a configuration leaves most sections out.
  *
- * `z.lazy` would hide the object from `extend`, `shape` and the readers of descriptions. An `import()` at the
- * first request would fail once an upgrade has replaced the files of the program.
+ * `z.lazy` would hide the object from `extend`, `shape` and the readers of descriptions. An `import()` cannot
+ * be awaited where a schema is used.
  */
 import * as z from "zod";
 

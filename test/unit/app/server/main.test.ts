@@ -1,11 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { start } from "../../../../src/app/server/launch.ts";
 import { main } from "../../../../src/app/server/main.ts";
 import { createFolder } from "../../../support/control.ts";
-import { createSite, startTestDaemon, zoneText } from "../../../support/daemon.ts";
-import { listLoadedScripts } from "../../../support/program.ts";
+import { createSite, startTestDaemon, until, zoneText } from "../../../support/daemon.ts";
+import { LAUNCHER, listLoadedScripts } from "../../../support/program.ts";
+import { runVerb } from "../../../support/verbs.ts";
 
 test("the server does not start with a configuration that has errors", async (t) => {
   const { write } = createFolder(t);
@@ -32,4 +37,23 @@ test("a command loads neither other commands, nor a schema, nor the server", asy
     words.filter((word) => text.includes(word)),
     ["runTransitions"],
   );
+});
+
+test("the first request is answered after an upgrade has removed the program's files", async (t) => {
+  const site = createSite(t, { zones: { "example.org": { file: "example.org.zone" } } });
+  site.write("example.org.zone", zoneText(1));
+  execFileSync("cp", ["-a", join(LAUNCHER, "../.."), site.path("program")]);
+  const args = [site.path("program/bin/azimuth.mjs"), "serve", site.configFile];
+  const server = spawn(process.execPath, args, { stdio: "ignore" });
+  const ended = once(server, "exit");
+  site.atEnd(async () => {
+    server.kill("SIGKILL");
+    await ended;
+  });
+
+  await until("the control socket exists", () => existsSync(site.socket));
+  rmSync(site.path("program/dist/src/shared"), { recursive: true });
+  const { code, out, err } = await runVerb(site, "zones");
+  assert.equal(code, 0, err);
+  assert.match(out, /example\.org/);
 });

@@ -37,8 +37,8 @@ test("threads that read no configuration do not build the configuration schemas"
 
 test("the API does not load the modules of servers that it has no use for", () => {
   const entry = readdirSync(`${COMPILED}/src/shared`)
-    .filter((name) => name.startsWith("server-"))
-    .find((name) => readScript(name).includes("startApi"));
+    .filter((name) => name.startsWith("app-"))
+    .find((name) => readScript(name).includes("createApp"));
   const script = `
     require("${COMPILED}/workers/loader.js").load("${entry}");
     console.log(process.moduleLoadList.filter((name) => /^NativeModule http2?$/.test(name)).join());`;
