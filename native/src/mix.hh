@@ -14,6 +14,10 @@ constexpr uint32_t fnv_prime = 0x01000193;
 // 2^32 divided by the golden ratio, made odd.
 constexpr uint32_t golden = 0x9e3779b9;
 
+// In a rendezvous, hashes that are further apart than this never have the same cost
+// (test/unit/serving/answer/members.test.ts).
+constexpr uint32_t hash_gap = 4096;
+
 // Spreads a hash for use as slot or shard number: murmur3's fmix32.
 constexpr uint32_t mix_hash(uint32_t hash) noexcept {
   uint32_t h = hash;

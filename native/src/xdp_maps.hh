@@ -179,6 +179,16 @@ struct Hints {
   uint32_t given;         // One bit for each family whose pick included that endpoint.
 };
 
+// A client whose network is prefetched (xdp/locate.hh): the first 32 bits of its address, and the
+// absolute refs of what the lookup of its family reads.
+struct FetchedClient {
+  uint32_t high;
+  uint32_t counts;
+  uint32_t keys;
+  uint32_t key_size;
+  uint32_t leaves;
+};
+
 // The counters and working state of one processor. The steps of the program pass all values through
 // it, not through registers. So the verifier sees its paths merge again, and checks each step once.
 struct Lane {
@@ -256,7 +266,8 @@ struct Lane {
   uint32_t zone;
   uint32_t zone_tally;  // Zone.tally of the question's zone.
   uint32_t apex_label;  // Label where the apex begins.
-  uint32_t shard;       // Shard of the node that was found last.
+  uint32_t shard;       // Shard that was searched last, or is to be searched.
+  uint32_t mixed;       // Mixed hash of the current name.
   uint32_t node;        // Absolute ref of the node that answers.
   uint32_t home;        // Its shard.
   uint32_t encloser;    // Label where the closest encloser begins; 0 if the name exists.
@@ -292,10 +303,10 @@ struct Lane {
   uint32_t owner_hash;  // Hash of the labels read from an entry's key.
 
   // Steering.
-  uint32_t last_buckets;  // IPv4 lists of the map used last, only for prefetching.
-  uint32_t last_keys;
-  uint32_t last_leaves;
-  uint32_t last_slot_mask;  // Likewise for the shard used last.
+  // Only for prefetching: the map and the shard that were used last, and the client in that map.
+  uint32_t last_map;
+  uint32_t last_slot_mask;
+  FetchedClient fetched;
   // The address that is located and hashed: the client subnet, or else the sender.
   uint32_t client_family;  // 4 or 6.
   uint32_t client_high;    // Its first 32 bits.
@@ -306,7 +317,11 @@ struct Lane {
   uint32_t has_cap;  // 1 if the policy has nothing for this client. It caps the TTL of the NODATA.
   // The scope prefix length of the response's client subnet.
   uint32_t scope;
-  uint32_t policy;  // Absolute ref.
+  uint32_t policies;  // Absolute ref of the list of all policies.
+  uint32_t policy;    // Absolute ref.
+  // The policy for which the client was located, or 0, and the scope that this gave.
+  uint32_t located;
+  uint32_t located_scope;
   uint32_t region;
   uint32_t is_tailored;  // 1 if the client's subnet has decided the region.
   uint32_t row;          // The plan row of the policy for `region`.
@@ -379,8 +394,8 @@ struct Lane {
   uint8_t label_at[32];              // Offset of each label in `name`.
   alignas(8) uint8_t name[256 + 8];  // The current name, in lower case.
   alignas(8) uint8_t key[256 + 8];   // The search key for an NSEC.
-  // The DNS message begins at octet 4.
-  alignas(8) uint8_t message[4 + 2048 + 28];
+  // The DNS message begins at octet 4. The end is room for fields behind a masked offset.
+  alignas(8) uint8_t message[4 + 2048 + 44];
 };
 static_assert(sizeof(Lane) % 8 == 0);
 

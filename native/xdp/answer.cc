@@ -4,8 +4,8 @@
 // Linux, before they reach a socket. It reads the same table as the TypeScript and C++ kernels. A
 // lane is the scratch memory of one processor. Start at `serve`, at the end.
 //
-//   serve ► open_frame ► read_question ► check_cookie ► shed ► find_route ► resolve ► finish ► throttle ► send
-//                                                                              └ respond.hh
+//   serve ► open_frame ► read_question ► check_cookie ► shed ► find_zone ► find_route
+//         ► resolve (respond.hh) ► finish ► throttle ► send
 //
 // It is only an accelerator. A query that it cannot answer is "passed": it goes on, unchanged, to
 // the sockets. Most functions return a Reason: `go_on`, or why the query is passed. A query is
@@ -131,7 +131,10 @@ AZIMUTH_INLINE Reason answer(Lane* lane) {
   lane->taken += 1;
 
   if (query_reason != go_on) return query_reason;
+  // The route and the limit are found while the processor waits for what find_zone prefetches.
+  const Reason zone_reason = find_zone(lane);
   if (find_route(lane) != go_on) return passed_route;
+  if (zone_reason != go_on) return zone_reason;
   set_limit(lane);
   return resolve(lane);
 }
@@ -169,7 +172,8 @@ AZIMUTH_INLINE int send(xdp_md* context, Lane* lane) {
 }
 
 // Finishes the answer, applies the rate limits, and returns the XDP action.
-AZIMUTH_INLINE int conclude(xdp_md* context, Lane* lane) {
+AZIMUTH_STEP conclude(xdp_md* context, Lane* lane) {
+  if (lane == nullptr) return action_pass;
   finish(lane);
   if (!resize(context, lane)) {
     // The sockets will pick again, so undo this answer's round-robin steps.

@@ -18,6 +18,8 @@
 //   V5  The usual answer calls few steps. Where Linux guards returns against speculation, each
 //       return is mispredicted. If other paths need such a step too, its body is in a function
 //       named `…_inline`.
+//   V6  A masked access takes five instructions. So adjacent fields are read through one masked
+//       pointer. Every map has room for that behind its last offset.
 #pragma once
 #include "gen/layout.hh"
 #include "gen/limits.hh"
@@ -94,7 +96,7 @@ AZIMUTH_INLINE const T& table_at(uint32_t ref) {
 // The fields of the segment at `ref`, which follow the header that all segments have.
 template <typename T>
 AZIMUTH_INLINE const T& segment_at(uint32_t ref) {
-  return table_at<T>(ref + static_cast<uint32_t>(sizeof(Segment)));
+  return *reinterpret_cast<const T*>(&table_at<Segment>(ref) + 1);
 }
 
 // Element `index` of the list of words at `list` in the table.
@@ -108,17 +110,28 @@ AZIMUTH_INLINE void fetch_word(uint32_t list, uint32_t index) {
   [[maybe_unused]] const uint32_t word = table_at<volatile uint32_t>(list + index * 4);
 }
 
-// A word of plan memory. Other threads write these words, so each is loaded in one access, and only
-// once.
-AZIMUTH_INLINE uint32_t plan_word(uint32_t at) {
-  const auto* word = octets_at<MapNumber::plans, plans_octets>(uint64_t{at} * 4);
-  return *reinterpret_cast<const volatile uint32_t*>(word);
+// The words of plan memory from `at` on. Other threads write them, so each is loaded in one access,
+// and only once.
+using PlanWords = const volatile uint32_t*;
+AZIMUTH_INLINE PlanWords plan_words(uint32_t at) {
+  return reinterpret_cast<PlanWords>(octets_at<MapNumber::plans, plans_octets>(uint64_t{at} * 4));
+}
+
+AZIMUTH_INLINE uint32_t plan_word(uint32_t at) { return *plan_words(at); }
+
+// Returns its argument, of which the optimiser then knows nothing. It cannot turn arithmetic on the
+// result into a branch (V4), or a moving pointer into base and index, which eBPF must add each time.
+template <typename T>
+AZIMUTH_INLINE T opaque(T value) {
+  asm volatile("" : "+r"(value));
+  return value;
 }
 
 // Masks an index to below `size`, a power of two, in a way that the compiler cannot remove (V2).
 template <uint32_t size>
 AZIMUTH_INLINE uint64_t below(uint64_t index) {
   static_assert((size & (size - 1)) == 0);
+  if (__builtin_constant_p(index)) return index & (size - 1);
   asm volatile("%0 &= %1" : "+r"(index) : "i"(size - 1));
   return index;
 }
@@ -126,13 +139,13 @@ AZIMUTH_INLINE uint64_t below(uint64_t index) {
 // 1 if a <= b, else 0, without a branch that the compiler could see (V2). So `at_most(x, 0)` tests
 // for 0, `at_most(a, b) ^ 1` is a > b, and `0 - at_most(a, b)` is a mask of all ones or all zeros.
 AZIMUTH_INLINE uint64_t at_most(uint64_t a, uint64_t b) {
-  // The top bit of the difference is its sign, so both must be below 2^63. The empty `asm` hides
-  // the value from the optimiser.
-  uint64_t less = b - a;
-  asm volatile("" : "+r"(less));
-  less >>= 63;
-  asm volatile("" : "+r"(less));
-  return less ^ 1;
+  // The top bit of the difference is its sign, so both must be below 2^63.
+  return opaque(opaque(b - a) >> 63) ^ 1;
+}
+
+// All ones if the top bit of `value` is set, else 0.
+AZIMUTH_INLINE uint64_t sign_mask(uint64_t value) {
+  return opaque(static_cast<uint64_t>(static_cast<int64_t>(opaque(value)) >> 63));
 }
 
 // One branch-free step of a binary search for the last entry that is at most the sought key, in
@@ -162,6 +175,9 @@ AZIMUTH_INLINE T& load(void* at) {
 AZIMUTH_INLINE uint32_t swap16(uint32_t value) { return __builtin_bswap16(value); }
 AZIMUTH_INLINE uint32_t swap32(uint32_t value) { return __builtin_bswap32(value); }
 AZIMUTH_INLINE uint64_t swap64(uint64_t value) { return __builtin_bswap64(value); }
+
+// A 16-bit number in wire order.
+AZIMUTH_INLINE uint32_t wire16(uint8_t* at) { return swap16(load<uint16_t>(at)); }
 
 template <typename Flag>
 AZIMUTH_INLINE bool has(uint32_t flags, Flag flag) {
@@ -239,5 +255,9 @@ AZIMUTH_INLINE void count_outcome(Lane* lane, Reason reason) {
 
 // Keeps the compiler from unrolling the next loop.
 #define AZIMUTH_ROLLED _Pragma("clang loop unroll(disable)")
+// Repeats the body of the next loop as often as its bound allows.
+#define AZIMUTH_UNROLLED _Pragma("clang loop unroll(full)")
+// Repeats the body of the next loop four times, to save most of its counting.
+#define AZIMUTH_FOURFOLD _Pragma("clang loop unroll_count(4)")
 
 }  // namespace azimuth::xdp

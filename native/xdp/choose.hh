@@ -17,8 +17,6 @@ namespace azimuth::xdp {
 // Makes the choice of a group independent of the choice of its first member, whose seed it may use.
 constexpr uint32_t group_salt = 0x67726f75;
 
-constexpr uint32_t member_words = sizeof(GroupMember) / 4;
-
 // A rendezvous compares up to so many members (src/serving/answer/members.ts).
 constexpr uint32_t compared_max = 8 * group_scan_max;
 
@@ -214,9 +212,7 @@ AZIMUTH_INLINE uint32_t choose_small(Lane* lane, uint32_t picker_number, uint32_
     return 0;
   }
 
-  // take_highest is a shortcut for one answer. It returns false if it cannot decide.
-  if (picker == Picker::Rendezvous)
-    return wanted == 1 && take_highest(lane, key) ? 0 : rendezvous(lane, wanted, key);
+  if (picker == Picker::Rendezvous) return rendezvous(lane, wanted, key);
   if (picker == Picker::Wrr) return by_share(lane, wanted, first_step(lane) * golden);
   if (picker == Picker::All && count <= answers_max) return take_all(lane);
   if (picker == Picker::Independent) return independent(lane, key);
@@ -231,7 +227,7 @@ AZIMUTH_INLINE bool takes_all(Picker picker) {
 
 // Picks endpoints, and sets `lane->choices` to the number of candidates. If there are very many, it
 // sets `is_keyed`: the answer depends on the client's hash.
-AZIMUTH_STEP choose(Lane* lane, uint32_t picker_number, uint32_t answers, uint32_t key) {
+AZIMUTH_STEP choose_any(Lane* lane, uint32_t picker_number, uint32_t answers, uint32_t key) {
   if (lane == nullptr) return passed_answer;
   const auto picker = static_cast<Picker>(picker_number);
   const uint32_t wanted = takes_all(picker) || answers > answers_max ? answers_max : answers;
@@ -280,6 +276,13 @@ AZIMUTH_STEP choose(Lane* lane, uint32_t picker_number, uint32_t answers, uint32
 
   choose_small(lane, picker_number, wanted, key);
   return go_on;
+}
+
+// The same, with a shortcut for the usual plan.
+AZIMUTH_INLINE Reason choose(Lane* lane, uint32_t picker, uint32_t answers, uint32_t key) {
+  const bool is_usual =
+      picker == static_cast<uint32_t>(Picker::Rendezvous) && answers == 1 && lane->group_count == 1;
+  return is_usual && take_highest(lane, key) != 0 ? go_on : choose_any(lane, picker, answers, key);
 }
 
 // Makes the group of the member that was picked last the only one that serves.

@@ -60,7 +60,7 @@ AZIMUTH_STEP hash_cookie(Lane* lane, uint32_t secret) {
   }
 
   s.v2 ^= 0xff;
-  _Pragma("clang loop unroll(full)")
+  AZIMUTH_UNROLLED
   for (uint32_t i = 0; i < 4; i += 1) sip_round(s);
   lane->sip = s.v0 ^ s.v1 ^ s.v2 ^ s.v3;
   return 0;

@@ -38,12 +38,10 @@ AZIMUTH_INLINE const uint8_t* frame_end(xdp_md* context) {
   return reinterpret_cast<const uint8_t*>(static_cast<uint64_t>(context->data_end));
 }
 
-// Octets of the frame. The empty `asm` keeps the compiler from narrowing the two pointers to 32
-// bits before it subtracts them, which the verifier forbids.
+// Octets of the frame. `opaque` keeps the compiler from narrowing the two pointers to 32 bits
+// before it subtracts them, which the verifier forbids.
 AZIMUTH_INLINE uint32_t frame_size(xdp_md* context) {
-  uint64_t size = static_cast<uint64_t>(context->data_end) - static_cast<uint64_t>(context->data);
-  asm volatile("" : "+r"(size));
-  return static_cast<uint32_t>(size);
+  return static_cast<uint32_t>(opaque(uint64_t{context->data_end} - uint64_t{context->data}));
 }
 
 // Accesses octets of a frame, which need not be aligned. Reads and writes of one place use the same
@@ -63,77 +61,89 @@ AZIMUTH_INLINE uint64_t last_octets(xdp_md* context, uint32_t frame, uint32_t re
 // Adds the two halves of a word, for the Internet checksum. `fold_sum` adds the carries at the end.
 AZIMUTH_INLINE uint64_t sum_word(uint64_t word) { return (word & 0xffffffff) + (word >> 32); }
 
-// Folds a sum into a 16-bit one's complement sum.
+// The same sum of many words, with half the instructions.
+class WordSum {
+ public:
+  void add(uint64_t word) {
+    wholes_ += word;
+    highs_ += word >> 32;
+  }
+  // `wholes_` wraps, but without the high halves it is the exact sum of the low ones.
+  uint64_t total() const { return wholes_ - (highs_ << 32) + highs_; }
+
+ private:
+  uint64_t wholes_ = 0;
+  uint64_t highs_ = 0;
+};
+
+// Folds a sum below 2^48 into a 16-bit one's complement sum.
 AZIMUTH_INLINE uint32_t fold_sum(uint64_t sum) {
-  sum = (sum & 0xffffffff) + (sum >> 32);
-  sum = (sum & 0xffff) + (sum >> 16);
-  sum = (sum & 0xffff) + (sum >> 16);
-  return static_cast<uint32_t>((sum & 0xffff) + (sum >> 16));
+  for (uint32_t i = 0; i < 3; i += 1) sum = (sum & 0xffff) + (sum >> 16);
+  return static_cast<uint32_t>(sum);
+}
+
+AZIMUTH_INLINE void copy_word(uint8_t* to, uint8_t* from, WordSum& sum) {
+  const uint64_t word = octets<uint64_t>(from);
+  octets<uint64_t>(to) = word;
+  sum.add(word);
+}
+
+AZIMUTH_INLINE void copy_header(uint8_t* to, uint8_t* from, WordSum& sum) {
+  copy_word(to, from, sum);
+  sum.add(octets<uint32_t>(to + 8) = octets<uint32_t>(from + 8));
 }
 
 // Copies the DNS message, which begins at offset `head` of the frame, into the lane. Returns its
 // sum for the checksum.
 AZIMUTH_INLINE uint64_t take_message(xdp_md* context, Lane* lane, uint32_t head) {
-  uint8_t* from = frame_begin(context) + below<128>(head);
+  uint8_t* from = frame_begin(context) + below<128>(head) + header_size;
   const uint8_t* end = frame_end(context);
-  if (from + header_size > end) return 0;
+  if (from > end) return 0;
 
-  const uint64_t first = octets<uint64_t>(from);
-  const uint32_t second = octets<uint32_t>(from + 8);
-  load<uint64_t>(message_of(lane)) = first;
-  load<uint32_t>(message_of(lane) + 8) = second;
-  uint64_t sum = sum_word(first) + second;
-
-  from += header_size;
-  uint32_t i = header_size;
-  AZIMUTH_ROLLED
-  for (; i < question_size_max; i += 8, from += 8) {
-    if (from + 8 > end) break;
-    const uint64_t word = octets<uint64_t>(from);
-    load<uint64_t>(message_of(lane) + i) = word;
-    sum += sum_word(word);
+  WordSum sum;
+  copy_header(message_of(lane), from - header_size, sum);
+  uint8_t* to = message_of(lane) + header_size;
+  AZIMUTH_FOURFOLD
+  for (uint32_t i = 0; i < question_size_max; i += 8, to += 8) {
+    from = opaque(from + 8);
+    if (from > end) break;
+    copy_word(to, from - 8, sum);
   }
 
-  // The last 1 to 7 octets. A whole word would reach past the frame.
-  const uint32_t size = frame_size(context);
-  const uint32_t rest = (size - head - header_size) & 7;
-  if (rest == 0) return sum;
-  const uint64_t last = last_octets(context, size, rest);
-  load<uint64_t>(message_of(lane) + i) = last;
-  return sum + sum_word(last);
+  // The last 1 to 7 octets. A whole word would reach past the frame. Beyond the largest question
+  // they are padding.
+  const uint32_t size = frame_size(context) - head;
+  const uint32_t rest = (size - header_size) & 7;
+  if (rest == 0 || size > question_size_max) return sum.total();
+  sum.add(load<uint64_t>(message_at(lane, size - rest)) = last_octets(context, head + size, rest));
+  return sum.total();
 }
 
 // Copies the lane's message to offset `head` of the frame. Returns its sum for the checksum.
 AZIMUTH_INLINE uint64_t put_message(xdp_md* context, Lane* lane, uint32_t head, uint32_t size) {
-  uint8_t* to = frame_begin(context) + below<128>(head);
+  uint8_t* to = frame_begin(context) + below<128>(head) + header_size;
   const uint8_t* end = frame_end(context);
-  if (to + header_size > end) return 0;
+  if (to > end) return 0;
 
-  const uint64_t first = load<uint64_t>(message_of(lane));
-  const uint32_t second = load<uint32_t>(message_of(lane) + 8);
-  octets<uint64_t>(to) = first;
-  octets<uint32_t>(to + 8) = second;
-  uint64_t sum = sum_word(first) + second;
-
-  to += header_size;
-  uint32_t i = header_size;
-  AZIMUTH_ROLLED
-  for (; i < answer_size_max; i += 8, to += 8) {
-    if (to + 8 > end) break;
-    const uint64_t word = load<uint64_t>(message_of(lane) + i);
-    octets<uint64_t>(to) = word;
-    sum += sum_word(word);
+  WordSum sum;
+  copy_header(to - header_size, message_of(lane), sum);
+  uint8_t* from = message_of(lane) + header_size;
+  AZIMUTH_FOURFOLD
+  for (uint32_t i = 0; i < answer_size_max; i += 8, from += 8) {
+    to = opaque(to + 8);
+    if (to > end) break;
+    copy_word(to - 8, from, sum);
   }
 
   const uint32_t rest = (size - header_size) & 7;
-  if (rest == 0) return sum;
-  // Sum only the last `rest` octets: the two shifts clear the others. They are written as the last
-  // whole word of the message, which overlaps the one before.
-  sum += sum_word(load<uint64_t>(message_of(lane) + i) << ((64 - rest * 8) & 63) >>
-                  ((64 - rest * 8) & 63));
+  if (rest == 0) return sum.total();
+  // The last 1 to 7 octets are written as the last whole word of the message, which overlaps the
+  // one before. Only they are summed.
+  const uint64_t word = load<uint64_t>(message_at(lane, size - 8));
+  sum.add(word >> ((64 - rest * 8) & 63));
   uint8_t* last = frame_begin(context) + below<2048>(head + size - 8);
-  if (last + 8 <= end) octets<uint64_t>(last) = load<uint64_t>(message_at(lane, size - 8));
-  return sum;
+  if (last + 8 <= end) octets<uint64_t>(last) = word;
+  return sum.total();
 }
 
 AZIMUTH_INLINE const DoorValue* find_door(const Door& door) {
@@ -198,16 +208,15 @@ AZIMUTH_INLINE bool open_door(Lane* lane, Door& door, uint8_t* frame) {
   return true;
 }
 
-AZIMUTH_INLINE uint32_t wire16(uint8_t* at) { return swap16(octets<uint16_t>(at)); }
-
 AZIMUTH_INLINE bool is_tag(uint8_t* type) {
   return wire16(type) == ethertype_8021q || wire16(type) == ethertype_8021ad;
 }
 
 // Sum of an IPv4 head without options.
 AZIMUTH_INLINE uint32_t sum_ipv4(uint8_t* head) {
-  return fold_sum(sum_word(octets<uint64_t>(head)) + sum_word(octets<uint64_t>(head + 8)) +
-                  octets<uint32_t>(head + 16));
+  uint64_t sum = 0;
+  for (uint32_t i = 0; i < ipv4_size; i += 4) sum += octets<uint32_t>(head + i);
+  return fold_sum(sum);
 }
 
 // Whether the UDP checksum `received` of a datagram of `size` octets is right. `sum` covers the
@@ -227,7 +236,8 @@ AZIMUTH_INLINE bool has_valid_checksum(Lane* lane, uint32_t size, uint32_t recei
 
 // Copies the message of a frame into the lane. Returns false unless it is a valid UDP datagram for
 // one of our doors. Over IPv6 the checksum is mandatory.
-AZIMUTH_INLINE bool open_frame(xdp_md* context, Lane* lane) {
+AZIMUTH_STEP open_frame(xdp_md* context, Lane* lane) {
+  if (lane == nullptr) return false;
   uint8_t* frame = frame_begin(context);
   const uint8_t* end = frame_end(context);
   if (frame + head_size_of(4) > end) return false;

@@ -14,29 +14,58 @@
 
 namespace azimuth::xdp {
 
-AZIMUTH_INLINE uint32_t locate_v4(Lane* lane, uint32_t map, uint32_t address) {
-  const auto& head = segment_at<Map>(map);
-  // The lane remembers the three lists, so that the next query can prefetch from them. A key is the
-  // low half of a network's first address.
-  const uint32_t buckets = lane->last_buckets = map + head.v4_buckets;
-  const uint32_t keys = lane->last_keys = map + head.v4_keys;
-  const uint32_t leaves = lane->last_leaves = map + head.v4_leaves;
-  const uint32_t key = address & 0xffff;
+// The networks that can contain an address of a bucket or slice. The first of them begins earlier,
+// and is −1 if there is none.
+struct Range {
+  uint32_t first;
+  uint32_t count;
+};
 
-  // Word b of `buckets` counts the networks that begin before bucket b. The search includes the
-  // last of them, which may reach into the bucket. So `low` can be -1, and is compared as signed.
-  uint64_t low = table_word(buckets, address >> 16) - 1u;
-  uint64_t high = table_word(buckets, (address >> 16) + 1) - 1u;
+// The word at `counts` is the number of networks before a bucket or slice, and the next word the
+// number up to its end.
+AZIMUTH_INLINE Range read_range(uint32_t counts) {
+  const uint32_t* words = &table_at<uint32_t>(counts);
+  return {words[0] - 1, words[1] - words[0] + 1};
+}
+
+// Returns the last network that begins at or before the client. For those, `distance` is negative.
+template <typename Distance>
+AZIMUTH_INLINE uint32_t search_networks(Range range, Distance distance) {
   AZIMUTH_ROLLED
   for (uint32_t step = 0; step < map_search_steps_max; step += 1) {
-    if (static_cast<int32_t>(low) >= static_cast<int32_t>(high)) break;
-    const uint64_t middle =
-        static_cast<uint32_t>((static_cast<int32_t>(low) + static_cast<int32_t>(high) + 1) >> 1);
-    const uint64_t begin = table_at<uint16_t>(keys + static_cast<uint32_t>(middle) * 2);
-    // If the middle network begins at or before the client, low = middle; else high = middle - 1.
-    narrow(&low, &high, middle, at_most(begin, key));
+    if (range.count <= 1) break;
+    const uint32_t half = range.count / 2;
+    range.first += half & sign_mask(distance(range.first + half));
+    range.count -= half;
   }
-  return table_word(leaves, static_cast<uint32_t>(low));
+  return range.first;
+}
+
+// The counts of an IPv4 address, for read_range.
+AZIMUTH_INLINE uint32_t find_v4_counts(uint32_t map, const Map& head, uint32_t address) {
+  return map + head.v4_buckets + (address >> 16) * 4;
+}
+
+// Those of the IPv6 address that begins with `high`: of its slice, if its bucket is divided.
+AZIMUTH_INLINE uint32_t find_v6_counts(uint32_t map, const Map& head, uint32_t high) {
+  const uint32_t counts = map + head.v6_buckets + (high >> 16) * 4;
+  const Range bucket = read_range(counts);
+  const uint32_t slices = count_slices(bucket.count - 1);
+  // The map has a slice index only if there is room for it before the IPv4 lists.
+  if (slices == 0 || head.v4_buckets <= slice_index_at) return counts;
+  return map + slice_index_at +
+         (count_slice_words(bucket.first + 1) + find_slice(high, slices)) * 4;
+}
+
+AZIMUTH_INLINE uint32_t locate_v4(uint32_t map, uint32_t address) {
+  const auto& head = segment_at<Map>(map);
+  // A key is the low half of a network's first address.
+  const uint32_t keys = map + head.v4_keys;
+  const uint32_t leaves = map + head.v4_leaves;
+  const uint64_t next_key = (address & 0xffff) + 1;
+  const auto distance = [&](uint32_t i) { return table_at<uint16_t>(keys + i * 2) - next_key; };
+  return table_word(leaves,
+                    search_networks(read_range(find_v4_counts(map, head, address)), distance));
 }
 
 // `client_high` and `client_low` are the first and the second 32 bits of the address. `highs` and
@@ -45,39 +74,18 @@ AZIMUTH_STEP locate_v6(uint32_t map, uint32_t client_high, uint32_t client_low) 
   const auto& head = segment_at<Map>(map);
   const uint32_t highs = map + head.v6_high;
   const uint32_t lows = map + head.v6_low;
-
-  // Two adjacent words count the networks before the client's bucket and up to its end. A large
-  // bucket is divided into slices, which have such words too.
-  uint32_t counts = map + head.v6_buckets + (client_high >> 16) * 4;
-  const uint32_t before = table_word(counts, 0);
-  const uint32_t slices = count_slices(table_word(counts, 1) - before);
-  // The map has a slice index only if there is room for it before the IPv4 lists.
-  if (slices != 0 && head.v4_buckets > slice_index_at) {
-    counts =
-        map + slice_index_at + (count_slice_words(before) + find_slice(client_high, slices)) * 4;
-  }
-
-  // As in locate_v4, the search includes the last network that begins earlier.
-  uint64_t low = table_word(counts, 0) - 1u;
-  uint64_t high = table_word(counts, 1) - 1u;
-  fetch_word(map + head.v6_leaves, static_cast<uint32_t>(high));
-  AZIMUTH_ROLLED
-  for (uint32_t step = 0; step < map_search_steps_max; step += 1) {
-    if (static_cast<int32_t>(low) >= static_cast<int32_t>(high)) break;
-    const uint64_t middle =
-        static_cast<uint32_t>((static_cast<int32_t>(low) + static_cast<int32_t>(high) + 1) >> 1);
-    const uint64_t first = table_word(highs, static_cast<uint32_t>(middle));
-
-    // The second word matters only if the first is equal; `same` is then all ones, else 0. With 0,
-    // the mask makes the read go to word 0, which is in the cache.
-    const uint64_t same = 0 - at_most(first ^ client_high, 0);
-    const uint64_t second = table_word(lows, static_cast<uint32_t>(middle & same));
-    // This tests (first, second) <= (client_high, client_low). If the first words are equal and
-    // `second` is greater, 1 is added to `first`, so that the test fails.
-    narrow(&low, &high, middle,
-           at_most(first + (at_most(second, client_low) ^ 1) * (same & 1), client_high));
-  }
-  return table_word(map + head.v6_leaves, static_cast<uint32_t>(low));
+  const uint32_t leaves = map + head.v6_leaves;
+  const auto distance = [&](uint32_t i) {
+    const uint64_t high = table_word(highs, i);
+    // The second word matters only if the first is equal. Otherwise the mask makes the read go to
+    // word 0, which is in the cache.
+    const uint64_t low = table_word(lows, i & sign_mask((high ^ client_high) - 1));
+    // A subtraction of two words, which borrows 1 if the network's second word is at most the
+    // client's. Word 0 is that of the address 0, so it always does.
+    return high - client_high + sign_mask(low - client_low - 1);
+  };
+  return table_word(leaves,
+                    search_networks(read_range(find_v6_counts(map, head, client_high)), distance));
 }
 
 // `base` is the number of IPv6 bits before the IPv4 address. It is added to the ECS scope.
@@ -123,21 +131,45 @@ AZIMUTH_INLINE void set_client(Lane* lane, uint64_t high, uint64_t low, uint32_t
   }
 }
 
+// These two prefetch what the client's lookup reads first and second. They assume the map that was
+// used last, ignore embedded IPv4, and change no result.
+AZIMUTH_INLINE void fetch_counts(Lane* lane) {
+  const uint32_t map = lane->last_map;
+  const auto& head = segment_at<Map>(map);
+  const bool has_subnet = lane->ecs_family != 0;
+  const auto high = static_cast<uint32_t>((has_subnet ? lane->ecs_high : lane->asker_high) >> 32);
+  if (has_subnet ? lane->ecs_family == 1 : lane->family == 4) {
+    lane->fetched = {high, find_v4_counts(map, head, high), map + head.v4_keys, 2,
+                     map + head.v4_leaves};
+  } else {
+    lane->fetched = {high, find_v6_counts(map, head, high), map + head.v6_high, 4,
+                     map + head.v6_leaves};
+  }
+  fetch_word(lane->fetched.counts, 0);
+}
+
+AZIMUTH_INLINE void fetch_network(Lane* lane) {
+  const FetchedClient& client = lane->fetched;
+  const Range range = read_range(client.counts);
+  // Networks are spread about evenly over their bucket.
+  const uint32_t guess = range.first + (range.count * (client.high & 0xffff) >> 16);
+  fetch_word((client.keys + guess * client.key_size) & ~3u, 0);
+  fetch_word(client.leaves, guess);
+}
+
 // Returns the leaf of the query's client subnet.
 AZIMUTH_INLINE uint32_t locate_subnet(Lane* lane, uint32_t map) {
-  if (lane == nullptr) return 0;
   const uint32_t family = lane->ecs_family == 1 ? 4 : 6;
   set_client(lane, lane->ecs_high, lane->ecs_low, family, lane->ecs_source);
-  if (lane->client_family == 4) return locate_v4(lane, map, lane->client_high);
+  if (lane->client_family == 4) return locate_v4(map, lane->client_high);
   return locate_v6(map, lane->client_high, lane->client_low);
 }
 
 // Returns the leaf of the query's source address.
 AZIMUTH_INLINE uint32_t locate_resolver(Lane* lane, uint32_t map) {
-  if (lane == nullptr) return 0;
   const uint32_t family = lane->family;
   set_client(lane, lane->asker_high, lane->asker_low, family, family == 4 ? 32 : 128);
-  if (lane->client_family == 4) return locate_v4(lane, map, lane->client_high);
+  if (lane->client_family == 4) return locate_v4(map, lane->client_high);
   return locate_v6(map, lane->client_high, lane->client_low);
 }
 

@@ -10,6 +10,7 @@
 #pragma once
 #include "src/codes.hh"
 #include "src/mix.hh"
+#include "xdp/locate.hh"
 #include "xdp/near.hh"
 
 namespace azimuth::xdp {
@@ -57,32 +58,37 @@ constexpr uint32_t star = 0x2a;
 // The label `*` with its length octet, as a little-endian number.
 constexpr uint32_t star_label = star << 8 | 1;
 
-// The node of the suffix that begins with `label`, in the zone found, or with `stars` 1 the wildcard
-// below it; 0 for none.
-AZIMUTH_INLINE uint32_t probe_node_inline(Lane* lane, uint32_t label, uint32_t stars) {
+// Sets `lane->shard` to the shard of the zone found that would hold a name with this mixed hash.
+AZIMUTH_INLINE void enter_shard(Lane* lane, uint32_t mixed) {
   const auto& zone = segment_at<Zone>(lane->zone);
-  const uint32_t parent = lane->hash[below<32>(label)];
-  // For the wildcard, extend the FNV hash by the length 1 and `*`.
-  const uint32_t hash = stars == 0 ? parent : ((parent ^ 1) * fnv_prime ^ star) * fnv_prime;
-  const uint32_t mixed = mix_hash(hash);
-  const uint32_t name_at = lane->label_at[below<32>(label)];
-  const uint32_t size = lane->name_size - zone.apex_size - name_at;
+  lane->shard = table_word(lane->zone + zone.shards, shard_number(mixed, zone.shard_bits));
+}
 
-  const uint32_t shard = table_word(lane->zone + zone.shards, shard_number(mixed, zone.shard_bits));
+constexpr uint32_t slots_at = sizeof(Segment) + sizeof(ZoneShard);
+
+// Searches `lane->shard` for the node of the suffix that begins with `label`, or with `stars` 1 for
+// the wildcard below it. Returns 0 for none.
+AZIMUTH_INLINE uint32_t probe_shard(Lane* lane, uint32_t hash, uint32_t mixed, uint32_t label,
+                                    uint32_t stars) {
+  const uint32_t shard = lane->shard;
   const auto& head = segment_at<ZoneShard>(shard);
-  const uint32_t slots = shard + sizeof(Segment) + sizeof(ZoneShard);
-  const uint32_t mask = head.slot_count - 1;
+  const uint32_t mask = lane->last_slot_mask = head.slot_count - 1;
   const uint32_t probe_count = head.probe_max;
-  lane->shard = shard;
 
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < probe_max; i += 1) {
     if (i >= probe_count) break;
-    const auto& slot = table_at<Slot>(slots + ((mixed + i) & mask) * sizeof(Slot));
+    const auto& slot = table_at<Slot>(shard + slots_at + ((mixed + i) & mask) * sizeof(Slot));
     const uint32_t target = slot.target;
     if (target == 0) break;
     if (slot.hash != hash) continue;
+
     const auto& node = table_at<Node>(shard + target);
+    // Prefetch the next cache line, into which a node often reaches.
+    [[maybe_unused]] const uint8_t last =
+        reinterpret_cast<const volatile uint8_t*>(&node)[cache_line_size - 1];
+    const uint32_t name_at = lane->label_at[below<32>(label)];
+    const uint32_t size = lane->name_size - segment_at<Zone>(lane->zone).apex_size - name_at;
     // A node's owner is stored without the apex, after its RRsetRefs. The label `*` adds 2 octets.
     if (node.owner_size != size + stars * 2) continue;
     uint32_t owner = shard + target + sizeof(Node) + node.rrset_count * uint32_t{sizeof(RRsetRef)};
@@ -93,32 +99,26 @@ AZIMUTH_INLINE uint32_t probe_node_inline(Lane* lane, uint32_t label, uint32_t s
   return 0;
 }
 
+// The same search in the zone found.
 AZIMUTH_STEP probe_node(Lane* lane, uint32_t label, uint32_t stars) {
-  return lane == nullptr ? 0 : probe_node_inline(lane, label, stars);
+  if (lane == nullptr) return 0;
+  const uint32_t parent = lane->hash[below<32>(label)];
+  // For the wildcard, extend the FNV hash by the length 1 and `*`.
+  const uint32_t hash = stars == 0 ? parent : ((parent ^ 1) * fnv_prime ^ star) * fnv_prime;
+  const uint32_t mixed = mix_hash(hash);
+  enter_shard(lane, mixed);
+  return probe_shard(lane, hash, mixed, label, stars);
 }
 
-// Looking up the name and locating an IPv4 client each take a chain of cache misses. This starts
-// both chains at once, by guessing that the shard size and the map are those of the previous query.
-// It changes no result.
-AZIMUTH_INLINE void fetch_name_and_client(Lane* lane) {
-  const auto& zone = segment_at<Zone>(lane->zone);
-  const uint32_t mixed = mix_hash(lane->hash[0]);
-  const uint32_t shard = table_word(lane->zone + zone.shards, shard_number(mixed, zone.shard_bits));
-  const uint32_t slots = shard + sizeof(Segment) + sizeof(ZoneShard);
-  const uint32_t target =
-      table_at<Slot>(slots + (mixed & lane->last_slot_mask) * sizeof(Slot)).target;
-  // All ones for an IPv4 client subnet (family 1), else 0.
-  const uint64_t has_subnet = 0 - uint64_t{lane->ecs_family & 1};
-  // The mask selects the subnet or the source address. Its first 16 bits are its bucket in the map.
-  const uint64_t client = (lane->ecs_high & has_subnet) | (lane->asker_high & ~has_subnet);
-  const uint32_t network = table_word(lane->last_buckets, static_cast<uint32_t>(client >> 48));
-  lane->last_slot_mask = segment_at<ZoneShard>(shard).slot_count - 1;
-
-  // Prefetch the node, which may span two cache lines, and the network's key (2 octets) and leaf.
-  fetch_word(shard + target, 0);
-  fetch_word(shard + target, cache_line_size / 4 - 1);
-  fetch_word(lane->last_keys, network / 2);
-  fetch_word(lane->last_leaves, network);
+// Finds the shard of the current name, for `find_source`. Looking up the name and locating the
+// client each take two cache misses in a row. This starts the first of each at once, by guessing
+// that the size of the shard and the map are those of the previous query.
+AZIMUTH_INLINE void begin_lookup(Lane* lane) {
+  const uint32_t mixed = lane->mixed = mix_hash(lane->hash[0]);
+  enter_shard(lane, mixed);
+  fetch_word(lane->shard + slots_at, (mixed & lane->last_slot_mask) * (sizeof(Slot) / 4));
+  fetch_word(lane->shard + sizeof(Segment), 0);
+  if (lane->last_map != 0) fetch_counts(lane);
 }
 
 // The longest apex that the name ends in; 0 for none.
@@ -142,7 +142,7 @@ AZIMUTH_STEP search_zone(Lane* lane) {
   return 0;
 }
 
-// Finds the zone that is authoritative for the name.
+// Finds the zone that is authoritative for the name, and begins the lookup in it.
 AZIMUTH_INLINE Reason find_zone(Lane* lane) {
   lane->zone = 0;
   // `is_near`: the name is in the zone that this lane has cached (near.hh).
@@ -158,6 +158,7 @@ AZIMUTH_INLINE Reason find_zone(Lane* lane) {
   if (has(flags, ZoneFlag::Expired) || has(flags, ZoneFlag::Private)) return passed_zone;
   // `is_secure`: the answer needs signatures and proofs.
   lane->is_secure = has(flags, ZoneFlag::Signed) ? lane->dnssec_ok : 0;
+  begin_lookup(lane);
   return go_on;
 }
 
@@ -221,12 +222,12 @@ AZIMUTH_STEP find_cut(Lane* lane) {
 
 // Sets `lane->node` to the node of the name or of its wildcard, or to 0 if the name does not exist.
 // Sets `is_made` if the answer is made from a wildcard. Returns `go_on` in all these cases,
-// `is_delegated` at or below a cut, and passes a name below a DNAME.
+// `is_delegated` at or below a cut, and passes a name below a DNAME. It follows `find_zone`.
 AZIMUTH_INLINE uint32_t find_source(Lane* lane) {
   lane->encloser = 0;
   lane->is_made = 0;
-  fetch_name_and_client(lane);
-  lane->node = probe_node_inline(lane, 0, 0);
+  if (lane->last_map != 0) fetch_network(lane);
+  lane->node = probe_shard(lane, lane->hash[0], lane->mixed, 0, 0);
   lane->home = lane->shard;
   if (lane->node != 0) return is_below_cut(lane->node) ? find_cut(lane) : go_on;
 

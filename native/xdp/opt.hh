@@ -115,27 +115,26 @@ AZIMUTH_INLINE void write_opt(Lane* lane) {
   const uint32_t code = lane->rcode == rcode_badcookie ? 0x100 : 0;
   // The root as owner; then type, payload size, extended RCODE with version, and flags. `load`
   // returns a reference, so it can be assigned to.
-  *message_at(lane, at) = 0;
-  load<uint64_t>(message_at(lane, at + 1)) =
-      wire_words(type_opt, constants.answer_size_max, code, lane->dnssec_ok);
-  write_u16(lane, at + 9, size - opt_head_size);
+  uint8_t* opt = message_at(lane, at);
+  opt[0] = 0;
+  load<uint64_t>(opt + 1) = wire_words(type_opt, constants.answer_size_max, code, lane->dnssec_ok);
+  load<uint16_t>(opt + 9) = static_cast<uint16_t>(swap16(size - opt_head_size));
   lane->at = at + size;
   at += opt_head_size;
 
   if (lane->ecs_family != 0) {
-    load<uint64_t>(message_at(lane, at)) =
+    uint8_t* subnet = opt + opt_head_size;
+    load<uint64_t>(subnet) =
         wire_words(option_ecs, 4 + octets, lane->ecs_family, lane->ecs_source << 8 | lane->scope);
-    load<uint64_t>(message_at(lane, at + 8)) = swap64(lane->ecs_high);
-    if (octets > 8) load<uint64_t>(message_at(lane, at + 16)) = swap64(lane->ecs_low);
+    load<uint64_t>(subnet + 8) = swap64(lane->ecs_high);
+    load<uint64_t>(subnet + 16) = swap64(lane->ecs_low);
     at += 8 + octets;
   }
 
   if (lane->cookie_size != 0) {
-    write_u16(lane, at, option_cookie);
-    write_u16(lane, at + 2, cookie_size);
-    load<uint64_t>(message_at(lane, at + 4)) = lane->cookie[0];
-    load<uint64_t>(message_at(lane, at + 12)) = lane->cookie[1];
-    load<uint64_t>(message_at(lane, at + 20)) = lane->cookie[2];
+    uint8_t* cookie = message_at(lane, at);
+    load<uint32_t>(cookie) = swap32(option_cookie << 16 | cookie_size);
+    for (uint32_t i = 0; i < 3; i += 1) load<uint64_t>(cookie + 4 + i * 8) = lane->cookie[i];
     at += 4 + cookie_size;
   }
 

@@ -26,6 +26,7 @@ constexpr uint32_t part_shift = 25;
 constexpr uint32_t weight_mask = 0x1fffff;
 constexpr uint32_t answers_shift = 21;
 constexpr uint32_t own_shift = 24;
+constexpr uint32_t member_words = sizeof(GroupMember) / 4;
 
 // Returns −log2(h / 2^32) × 2^24, which is small for a high hash. An `h` of 0 counts as 1.
 AZIMUTH_INLINE uint32_t negative_log2(uint32_t h) {
@@ -34,7 +35,7 @@ AZIMUTH_INLINE uint32_t negative_log2(uint32_t h) {
   // Shift x left until bit 31 is set: by 16, 8, 4, 2 and 1 bits, each time only if so many top bits
   // are zero. `zeros` is the total.
   uint64_t zeros = 0;
-  _Pragma("clang loop unroll(full)")
+  AZIMUTH_UNROLLED
   for (uint32_t step = 16; step != 0; step >>= 1) {
     const uint64_t shift = at_most(x, (uint64_t{1} << (32 - step)) - 1) * step;
     x <<= shift & 31;
@@ -66,22 +67,22 @@ AZIMUTH_INLINE uint32_t client_key(Lane* lane, uint32_t bits, uint32_t seed) {
   return mix_hash(first ^ static_cast<uint32_t>(cut) ^ 0x76360000);
 }
 
-// weight × part / plan_part_all, rounded up.
+// weight × part / plan_part_all, rounded up. The compiler would emit a division, which is slow. The
+// reciprocal is exact for a weight of 24 bits and a part of 7.
 AZIMUTH_INLINE uint32_t part_of(uint32_t weight, uint32_t part) {
-  return static_cast<uint32_t>((uint64_t{weight} * part + plan_part_all - 1) / plan_part_all);
+  static_assert(plan_part_all < 1u << 7);
+  constexpr uint64_t reciprocal = (uint64_t{1} << 38) / plan_part_all + 1;
+  return static_cast<uint32_t>((uint64_t{weight} * part + plan_part_all - 1) * reciprocal >> 38);
 }
 
 AZIMUTH_INLINE uint32_t share_of(uint32_t member) {
   return plan_word(member + offsetof(GroupMember, share) / 4);
 }
 
-AZIMUTH_INLINE uint32_t hash_member(uint32_t member, uint32_t key) {
-  return mix_hash(key ^ plan_word(member + offsetof(GroupMember, hash_seed) / 4) * golden);
-}
-
 // The rendezvous cost of a member for a client's key, in units of 2^-24.
 AZIMUTH_INLINE uint32_t cost_of(uint32_t member, uint32_t key) {
-  return negative_log2(hash_member(member, key));
+  const uint32_t seed = plan_word(member + offsetof(GroupMember, hash_seed) / 4);
+  return negative_log2(mix_hash(key ^ seed * golden));
 }
 
 // Adds a group's working members to the choices. `dead` is 0, or 1 for the fallback when none
@@ -102,7 +103,7 @@ AZIMUTH_INLINE Reason gather_group_inline(Lane* lane, uint32_t entry, uint32_t d
   const uint32_t kept = dead != 0 ? 0 : weight_mask;
   uint32_t member = group + sizeof(Group) / 4;
   AZIMUTH_ROLLED
-  for (uint32_t i = 0; i < group_scan_max; i += 1, member += sizeof(GroupMember) / 4) {
+  for (uint32_t i = 0; i < group_scan_max; i += 1, member += member_words) {
     if (i >= size) break;
     const uint32_t share = share_of(member);
     const uint64_t count = below<2 * choices_max>(lane->choices);
@@ -178,37 +179,56 @@ AZIMUTH_STEP take_best(Lane* lane) {
   return 1;
 }
 
-// Hashes that are further apart than this never have the same cost (test/unit/serving/answer/members.test.ts).
-constexpr uint32_t hash_gap = 4096;
+// A rendezvous for one answer from one small group. Among equal weights the highest hash has the
+// least cost, so it needs no logarithms and no list of choices. It picks nothing and returns 0 if
+// weights differ, two hashes are too close, or no member works.
+AZIMUTH_STEP take_highest(Lane* lane, uint32_t key) {
+  if (lane == nullptr) return 0;
+  const uint32_t group = (lane->groups[0] & row_mask) * row_words;
+  PlanWords member = plan_words(group);
+  const uint32_t size = *member;
+  if (size > group_scan_max || lane->groups[0] >> part_shift == 0) return 0;
+  member += sizeof(Group) / 4;
+  const uint32_t bit = (answers_shift + lane->kind) & 31;
 
-// A fast path: among equal weights the highest hash has the least cost, so no logarithms are
-// needed. If weights differ or two hashes are too close, it picks nothing and returns false.
-AZIMUTH_INLINE bool take_highest(Lane* lane, uint32_t key) {
-  const uint32_t count = lane->choices;
-  const uint32_t weight = lane->weight[0];
-  if (weight == 0 || weight != lane->weight[below<choices_max>(count - 1)]) return false;
-
-  // `best` is the highest hash so far, with the index of its choice in the low octet. `doubt`
-  // becomes non-zero if a weight differs, or a hash is within hash_gap of the best.
-  uint64_t best = 0;
+  // `best` is the highest hash so far, with the index of its member in the low octet. A member that
+  // is down has the hash 0, so it loses to `nobody` by more than the gap.
+  constexpr uint64_t gap = uint64_t{hash_gap + 1} << 8;
+  constexpr uint64_t nobody = 2 * gap;
+  uint64_t best = nobody;
+  // Negative once a hash is within the gap of the best.
   uint64_t doubt = 0;
+  // Of the working members: their number, the sum of their weights, and all bits of these.
+  uint32_t choices = 0;
+  uint32_t weight_sum = 0;
+  uint32_t weight_bits = 0;
   AZIMUTH_ROLLED
-  for (uint32_t i = 0; i < choices_max; i += 1) {
-    if (i >= count) break;
-    const uint32_t hash = hash_member(lane->member[i], key);
-    // The XOR is 0 for equal weights. With 32-bit wrap-around, difference + gap <= 2 × gap holds
-    // just if the difference is between −gap and gap.
-    doubt |= (lane->weight[i] ^ weight) |
-             at_most(hash - static_cast<uint32_t>(best >> 8) + hash_gap, 2 * hash_gap);
-    const uint64_t numbered = uint64_t{hash} << 8 | i;
-    // best = max(best, numbered): the XOR turns `best` into `numbered` only if the mask is all
-    // ones.
-    best ^= (best ^ numbered) & (0 - at_most(best, numbered));
+  for (uint64_t i = 0; i < group_scan_max; i += 1, member += member_words) {
+    if (opaque(i) >= size) break;
+    const uint32_t share = member[offsetof(GroupMember, share) / 4];
+    const uint32_t works = opaque(share >> bit & 1);
+    const uint32_t weight = (share & weight_mask) * works;
+    choices += works;
+    weight_sum += weight;
+    weight_bits |= weight;
+
+    const uint32_t hash = mix_hash(key ^ member[offsetof(GroupMember, hash_seed) / 4] * golden);
+    const uint64_t lead = (uint64_t{hash * works} << 8 | i) - best;
+    const uint64_t is_behind = sign_mask(lead);
+    // The XOR makes a negative lead positive.
+    doubt |= (lead ^ is_behind) - gap;
+    best += lead & ~is_behind;
   }
-  if (doubt == 0) take(lane, best & 0xff);
-  return doubt == 0;
+
+  // No weight exceeds `weight_bits`, so the sum reaches that product only if all are equal.
+  const bool are_equal = weight_sum != 0 && weight_sum == weight_bits * choices;
+  if (!are_equal || doubt >> 63 != 0 || best == nobody) return 0;
+  lane->choices = choices;
+  lane->picked_count = 0;
+  take_member(lane, group + sizeof(Group) / 4 + (best & 0xff) * member_words);
+  return 1;
 }
-static_assert(choices_max <= 256);
+static_assert(group_scan_max <= 256);
 
 // Picks the `answers` choices with the lowest cost per weight, best first.
 AZIMUTH_STEP rendezvous(Lane* lane, uint32_t answers, uint32_t key) {

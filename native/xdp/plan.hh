@@ -27,14 +27,11 @@ constexpr uint32_t branch_policy_shift = 16;
 constexpr uint32_t branch_weight_max = (1u << branch_families_shift) - 1;
 
 AZIMUTH_INLINE uint32_t policy_ref(Lane* lane, uint32_t policy_index) {
-  const uint32_t steering = segment_at<Directory>(lane->root).steering;
-  return steering + segment_at<Steering>(steering).policies +
-         policy_index * uint32_t{sizeof(Policy)};
+  return lane->policies + policy_index * uint32_t{sizeof(Policy)};
 }
 
 // Finds the row of a policy or a branch for `lane->region`.
-AZIMUTH_STEP enter_row(Lane* lane, uint32_t policy_index) {
-  if (lane == nullptr) return 0;
+AZIMUTH_INLINE void enter_row(Lane* lane, uint32_t policy_index) {
   const uint32_t row =
       table_word(lane->root + segment_at<Directory>(lane->root).plan_rows, policy_index) +
       lane->region;
@@ -42,7 +39,6 @@ AZIMUTH_STEP enter_row(Lane* lane, uint32_t policy_index) {
   // A value below plan_index_base is the row itself. A higher one, less that base, is the offset of
   // a word in plan memory that holds the row.
   lane->row = row < plan_index_base ? row : plan_word(row - plan_index_base);
-  return 0;
 }
 
 // The word at octet `offset` of the current row.
@@ -89,6 +85,7 @@ AZIMUTH_STEP ignores_subnet(Lane* lane, uint32_t layer) {
 AZIMUTH_INLINE uint32_t find_region(Lane* lane, const Policy& policy) {
   const uint32_t map = table_word(lane->root + segment_at<Directory>(lane->root).maps, policy.map);
   const uint32_t flags = policy.flags;
+  lane->last_map = map;
   lane->scope = 0;
   lane->is_tailored = 1;
   if (lane->ecs_family != 0 && lane->ecs_source != 0 && !has(flags, PolicyFlag::IgnoreEcs)) {
@@ -112,10 +109,16 @@ AZIMUTH_INLINE uint32_t find_region(Lane* lane, const Policy& policy) {
   return (policy.region_count - 1) & 0xffff;
 }
 
-// Finds region and row of the client for a policy.
+// Finds region and row of the client for a policy. The hints of one answer usually have the same
+// policy, for which the client is located once.
 AZIMUTH_INLINE void enter_policy(Lane* lane, uint32_t policy_index) {
   lane->policy = policy_ref(lane, policy_index);
-  lane->region = find_region(lane, table_at<Policy>(lane->policy));
+  if (lane->located != lane->policy) {
+    lane->located = lane->policy;
+    lane->region = find_region(lane, table_at<Policy>(lane->policy));
+    lane->located_scope = lane->scope;
+  }
+  lane->scope = lane->located_scope;
   enter_row(lane, policy_index);
 }
 
@@ -207,15 +210,18 @@ AZIMUTH_STEP take_trial(Lane* lane) {
   return 0;
 }
 
-// Notes the groups of the row; there are none if it has nothing for this client.
+// Notes the TTL and the groups of the row; there are none if it has nothing for this client.
 AZIMUTH_INLINE Reason read_groups(Lane* lane) {
   lane->group_count = 0;
   lane->all_down = 0;
   const uint32_t kind = lane->kind;
   // The first plan_families entries are the first group of each kind, or 0. The further ones have a
   // bit for each kind that they serve.
-  const uint32_t first = row_word(lane, sizeof(Plan) + kind * 4);
-  const uint32_t state = row_word(lane, offsetof(Plan, state)) & 0xff;
+  PlanWords row = plan_words(lane->row * row_words);
+  PlanWords entries = row + sizeof(Plan) / 4;
+  const uint32_t first = entries[below<4>(kind)];
+  const uint32_t state = row[offsetof(Plan, state) / 4] & 0xff;
+  lane->ttl = row[offsetof(Plan, ttl) / 4];
   const bool is_all_down = state == static_cast<uint32_t>(PlanState::AllDown);
   // The policy's rule for the case that all endpoints are down.
   const auto rule = static_cast<AllDown>(lane->settings >> 16 & 0xf);
@@ -229,10 +235,13 @@ AZIMUTH_INLINE Reason read_groups(Lane* lane) {
 
   lane->groups[0] = first;
   lane->group_count = 1;
+  // Most plans have no further entry, and no trial behind the last.
+  if (lane->settings >> 24 <= plan_families && entries[plan_families] == 0) return go_on;
+
   AZIMUTH_ROLLED
   for (uint32_t i = plan_families; i < plan_entries_max; i += 1) {
     if (i >= lane->settings >> 24) break;
-    const uint32_t entry = row_word(lane, sizeof(Plan) + i * 4);
+    const uint32_t entry = entries[i];
     const uint32_t count = lane->group_count;
     lane->groups[below<plan_entries_max>(count)] = entry;
     // The entry is always written, but counted only if it serves this kind.
@@ -263,7 +272,6 @@ AZIMUTH_INLINE Reason find_plan(Lane* lane, uint32_t policy_index) {
     if (depth == shares_depth_max || take_branch(lane) != go_on) return passed_steering;
   }
 
-  lane->ttl = row_word(lane, offsetof(Plan, ttl));
   return read_groups(lane);
 }
 

@@ -21,7 +21,7 @@ constexpr uint32_t option_zoneversion = 19;
 
 AZIMUTH_INLINE uint32_t message_u8(Lane* lane, uint32_t at) { return *message_at(lane, at); }
 AZIMUTH_INLINE uint32_t message_u16(Lane* lane, uint32_t at) {
-  return swap16(load<uint16_t>(message_at(lane, at)));
+  return wire16(message_at(lane, at));
 }
 
 // Lower-cases eight octets at once, as src/kernel/parse.cc does. Label lengths are less than any
@@ -41,11 +41,12 @@ AZIMUTH_INLINE uint64_t lower_eight(uint64_t octets) {
 // Extends the hash of a parent by the label at `at` of the name.
 AZIMUTH_INLINE uint32_t hash_one_label(Lane* lane, uint32_t parent, uint32_t at) {
   const uint8_t* octets = lane->name + below<256>(at);
-  const uint32_t length = octets[0] & 63;
+  uint64_t length = octets[0];
   uint32_t hash = (parent ^ length) * fnv_prime;
-  AZIMUTH_ROLLED
+  AZIMUTH_UNROLLED
   for (uint32_t i = 1; i <= label_size_max; i += 1) {
-    if (i > length) break;
+    length = opaque(length);
+    if (length < i) break;
     hash = (hash ^ octets[i]) * fnv_prime;
   }
   return hash;
@@ -74,35 +75,37 @@ AZIMUTH_STEP hash_labels(Lane* lane) {
   return 0;
 }
 
+// Notes the labels of the question's name, and returns its size; 0 if it is not plain. It may read
+// past the message, which the caller learns from the size.
+AZIMUTH_INLINE uint32_t read_labels(Lane* lane) {
+  uint64_t at = 0;
+  AZIMUTH_UNROLLED
+  for (uint32_t count = 0; count <= labels_known; count += 1) {
+    const uint64_t length = message_at(lane, at)[header_size];
+    lane->label_count = count;
+    lane->label_at[count] = static_cast<uint8_t>(at);
+    lane->label_pos[count] = static_cast<uint16_t>(header_size + at);
+    at += 1 + length;
+    if (length == 0) return static_cast<uint32_t>(at);
+    if (length > label_size_max) break;
+  }
+  return 0;
+}
+
 // Parses the question's name: its lower-case octets, its labels, and the hash of each suffix.
 AZIMUTH_INLINE Reason read_name(Lane* lane) {
-  if (lane == nullptr) return passed_message;
-  const uint32_t size = lane->size;
-  uint32_t at = header_size;
-  uint32_t count = 0;
-  AZIMUTH_ROLLED
-  for (;; count += 1) {
-    if (count > labels_known || at >= size) return passed_message;
-    const uint32_t length = message_u8(lane, at);
-    lane->label_at[count] = static_cast<uint8_t>(at - header_size);
-    lane->label_pos[count] = static_cast<uint16_t>(at);
-    at += 1;
-    if (length == 0) break;
-    if (length > label_size_max) return passed_message;
-    at += length;
-  }
-
-  const uint32_t name_size = at - header_size;
-  if (name_size > name_size_max) return passed_message;
-  lane->label_count = count;
-  lane->name_size = name_size;
+  const uint32_t name_size = read_labels(lane);
   // Type and class follow the name.
-  lane->end = at + 4;
+  const uint32_t end = header_size + name_size + 4;
+  if (name_size == 0 || name_size > name_size_max || end > lane->size) return passed_message;
+  lane->name_size = name_size;
+  lane->end = end;
 
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < 256; i += 8) {
     if (i >= name_size) break;
-    load<uint64_t>(lane->name + i) = lower_eight(load<uint64_t>(message_at(lane, header_size + i)));
+    load<uint64_t>(lane->name + i) =
+        lower_eight(load<uint64_t>(message_of(lane) + header_size + i));
   }
   hash_labels_inline(lane);
   return go_on;
@@ -166,24 +169,23 @@ AZIMUTH_INLINE uint64_t first_bits(uint32_t bits) {
   return bits == 0 ? 0 : bits >= 64 ? ~uint64_t{0} : ~uint64_t{0} << ((64 - bits) & 63);
 }
 
-// Reads a client subnet option of `size` octets at `at`. A malformed one (RFC 7871 §7.1.2) is
-// passed.
-AZIMUTH_INLINE Reason read_subnet(Lane* lane, uint32_t at, uint32_t size) {
-  const uint32_t family = message_u16(lane, at);
-  const uint32_t source = message_u8(lane, at + 2);
+// Reads the `size` octets of a client subnet option. A malformed one (RFC 7871 §7.1.2) is passed.
+AZIMUTH_INLINE Reason read_subnet(Lane* lane, uint8_t* data, uint32_t size) {
+  const uint32_t family = wire16(data);
+  const uint32_t source = data[2];
   if (family != 1 && family != 2) return passed_option;
   if (source > (family == 1 ? ecs_v4_bits_max : ecs_v6_bits_max)) return passed_option;
 
   const uint32_t octets = (source + 7) >> 3;
   // The scope of a query must be 0, and the address no longer than the prefix needs.
-  if (message_u8(lane, at + 3) != 0 || size != 4 + octets) return passed_option;
+  if (data[3] != 0 || size != 4 + octets) return passed_option;
   // Bits behind the prefix must be zero. They are the low `-source & 7` bits of the last octet: 4
   // for a /20, none for a /24.
-  if ((message_u8(lane, at + 3 + octets) & ((1u << (-source & 7)) - 1)) != 0) return passed_option;
+  if ((data[3 + below<32>(octets)] & ((1u << (-source & 7)) - 1)) != 0) return passed_option;
 
-  const uint64_t high = swap64(load<uint64_t>(message_at(lane, at + 4))) & first_bits(source);
+  const uint64_t high = swap64(load<uint64_t>(data + 4)) & first_bits(source);
   const uint64_t low =
-      source > 64 ? swap64(load<uint64_t>(message_at(lane, at + 12))) & first_bits(source - 64) : 0;
+      source > 64 ? swap64(load<uint64_t>(data + 12)) & first_bits(source - 64) : 0;
   lane->ecs_high = high;
   lane->ecs_low = low;
   lane->ecs_family = family;
@@ -194,8 +196,9 @@ AZIMUTH_INLINE Reason read_subnet(Lane* lane, uint32_t at, uint32_t size) {
 // Reads the option at `at`, and returns the offset of the next one. Returns 0 to pass the query:
 // the option is malformed, is repeated, or needs a response that this program cannot write.
 AZIMUTH_INLINE uint32_t read_option(Lane* lane, uint32_t at) {
-  const uint32_t code = message_u16(lane, at);
-  const uint32_t size = message_u16(lane, at + 2);
+  uint8_t* option = message_at(lane, at);
+  const uint32_t code = wire16(option);
+  const uint32_t size = wire16(option + 2);
   const uint32_t next = at + 4 + size;
   if (next > lane->size) return 0;
   if (code == option_expire || code == option_zoneversion) return 0;
@@ -207,16 +210,14 @@ AZIMUTH_INLINE uint32_t read_option(Lane* lane, uint32_t at) {
 
   if (code == option_ecs) {
     if (size < 4 || lane->ecs_family != 0) return 0;
-    if (read_subnet(lane, at + 4, size) != go_on) return 0;
+    if (read_subnet(lane, option + 4, size) != go_on) return 0;
   }
 
   if (code == option_cookie) {
     // A client cookie alone has 8 octets.
     if (lane->cookie_size != 0 || (size != 8 && size != cookie_size)) return 0;
     lane->cookie_size = size;
-    lane->cookie[0] = load<uint64_t>(message_at(lane, at + 4));
-    lane->cookie[1] = load<uint64_t>(message_at(lane, at + 12));
-    lane->cookie[2] = load<uint64_t>(message_at(lane, at + 20));
+    for (uint32_t i = 0; i < 3; i += 1) lane->cookie[i] = load<uint64_t>(option + 4 + i * 8);
   }
   return next;
 }
@@ -236,20 +237,20 @@ AZIMUTH_STEP read_more_options(Lane* lane, uint32_t at) {
 
 // Reads OPT, the only record that may follow the question.
 AZIMUTH_INLINE Reason read_opt(Lane* lane) {
-  if (lane == nullptr) return passed_message;
   const uint32_t at = lane->end;
   if (lane->size < at + opt_head_size) return passed_message;
+  uint8_t* opt = message_at(lane, at);
   // OPT has the root as owner, the type at octet 1, the payload size at 3, the version at 6, DO at
   // 7 and RDLENGTH at 9.
-  if (message_u8(lane, at) != 0 || message_u16(lane, at + 1) != type_opt) return passed_message;
-  if (message_u8(lane, at + 6) != 0) return passed_option;
-  const uint32_t data_size = message_u16(lane, at + 9);
+  if (opt[0] != 0 || wire16(opt + 1) != type_opt) return passed_message;
+  if (opt[6] != 0) return passed_option;
+  const uint32_t data_size = wire16(opt + 9);
   if (lane->size != at + opt_head_size + data_size) return passed_message;
 
   lane->edns = 1;
-  lane->payload_size = message_u16(lane, at + 3);
+  lane->payload_size = wire16(opt + 3);
   // DO is kept as 0x8000, its place in the flags of OPT.
-  lane->dnssec_ok = (message_u8(lane, at + 7) & 0x80) << 8;
+  lane->dnssec_ok = (opt[7] & 0x80) << 8;
 
   if (data_size == 0) return go_on;
   const uint32_t next = read_option(lane, at + opt_head_size);
@@ -261,11 +262,14 @@ AZIMUTH_INLINE Reason read_opt(Lane* lane) {
 // to the parent, and RRSIG and NSEC.
 AZIMUTH_INLINE bool is_plain(uint32_t type) {
   if (type >= 128 && type < 256) return false;
-  return type != type_opt && type != type_ds && type != type_rrsig && type != type_nsec;
+  // One test of a bit: a branch between the usual types would often be mispredicted.
+  constexpr uint64_t others = uint64_t{1} << type_opt | uint64_t{1} << type_ds |
+                              uint64_t{1} << type_rrsig | uint64_t{1} << type_nsec;
+  return (others >> (type & 63) & at_most(type, 63)) == 0;
 }
 
 // Parses the whole query. Returns `go_on`, or the reason to pass it.
-AZIMUTH_INLINE uint32_t read_question(Lane* lane) {
+AZIMUTH_STEP read_question(Lane* lane) {
   if (lane == nullptr) return passed_message;
   lane->edns = 0;
   lane->wants_nsid = 0;
@@ -284,10 +288,10 @@ AZIMUTH_INLINE uint32_t read_question(Lane* lane) {
   const Reason name_reason = read_name(lane);
   if (name_reason != go_on) return name_reason;
   const uint32_t end = lane->end;
-  if (end > lane->size) return passed_message;
 
-  lane->type = message_u16(lane, end - 4);
-  if (message_u16(lane, end - 2) != class_in) return passed_message;
+  uint8_t* type_and_class = message_at(lane, end - 4);
+  lane->type = wire16(type_and_class);
+  if (wire16(type_and_class + 2) != class_in) return passed_message;
   if (!is_plain(lane->type)) return passed_type;
   if (additionals == 1) return read_opt(lane);
   return end == lane->size ? go_on : passed_message;

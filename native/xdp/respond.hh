@@ -7,7 +7,7 @@
 // Twin of src/serving/answer/answer.ts and respond.ts.
 //
 //   resolve ► answer_name: find_answer, then steer or answer_static ► answer_hinted, write_servers or write_soa
-//      ▲ load_name ◄──┘ once more for each alias                      ► proofs ► add_addresses
+//      ▲ enter_target ◄──┘ once more for each alias                   ► proofs ► add_addresses
 //
 // eBPF allows a call depth of eight, and a pick needs five. So `resolve` calls the steps one after
 // the other instead of nesting them, and `lane->task` holds what is to be written next.
@@ -199,15 +199,10 @@ AZIMUTH_INLINE bool has_reflect(uint32_t node) {
   return table_at<RRsetRef>(last).type >= type_reflect && find_rrset(node, type_reflect) != 0;
 }
 
-// Looks up the zone, node and RRset of the current name, and sets `lane->task`.
+// Looks up the node and RRset of the current name in the zone found, and sets `lane->task`.
 AZIMUTH_INLINE uint32_t find_answer(Lane* lane) {
   lane->next = 0;
   lane->task = task_none;
-  const Reason zone_reason = find_zone(lane);
-  // After an alias, this only means that the target is outside our zones.
-  if (zone_reason == passed_zone && lane->zone == 0 && lane->depth != 0) return go_on;
-  if (zone_reason != go_on) return zone_reason;
-
   const Reason node_reason = find_source(lane);
   if (node_reason != go_on && node_reason != is_delegated) return node_reason;
   if (lane->depth == 0) {
@@ -279,6 +274,19 @@ AZIMUTH_STEP answer_name(Lane* lane) {
   return looked != go_on || lane->task < task_copy ? looked : write_answer(lane);
 }
 
+// Makes the target of an alias the current name, and finds its zone. If that is none of ours, the
+// chain ends, and `lane->next` is 0.
+AZIMUTH_STEP enter_target(Lane* lane) {
+  if (lane == nullptr) return passed_name;
+  const Reason loaded = load_name(lane, lane->next);
+  if (loaded != go_on) return loaded;
+  const Reason zone_reason = find_zone(lane);
+  if (lane->zone != 0) return zone_reason;
+  lane->next = 0;
+  lane->task = task_none;
+  return go_on;
+}
+
 // Answers the queried name, and then the target of each alias.
 AZIMUTH_INLINE Reason follow_chain(Lane* lane) {
   AZIMUTH_ROLLED
@@ -286,8 +294,9 @@ AZIMUTH_INLINE Reason follow_chain(Lane* lane) {
     lane->depth = depth;
     const Reason written = answer_name(lane);
     if (written != go_on || lane->next == 0) return written;
-    const Reason loaded = load_name(lane, lane->next);
-    if (loaded != go_on) return loaded;
+    if (depth == aliases_max) break;
+    const Reason entered = enter_target(lane);
+    if (entered != go_on || lane->next == 0) return entered;
   }
   return passed_name;
 }
@@ -336,7 +345,7 @@ AZIMUTH_INLINE void truncate(Lane* lane) {
   lane->flags |= flag_truncated;
 }
 
-// Writes the sections of the answer, or returns the reason to pass the query.
+// Writes the sections of the answer from the zone found, or returns the reason to pass the query.
 AZIMUTH_INLINE uint32_t resolve(Lane* lane) {
   lane->at = lane->end;
   lane->answers = 0;
@@ -347,6 +356,7 @@ AZIMUTH_INLINE uint32_t resolve(Lane* lane) {
   lane->aliases = 0;
   lane->made = 0;
   lane->steered = 0;
+  lane->located = 0;
   lane->stepped = 0;
   lane->all_down = 0;
   lane->has_cap = 0;

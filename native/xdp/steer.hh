@@ -196,7 +196,9 @@ AZIMUTH_INLINE uint32_t pick_inline(Lane* lane, uint32_t local_policy, uint32_t 
   const uint32_t steering = segment_at<Directory>(lane->root).steering;
   const uint32_t policy_index =
       table_word(lane->zone + segment_at<Zone>(lane->zone).policies, local_policy);
-  lane->endpoints = steering + segment_at<Steering>(steering).endpoints;
+  const auto& lists = segment_at<Steering>(steering);
+  lane->policies = steering + lists.policies;
+  lane->endpoints = steering + lists.endpoints;
   lane->picked_count = 0;
   // The pickers set `is_keyed` if the client's hash decides in a way that `lane->choices`, the
   // number of candidates, does not show: by a draw, or by the choice of a group.
