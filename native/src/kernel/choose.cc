@@ -44,6 +44,46 @@ void rendezvous(Kernel& k, uint32_t answers, uint32_t count, Ref endpoints, uint
   }
 }
 
+// A rendezvous for one answer from one small group, which the twin does without this shortcut. Among
+// equal weights the highest hash has the least cost, so it needs no logarithms and no list. Takes
+// nothing and returns false if weights differ, the two highest hashes are too close, or no member
+// works.
+bool take_highest(Kernel& k, Ref endpoints, uint32_t key) noexcept {
+  const GroupView group = group_at(k, k.groups[0]);
+  if (group.slot_bits != 0 || k.groups[0] >> part_shift == 0) return false;
+
+  const Plans plans = k.plans;
+  const uint32_t bit = answers_shift + k.picked.kind;
+  // The two highest hashes, each with its member in the low half.
+  uint64_t best = 0;
+  uint64_t second = 0;
+  // Of the working members: their number, the sum of their weights, and all bits of these.
+  uint32_t choices = 0;
+  uint64_t weight_sum = 0;
+  uint64_t weight_bits = 0;
+  for (uint32_t member = group.first; member < group.slots; member += member_words) {
+    const uint32_t share = plans.word(member + offsetof(GroupMember, share) / 4);
+    if ((share >> bit & 1) == 0) continue;
+    choices += 1;
+    weight_sum += share & weight_mask;
+    weight_bits |= share & weight_mask;
+
+    const uint32_t seed = plans.word(member + offsetof(GroupMember, hash_seed) / 4);
+    const uint64_t hash = uint64_t{mix_hash(key ^ seed * golden)} << 32 | member;
+    second = std::max(second, std::min(best, hash));
+    best = std::max(best, hash);
+  }
+
+  // No weight exceeds `weight_bits`, so the sum reaches that product only if all are equal.
+  const bool are_equal = weight_sum != 0 && weight_sum == weight_bits * choices;
+  const auto winner = static_cast<uint32_t>(best);
+  if (!are_equal || (best >> 32) - (second >> 32) <= hash_gap || !is_endpoint(k, winner))
+    return false;
+  k.picked.choices = choices;
+  take_member(k, endpoints, winner);
+  return true;
+}
+
 // Takes each member independently with probability weight / greatest weight, so the heaviest is
 // always taken.
 void independent(Kernel& k, uint32_t count, Ref endpoints, uint32_t key) noexcept {
@@ -111,6 +151,8 @@ void choose(Kernel& k, uint32_t picker_number, uint32_t answers, Ref endpoints,
   const bool ignores_answer_count = picker == Picker::All || picker == Picker::Independent;
   const uint32_t wanted = ignores_answer_count ? answers_max : std::min(answers, answers_max);
   picked.count = 0;
+  const bool is_usual = picker == Picker::Rendezvous && wanted == 1 && picked.groups == 1;
+  if (is_usual && take_highest(k, endpoints, key)) return;
 
   // Comparing the members of large groups takes too long. So one group is picked, and its endpoints
   // are drawn by a hash (draw.cc). `is_drawn` is asked again, because the group that is left may be

@@ -7,8 +7,11 @@
 // misses the CPU cache three or four times in a row: at the shard (a part of the zone's hash
 // table), the hash slot, the node and the RRset. Each miss waits for the one before. In a group the
 // misses overlap: all requests are parsed, then the next cache line of each is prefetched, and so
-// on. The fetch_ functions do that, and change no answer.
+// on. The two misses of the client's map overlap with them. The fetch_ functions do that, and change
+// no answer.
 #include "src/kernel/kernel.hh"
+
+#include <utility>
 
 namespace azimuth {
 
@@ -41,34 +44,30 @@ void fetch_ancestors(const Table& table, std::span<Lane> lanes) noexcept {
   for (Lane* lane : missed) fetch_node(table, *lane);
 }
 
-// Prefetches the RRsets, and the map entries of the clients whose answers are steered.
-void fetch_answers(const Kernel& k, std::span<const Lane> lanes) noexcept {
-  std::array<const Lane*, lanes_max> tailored;
-  size_t count = 0;
-  for (const Lane& lane : lanes) {
-    // Keep the lane only if its answer depends on the client. Otherwise the next lane overwrites
-    // it.
-    tailored[count] = &lane;
-    count += fetch_rrset(k.table, lane);
-  }
-  if (count == 0) return;
-
-  // Assume the map that was used last. Most policies share one, and finding a name's own map would
-  // cause more cache misses.
+// Returns the map in which the clients of the next lanes will probably be located: the one that the
+// previous lanes used, or 0. Most policies share one, and a name's own map is known only after the
+// cache misses of the name.
+Ref guess_map(Kernel& k) noexcept {
+  const uint32_t number = std::exchange(k.last_map, 0);
+  if (number == 0 || k.root == 0) return 0;
   const auto& directory = k.table.segment<Directory>(k.root);
-  if (k.last_map >= directory.map_count) return;
-  fetch_clients(k.table, k.table.word(k.root + directory.maps, k.last_map),
-                {tailored.data(), count});
+  return number > directory.map_count ? 0 : k.table.word(k.root + directory.maps, number - 1);
 }
 
 void answer_group(Kernel& k, uint32_t count) noexcept {
+  if (count == 0) return;
   const std::span<Lane> lanes(k.lanes.data(), count);
+  const Ref map = guess_map(k);
+  const std::span<Lane> located = lanes.first(map == 0 ? 0 : count);
+
   for (Lane& lane : lanes) accept(k, lane);
   for (Lane& lane : lanes) fetch_shard(k.table, k.root, lane);
+  for (Lane& lane : located) fetch_counts(k.table, map, lane);
   for (const Lane& lane : lanes) fetch_slot(k.table, lane);
   for (Lane& lane : lanes) fetch_node(k.table, lane);
+  for (const Lane& lane : located) fetch_network(k.table, map, lane);
   fetch_ancestors(k.table, lanes);
-  fetch_answers(k, lanes);
+  for (const Lane& lane : lanes) fetch_rrset(k.table, lane);
   for (Lane& lane : lanes) answer(k, lane);
 }
 

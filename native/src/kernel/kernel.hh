@@ -283,6 +283,10 @@ struct Lane {
   Ref target;
   uint32_t hash;  // Of the name, or of the ancestor that is fetched in its place.
   uint32_t mixed;
+  // Only for prefetching: the first 32 bits of the client's address, and its place in a map's index.
+  uint32_t client;
+  bool is_v6;
+  Ref counts;
   Question question;
   NameScratch name;
 };
@@ -322,7 +326,8 @@ struct Kernel {
   uint32_t answer_size_max;  // Largest UDP answer, octets.
   uint32_t worker;           // Number of this worker, for the identity in answers.
   Ref root = 0;              // Of the Directory; 0 refuses everything.
-  uint32_t last_map = 0;     // The number of the map that was used last, for prefetching alone.
+  // Only for prefetching: 1 plus the number of the map that the last group of lanes used, or 0.
+  uint32_t last_map = 0;
 
   // The current request.
   NameScratch* name = nullptr;
@@ -523,14 +528,14 @@ void fetch_shard(const Table& table, Ref root, Lane& lane) noexcept;
 void fetch_slot(const Table& table, const Lane& lane) noexcept;
 void fetch_node(const Table& table, Lane& lane) noexcept;
 bool fetch_ancestor_shard(const Table& table, Lane& lane) noexcept;
-// True if the answer is likely to depend on the client.
-bool fetch_rrset(const Table& table, const Lane& lane) noexcept;
+void fetch_rrset(const Table& table, const Lane& lane) noexcept;
 
 // locate.cc
 void set_client(Client& client, std::span<const uint8_t, 16> octets, uint32_t family,
                 uint32_t bits) noexcept;
 uint32_t locate(const Table& table, Ref map, const Client& client) noexcept;
-void fetch_clients(const Table& table, Ref map, std::span<const Lane* const> lanes) noexcept;
+void fetch_counts(const Table& table, Ref map, Lane& lane) noexcept;
+void fetch_network(const Table& table, Ref map, const Lane& lane) noexcept;
 
 // pick.cc: chooses the endpoints of a steered answer. `none` means NODATA.
 enum class Pick : uint32_t { ok, none, servfail };

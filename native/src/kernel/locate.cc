@@ -29,21 +29,28 @@ struct Range {
   uint32_t count;
 };
 
-// Word `place` of the index counts the networks that begin before that bucket or slice.
-Range read_range(const Table& table, Ref index, uint32_t place) noexcept {
-  const uint32_t before = table.word(index, place);
-  return {before - 1, table.word(index, place + 1) - before + 1};
+// The word at `counts` is the number of networks before a bucket or slice, and the next word the
+// number up to its end.
+Range read_range(const Table& table, Ref counts) noexcept {
+  const uint32_t before = table.word(counts, 0);
+  return {before - 1, table.word(counts, 1) - before + 1};
 }
 
-// The range of the address's slice, or of its bucket if that is not divided.
-Range read_v6_range(const Table& table, Ref map, uint32_t high) noexcept {
+// The counts of an IPv4 address.
+Ref find_v4_counts(const Table& table, Ref map, uint32_t address) noexcept {
+  return map + table.segment<Map>(map).v4_buckets + (address >> 16) * 4;
+}
+
+// Those of the IPv6 address that begins with `high`: of its slice, if its bucket is divided.
+Ref find_v6_counts(const Table& table, Ref map, uint32_t high) noexcept {
   const auto& head = table.segment<Map>(map);
-  const Range bucket = read_range(table, map + head.v6_buckets, high >> 16);
+  const Ref counts = map + head.v6_buckets + (high >> 16) * 4;
+  const Range bucket = read_range(table, counts);
   const uint32_t slices = count_slices(bucket.count - 1);
   // The index of slices is optional. A map without it has its IPv4 buckets at that offset.
-  if (slices == 0 || head.v4_buckets <= slice_index_at) return bucket;
-  return read_range(table, map + slice_index_at,
-                    count_slice_words(bucket.first + 1) + find_slice(high, slices));
+  if (slices == 0 || head.v4_buckets <= slice_index_at) return counts;
+  return map + slice_index_at +
+         (count_slice_words(bucket.first + 1) + find_slice(high, slices)) * 4;
 }
 
 // Returns the last network for which `starts_at_or_before` holds. It must hold for the first. The
@@ -65,7 +72,7 @@ uint32_t locate_v4(const Table& table, Ref map, uint32_t address) noexcept {
   // `keys` has the low 16 bits of each network's first address.
   const Ref keys = map + head.v4_keys;
   const uint32_t key = address & 0xffff;
-  const Range range = read_range(table, map + head.v4_buckets, address >> 16);
+  const Range range = read_range(table, find_v4_counts(table, map, address));
   const uint32_t network =
       search(range, [&](uint32_t i) noexcept { return table.at<uint16_t>(keys + i * 2) <= key; });
   return table.word(map + head.v4_leaves, network);
@@ -76,7 +83,8 @@ uint32_t locate_v6(const Table& table, Ref map, const Client& client) noexcept {
   // `highs` and `lows` have the first and second 32 bits of each network's first address.
   const Ref highs = map + head.v6_high;
   const Ref lows = map + head.v6_low;
-  const uint32_t network = search(read_v6_range(table, map, client.high), [&](uint32_t i) noexcept {
+  const Range range = read_range(table, find_v6_counts(table, map, client.high));
+  const uint32_t network = search(range, [&](uint32_t i) noexcept {
     const uint32_t high = table.word(highs, i);
     if (high == client.high) [[unlikely]]
       return table.word(lows, i) <= client.low;
@@ -126,27 +134,28 @@ uint32_t locate(const Table& table, Ref map, const Client& client) noexcept {
   return client.family == 4 ? locate_v4(table, map, client.high) : locate_v6(table, map, client);
 }
 
-// Prefetches what `locate` reads first, for each IPv4 client of `lanes`. It changes no result, so
-// it can ignore the rarer kinds of addresses.
-void fetch_clients(const Table& table, Ref map, std::span<const Lane* const> lanes) noexcept {
-  const auto& head = table.segment<Map>(map);
-  std::array<uint32_t, lanes_max> addresses;
-  size_t count = 0;
-  for (const Lane* lane : lanes) {
-    const Question& q = lane->question;
-    addresses[count] = read_u32(q.ecs_family != 0 ? q.ecs_address.data() : lane->slot->client);
-    __builtin_prefetch(table.octets + map + head.v4_buckets + (addresses[count] >> 16) * 4);
-    // Keep the address only if it is IPv4. Otherwise the next lane overwrites it.
-    count += q.ecs_family == 1 || (q.ecs_family == 0 && lane->slot->family == 4);
-  }
+// These two prefetch what `locate` reads first and second. They change no result, so they can ignore
+// embedded IPv4.
+void fetch_counts(const Table& table, Ref map, Lane& lane) noexcept {
+  const Question& q = lane.question;
+  const bool has_subnet = q.ecs_family != 0;
+  lane.is_v6 = has_subnet ? q.ecs_family == 2 : lane.slot->family == 6;
+  lane.client = read_u32(has_subnet ? q.ecs_address.data() : lane.slot->client);
+  lane.counts = lane.is_v6 ? find_v6_counts(table, map, lane.client)
+                           : find_v4_counts(table, map, lane.client);
+  __builtin_prefetch(table.octets + lane.counts);
+}
 
-  for (const uint32_t address : std::span(addresses.data(), count)) {
-    const Range range = read_range(table, map + head.v4_buckets, address >> 16);
-    // Networks are spread about evenly over their bucket.
-    const uint32_t guess = range.first + (range.count * (address >> 8 & 0xff) >> 8);
-    __builtin_prefetch(table.octets + (map + head.v4_keys + (range.first + range.count / 2) * 2));
-    __builtin_prefetch(table.octets + (map + head.v4_leaves + guess * 4));
-  }
+void fetch_network(const Table& table, Ref map, const Lane& lane) noexcept {
+  const auto& head = table.segment<Map>(map);
+  const Range range = read_range(table, lane.counts);
+  const uint32_t middle = range.first + range.count / 2;
+  // Networks are spread about evenly over their bucket.
+  const uint32_t guess = range.first + (range.count * (lane.client >> 8 & 0xff) >> 8);
+  const Ref keys = lane.is_v6 ? head.v6_high + middle * 4 : head.v4_keys + middle * 2;
+  const Ref leaves = lane.is_v6 ? head.v6_leaves : head.v4_leaves;
+  __builtin_prefetch(table.octets + (map + keys));
+  __builtin_prefetch(table.octets + (map + leaves + guess * 4));
 }
 
 }  // namespace azimuth

@@ -314,19 +314,16 @@ void fetch_node(const Table& table, Lane& lane) noexcept {
   }
 }
 
-// Prefetches the RRset that will probably answer. Returns true if it depends on the client: it is
-// steered, or has address hints.
-bool fetch_rrset(const Table& table, const Lane& lane) noexcept {
-  if (lane.shard == 0 || lane.target == 0) return false;
+// Prefetches the RRset that will probably answer.
+void fetch_rrset(const Table& table, const Lane& lane) noexcept {
+  if (lane.shard == 0 || lane.target == 0) return;
   const Ref found = find_rrset(table, lane.target, lane.question.type);
 
   // If the node lacks the type, an alias or a delegation may answer. That is usually its first
   // RRset.
-  if (found == 0 && table.at<Node>(lane.target).rrset_count == 0) return false;
+  if (found == 0 && table.at<Node>(lane.target).rrset_count == 0) return;
   const auto& ref = table.at<RRsetRef>(found != 0 ? found : lane.target + uint32_t{sizeof(Node)});
-  if (has(ref.flags, RRsetFlag::Steered)) return true;
-  __builtin_prefetch(table.octets + lane.shard + ref.data);
-  return has(ref.flags, RRsetFlag::Hints);
+  if (!has(ref.flags, RRsetFlag::Steered)) __builtin_prefetch(table.octets + lane.shard + ref.data);
 }
 
 }  // namespace azimuth

@@ -69,7 +69,7 @@ bool find_region(Kernel& k, const Policy& policy) noexcept {
   const Question& q = *k.question;
   const auto& directory = table.segment<Directory>(k.root);
   const Ref map = table.word(k.root + directory.maps, policy.map);
-  k.last_map = policy.map;
+  k.last_map = policy.map + 1u;
   const std::span<const uint8_t, 16> address(k.slot->client);
   const uint32_t family = k.slot->family;
   const uint32_t bits = family == 4 ? 32 : 128;

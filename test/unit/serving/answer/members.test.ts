@@ -28,7 +28,7 @@ test("the logarithm falls and stays within 0 and 2^29", () => {
   );
 });
 
-test("a hash that is 4,096 higher always costs less, which the program at XDP relies on", () => {
+test("a hash that is 4,096 higher always costs less, which the kernels in C++ rely on", () => {
   // Costs that never rise, and fall within every half of the gap, fall within the whole gap.
   for (let hash = 1; hash + 2048 < 2 ** 32; hash += 2048) {
     if (negativeLog2((hash + 2048) | 0) >= negativeLog2(hash | 0)) assert.fail(`at ${hash}`);
