@@ -3,6 +3,7 @@
  * The TTL of regions whose clients are shared by scores, against a plain model: whoever gets clients
  * counts, and whoever is in trouble and would get some if all were well.
  */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createRowSharer } from "../../src/steering/planning/balanced-rows.ts";
@@ -12,6 +13,7 @@ import { type Balance, balanceClients } from "../../src/steering/rules/balance.t
 import { indexEndpoints } from "../../src/steering/rules/endpoints.ts";
 import { createGroups } from "../../src/steering/rules/groups.ts";
 import { buildPolicyStructure } from "../../src/steering/rules/lines.ts";
+import { listPlans, packPlans } from "../../src/steering/rules/plan-vectors.ts";
 import { createPlanner } from "../../src/steering/rules/planner.ts";
 import type { RegionPlan } from "../../src/steering/rules/region-plan.ts";
 import { computeGroupStrength } from "../../src/steering/rules/strength.ts";
@@ -43,9 +45,15 @@ function createServer(count: number, fields: Partial<Policy>) {
     const input = { policies: [{ structure, plans }], index, groups: table.groups, strengths };
     const next = balanceClients({ ...input, loads: new Map() }, isNew ? null : balance, now);
     if (!isNew) balance = next;
-    const record = { structure, plans, rows: plans, moved: null, nextChangeAt: Infinity };
+    const record = {
+      structure,
+      plans: packPlans(plans),
+      rows: packPlans(plans),
+      moved: null,
+      nextChangeAt: Infinity,
+    };
     const planned = { balance: next, strengths, overloadedSince: null } as unknown as PlannedWith;
-    return createRowSharer(planned, now)(record).rows;
+    return listPlans(createRowSharer(planned, now)(record).rows);
   };
 }
 

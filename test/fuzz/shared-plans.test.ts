@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Plans that are shared among policies, or kept across changes, equal those that are made from nothing. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sameValue } from "../../src/base/common/same-value.ts";
@@ -25,12 +26,18 @@ import {
 import { createQueryCounts } from "../../src/steering/planning/answers.ts";
 import { buildSharedEstimate } from "../../src/steering/planning/estimate.ts";
 import { buildPlansChange } from "../../src/steering/planning/plan-contents.ts";
+import { createRecordUpdater } from "../../src/steering/planning/plan-records.ts";
 import { findResource } from "../../src/steering/resource/changes.ts";
 import { describeOptions } from "../../src/steering/resource/equal-policies.ts";
+import { branchId } from "../../src/steering/resource/shares.ts";
+import { planWithoutAbsent } from "../../src/steering/rules/absent.ts";
 import { buildPolicyStructures } from "../../src/steering/rules/compose.ts";
+import { markWithheld } from "../../src/steering/rules/denials.ts";
+import { chooseBranches } from "../../src/steering/rules/forks.ts";
 import { createGroups } from "../../src/steering/rules/groups.ts";
-import { buildPolicyStructure } from "../../src/steering/rules/lines.ts";
-import { createPlanners } from "../../src/steering/rules/planner.ts";
+import { buildPolicyStructure, isFork } from "../../src/steering/rules/lines.ts";
+import { listPlans, packPlans } from "../../src/steering/rules/plan-vectors.ts";
+import { compareStrengths } from "../../src/steering/rules/planner.ts";
 import { planRegion } from "../../src/steering/rules/plans.ts";
 import { computeGroupStrength } from "../../src/steering/rules/strength.ts";
 import { createFolder, desiredState } from "../support/control.ts";
@@ -187,11 +194,32 @@ test("policies share their lines only if each would have the same ones alone", (
   assert.equal(structures[0].lines, structures[1].lines);
 });
 
-test("in random health states, a shared plan equals the plan made for its region alone", (t) => {
+function planAlone(structure, region, strengths, now) {
+  const line = structure.lines[structure.lineOf[region]];
+  const fork = structure.branches && line.steps?.find(isFork);
+  if (!fork) {
+    const plan = (seen, left) => planRegion(structure, region, seen, now, null, left);
+    return planWithoutAbsent(structure, region, strengths, plan(strengths), plan);
+  }
+  const plans = fork.branches.map(({ entry }) =>
+    planAlone(structure.branches.get(branchId(structure.policy.id, entry)), region, strengths, now),
+  );
+  return chooseBranches(structure, line, plans, strengths);
+}
+
+/** A branch may have the plan of another policy with the same options. */
+function withoutIds({ by, asked, branches, withheld, ...rest }) {
+  const inner = branches?.map((branch) => ({ ...branch, plan: withoutIds(branch.plan) }));
+  return [rest, inner, [by ?? [], asked ?? []].flat().map(describeOptions)];
+}
+
+test("after random changes of health, a shared plan equals the plan made for its region alone", (t) => {
   const random = createPrng(SEED);
   const below = (n) => nextRandom(random) % n;
   const sections = createSections(60, 14);
   for (let i = 1; i < 60; i += 1) sections.policies[`n${i}`] = drawPolicy(random);
+  sections.policies.n1 = { match: { EU: "pool1", default: [{ pool2: 1, pool0: 1 }] }, fence: true };
+  sections.policies.n2 = { match: { default: [{ "policy:n1": 3, pool1: 1 }, "pool0"] } };
   sections.pools.pool2.minUpRatio = 0.5;
   const { policies, planned } = start(t, sections).core;
   const troubles = [
@@ -202,33 +230,54 @@ test("in random health states, a shared plan equals the plan made for its region
     { status: "down", lingers: 3 },
     { status: "draining", leaving: { from: 0, ms: 9000 } },
     { recoveredAt: 0, returnedAt: 0 },
+    { status: "degraded", downFor: { "net/r1": { families: 1 }, default: { families: 0 } } },
   ];
 
-  for (let round = 0; round < rounds(40, 1000); round += 1) {
-    const [ofPools, ofSites] = [3, 15].map((n) => range(n).map(() => troubles[below(14)]));
+  let [records, strengths] = [[...policies.values()], planned.strengths];
+  const [ofPools, ofSites] = [[], []];
+  for (let round = 0; round < rounds(60, 2000); round += 1) {
+    // Mostly few things change, so that plans are kept.
+    if (below(9) === 0) ofPools.length = ofSites.length = 0;
+    if (below(3) === 0) ofPools[below(3)] = troubles[below(16)];
+    for (let left = below(3); left > 0; left -= 1) ofSites[below(15)] = troubles[below(12)];
     const facts = range(30).map((i) => ({
       ...UP,
       ...(ofPools[Math.floor(i / 10)] ?? ofSites[i >> 1]),
     }));
-    const strengths = planned.groups.map((group) =>
-      computeGroupStrength(group, planned.endpoints, facts, 3000),
+
+    const [now, before] = [200 * round, strengths];
+    strengths = planned.groups.map((group) =>
+      computeGroupStrength(group, planned.endpoints, facts, now),
     );
-    const createPlanner = createPlanners(strengths, 3000);
-    for (const { structure } of policies.values()) {
-      if (structure.branches !== undefined) continue;
-      const plan = createPlanner(structure);
-      for (const region of structure.regions.keys()) {
-        const alone = planRegion(structure, region, strengths, 3000);
-        // A branch may have the plan of another policy with the same options.
-        const withOptions = ({ by, asked, ...rest }) => [
-          rest,
-          by && [by, ...asked].map(describeOptions),
-        ];
-        if (!sameValue(withOptions(plan(region)), withOptions(alone)))
-          assert.deepEqual(plan(region), alone, `round ${round}`);
-      }
+    const changed = compareStrengths(before, strengths);
+    const update = createRecordUpdater({ strengths, overloadedSince: null }, changed, now);
+    records = records.map((record) => update(record.structure, record));
+
+    for (const { structure, plans } of records) {
+      const alone = structure.regions.map((_, i) => planAlone(structure, i, strengths, now));
+      const marked = listPlans(markWithheld(structure.policy, packPlans(alone)));
+      const [found, wanted] = [listPlans(plans), marked].map((list) =>
+        list.map((plan) => [plan.withheld, withoutIds(plan)]),
+      );
+      if (!sameValue(found, wanted))
+        assert.deepEqual(found, wanted, `round ${round}, ${structure.policy.id}`);
     }
   }
+});
+
+test("policies with other rules and shares have a vector for each pool, and one plan for their shares", (t) => {
+  const sections = createSections(200, 200);
+  for (const i of range(200)) {
+    const usual = i % 2 ? ["pool0", "pool1"].slice(0, i % 4) : [{ pool0: 1 + i, pool1: 1 }];
+    sections.policies[`n${i}`] = { match: { [`net/r${i}`]: "pool1", default: usual } };
+  }
+  const vectors = start(t, sections)
+    .core.policies.values()
+    .flatMap(({ plans }) => plans.vectors);
+  const wide = [...new Set(vectors)].filter(({ regions }) => regions.length > 1);
+  const [forks, plain] = [wide.filter(({ fork }) => fork), wide.filter(({ fork }) => !fork)];
+  assert.equal(plain.length, 3, "one for pool0, and one for each branch");
+  assert.deepEqual(new Set(forks.map(({ plans }) => plans.length)), new Set([1]));
 });
 
 test("policies that begin with the same pool have few plans, and a new weight keeps those of other POPs", (t) => {
@@ -236,13 +285,14 @@ test("policies that begin with the same pool have few plans, and a new weight ke
   for (const i of range(200))
     sections.policies[`n${i}`] = { match: { [`net/r${i}`]: "pool1", default: "pool0" } };
   const server = start(t, sections);
-  const listPlans = () => new Set(server.core.policies.values().flatMap(({ plans }) => plans));
-  const before = listPlans();
+  const collectPlans = () =>
+    new Set(server.core.policies.values().flatMap(({ plans }) => listPlans(plans)));
+  const before = collectPlans();
   assert.ok(before.size < 30, `${before.size} plans for 40,000 rows`);
 
   sections.pools.pool0.endpoints.e0.weight = 7;
   server.reload();
-  const made = listPlans().difference(before);
+  const made = collectPlans().difference(before);
   assert.ok(made.size > 0 && made.size <= 4, `${made.size} new plans`);
 });
 
@@ -258,7 +308,7 @@ test("equal lines have one estimate, which stays with them when a policy leaves"
     range(10).map((i) => [`pool0/e${i}`, { load: i < 2 ? 400 : 5, capacity: 0 }]),
   );
   server.wait(5000);
-  assert.equal(core.planned.balance.rowCount, core.policies.get("n0").rows.length);
+  assert.equal(core.planned.balance.rowCount, listPlans(core.policies.get("n0").rows).length);
   assert.equal(buildSharedEstimate(core, "ns1"), null);
   assert.notDeepEqual(
     listAnswers(server).slice(-24),
@@ -266,11 +316,11 @@ test("equal lines have one estimate, which stays with them when a policy leaves"
     "clients of the last policy have moved",
   );
 
-  const { rows } = core.policies.get("n11");
+  const rows = listPlans(core.policies.get("n11").rows);
   sections.policies.n0 = { pool: "pool1" };
   server.reload();
   const pops = (plans) => plans.map(({ entries }) => entries.map(({ part }) => part));
-  assert.deepEqual(pops(core.policies.get("n11").rows), pops(rows));
+  assert.deepEqual(pops(listPlans(core.policies.get("n11").rows)), pops(rows));
 });
 
 test("lines that are merged no longer keep their part of the demand", (t) => {
@@ -310,7 +360,10 @@ test("a merged line counts the queries of its policies, and moves only their reg
 
   const { merging } = core.planned.balance.rows;
   const { asked } = createQueryCounts(core, merging);
-  const [own, usual] = ["n1", "n2"].map((id) => core.policies.get(id));
+  const [own, usual] = ["n1", "n2"].map((id) => {
+    const { structure, plans, rows } = core.policies.get(id);
+    return { structure, plans: listPlans(plans), rows: listPlans(rows) };
+  });
   const region = own.structure.regions.findIndex(({ name }) => name === "net/r1");
   const [first, second] = [...merging.lines.keys()].map((id) => asked(id, region));
   assert.equal(second / first, 2);
@@ -354,16 +407,17 @@ test("indices are copied as plain memory only before readers can reach them", (t
   const { core, publisher } = server;
   const copy = t.mock.method(Buffer.prototype, "copy");
   const countCopies = () =>
-    copy.mock.calls.filter((call) => call.this.buffer === publisher.plans.words.buffer).length;
+    copy.mock.calls.filter((call) => call.arguments[0].buffer === publisher.plans.words.buffer)
+      .length;
 
   sections.policies.a = { pool: "pool0" };
   server.reload();
-  assert.equal(countCopies(), 270);
+  assert.equal(countCopies(), 271);
 
   // After the death of the failover thread all plans are written again, in place.
   const before = listAnswers(server);
   putPlans(publisher, publisher.layout, buildPlansChange(core));
-  assert.equal(countCopies(), 270);
+  assert.equal(countCopies(), 271);
   assert.deepEqual(listAnswers(server), before);
 });
 

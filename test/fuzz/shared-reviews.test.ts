@@ -145,18 +145,11 @@ test("the preview of a forced state equals one that plans all regions", (t) => {
       "pool0/e0",
     );
     const states = force(core, oneOf("drain", "down", "auto", "auto"), subject) ?? [];
-    const considered = [...core.planned.groups.keys()];
-    const policies = new Map(
-      core.policies
-        .entries()
-        .map(([id, record]) => [
-          id,
-          { ...record, plans: record.plans.map((plan) => ({ ...plan, considered })) },
-        ]),
-    );
+    // With these, no plan in force can be kept.
+    const strengths = core.planned.strengths.map((strength) => ({ ...strength, steady: -1 }));
     assert.deepEqual(
       previewForced(core, states, now),
-      previewForced({ ...core, policies }, states, now),
+      previewForced({ ...core, planned: { ...core.planned, strengths } }, states, now),
     );
     feed({ kind: "forced", now, unixMs: now, states, why: null });
   }

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** All three kernels send the same few networks to the POP that is tried. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { composeQuery } from "../../src/dns/protocol/compose.ts";
 import { writePlans } from "../../src/runtime/dataplane/plan-writer.ts";
+import { packPlans } from "../../src/steering/rules/plan-vectors.ts";
 import { askXdp, openXdpWorld, xdpReason } from "../support/kernel/xdp.ts";
 import { nativeForTests } from "../support/native.ts";
 import { range } from "../support/steering/many-policies.ts";
@@ -29,7 +31,11 @@ test("two buckets of networks are sent to the trial group", {
     const trials = [1, 127].map((part) => ({ group: 1, families: 1, part }));
     const row = { ttlSecs: 9, state: 0, entries: [{ group: 0, families: 1, part: 127 }], trials };
     const regions = range(world.publisher.layout.policies.get("www").count);
-    writePlans(world.publisher, [], [{ policy: "www", regions, rows: regions.map(() => row) }]);
+    writePlans(
+      world.publisher,
+      [],
+      [{ policy: "www", regions, rows: packPlans(regions.map(() => row)) }],
+    );
   });
   t.after(xdp.close);
 

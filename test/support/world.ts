@@ -56,7 +56,7 @@ import { markWithheld } from "../../src/steering/rules/denials.ts";
 import { indexEndpoints } from "../../src/steering/rules/endpoints.ts";
 import { createGroups, type GroupTable } from "../../src/steering/rules/groups.ts";
 import type { PolicyStructure } from "../../src/steering/rules/lines.ts";
-import { createPlanner as plannerOf } from "../../src/steering/rules/planner.ts";
+import { Planner as VectorPlanner } from "../../src/steering/rules/planner.ts";
 import { computeGroupStrength } from "../../src/steering/rules/strength.ts";
 
 /** `www A AAAA` of a zone takes its answers from a policy. */
@@ -269,9 +269,9 @@ export function plansOf({ groups, structures }: Planner, facts: Facts = {}, now 
   const strengths = groups.groups.map((one) =>
     computeGroupStrength(one, groups.index, verdicts, now),
   );
+  const planner = new VectorPlanner(strengths, now);
   const policies = structures.map((structure) => {
-    const plans = [...structure.regions.keys()].map(plannerOf(structure, strengths, now));
-    const rows = markWithheld(structure.policy, plans);
+    const rows = markWithheld(structure.policy, planner.planPolicy(structure));
     const record = { structure, plans: rows, rows, moved: null, nextChangeAt: 0 };
     return [structure.policy.id, record] as const;
   });
@@ -296,7 +296,7 @@ export function setFacts(world: World, facts: Facts, now = 0): number {
   return writePlans(
     world.publisher,
     groups.map(({ shares }, group) => ({ group, shares })),
-    policies.map(({ policy, rows }) => ({ policy, regions: [...rows.keys()], rows })),
+    policies.map(({ policy, rows }) => ({ policy, regions: [...rows.lineOf.keys()], rows })),
   );
 }
 

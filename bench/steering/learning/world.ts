@@ -3,6 +3,7 @@
  * A simulated world of client networks around the product's own estimator and planner. Round trips between cities are
  * measured. Last miles, detours, jitter, traffic and resolvers are assumed, as the constants say.
  */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { mixHash } from "../../../src/base/common/hash.ts";
@@ -12,6 +13,7 @@ import { TAGS } from "../../../src/features/latency/users.ts";
 import { compileAll } from "../../../src/reconciler/offline/compiled.ts";
 import { findBucket } from "../../../src/serving/answer/pick.ts";
 import { chooseBrowserTargets } from "../../../src/steering/planning/browser-targets.ts";
+import { listPlans } from "../../../src/steering/rules/plan-vectors.ts";
 import { findTrialBucket, TRIAL_ROUND_MS } from "../../../src/steering/rules/trials.ts";
 import { createPrng, nextRandom } from "../../../test/support/prng.ts";
 import type { Place, RoundTrips } from "../round-trips.ts";
@@ -178,7 +180,7 @@ export function simulate(
     ROUNDS_PER_HOUR /
     networks.reduce((sum, { traffic }) => sum + traffic, 0);
 
-  const byMap = listServedPops(plans, popOfGroup, 0);
+  const byMap = listServedPops(listPlans(plans), popOfGroup, 0);
   const countedTraffic = networks.reduce(
     (sum, { traffic, isMisplaced }) => sum + (isMisplaced ? 0 : traffic),
     0,
@@ -206,7 +208,7 @@ export function simulate(
 
   const visited = names.map((): number[] => []);
   const countReturns = (): number =>
-    core.policies.get("web")!.rows.filter(({ entries }, region) => {
+    listPlans(core.policies.get("web")!.rows).filter(({ entries }, region) => {
       const [history, { group }] = [visited[region]!, entries[0]!];
       if (history.at(-1) === group) return false;
       return history.push(group) - 1 > history.indexOf(group);
@@ -219,7 +221,7 @@ export function simulate(
     for (const city of cities) city.bestMs = Math.min(...city.ms);
     const sums = { loss: 0, returns: 0 };
     for (let round = hour * ROUNDS_PER_HOUR; round < (hour + 1) * ROUNDS_PER_HOUR; round += 1) {
-      const served = listServedPops(core.policies.get("web")!.rows, popOfGroup, round);
+      const served = listServedPops(listPlans(core.policies.get("web")!.rows), popOfGroup, round);
       for (const network of networks) {
         const pop = served[network.slot]!;
         for (let left = network.traffic * visitsPerTraffic - random(); left > 0; left -= 1)

@@ -3,12 +3,14 @@
  * Asks the compiled configuration of the new server which names are steered, which clients get the
  * same endpoints, and why. A plan is the set of endpoints and shares that a region gets.
  */
+
 import { policyText } from "../../base/common/alias-id.ts";
 import { getOrCompute } from "../../base/common/remembered.ts";
 import { typeText } from "../../dns/protocol/iana.ts";
 import type { Compiled } from "../../reconciler/offline/compiled.ts";
 import { createExplainer } from "../../reconciler/service-host/explainer.ts";
 import { findResource } from "../../steering/resource/changes.ts";
+import { findPlanAt } from "../../steering/rules/plan-vectors.ts";
 import { type RegionMap, readRegionMap } from "./regions.ts";
 import type { Clients } from "./types.ts";
 
@@ -73,8 +75,8 @@ export function createPlans({ memory, core, loaded, publisher }: Compiled): Plan
     // With shares, the candidates are only those of the branch that this subnet got, so the whole
     // plan is read from the policy.
     const record = core.policies.get(policy);
-    const plan =
-      record?.plans[record.structure.regions.findIndex((candidate) => candidate.name === region)];
+    const index = record?.structure.regions.findIndex((candidate) => candidate.name === region);
+    const plan = findPlanAt(record?.plans, index ?? -1);
     const branches = plan?.branches?.map(({ id, share }) => `${id} ${share}`);
     const groups = plan?.entries.map(({ group }) => group).sort();
     return { plan: `${branches} ${groups}`, choices: Number.POSITIVE_INFINITY };

@@ -2,6 +2,7 @@
 /**
  * Builds the reports and metrics that show what policies with `learn` gain from measured latencies.
  */
+
 import { isHidden } from "../../base/common/alias-id.ts";
 import { type Family, family, single } from "../../runtime/telemetry/metrics.ts";
 import type { Learning } from "../../state/documents/schema-learning.ts";
@@ -10,6 +11,7 @@ import type { SteeringCore } from "../../steering/planning/state.ts";
 import type { Traffic } from "../../steering/planning/traffic.ts";
 import { policyOfBranch } from "../../steering/resource/shares.ts";
 import type { PolicyStructure } from "../../steering/rules/lines.ts";
+import { createRegionFinder } from "../../steering/rules/plan-vectors.ts";
 import { createLearningReporter } from "./learning.ts";
 
 /**
@@ -46,8 +48,9 @@ export function listGains(
   const traffic = readTraffic();
   const byRegion = (policy: string) => traffic.byRegion(policyOfBranch(policy));
   const report = createLearningReporter(core, { byRegion }, progress);
+  const findUndivided = createRegionFinder(({ branches }) => branches === undefined);
   const busiest = wanted
-    .filter(([, { rows }]) => rows.some(({ branches }) => branches === undefined))
+    .filter(([, { rows }]) => findUndivided(rows).length > 0)
     .map(([policy]) => ({ policy, rate: traffic.ofPolicy(policyOfBranch(policy)) ?? 0 }))
     .sort((a, b) => b.rate - a.rate);
   return {

@@ -15,6 +15,7 @@ import type { PolicyRecord, SteeringCore } from "../../steering/planning/state.t
 import type { Traffic } from "../../steering/planning/traffic.ts";
 import type { Balance } from "../../steering/rules/balance.ts";
 import { findBalancedId } from "../../steering/rules/merged-lines.ts";
+import { outlineAt } from "../../steering/rules/plan-vectors.ts";
 import { isBalanced, isScored, listSiteCandidates } from "../../steering/rules/preferences.ts";
 import { computeRowSiteLoads, resolveRow } from "../../steering/rules/rows.ts";
 import { type Candidate, estimateLatencies, scorers } from "../../steering/rules/score.ts";
@@ -122,7 +123,7 @@ function createRegionDescriber(
     if (![name, parent].some((place) => findLatencySource(core, policy.map, place, 1))) return null;
 
     // A region with shares is skipped below: its branches are reported as policies of their own.
-    const { entries, branches, trials = [], by = policy } = record.rows[region]!;
+    const { entries, branches, trials = [], by = policy } = outlineAt(record.rows, region);
     // The options that count are those of the policy that names the pool (`by`), not those of an
     // enclosing one.
     if (policy.learn !== undefined && !isBalanced(by)) return null;

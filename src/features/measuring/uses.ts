@@ -8,6 +8,7 @@ import type { Traffic } from "../../steering/planning/traffic.ts";
 import { policyOfBranch } from "../../steering/resource/shares.ts";
 import type { Policy } from "../../steering/resource/types.ts";
 import type { Group } from "../../steering/rules/groups.ts";
+import { outlineAt } from "../../steering/rules/plan-vectors.ts";
 
 /** A policy with `learn`. */
 export interface Learner {
@@ -99,7 +100,7 @@ function addRates(rates: Map<string, number>, core: CoreView, traffic: Traffic):
 function sumGroupRates({ rows }: PolicyRecord, byRegion: Float64Array): Map<number, number> {
   const sums = new Map<number, number>();
   for (const [region, rate] of byRegion.entries()) {
-    const { entries, branches } = rows[region]!;
+    const { entries, branches } = outlineAt(rows, region);
     const group = entries[0]?.group;
     if (rate > 0 && group !== undefined && branches === undefined)
       sums.set(group, (sums.get(group) ?? 0) + rate);

@@ -8,10 +8,11 @@
 
 import { isHidden } from "../../base/common/alias-id.ts";
 import { type Cache, createCache } from "../../base/common/cache.ts";
+import { remembered } from "../../base/common/remembered.ts";
 import { planStates } from "../../base/layout/plan.ts";
 import type { CoreView } from "../../reconciler/core/state.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
-import { listRowsInForce } from "../../steering/planning/destinations.ts";
+import { findRowsInForce } from "../../steering/planning/destinations.ts";
 import {
   listDrainedEntries,
   listLostEntries,
@@ -26,16 +27,12 @@ import { roundRate, type Traffic } from "../../steering/planning/traffic.ts";
 import { policyOfBranch } from "../../steering/resource/shares.ts";
 import { iterateSteeredNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
+import { createRegionFinder, outlineAt, planAt } from "../../steering/rules/plan-vectors.ts";
 import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 import { countryOf } from "./earlier.ts";
 import { NAMED_MAX } from "./list.ts";
 import type { DatedSymptom } from "./onsets.ts";
-import {
-  createPopFractions,
-  findRegions,
-  findTroubledRegions,
-  listRegionsMovedFrom,
-} from "./plans.ts";
+import { createPopFractions, findTroubledRegions, listRegionsMovedFrom } from "./plans.ts";
 import type { Clients } from "./schemas.ts";
 
 const POPS_MAX = 3;
@@ -89,17 +86,18 @@ const findClientsOfFailed: Finder = function* (record, pops, { planned }) {
 
     const isWorking = strengths[group]!.weight > 0;
     for (const region of regions) {
-      const isServing = record.plans[region]!.entries.some((entry) => entry.group === group);
+      const isServing = planAt(record.plans, region).entries.some((entry) => entry.group === group);
       yield [region, isWorking && isServing ? failedCount / endpoints.length : 1];
     }
   }
 };
 
 function createPlanFinder(list: (plan: RegionPlan, planned: PlannedWith) => unknown[]): Finder {
-  return ({ structure, plans }, ids, { planned }) => {
-    if (!ids.has(structure.policy.id)) return [];
-    return markFullyAffected(findRegions(plans, (plan) => list(plan, planned).length > 0));
-  };
+  const findRegions = remembered((planned: PlannedWith) =>
+    createRegionFinder((plan) => list(plan, planned).length > 0),
+  );
+  return ({ structure, plans }, ids, { planned }) =>
+    ids.has(structure.policy.id) ? markFullyAffected(findRegions(planned)(plans)) : [];
 }
 
 /**
@@ -119,11 +117,12 @@ const FINDERS: Partial<Record<Symptom["kind"], Finder>> = {
    * has its own record.
    */
   "pop-overloaded": ({ rows }, pops, { partsOf }) =>
-    rows.flatMap((row, region) =>
-      [...(row.branches ? [] : partsOf(row))].flatMap(([pop, part]) =>
+    [...rows.lineOf.keys()].flatMap((region) => {
+      const row = outlineAt(rows, region);
+      return [...(row.branches ? [] : partsOf(row))].flatMap(([pop, part]) =>
         pops.has(pop) ? [[region, part] as const] : [],
-      ),
-    ),
+      );
+    }),
   "policy-down": (record, ids) =>
     markFullyAffected(
       ids.has(record.structure.policy.id) ? findTroubledRegions(record).allDown : [],
@@ -238,7 +237,7 @@ function* sumAffectedByCountry(
 
     policies.add(policy);
     const record = records.get(policy)!;
-    const [rows, rates] = [listRowsInForce(records, record), traffic.byRegion(policy)];
+    const [rows, rates] = [findRowsInForce(records, record), traffic.byRegion(policy)];
     for (const [region, part] of affectedParts) {
       const { name, addresses = 0 } = record.structure.regions[region]!;
       const country = countries.get(countryOf(name)) ?? { rate: 0, addresses: 0, pops: new Map() };
@@ -246,7 +245,7 @@ function* sumAffectedByCountry(
       country.rate += part * (rates?.[region] ?? 0);
       country.addresses += addresses;
 
-      const row = rows[region]!;
+      const row = planAt(rows, region);
       // Large regions weigh more. The 1 gives a weight to regions whose size is unknown.
       for (const [pop, share] of row.state === planStates.ALL_DOWN ? [] : plans.partsOf(row)) {
         country.pops.set(pop, (country.pops.get(pop) ?? 0) + share * (1 + addresses));

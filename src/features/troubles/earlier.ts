@@ -8,9 +8,10 @@
 import { isHidden } from "../../base/common/alias-id.ts";
 import { stripProvider } from "../../base/common/provider-region.ts";
 import type { CoreView } from "../../reconciler/core/state.ts";
-import { listRowsInForce } from "../../steering/planning/destinations.ts";
+import { findRowsInForce } from "../../steering/planning/destinations.ts";
 import type { Traffic } from "../../steering/planning/traffic.ts";
 import { isBranch } from "../../steering/resource/shares.ts";
+import { planAt } from "../../steering/rules/plan-vectors.ts";
 import type { Rates } from "./onsets.ts";
 import { createPopFractions } from "./plans.ts";
 
@@ -80,10 +81,10 @@ function* sumRatesByPop(
     const hasSameRegions = core.policies.get(id)?.structure.regions.length === regions.length;
     if (isBranch(id) || isHidden(id) || !hasSameRegions || !traffic.ofPolicy(id)) continue;
 
-    const rows = listRowsInForce(plans.policies, record);
+    const rows = findRowsInForce(plans.policies, record);
     traffic.byRegion(id)!.forEach((rate, region) => {
       const country = countryOf(regions[region]!.name);
-      for (const [pop, part] of rate > 0 ? partsOf(rows[region]!) : []) {
+      for (const [pop, part] of rate > 0 ? partsOf(planAt(rows, region)) : []) {
         const byCountry = byPop.get(pop) ?? new Map<string, number>();
         byPop.set(pop, byCountry.set(country, (byCountry.get(country) ?? 0) + part * rate));
       }

@@ -5,6 +5,7 @@
  * others.
  */
 
+import { getOrCompute } from "../../base/common/remembered.ts";
 import { planStates } from "../../base/layout/plan.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
 import type { CoreView } from "../../reconciler/core/state.ts";
@@ -12,6 +13,12 @@ import { describeSharingMethod } from "../../steering/planning/destination-reaso
 import { createPopWeights } from "../../steering/planning/plan-weights.ts";
 import type { PolicyRecord } from "../../steering/planning/state.ts";
 import type { Line } from "../../steering/rules/lines.ts";
+import {
+  createRegionFinder,
+  outlineAt,
+  planAt,
+  type RegionPlans,
+} from "../../steering/rules/plan-vectors.ts";
 import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 
 /** The regions of one policy that are in trouble, as indices. */
@@ -24,25 +31,24 @@ export interface TroubledRegions {
 }
 
 const NO_TROUBLE: TroubledRegions = { allDown: [], lastResort: [], concerned: new Map() };
-const cache = new WeakMap<readonly RegionPlan[], TroubledRegions>();
+const cache = new WeakMap<RegionPlans, TroubledRegions>();
+const findAbnormal = createRegionFinder(({ state }) => state !== planStates.NORMAL);
 
 export function findTroubledRegions(record: PolicyRecord): TroubledRegions {
-  const { plans } = record;
-  const cached = cache.get(plans);
-  if (cached !== undefined) return cached;
-
-  const troubled = plans.every(({ state }) => state === planStates.NORMAL)
-    ? NO_TROUBLE
-    : readPlans(record);
-  cache.set(plans, troubled);
-  return troubled;
+  return getOrCompute(cache, record.plans, (plans) => {
+    const regions = findAbnormal(plans);
+    return regions.length === 0 ? NO_TROUBLE : readPlans(record, regions);
+  });
 }
 
 /**
- * Puts each region whose plan is not normal into the lists of the result. A `Line` is the row of
+ * Puts each of these regions, whose plans are not normal, into the lists of the result. A `Line` is the row of
  * the policy that applies to a region: its pools, in order.
  */
-function readPlans({ plans, structure: { lines, lineOf, groups } }: PolicyRecord): TroubledRegions {
+function readPlans(
+  { plans, structure: { lines, lineOf, groups } }: PolicyRecord,
+  regions: readonly number[],
+): TroubledRegions {
   const [allDown, lastResort] = [[] as number[], [] as number[]];
   const concerned = new Map<number, number[]>();
   /** For each plan, the result lists that its regions belong in. Most regions share their plans. */
@@ -66,23 +72,12 @@ function readPlans({ plans, structure: { lines, lineOf, groups } }: PolicyRecord
     return isLastResort(plan, line) ? [lastResort, ...groupLists] : groupLists;
   };
 
-  plans.forEach((plan, region) => {
-    if (plan.state === planStates.NORMAL) return;
+  for (const region of regions) {
+    const plan = planAt(plans, region);
     if (!listsByPlan.has(plan)) listsByPlan.set(plan, findLists(plan, lines[lineOf[region]!]!));
     for (const list of listsByPlan.get(plan)!) list.push(region);
-  });
+  }
   return { allDown, lastResort, concerned };
-}
-
-/** The regions whose plan passes the test. Most regions share their plans, and each is tested once. */
-export function findRegions(
-  plans: readonly RegionPlan[],
-  test: (plan: RegionPlan) => boolean,
-): number[] {
-  const matching = new Set([...new Set(plans)].filter(test));
-  return matching.size === 0
-    ? []
-    : [...plans.keys()].filter((region) => matching.has(plans[region]!));
 }
 
 /**
@@ -129,8 +124,8 @@ export function* listRegionsMovedFrom(
 ): Generator<readonly [region: number, part: number]> {
   // `plans` are the plans before load sharing, and `rows` those after it. `moved` is null if no
   // region was moved.
-  for (const [region, row] of moved === null ? [] : rows.entries()) {
-    const usualPlan = plans[region]!;
+  for (const region of moved === null ? [] : rows.lineOf.keys()) {
+    const [row, usualPlan] = [outlineAt(rows, region), outlineAt(plans, region)];
     if (row === usualPlan) continue;
 
     const usualPart = partsOf(usualPlan).get(pop);

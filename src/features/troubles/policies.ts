@@ -3,9 +3,10 @@
  * Lists the symptoms of steering policies from their plans in force: drained endpoints that still
  * serve, an address family that is down, and pools that are lost or skipped.
  */
+
 import { isHidden } from "../../base/common/alias-id.ts";
 import { listText } from "../../base/common/list-text.ts";
-import { getOrCompute } from "../../base/common/remembered.ts";
+import { remembered } from "../../base/common/remembered.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
 import type { CoreView } from "../../reconciler/core/state.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
@@ -22,10 +23,11 @@ import {
 } from "../../steering/planning/in-service.ts";
 import type { PlannedWith, PolicyRecord } from "../../steering/planning/state.ts";
 import { isBranch } from "../../steering/resource/shares.ts";
+import { createRegionFinder, planAt, type RegionPlans } from "../../steering/rules/plan-vectors.ts";
 import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 import { ways } from "../../steering/rules/ways.ts";
 import { NAMED_MAX } from "./list.ts";
-import { findRegions, findTroubledRegions } from "./plans.ts";
+import { findTroubledRegions } from "./plans.ts";
 
 /**
  * The regions of a policy that are served in an unusual way. The state of a plan does not show
@@ -47,36 +49,47 @@ export function* listPolicySymptoms(core: CoreView): Generator<Symptom | null> {
   // The plans may change during a pause, so this works on a snapshot.
   const { planned } = core;
   const records = [...core.policies];
-  // A cheap test that spares a healthy server the search. `thin`: a pool is below `minUpRatio`, and
-  // may be skipped. The other case is a group that has draining endpoints to serve.
-  const mayDetour =
-    hasLostPoolFamily(planned) ||
-    planned.strengths.some(({ thin, serves }) => thin || serves[ways.draining]);
+  const findDetours = createDetourFinder(planned);
   // Only the policies that some name refers to.
-  const policiesToCheck = new Set(mayDetour ? listAskedPolicies(core) : []);
-  const detoursByPlans = new Map<readonly RegionPlan[], Detours>();
+  const policiesToCheck = new Set(findDetours === null ? [] : listAskedPolicies(core));
 
   for (const [id, record] of records) {
     // A branch is part of a policy with shares. A hidden policy exists only for ALIAS records.
     if (isBranch(id) || isHidden(id)) continue;
 
-    const { plans } = record;
-    if (policiesToCheck.has(record) && !detoursByPlans.has(plans)) yield null;
-    const detours = policiesToCheck.has(record)
-      ? getOrCompute(detoursByPlans, plans, () => findDetours(plans, planned))
-      : NO_DETOURS;
+    if (policiesToCheck.has(record)) yield null;
+    const detours = policiesToCheck.has(record) ? findDetours!(record.plans) : NO_DETOURS;
     yield* describeDrained(record, detours.drained, planned);
     yield* describeLostFamily(record, detours.lacking, planned);
     yield* describeLostPools(record, detours.passing, planned);
   }
 }
 
-function findDetours(plans: readonly RegionPlan[], planned: PlannedWith): Detours {
-  return {
-    drained: findRegions(plans, (plan) => listDrainedEntries(plan, planned).length > 0),
-    passing: findRegions(plans, (plan) => listPassedPools(plan, planned).length > 0),
-    lacking: findRegions(plans, (plan) => listLostEntries(plan, planned).length > 0),
-  };
+/** Null if no plan can have a detour, which spares a healthy server the search. */
+function createDetourFinder(planned: PlannedWith): ((plans: RegionPlans) => Detours) | null {
+  const { strengths } = planned;
+  const findIf = (isPossible: boolean, test: (plan: RegionPlan) => boolean) =>
+    isPossible ? createRegionFinder(test) : null;
+  const drained = findIf(
+    strengths.some(({ serves }) => serves[ways.draining]),
+    ({ entries }) =>
+      entries.some(({ group, families }) => families & strengths[group]!.serves[ways.draining]!),
+  );
+  const passing = findIf(
+    strengths.some(({ thin }) => thin),
+    (plan) => listPassedPools(plan, planned).length > 0,
+  );
+  const lacking = findIf(
+    hasLostPoolFamily(planned),
+    (plan) => listLostEntries(plan, planned).length > 0,
+  );
+  if ((drained ?? passing ?? lacking) === null) return null;
+
+  return remembered((plans) => ({
+    drained: drained?.(plans) ?? [],
+    passing: passing?.(plans) ?? [],
+    lacking: lacking?.(plans) ?? [],
+  }));
 }
 
 function describeRegionCount({ structure }: PolicyRecord, { length }: readonly number[]): string {
@@ -85,7 +98,7 @@ function describeRegionCount({ structure }: PolicyRecord, { length }: readonly n
 }
 
 function listPlans({ plans }: PolicyRecord, regions: readonly number[]): RegionPlan[] {
-  return [...new Set(regions.map((region) => plans[region]!))];
+  return [...new Set(regions.map((region) => planAt(plans, region)))];
 }
 
 function describeDrained(
@@ -140,7 +153,7 @@ function describeLostPools(
 
   if (allDown.length > 0) {
     // `isPending`: the first lookup of the policy's endpoints has not succeeded yet.
-    const isUnknown = policy.isPending && plans[allDown[0]!]!.entries.length === 0;
+    const isUnknown = policy.isPending && planAt(plans, allDown[0]!).entries.length === 0;
     const explanation = isUnknown ? PENDING : ALL_DOWN[policy.allDown];
     return [
       {
@@ -157,7 +170,7 @@ function describeLostPools(
   if (lastResort.length === 0)
     return causes.length === 0 ? [] : [{ kind: "policy-passes-pool", subject, details: causes }];
 
-  const { pool } = groups[plans[lastResort[0]!]!.entries[0]!.group]!;
+  const { pool } = groups[planAt(plans, lastResort[0]!).entries[0]!.group]!;
   const where = describeRegionCount(record, lastResort);
   const detail =
     causes.length === 0

@@ -51,6 +51,7 @@ const lastMovements = new WeakMap<
  * is no longer steered.
  */
 export function findClientMovement(before: Outcome, after: Outcome | null): Movement | null {
+  if (before.plan === after?.plan) return null;
   const last = lastMovements.get(before);
   if (last?.after === after) return last.movement;
 
@@ -63,7 +64,9 @@ function compareOutcomes(before: Outcome, after: Outcome | null): Movement | nul
   const [old, next] = [before.spread, after?.spread ?? NOWHERE];
   // The first way in which the service gets worse, if any. Level 0 means that no endpoint is left.
   const [loss] =
-    after === null ? [{ level: 0, family: null }] : listServiceLosses(before.served, after.served);
+    after === null
+      ? [{ level: 0, family: null }]
+      : listServiceLosses(before.findServed(), after.findServed());
 
   const [losingSites, gainingSites] = [listSurplusSites(old, next), listSurplusSites(next, old)];
   // The fraction of clients that moves. The two sums differ if one side has no sites at all.

@@ -11,7 +11,7 @@
 import { planStates } from "../../base/layout/plan.ts";
 import { VERDICT_UNPROBED } from "../../steering/health/verdict.ts";
 import { createSteeringCore } from "../../steering/planning/core.ts";
-import { listRowsInForce } from "../../steering/planning/destinations.ts";
+import { findRowsInForce } from "../../steering/planning/destinations.ts";
 import { buildForcedTable } from "../../steering/planning/forced.ts";
 import { overlayForced } from "../../steering/planning/forced-verdicts.ts";
 import { markNewcomers } from "../../steering/planning/newcomers.ts";
@@ -22,6 +22,7 @@ import type { PlanSet, PolicyRecord } from "../../steering/planning/state.ts";
 import { indexEndpoints } from "../../steering/rules/endpoints.ts";
 import type { LearnedBalance } from "../../steering/rules/learned.ts";
 import type { PolicyStructure } from "../../steering/rules/lines.ts";
+import { listPlans, type RegionPlans } from "../../steering/rules/plan-vectors.ts";
 import { isScored } from "../../steering/rules/preferences.ts";
 import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 import type { Version } from "./change.ts";
@@ -34,8 +35,10 @@ export interface Outcome {
   readonly spread: Spread;
   /** The spread of the plan before load or scores move any client. */
   readonly calm: Spread;
+  /** The plan in force. A scene keeps the plans of the one before that the change does not affect. */
+  readonly plan: RegionPlan;
   /** The POPs and pools that answer, and how healthy their endpoints are. */
-  readonly served: Served;
+  findServed(): Served;
   /** True if scores such as latencies, and not load alone, make `spread` differ from `calm`. */
   readonly isScored: boolean;
 }
@@ -108,7 +111,8 @@ function createScene({ policies, planned }: PlanSet): Scene {
     return {
       spread,
       calm: planInForce === calmPlan ? spread : spreadPlan(calmPlan),
-      served: findServed(structure, calmPlan),
+      plan: planInForce,
+      findServed: () => findServed(structure, calmPlan),
       /**
        * `by` is set if another policy, to which this one refers, decides the answers of the plan.
        */
@@ -122,12 +126,10 @@ function createScene({ policies, planned }: PlanSet): Scene {
    * waste memory here. The outcome of an ALL_DOWN plan depends on the policy's `allDown`.
    */
   const sharedOutcomes = new Map<RegionPlan, Outcome>();
-  const createOutcomes = (
-    { structure, plans }: PolicyRecord,
-    plansInForce: readonly RegionPlan[],
-  ) => {
+  const createOutcomes = ({ structure, plans }: PolicyRecord, rows: RegionPlans) => {
+    const plansInForce = listPlans(rows);
     const policyOutcomes = new Map<RegionPlan, Outcome>();
-    return plans.map((plan, region) => {
+    return listPlans(plans).map((plan, region) => {
       // A plan that load or scores have changed is not cached.
       if (plansInForce[region] !== plan)
         return createOutcome(structure, plansInForce[region]!, plan);
@@ -143,7 +145,7 @@ function createScene({ policies, planned }: PlanSet): Scene {
     | undefined;
   const listOutcomes = (policy: string): readonly Outcome[] => {
     const record = policies.get(policy)!;
-    const plansInForce = listRowsInForce(policies, record);
+    const plansInForce = findRowsInForce(policies, record);
     // Consecutive policies with the same inputs get the same list.
     const inputs = [plansInForce, record.plans, record.structure.policy.allDown];
     if (!last?.inputs.every((input, i) => input === inputs[i]))

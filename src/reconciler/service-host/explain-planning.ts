@@ -32,6 +32,7 @@ import type { EndpointIndex } from "../../steering/rules/endpoints.ts";
 import { type ExplainedSite, explainSites } from "../../steering/rules/explain.ts";
 import { computeBranchParts } from "../../steering/rules/forks.ts";
 import type { PolicyStructure } from "../../steering/rules/lines.ts";
+import { findPlanAt, planAt } from "../../steering/rules/plan-vectors.ts";
 import { isScored } from "../../steering/rules/preferences.ts";
 import type { RegionBranch, RegionPlan } from "../../steering/rules/region-plan.ts";
 import type { CoreView } from "../core/state.ts";
@@ -92,7 +93,7 @@ function rankSites(core: CoreView, plannedId: string, regionName: Steering["regi
   const policyState = core.policies.get(plannedId);
   const structure = policyState?.structure;
   const region = structure?.regions.findIndex((candidate) => candidate.name === regionName) ?? -1;
-  const plan = policyState?.plans[region];
+  const plan = findPlanAt(policyState?.plans, region);
 
   const regionStructure = structure?.regions[region];
   const groupsDownHere = regionStructure && findAbsentGroups(regionStructure, strengths);
@@ -252,7 +253,7 @@ function explainBranches({ policies }: CoreView, { policy, branch }: Steering, r
       const explained = { branch: id, share, ...parts, state, why, picked: isPicked(id) };
       return [explained, ...(explained.picked ? listBranches(plan.branches) : [])];
     });
-  return listBranches(policies.get(policy)?.plans[region]?.branches);
+  return listBranches(findPlanAt(policies.get(policy)?.plans, region)?.branches);
 }
 
 /**
@@ -275,5 +276,5 @@ function explainLoadSharing(core: CoreView, id: string, region: number) {
     part,
     ...fullnessOf(group),
   }));
-  return { by: describeSharingMethod(findDecidingPolicy(plans[region]!, structure)), pops };
+  return { by: describeSharingMethod(findDecidingPolicy(planAt(plans, region), structure)), pops };
 }

@@ -7,10 +7,12 @@
  * single client may get another endpoint, but each endpoint gets the same fraction of all clients.
  * So the clients of a region are evaluated only once for each distinct plan.
  */
+
 import { getOrCompute } from "../../base/common/remembered.ts";
-import { listRowsInForce, planToKey } from "../../steering/planning/destinations.ts";
+import { findRowsInForce, planToKey } from "../../steering/planning/destinations.ts";
 import { listReferencedPolicyIds } from "../../steering/resource/chain.ts";
 import type { SteeredName } from "../../steering/resource/types.ts";
+import { listPlans, outlineAt, type RegionPlans } from "../../steering/rules/plan-vectors.ts";
 import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 import type { SampleClient } from "./samples.ts";
 import type { Trial } from "./trial.ts";
@@ -56,7 +58,7 @@ export function createSampleAsker<T>(trials: readonly Trial[]): SampleAsker<T> {
       return { cells: divideClients<T>(trials, question), byPlans: new Map() };
     });
     const plansByTrial = trials.map(({ compiled: { core } }, i) =>
-      listRowsInForce(core.policies, core.policies.get(question.names[i]!.policy)!),
+      findRowsInForce(core.policies, core.policies.get(question.names[i]!.policy)!),
     );
     const numbersByTrial = plansByTrial.map(numberPlans);
 
@@ -67,7 +69,9 @@ export function createSampleAsker<T>(trials: readonly Trial[]): SampleAsker<T> {
       const withShares: Clients[] = [];
       for (const { regions, clients, byPlans: cellResults } of cells) {
         const key = regions.map((region, i) => numbersByTrial[i]!.byRegion[region]).join();
-        if (regions.some((region, i) => plansByTrial[i]![region]?.branches))
+        if (
+          regions.some((region, i) => region >= 0 && outlineAt(plansByTrial[i]!, region).branches)
+        )
           withShares.push(clients);
         else results.push(getOrCompute(cellResults, key, () => ask(clients)));
       }
@@ -131,9 +135,9 @@ function createPlanNumberer() {
   const numberPlan = (plan: RegionPlan): number =>
     getOrCompute(byText, `${plan.failed} ${planToKey(plan)}`, () => byText.size);
 
-  return (plans: readonly RegionPlan[]) =>
+  return (plans: RegionPlans) =>
     getOrCompute(byPlanList, plans, () => {
-      const byRegion = plans.map((plan) => getOrCompute(byPlan, plan, numberPlan));
+      const byRegion = listPlans(plans).map((plan) => getOrCompute(byPlan, plan, numberPlan));
       return getOrCompute(lists, byRegion.join(), () => ({ all: lists.size, byRegion }));
     });
 }

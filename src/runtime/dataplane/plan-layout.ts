@@ -72,8 +72,6 @@ export interface PolicyRows extends RowRun {
 
 /** The one run of rows that holds all groups. */
 interface GroupRows extends RowRun {
-  /** The members and seeds as JSON, to detect that the groups are unchanged. */
-  readonly key: string;
   /** The fixed part of each group, which follows from its members and not from their weights. */
   readonly forms: readonly GroupForm[];
   /** First row of each group. */
@@ -81,7 +79,7 @@ interface GroupRows extends RowRun {
 }
 
 export const NO_LAYOUT: PlanLayout = {
-  groups: { row: 0, count: 0, key: "[]", forms: [], rows: [] },
+  groups: { row: 0, count: 0, forms: [], rows: [] },
   policies: new Map(),
   shared: null,
   tally: null,
@@ -119,7 +117,7 @@ export function allocatePlans(
     adopted?.values().some(isRowIndex) ??
     isLargeConfiguration(
       policies.filter(({ hasTurns }) => !hasTurns),
-      ({ rows }) => rows.length,
+      ({ rows }) => rows.lineOf.length,
     );
 
   const talliedPolicies: TalliedPolicy[] = [];
@@ -127,7 +125,7 @@ export function allocatePlans(
   for (const { policy: id, rows, copyOf } of policies) {
     const tallied = {
       id,
-      regions: rows.length,
+      regions: rows.lineOf.length,
       copyOf,
       number: isShared ? numbers.get(id)! : undefined,
     };
@@ -145,7 +143,7 @@ export function allocatePlans(
   // PLAN_INDEX_BASE asks for an index, and 0 for rows of its own.
   const requestRows = ({ policy, rows, hasTurns, rule }: PolicyPlans): PolicyRows => ({
     row: adopted?.get(policy) ?? (isShared && !hasTurns ? PLAN_INDEX_BASE : 0),
-    count: rows.length,
+    count: rows.lineOf.length,
     rule: findRule(rule, findPolicyTally(tally, policy)),
     tallies,
     numbers:
@@ -229,7 +227,7 @@ export function placePolicies(
   // The two counts are the words of all indices (one per policy and region), and the distinct rows.
   const shared = createSharedRows(
     allocator.plans.words,
-    countPlanRows(sharing, ({ rows }) => rows.length),
+    countPlanRows(sharing, ({ rows }) => rows.lineOf.length),
     countSharedRows(sharing),
     (count, filled) => takeRows(allocator, count, filled),
   );
@@ -240,7 +238,7 @@ export function placePolicies(
   for (const { policy, run, rows } of sharing) {
     const { count, rule, tallies, numbers } = run;
     runs.set(policy, { row: index, count, rule, tallies, numbers });
-    index += rows.length;
+    index += rows.lineOf.length;
   }
   return { ...layout, shared };
 }
@@ -313,13 +311,16 @@ function allocateGroups(
   groups: readonly GroupContent[],
   seeds: readonly number[],
 ): GroupRows | null {
-  const members = groups.map((group) =>
-    group.members.map((member) => ({ ...member, seed: (seeds[member.endpoint] ?? 0) | 0 })),
+  const forms = groups.map(({ members, seed }) =>
+    formGroup(
+      members.map(({ endpoint, weight, own, next }) => {
+        return { endpoint, weight, own, next, seed: (seeds[endpoint] ?? 0) | 0 };
+      }),
+      seed,
+    ),
   );
-  const key = JSON.stringify([members, groups.map(({ seed }) => seed)]);
-  if (key === allocator.layout.groups.key) return allocator.layout.groups;
+  if (sameValue(forms, allocator.layout.groups.forms)) return allocator.layout.groups;
 
-  const forms = members.map((groupMembers, i) => formGroup(groupMembers, groups[i]!.seed));
   const sizes = forms.map(countGroupRows);
   const count = sizes.reduce((sum, size) => sum + size, 0);
 
@@ -332,7 +333,7 @@ function allocateGroups(
   forms.forEach((form, i) => {
     shapeGroup(allocator.plans.words, rows[i]! * PLAN_ROW_WORDS, form);
   });
-  return { row, count, key, forms, rows };
+  return { row, count, forms, rows };
 }
 
 /**

@@ -28,12 +28,8 @@ import type {
   RowContent,
 } from "../../steering/planning/effect.ts";
 import { buildAnswerRule } from "../../steering/planning/plan-contents.ts";
-import {
-  createEqualPolicyFinder,
-  createRowFinder,
-  findTwinRegions,
-  type KnownRows,
-} from "./plan-index.ts";
+import { outlineAt, type RegionPlans } from "../../steering/rules/plan-vectors.ts";
+import { createRowFinder, type KnownRows } from "./plan-index.ts";
 import { countGroupRows, type PlanLayout, type PolicyRows } from "./plan-layout.ts";
 import { noteRows, type Unsaved } from "./saved/unsaved.ts";
 import { regionTally } from "./tally-layout.ts";
@@ -121,11 +117,7 @@ function writeGroup(
  * Writes the plans of one policy for `regions`, or for all regions. Returns the number of changed
  * words.
  */
-type RowWriter = (
-  run: PolicyRows,
-  rows: readonly RowContent[],
-  regions?: readonly number[],
-) => number;
+type RowWriter = (run: PolicyRows, rows: RegionPlans, regions?: readonly number[]) => number;
 
 /** `isUnread`: no reader can reach the indices yet. */
 function createRowWriter(writer: PlanWriter, isUnread = false): RowWriter {
@@ -138,10 +130,11 @@ function createRowWriter(writer: PlanWriter, isUnread = false): RowWriter {
     // Many regions have the same plan (src/steering/rules/planner.ts).
     const encode = remembered((content: RowContent) => encodeRow(layout, run, content));
     let changedWords = 0;
-    for (const region of regions ?? rows.keys()) {
+    for (const region of regions ?? rows.lineOf.keys()) {
       if (region >= run.count) continue;
       const tally = regionTally(run.tallies, run.rule.tally, region, run.count);
-      const changed = storePlan(plans.words, run.row + region, encode(rows[region]!), tally);
+      const plan = encode(outlineAt(rows, region));
+      const changed = storePlan(plans.words, run.row + region, plan, tally);
       if (changed > 0) noteRows(unsaved, run.row + region, 1);
       changedWords += changed;
     }
@@ -163,61 +156,42 @@ function createIndexWriter(
   { plans: { words }, layout, unsaved }: PlanWriter,
   isUnread: boolean,
 ): RowWriter {
-  const findFirstEqual = createEqualPolicyFinder<PolicyRows>();
+  // Copying into a typed array in shared memory is slow, because it goes word by word.
   const octets = Buffer.from(words.buffer, words.byteOffset, words.byteLength);
+  let findRows: ReturnType<typeof createRowFinder<PolicyRows>> | undefined;
 
-  /**
-   * Writes a policy's index word by word, and returns the number of changed words. `equalIndex` is
-   * the position of the index of the first policy with the same plans and rule: one already
-   * written, or this one.
-   */
-  const writeIndex = (
-    run: PolicyRows,
-    rows: readonly RowContent[],
-    regions: readonly number[] | undefined,
-    equalIndex: number,
-  ): number => {
-    const shared = layout.shared!;
-    const findSharedRow = createRowFinder(findKnownRows(shared), run, rows, (content, tally) =>
-      appendRow(words, shared, encodeRow(layout, run, content), tally),
+  return (run, plans, regions) => {
+    findRows ??= createRowFinder(findKnownRows(layout.shared!), (policy, content, tally) =>
+      appendRow(words, layout.shared!, encodeRow(layout, policy, content), tally),
     );
     const index = run.row - PLAN_INDEX_BASE;
-    // A region's twin is the first region with the same row. Twins are used only when all regions
-    // are written, in order.
-    const twins = regions === undefined ? findTwinRegions(run, rows) : null;
-
-    let isFull = false;
+    const { lineOf, positionOf, vectors } = plans;
     let changed = 0;
-    for (let i = 0; i < (regions ?? rows).length; i += 1) {
-      const region = regions?.[i] ?? i;
-      if (region >= run.count) continue;
-
-      // Once a row could not be appended, a twin's word may be out of date, so twins are no longer
-      // used.
-      const twin: number = twins === null || isFull ? region : twins[region]!;
-      // The row number is already in memory if an equal policy, or an earlier twin, was written
-      // before. Otherwise the row is looked up, or appended.
-      const isWritten = equalIndex !== index || twin < region;
-      const row: number | null = isWritten ? words[equalIndex + twin]! : findSharedRow(region);
-      isFull ||= row === null;
-      // Without a spare row the earlier plan stays, until the publisher reallocates the shared
-      // rows.
-      if (row === null || row === words[index + region]) continue;
+    const store = (region: number, row: number): void => {
+      // Without a spare row the earlier plan stays, until the publisher reallocates the shared rows.
+      if (row === 0 || region >= run.count || row === words[index + region]) return;
       words[index + region] = row;
       changed += 1;
-    }
-    return changed;
-  };
+    };
 
-  return (run, rows, regions) => {
-    const index = run.row - PLAN_INDEX_BASE;
-    const equalIndex = findFirstEqual(run, rows).row - PLAN_INDEX_BASE;
-    // The index of an equal policy is copied in one piece, if all regions are written and no reader
-    // can see the copy. Otherwise it is written word by word.
-    const changed =
-      equalIndex !== index && regions === undefined && isUnread
-        ? copyIndex(octets, equalIndex, index, Math.min(run.count, rows.length))
-        : writeIndex(run, rows, regions, equalIndex);
+    if (regions === undefined) {
+      const lists = vectors.map((_, line) => findRows!(run, plans, line));
+      // The vector of the whole map is copied in one piece, which is not atomic per word, if no
+      // reader can see it.
+      const isWhole = (rows: Int32Array) => rows.length === run.count && !rows.includes(0);
+      const widest = isUnread ? lists.findIndex(isWhole) : -1;
+      if (widest >= 0) changed += Buffer.from(lists[widest]!.buffer).copy(octets, index * 4) / 4;
+
+      vectors.forEach(({ regions: covered }, line) => {
+        if (line === widest) return;
+        const rows = lists[line]!;
+        for (let i = 0; i < covered.length; i += 1)
+          if (lineOf[covered[i]!] === line) store(covered[i]!, rows[i]!);
+      });
+    } else {
+      for (const region of regions.filter((region) => region < run.count))
+        store(region, findRows(run, plans, lineOf[region]!)[positionOf[region]!]!);
+    }
 
     // An incremental save could store the index without its new row, so the next save is a full
     // one.
@@ -226,21 +200,11 @@ function createIndexWriter(
   };
 }
 
-/**
- * Copies an index and returns the number of words. The copy is not atomic per word, so no reader
- * may use the target.
- */
-function copyIndex(octets: Buffer, from: number, to: number, count: number): number {
-  return octets.copy(octets, to * 4, from * 4, (from + count) * 4) / 4;
-}
-
 function encodeRow(layout: PlanLayout, run: PolicyRows, content: RowContent): EncodedPlan {
   // `by` is set if this region is answered with other settings than the rest of its policy.
-  const ruleOverride = content.by && buildAnswerRule(content.by, content.branches !== undefined);
-  return encodePlan(
-    { ...run.rule, ...ruleOverride },
-    resolveReferences(layout, run.numbers, content),
-  );
+  const { by, branches } = content;
+  const rule = by ? { ...run.rule, ...buildAnswerRule(by, branches !== undefined) } : run.rule;
+  return encodePlan(rule, resolveReferences(layout, run.numbers, content));
 }
 
 /**
@@ -259,7 +223,11 @@ function resolveReferences(
   }));
   if (branches !== undefined) return { ttlSecs, state, withheld, entries: [], branches };
 
-  const resolveGroup = (entry: PlanEntry): PlanEntry => ({ ...entry, group: rows[entry.group]! });
+  const resolveGroup = ({ group, families, part }: PlanEntry): PlanEntry => ({
+    group: rows[group]!,
+    families,
+    part,
+  });
   return {
     ttlSecs,
     state,

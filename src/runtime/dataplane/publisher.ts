@@ -46,6 +46,7 @@ import { restoreImage } from "../../serving/table/restore-image.ts";
 import { isRowIndex, needsRenewal } from "../../serving/table/shared-rows.ts";
 import { createImage, type TableImage } from "../../serving/table/table-image.ts";
 import type { PlansChange, PolicyPlans } from "../../steering/planning/effect.ts";
+import { outlineAt } from "../../steering/rules/plan-vectors.ts";
 import type { Memory } from "./memory.ts";
 import {
   allocatePlans,
@@ -304,7 +305,8 @@ export function adoptPlans(
   // policy with an index is safe, because shared rows are appended and never rewritten.
   const isSameKind = ({ policy, rows: contents }: PolicyPlans): boolean =>
     isRowIndex(firstRowByPolicy.get(policy)!) ||
-    contents.every(({ branches }, region) => {
+    contents.lineOf.every((_, region) => {
+      const { branches } = outlineAt(contents, region);
       const base = (firstRowByPolicy.get(policy)! + region) * PLAN_ROW_WORDS;
       return hasBranches(publisher.plans.words, base) === (branches !== undefined);
     });

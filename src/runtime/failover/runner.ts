@@ -6,6 +6,7 @@
  */
 
 import type { MessagePort } from "node:worker_threads";
+import { sameValue } from "../../base/common/same-value.ts";
 import type { ProberReport, ProbeTarget } from "../../steering/health/types.ts";
 import { stepSteering } from "../../steering/planning/core.ts";
 import type { NoteEffect } from "../../steering/planning/effect.ts";
@@ -45,15 +46,20 @@ export function createRunner(options: RunnerOptions): Runner {
   const { core, writer, post, onProbes, onWritten } = options;
   const reportHealth = createHealthReporter(options.node, core, post);
   let prober: MessagePort | null = null;
+  let sent: readonly ProbeTarget[] | null = null;
 
   const sendTargets = (targets: readonly ProbeTarget[]): void => {
     if (targets.length > 0) post({ kind: "probes" });
-    prober?.postMessage({ kind: "targets", targets });
+    // Most changes of the configuration leave the targets as they are.
+    if (prober === null || sameValue(targets, sent)) return;
+    prober.postMessage({ kind: "targets", targets });
+    sent = targets;
   };
 
   const releaseProber = (): MessagePort | null => {
     const port = prober?.off("message", onProbes) ?? null;
     prober = null;
+    sent = null;
     return port;
   };
 

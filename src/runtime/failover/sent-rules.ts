@@ -36,6 +36,7 @@ export function unpackRules(sent: SentRules, previous: DesiredState): DesiredSta
   }
 
   const { pools, ...others } = state as DesiredState;
+  if (pools === previous.pools) return { ...others, pools };
   return {
     ...others,
     pools: pools.map((pool) => reusePool(pool, findResource(previous.pools, pool.id))),

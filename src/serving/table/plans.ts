@@ -193,7 +193,8 @@ export function encodePlan(rule: Omit<PlanRule, "tally">, content: PlanContent):
   const isUnknown = rule.isPending && content.entries.length === 0;
   const allDown = isUnknown ? ALL_DOWN_SERVFAIL : rule.allDown;
 
-  const words = new Array<number>(ENTRIES).fill(0);
+  const words: number[] = [];
+  while (words.length < ENTRIES) words.push(0);
   words[TTL] = wireWord(content.ttlSecs);
   words[STATE] = content.state | stageBits(rule.stage);
   // `picker` is the way of choosing endpoints, `answers` how many are chosen, and `allDown` the
@@ -201,12 +202,15 @@ export function encodePlan(rule: Omit<PlanRule, "tally">, content: PlanContent):
   words[SETTINGS] = rule.picker | (rule.answers << 8) | (allDown << 16) | (count << 24);
   words[SETTINGS] |= (content.withheld ?? 0) << PLAN_WITHHELD_SHIFT;
 
-  const trials = (content.trials ?? []).map(
-    ({ group, families, part }) => group | (families << PLAN_ROW_BITS) | (part << PART_SHIFT),
-  );
+  for (const word of own) words.push(word);
+  for (const word of shared) words.push(word);
   // Trials follow the entries in use, and `count` leaves them out. Those that do not fit into the
   // row are dropped.
-  return words.concat(own, shared, trials).slice(0, PLAN_ROW_WORDS);
+  for (const { group, families, part } of content.trials ?? []) {
+    if (words.length < PLAN_ROW_WORDS)
+      words.push(group | (families << PLAN_ROW_BITS) | (part << PART_SHIFT));
+  }
+  return words;
 }
 
 /**

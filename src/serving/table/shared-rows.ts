@@ -49,11 +49,13 @@ export function createSharedRows(
   const indexRows = Math.ceil(cells / PLAN_ROW_WORDS);
   const spare = Math.min(SPARE_MIN + SPARE_FACTOR * plans, SPARE_MAX);
   const count = indexRows + plans + spare;
-  const row = takeRows(count, indexRows);
+  // Nothing needs clearing: a spare row is cleared when it is taken.
+  const row = takeRows(count, count);
   if (row === null) return null;
 
   const run = { row, count, header: row + indexRows };
   const base = run.header * PLAN_ROW_WORDS;
+  words.fill(0, base, base + PLAN_ROW_WORDS);
   words[base + NEXT] = run.header + 1;
   words[base + RENEW_AT] = row + count - (spare >> 1);
   words[base + END] = row + count;

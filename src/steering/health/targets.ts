@@ -81,7 +81,11 @@ interface CachedTargets {
   readonly targets: readonly ProbeTarget[];
 }
 
-const cacheByPlan = new WeakMap<TargetPlan, ReadonlyMap<string, CachedTargets>>();
+type PlanInputs = Pick<ProbedConfiguration, "pools" | "probes"> & {
+  readonly cache: ReadonlyMap<string, CachedTargets>;
+};
+
+const inputsByPlan = new WeakMap<TargetPlan, PlanInputs>();
 
 /**
  * Every target that the configuration needs. Unknown probe ids and bad addresses are passed over.
@@ -89,8 +93,10 @@ const cacheByPlan = new WeakMap<TargetPlan, ReadonlyMap<string, CachedTargets>>(
  * thousands cost little.
  */
 export function planTargets(configuration: ProbedConfiguration, before?: TargetPlan): TargetPlan {
+  const old = before && inputsByPlan.get(before);
+  if (old?.pools === configuration.pools && old.probes === configuration.probes) return before!;
+
   const probes = new Map(configuration.probes.map((probe) => [probe.id, probe]));
-  const oldCache = before && cacheByPlan.get(before);
   const cache = new Map<string, CachedTargets>();
   const byKey = new Map<string, ProbeTarget>();
   const endpoints = new Map<string, EndpointTargets>();
@@ -99,7 +105,7 @@ export function planTargets(configuration: ProbedConfiguration, before?: TargetP
     const rules = [configuration.probes, pool.probes, pool.probesUpMin];
     for (const endpoint of pool.endpoints) {
       const id = `${pool.id}/${endpoint.id}`;
-      const cached = oldCache?.get(id);
+      const cached = old?.cache.get(id);
       const isCached = cached?.endpoint === endpoint && hasSameRules(cached, rules);
       const entry = isCached ? cached : buildCacheEntry(pool, endpoint, probes, rules);
 
@@ -112,7 +118,7 @@ export function planTargets(configuration: ProbedConfiguration, before?: TargetP
   const sorted = [...byKey.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
   const targets = sorted.filter(({ probe }) => !probe.observe);
   const plan = { targets, observed: sorted.filter(({ probe }) => probe.observe), endpoints };
-  cacheByPlan.set(plan, cache);
+  inputsByPlan.set(plan, { pools: configuration.pools, probes: configuration.probes, cache });
   return plan;
 }
 

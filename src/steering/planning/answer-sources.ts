@@ -5,6 +5,7 @@
  */
 
 import { getOrCompute, indexById } from "../../base/common/remembered.ts";
+import { sameLargeValues, sameValue } from "../../base/common/same-value.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
 import type { Region } from "../geo/types.ts";
 import { planTargets, type TargetPlan } from "../health/targets.ts";
@@ -12,12 +13,12 @@ import { newTrack, type Track } from "../health/track.ts";
 import type { ProbeTarget } from "../health/types.ts";
 import { createEndpointJudge, type ForcedState, type JudgedStatus } from "../health/verdict.ts";
 import { collectPolicyReach } from "../resource/chain.ts";
-import { createPolicyFinder } from "../resource/changes.ts";
+import { createPolicyFinder, findResource } from "../resource/changes.ts";
 import { describeRules } from "../resource/equal-policies.ts";
-import type { DesiredState, Policy } from "../resource/types.ts";
+import type { DesiredState, Policy, Pool } from "../resource/types.ts";
 import { buildPolicyStructures } from "../rules/compose.ts";
 import { indexEndpoints } from "../rules/endpoints.ts";
-import { createGroups } from "../rules/groups.ts";
+import { createGroups, getOrCreateSection } from "../rules/groups.ts";
 import { createPlanner } from "../rules/planner.ts";
 import { computeGroupStrength, type Strength } from "../rules/strength.ts";
 import { buildForcedTable } from "./forced.ts";
@@ -143,6 +144,37 @@ function createLevelFinder(state: DesiredState, health: PresentHealth) {
       findFamilyServiceLevel(family, structure, planOf(region), strengths),
     );
   };
+}
+
+/**
+ * Returns `after` with the old version of each changed pool that serves as well as before at each
+ * POP, as with another weight or one more machine. No policy needs a new look for such a pool.
+ */
+export function ignoreHarmlessChanges(
+  before: DesiredState,
+  after: DesiredState,
+  health: PresentHealth,
+): DesiredState {
+  if (before.pools === after.pools) return after;
+  if (!sameLargeValues([before.pops, before.probes], [after.pops, after.probes])) return after;
+
+  const describe = (state: DesiredState, pool: Pool) => {
+    const { table, verdicts } = judgeEndpoints({ ...state, pools: [pool] }, health);
+    const sections = [false, true].map((standby) => getOrCreateSection(table, pool.id, standby, 0));
+    const groups = table.groups.map((group) => {
+      const { serves, partlyDown, thin } = computeGroupStrength(group, table.index, verdicts, 0);
+      return [group.pop?.id, group.families, serves, partlyDown, thin];
+    });
+    return [sections.map((section) => section?.whole), groups];
+  };
+  const pools = after.pools.map((pool) => {
+    const old = findResource(before.pools, pool.id);
+    if (old === undefined || old === pool) return pool;
+    return sameValue(old, pool) || sameValue(describe(before, old), describe(after, pool))
+      ? old
+      : pool;
+  });
+  return { ...after, pools };
 }
 
 /**

@@ -9,6 +9,7 @@ import { type Balance, balanceClients, balanceStepMs } from "../rules/balance.ts
 import { raiseDoubtedLoads } from "../rules/doubt.ts";
 import type { EndpointIndex } from "../rules/endpoints.ts";
 import { findBalancedId, listBalancedPolicies, mergeLines } from "../rules/merged-lines.ts";
+import { planAt } from "../rules/plan-vectors.ts";
 import { findBalancedPolicies, listSiteCandidates } from "../rules/preferences.ts";
 import { computeReliefSteps } from "../rules/relief.ts";
 import { type BalanceInput, computeRowSiteLoads, resolveRow } from "../rules/rows.ts";
@@ -110,7 +111,7 @@ export function collectBalanceInput(
   records: readonly PolicyRecord[],
   merging = balance?.rows.merging ?? null,
 ): BalanceInput {
-  const policies = merging === null ? records : listBalancedPolicies(merging, records);
+  const policies = listBalancedPolicies(merging, records);
   const { loads } = core;
   const { lastFacts: lastLoads, trends } = core.loadTable;
   const latency: BalanceInput["latency"] = (...names) =>
@@ -149,7 +150,7 @@ export function listComparedLatencies(
   const { balance } = core.planned;
   const record = core.policies.get(policy);
   if (balance === null || record === undefined) return new Map();
-  const { scorer, strategy } = record.plans[region]?.by ?? record.structure.policy;
+  const { scorer, strategy } = planAt(record.plans, region).by ?? record.structure.policy;
   if (strategy !== undefined || !LATENCY_SCORERS.has(scorer ?? "distance")) return new Map();
 
   const { rows } = balance;

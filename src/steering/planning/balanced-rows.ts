@@ -3,7 +3,7 @@
  * Applies the result of load sharing to the plans of policies. The outcome is `PolicyRecord.rows`:
  * the plans that the table gets.
  */
-import { getOrCompute } from "../../base/common/remembered.ts";
+import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import { planStates } from "../../base/layout/plan.ts";
 import { describeRules } from "../resource/equal-policies.ts";
 import { applyAbsences, findAbsentGroups, markDegraded } from "../rules/absent.ts";
@@ -17,10 +17,18 @@ import {
   replaceSkippedEntries,
   type Sharing,
 } from "../rules/overlay.ts";
+import {
+  buildVector,
+  findNextChange,
+  type PlanVector,
+  withVectors,
+} from "../rules/plan-vectors.ts";
 import type { RegionPlan } from "../rules/region-plan.ts";
 import type { Strength } from "../rules/strength.ts";
 import { ways } from "../rules/ways.ts";
 import type { PlannedWith, PolicyRecord } from "./state.ts";
+
+type Moved = NonNullable<PolicyRecord["moved"]>;
 
 /**
  * Returns a function that gives a policy's record with its rows. That returns `before` if nothing
@@ -33,10 +41,16 @@ export function createRowSharer(
   strengthsChanged = true,
 ): (record: PolicyRecord, before?: PolicyRecord) => PolicyRecord {
   const bySharing = new Map<Sharing, Map<RegionPlan, RegionPlan>>();
-  const byRules = new Map<string, Pick<PolicyRecord, "rows" | "nextChangeAt">>();
+  // Merged lines have the same moved regions, and equal policies the same plans too.
+  const findShared = remembered((_: object) => new Map<PlanVector, PlanVector>());
+  const byRules = new Map<string, PolicyRecord["rows"]>();
 
-  const sharePlan = ({ structure, plans }: PolicyRecord, region: number, sharing: Sharing) => {
-    const plan = plans[region]!;
+  const sharePlan = (
+    structure: PolicyStructure,
+    plan: RegionPlan,
+    region: number,
+    sharing: Sharing,
+  ) => {
     if (plan.state === planStates.ALL_DOWN) return plan;
 
     const { policy, regions } = structure;
@@ -57,17 +71,23 @@ export function createRowSharer(
     });
   };
 
-  const sharePlans = (record: PolicyRecord, moved: NonNullable<PolicyRecord["moved"]>) => {
-    let { nextChangeAt } = record;
-    const rows = record.plans.map((plan, region) => {
-      const sharing = moved[record.structure.lineOf[region]!]?.get(region);
-      if (sharing === undefined) return plan;
+  const sharePlans = ({ structure, plans }: PolicyRecord, moved: Moved, isMerged: boolean) => {
+    const vectors = plans.vectors.map((vector, line) => {
+      const sharings = moved[line];
+      // The clients of a line with shares are moved in its branches.
+      if (sharings === undefined || vector.fork !== undefined) return vector;
 
-      const row = sharePlan(record, region, sharing);
-      nextChangeAt = Math.min(nextChangeAt, row.nextChangeAt);
-      return row;
+      return getOrCompute(findShared(sharings), vector, () =>
+        buildVector(vector.regions, (position) => {
+          const region = vector.regions[position]!;
+          const plan = vector.plans[vector.planOf[position]!]!;
+          // Unless lines are merged, `sharings` has the regions of all lines of the policy.
+          const sharing = isMerged || plans.lineOf[region] === line ? sharings.get(region) : null;
+          return sharing ? sharePlan(structure, plan, region, sharing) : plan;
+        }),
+      );
     });
-    return { rows, nextChangeAt };
+    return withVectors(plans, vectors);
   };
 
   return (record, before) => {
@@ -80,8 +100,12 @@ export function createRowSharer(
     if (moved === null) return { ...record, rows: record.plans, moved };
 
     const { policy } = record.structure;
-    const key = balance!.rows.merging?.ids.has(policy.id) ? describeRules(policy) : policy.id;
-    return { ...record, moved, ...getOrCompute(byRules, key, () => sharePlans(record, moved)) };
+    const isMerged = balance!.rows.merging?.ids.has(policy.id) === true;
+    const rows = getOrCompute(byRules, isMerged ? describeRules(policy) : policy.id, () =>
+      sharePlans(record, moved, isMerged),
+    );
+    const nextChangeAt = Math.min(findNextChange(record.plans), findNextChange(rows));
+    return { ...record, moved, rows, nextChangeAt };
   };
 }
 

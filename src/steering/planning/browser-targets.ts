@@ -2,6 +2,7 @@
 /** Chooses the POPs that a browser should measure. */
 
 import { iterateRanks } from "../rules/lines.ts";
+import { planAt } from "../rules/plan-vectors.ts";
 import { CANDIDATES_MAX } from "../rules/preferences.ts";
 import { measureWay } from "../rules/sites.ts";
 import { mayBeFaster } from "../rules/trials.ts";
@@ -29,7 +30,7 @@ export function chooseBrowserTargets(
 ): readonly string[] {
   const { structure, rows } = core.policies.get(policy)!;
   const { groups, lines, lineOf, regions } = structure;
-  const served = groups[rows[region]!.entries[0]?.group ?? -1];
+  const served = groups[planAt(rows, region).entries[0]?.group ?? -1];
   const section = lines[lineOf[region]!]!.own.find(({ pool }) => pool === served?.pool);
   if (served === undefined || section === undefined) return [];
 

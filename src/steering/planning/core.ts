@@ -280,7 +280,11 @@ function planSaved(core: SteeringCore, now: number): ReturnType<typeof replan> |
 
   return {
     groups: planned.strengths.map(({ shares }, group) => ({ group, shares })),
-    rows: [...policies].map(([policy, { rows }]) => ({ policy, regions: [...rows.keys()], rows })),
+    rows: Array.from(policies, ([policy, { rows }]) => ({
+      policy,
+      regions: [...rows.lineOf.keys()],
+      rows,
+    })),
     notes: [],
   };
 }

@@ -10,6 +10,7 @@ import { wayOfBranch } from "../resource/shares.ts";
 import type { Policy } from "../resource/types.ts";
 import { applyAbsences, findAbsentGroups } from "../rules/absent.ts";
 import type { PolicyStructure } from "../rules/lines.ts";
+import { planAt } from "../rules/plan-vectors.ts";
 import type { RegionBranch, RegionPlan } from "../rules/region-plan.ts";
 import { describeDrainedEntries, listDrainedEntries } from "./in-service.ts";
 import { type Clause, createCause, describePassedOver } from "./passed-over.ts";
@@ -32,11 +33,11 @@ export function findReason(
   describeFull: () => readonly Clause[],
 ): Reason {
   const { regions } = structure;
-  const row = rows[region]!;
+  const row = planAt(rows, region);
   if (row.state === planStates.ALL_DOWN) return describeAllDown(structure.policy, row);
 
   const policy = row.by ?? structure.policy;
-  const isShared = row.entries !== plans[region]!.entries;
+  const isShared = row.entries !== planAt(plans, region).entries;
   // The reason "wish": a scorer, an allocator or a strategy of the operator has chosen the POPs.
   if (isShared && describeSharingMethod(policy) !== "load")
     return { why: "wish", detail: describeSharingMethod(policy) };
@@ -45,8 +46,8 @@ export function findReason(
   const absent = findAbsentGroups(regions[region]!, planned.strengths, row.despite);
   const seen = { ...planned, strengths: applyAbsences(planned.strengths, absent) };
   const passed = [
-    ...describePassedOver(structure, region, seen, plans[region]!, absent),
-    ...describeDrained(plans[region]!, planned),
+    ...describePassedOver(structure, region, seen, planAt(plans, region), absent),
+    ...describeDrained(planAt(plans, region), planned),
   ];
   const full = isShared ? describeFull() : [];
   if (full.length > 0) return joinClauses("load", [...passed, ...full]);

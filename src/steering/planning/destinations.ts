@@ -4,7 +4,7 @@
  * plans in force.
  *
  * Regions with the same POPs and the same reason are one destination, so a policy of two hundred
- * countries usually needs only a few lines. Most regions share one plan object (createPlanner), and
+ * countries usually needs only a few lines. Most regions share one plan object (planner.ts), and
  * each plan is examined once. A region's "plan" is what it gets while there is room everywhere. Its
  * "row" is what the table has: the same object, unless load or scores have moved its clients
  * (`isShared`).
@@ -13,6 +13,7 @@
 import { planStates } from "../../base/layout/plan.ts";
 import type { Region } from "../geo/types.ts";
 import { isBranch } from "../resource/shares.ts";
+import { listPlans, packPlans, planAt, type RegionPlans } from "../rules/plan-vectors.ts";
 import type { RegionPlan } from "../rules/region-plan.ts";
 import {
   describeFullPops,
@@ -88,8 +89,9 @@ export function groupRegionsByDestination(core: SteeringCore, policy: string): R
   const isFull = createIsFull(core);
   const keyByRow = new Map<RegionPlan, string>();
   const destinations = new Map<string, RegionGroups["groups"][number]>();
-  const { structure, plans } = record;
-  const rows = listRowsInForce(core.policies, record);
+  const { structure } = record;
+  const plans = listPlans(record.plans);
+  const rows = listPlans(findRowsInForce(core.policies, record));
   /**
    * By the facts that a destination follows from. Thousands of plans have only a few different
    * ones.
@@ -130,7 +132,7 @@ export function describeRegionDestination(
   record: PolicyRecord,
   region: number,
 ) {
-  const row = listRowsInForce(core.policies, record)[region]!;
+  const row = planAt(findRowsInForce(core.policies, record), region);
   return describeDestination(
     core,
     record,
@@ -162,7 +164,7 @@ function describeDestination(
   isFull: IsFull,
 ): Pick<Destination, "pops"> & Reason {
   const { policy } = record.structure;
-  const plan = record.plans[region]!;
+  const plan = planAt(record.plans, region);
   const pops = partsOf(policy, row);
   const unloadedPops = row === plan ? pops : partsOf(policy, plan);
 
@@ -195,22 +197,23 @@ export function planToKey({ state, entries, considered, gates, branches }: Regio
  * The rows of a policy, in which each branch has its own rows as its plan, and so includes what
  * load sharing has changed.
  */
-export function listRowsInForce(
+export function findRowsInForce(
   policies: ReadonlyMap<string, PolicyRecord>,
   { structure, rows }: PolicyRecord,
-): readonly RegionPlan[] {
+): RegionPlans {
   if (structure.branches === undefined) return rows;
 
   const ids = [...structure.branches.keys()];
-  const inner = new Map(ids.map((id) => [id, listRowsInForce(policies, policies.get(id)!)]));
+  const inner = new Map(ids.map((id) => [id, findRowsInForce(policies, policies.get(id)!)]));
   // Load sharing has changed no branch.
   if (ids.every((id) => inner.get(id) === policies.get(id)!.plans)) return rows;
 
-  return rows.map((row, region) => {
+  const list = listPlans(rows).map((row, region) => {
     const branches = row.branches?.map((branch) => ({
       ...branch,
-      plan: inner.get(branch.id)![region]!,
+      plan: planAt(inner.get(branch.id)!, region),
     }));
     return branches === undefined ? row : { ...row, branches };
   });
+  return packPlans(list);
 }

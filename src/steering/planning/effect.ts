@@ -7,6 +7,7 @@
 import type { ProbeTarget } from "../health/types.ts";
 import type { Policy } from "../resource/types.ts";
 import type { MemberShare } from "../rules/members.ts";
+import type { RegionPlans } from "../rules/plan-vectors.ts";
 import type { RegionBranch, RegionEntry } from "../rules/region-plan.ts";
 import type { GroupMember, PlanRule } from "../rules/row-values.ts";
 
@@ -23,11 +24,11 @@ export interface RowContent {
   readonly branches?: readonly Pick<RegionBranch, "id" | "families" | "weight">[];
 }
 
-/** The plans of one policy, by region. */
+/** The plans of one policy. */
 export interface PolicyPlans {
   readonly policy: string;
   readonly rule: Omit<PlanRule, "tally" | "stage"> & Pick<Policy, "staged">;
-  readonly rows: readonly RowContent[];
+  readonly rows: RegionPlans;
   readonly copyOf?: string;
   /** The picker `wrr` counts its turns by row, so such a policy cannot share rows. */
   readonly hasTurns?: true;
@@ -37,8 +38,8 @@ export interface PolicyPlans {
 export interface RowChange {
   readonly policy: string;
   readonly regions: readonly number[];
-  /** By region, also the unchanged ones. */
-  readonly rows: readonly RowContent[];
+  /** Also the unchanged ones. */
+  readonly rows: RegionPlans;
 }
 
 /** One group: its members, and their current weights. */

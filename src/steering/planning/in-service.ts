@@ -6,13 +6,14 @@
  */
 
 import { isHidden } from "../../base/common/alias-id.ts";
-import { remembered } from "../../base/common/remembered.ts";
+import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import { planStates } from "../../base/layout/plan.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
 import { listSteeredPolicyIds } from "../resource/steered-names.ts";
 import type { DesiredState } from "../resource/types.ts";
 import type { IndexedEndpoint } from "../rules/endpoints.ts";
 import { ALL_FAMILIES } from "../rules/overlay.ts";
+import { createRegionFinder, type PlanVector, planAt } from "../rules/plan-vectors.ts";
 import type { RegionEntry, RegionPlan } from "../rules/region-plan.ts";
 import { ways } from "../rules/ways.ts";
 import {
@@ -140,38 +141,66 @@ export function listAskedPolicies(core: Readonly<SteeringCore>): PolicyRecord[] 
   return ids.flatMap((id) => (isHidden(id) ? [] : (core.policies.get(id) ?? [])));
 }
 
-/**
- * By group: the families that it serves in any region. Plans in which all is down are counted
- * separately.
- */
-const findServingGroups = remembered((plans: readonly RegionPlan[]) => {
-  const [living, allDown] = [new Map<number, number>(), new Map<number, number>()];
-  for (const { state, entries } of new Set(plans)) {
-    const byGroup = state === planStates.ALL_DOWN ? allDown : living;
-    for (const { group, families } of entries)
-      byGroup.set(group, families | (byGroup.get(group) ?? 0));
-  }
-  return { living, allDown };
-});
-
 /** The endpoints that some client gets in any of the endpointFlags `wanted`. */
 export function listAnsweredEndpoints(
   core: Readonly<SteeringCore>,
   wanted = ALL_FAMILIES,
 ): IndexedEndpoint[] {
-  const serving = new Set<ReadonlyMap<number, number>>();
-  for (const { rows, structure } of listAskedPolicies(core)) {
-    const { living, allDown } = findServingGroups(rows);
-    serving.add(living);
-    if (structure.policy.allDown === "all") serving.add(allDown);
+  const records = listAskedPolicies(core);
+  const { groups } = core.planned;
+  let last = lastServing.get(groups);
+  if (
+    last?.records.length !== records.length ||
+    last.records.some((old, i) => old !== records[i])
+  ) {
+    last = { records, families: findServingFamilies(records, groups.length) };
+    lastServing.set(groups, last);
   }
 
-  const entries = serving
-    .values()
-    .flatMap((byGroup) =>
-      byGroup.entries().map(([group, families]) => ({ group, families: families & wanted })),
-    );
+  const entries = Array.from(last.families, (flags, group) => ({
+    group,
+    families: flags & wanted,
+  }));
   return listEndpointsOf(entries, core.planned);
+}
+
+/** The last result of `findServingFamilies`, which is needed every few seconds during a drain. */
+const lastServing = new WeakMap<object, { records: PolicyRecord[]; families: Uint8Array }>();
+
+/** By group: the families in which some client gets it. */
+function findServingFamilies(records: readonly PolicyRecord[], groupCount: number): Uint8Array {
+  const familiesByGroup = new Uint8Array(groupCount);
+  const add = (vector: PlanVector, position: number, flags: number): void => {
+    const { entries, branches } = vector.plans[vector.planOf[position]!]!;
+    if (vector.fork === undefined)
+      for (const { group, families } of entries) familiesByGroup[group]! |= families & flags;
+    vector.fork?.branches.forEach((branch, i) => {
+      add(branch, position, flags & branches![i]!.families);
+    });
+  };
+
+  // By vector and position: 1 if a policy uses it.
+  const used = new Map<PlanVector, Uint8Array>();
+  const rulesByRows = new Map(
+    records.map(({ rows, structure }) => [rows, structure.policy.allDown]),
+  );
+  for (const [{ vectors, lineOf }, allDown] of rulesByRows) {
+    vectors.forEach((vector, line) => {
+      const { regions, plans, planOf } = vector;
+      const marks = getOrCompute(used, vector, () => new Uint8Array(regions.length));
+      for (
+        let position = marks.indexOf(0);
+        position >= 0 && position < marks.length;
+        position += 1
+      ) {
+        if (marks[position] === 1 || lineOf[regions[position]!] !== line) continue;
+        marks[position] = 1;
+        if (allDown === "all" || plans[planOf[position]!]!.state !== planStates.ALL_DOWN)
+          add(vector, position, ALL_FAMILIES);
+      }
+    });
+  }
+  return familiesByGroup;
 }
 
 /** The endpoints that are down in an address family in which no other one takes their clients. */
@@ -179,8 +208,11 @@ export function listUnreplacedEndpoints(core: Readonly<SteeringCore>): IndexedEn
   const { planned } = core;
   if (!hasLostPoolFamily(planned)) return [];
 
+  const findLacking = createRegionFinder((plan) => listLostEntries(plan, planned).length > 0);
   const lists = new Set(listAskedPolicies(core).map(({ plans }) => plans));
-  const plans = new Set(lists.values().flatMap((list) => list.values()));
+  const plans = new Set(
+    lists.values().flatMap((list) => findLacking(list).map((region) => planAt(list, region))),
+  );
   const entries = plans.values().flatMap((plan) => listLostEntries(plan, planned));
   return listEndpointsOf(entries, planned);
 }

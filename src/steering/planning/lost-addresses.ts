@@ -24,6 +24,7 @@ import {
   type AddressType,
   type Answer,
   createSourceFinder,
+  ignoreHarmlessChanges,
   NO_RECORDS,
   type PresentHealth,
   type Source,
@@ -54,10 +55,11 @@ export function findLostAddresses(
   health: PresentHealth,
   others: Iterable<string> = [],
 ): readonly AddressLoss[] {
-  const { names, more } = sampleEndangeredNames(before.state, after.state);
+  const next = ignoreHarmlessChanges(before.state, after.state, health);
+  const { names, more } = sampleEndangeredNames(before.state, next);
   const [sourceBefore, sourceAfter] = [
     createSourceFinder(before.state, health),
-    createSourceFinder(after.state, health),
+    createSourceFinder(next, health),
   ];
   const [typesBefore, typesAfter] = [indexSteeredTypes(names[0]), indexSteeredTypes(names[1])];
   const owners = new Set([...typesBefore.keys(), ...typesAfter.keys(), ...others]);

@@ -6,6 +6,14 @@
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import { planStates } from "../../base/layout/plan.ts";
 import { isBranch } from "../resource/shares.ts";
+import {
+  collectRegions,
+  createRegionFinder,
+  listDifferingRegions,
+  outlineAt,
+  type PlanVector,
+  planAt,
+} from "../rules/plan-vectors.ts";
 import type { RegionPlan } from "../rules/region-plan.ts";
 import { createRowSharer } from "./balanced-rows.ts";
 import type { RowChange, TransitionNote } from "./effect.ts";
@@ -44,23 +52,26 @@ export function putRecords(
   return { rows: changes, notes };
 }
 
-/** Equal policies have the same lists of rows, which are compared once. */
+/** Each pair of vectors is compared once, and so are the rows of equal policies. */
 function createRowComparer(core: SteeringCore) {
   const reasons = new Map<string, string>();
   const explain = (plan: RegionPlan): string =>
     getOrCompute(reasons, plan.considered.join(), () => explainPlan(core, plan));
+  const compareVectors = remembered((before: PlanVector) =>
+    remembered((after: PlanVector) => listDifferingRegions(before, after, isSameRow)),
+  );
+  const finders = BY_SEVERITY.map((state) => createRegionFinder((plan) => plan.state === state));
 
   return remembered((before: Rows) =>
     remembered((after: Rows) => {
-      const regions: number[] = [];
-      let hasNewState = false;
-      after.forEach((plan, region) => {
-        const old = before[region]!;
-        if (isSameRow(old, plan)) return;
-        regions.push(region);
-        hasNewState ||= old.state !== plan.state;
-      });
-      return { regions, turn: hasNewState ? describeStateChange(explain, before, after) : null };
+      const regions = collectRegions(before, (vector, line) =>
+        compareVectors(vector)(after.vectors[line]!),
+      );
+      const hasNewState = regions.some(
+        (region) => outlineAt(before, region).state !== outlineAt(after, region).state,
+      );
+      const turn = hasNewState ? describeStateChange(explain, finders, before, after) : null;
+      return { regions, turn };
     }),
   );
 }
@@ -79,18 +90,19 @@ const BY_SEVERITY: readonly number[] = [
  */
 function describeStateChange(
   explain: (plan: RegionPlan) => string,
-  before: readonly RegionPlan[],
-  after: readonly RegionPlan[],
+  findersBySeverity: readonly ((rows: Rows) => readonly number[])[],
+  before: Rows,
+  after: Rows,
 ): StateChange | null {
-  const worstOf = (rows: readonly RegionPlan[]): number =>
-    rows.reduce((worst, { state }) => Math.max(worst, BY_SEVERITY.indexOf(state)), 0);
+  const worstOf = (rows: Rows): number =>
+    findersBySeverity.findLastIndex((find, i) => i === 0 || find(rows).length > 0);
   const [old, worst] = [worstOf(before), worstOf(after)];
   if (old === worst) return null;
 
   const [from, to] = [stateText(BY_SEVERITY[old]!), stateText(BY_SEVERITY[worst]!)];
-  const rows = after.filter(({ state }) => state === BY_SEVERITY[worst]);
-  const where = worst === 0 ? "" : `${rows.length} of ${after.length} regions: `;
-  return { from, to, reason: where + explain(rows[0]!) };
+  const regions = worst === 0 ? [0] : findersBySeverity[worst]!(after);
+  const where = worst === 0 ? "" : `${regions.length} of ${after.lineOf.length} regions: `;
+  return { from, to, reason: where + explain(planAt(after, regions[0]!)) };
 }
 
 /** The most endpoints that a reason names. */

@@ -5,7 +5,6 @@
  */
 import { hashText, mixHash } from "../../base/common/hash.ts";
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
-import { sameValue } from "../../base/common/same-value.ts";
 import { plainId } from "../../base/common/staged-id.ts";
 import { allDownRules, MACHINES_SHIFT, pickers } from "../../base/layout/plan.ts";
 import { MACHINES_DEFAULT } from "../resource/shares.ts";
@@ -93,28 +92,21 @@ const findPolicyPlans = remembered(({ structure, rows }: PolicyRecord): PolicyPl
   return { policy, rule, rows, ...(copyOf && { copyOf }), ...(hasTurns && { hasTurns }) };
 });
 
-/** Whether both rows would be written identically into plan memory. */
-export function isSameRow(a: RowContent, b: RowContent): boolean {
-  if (a === b) return true;
-  if (a.ttlSecs !== b.ttlSecs || a.state !== b.state) return false;
-  if ((a.withheld ?? 0) !== (b.withheld ?? 0)) return false;
-  if (a.by !== b.by && !picksAlike(a.by, b.by)) return false;
+/** A text that is equal for rows that would be written identically into plan memory. */
+export const describeRow = remembered((row: RowContent): string => {
+  const { ttlSecs, state, withheld = 0, by, branches, entries, trials = [] } = row;
+  const parts: (string | number | undefined)[] = [ttlSecs, state, withheld];
+  if (by !== undefined) parts.push(by.picker, by.answers, by.machines);
 
-  if (a.branches?.length !== b.branches?.length) return false;
-  if (a.branches !== undefined) {
-    return a.branches.every(({ id, weight, families }, i) => {
-      const other = b.branches![i]!;
-      return weight === other.weight && families === other.families && id === other.id;
-    });
+  if (branches !== undefined) {
+    for (const { id, weight, families } of branches) parts.push(`/${id}`, weight, families);
+  } else {
+    for (const { group, families, part } of entries) parts.push(group, families, part);
+    for (const { group, families, part } of trials) parts.push("trial", group, families, part);
   }
+  return parts.join();
+});
 
-  if (a.entries.length !== b.entries.length || !sameValue(a.trials, b.trials)) return false;
-  return a.entries.every(({ group, families, part }, i) => {
-    const other = b.entries[i]!;
-    return group === other.group && families === other.families && part === other.part;
-  });
-}
-
-function picksAlike(a: Policy | undefined, b: Policy | undefined): boolean {
-  return a?.picker === b?.picker && a?.answers === b?.answers && a?.machines === b?.machines;
+export function isSameRow(a: RowContent, b: RowContent): boolean {
+  return a === b || describeRow(a) === describeRow(b);
 }

@@ -7,13 +7,12 @@
  * the previous result. So a lost message delays a change by one tick, and never leaves a wrong plan.
  */
 
-import { sameValue } from "../../base/common/same-value.ts";
 import type { Region } from "../geo/types.ts";
 import { type EndpointVerdict, VERDICT_UNPROBED } from "../health/verdict.ts";
 import type { Policy } from "../resource/types.ts";
-import { createGroups, type Group } from "../rules/groups.ts";
+import { classifyChange } from "../rules/planner.ts";
 import { computeReliefSteps } from "../rules/relief.ts";
-import { computeGroupStrength, type Strength } from "../rules/strength.ts";
+import type { Strength } from "../rules/strength.ts";
 import {
   findSharedRelief,
   isBalanceCurrent,
@@ -26,12 +25,7 @@ import type { GroupChange, RowChange, TransitionNote } from "./effect.ts";
 import { followOtherFamily } from "./families.ts";
 import { isFirstRound } from "./judge.ts";
 import { putRecords } from "./plan-changes.ts";
-import {
-  classifyChange,
-  compareGroups,
-  createRecordUpdater,
-  matchRecords,
-} from "./plan-records.ts";
+import { buildGroups, compareGroups, createRecordUpdater, matchRecords } from "./plan-records.ts";
 import {
   type Judged,
   type PlanSet,
@@ -39,6 +33,7 @@ import {
   type SteeringCore,
   servingConfiguration,
 } from "./state.ts";
+import { reviseStrengths } from "./strengths.ts";
 
 /**
  * The verdicts that plans use. An unprobed family follows the other one, and in the first round
@@ -72,8 +67,7 @@ export function planAll(
   { desired, endpoints, verdicts: judged }: Judged = core,
   regionsOf: (map: string) => readonly Region[] = (map) => core.mapFacts.get(map)!.regions,
 ): PlanSet {
-  const table = createGroups(endpoints);
-  const matches = matchRecords(core.policies, desired.policies, regionsOf, table);
+  const table = buildGroups(desired.policies, endpoints);
   const { groups } = table;
 
   const verdicts = settledVerdicts(core, endpoints, judged, now);
@@ -85,9 +79,7 @@ export function planAll(
       ? null
       : (findSharedRelief(core, endpoints) ??
         computeReliefSteps(groups, endpoints, core.loads, null, silent));
-  const strengths = groups.map((group) =>
-    computeGroupStrength(group, endpoints, verdicts, now, relief),
-  );
+  const strengths = reviseStrengths(core.planned, { endpoints, groups, verdicts, relief }, now);
 
   const { overloadedSince } = core;
   const state = { relief, balance: null, overloadedSince };
@@ -95,21 +87,17 @@ export function planAll(
 
   const changed = compareGroups(core.planned, planned);
   const update = createRecordUpdater(planned, changed, now);
-  const hasSameGroups = changed !== null && sameValue(core.planned.groups, groups);
-  // `before` is the record in force of a policy with unchanged rules. It keeps its structure if the
-  // groups are the same too; otherwise it takes that of `model`.
-  const existing = matches.map(({ policy, model, before }) => {
-    if (before === undefined) return null;
-    return update(hasSameGroups ? before.structure : { ...model, policy }, before);
-  });
+  const inForce = changed === null ? new Map() : core.policies;
+  const matches = matchRecords(inForce, desired.policies, regionsOf, table);
+  const existing = matches.map(({ structure, before }) => before && update(structure, before));
   // New policies come last, so that they find the plans of all others.
-  const records = existing.map((record, i) => record ?? update(matches[i]!.model));
+  const records = existing.map((record, i) => record ?? update(matches[i]!.structure));
 
   const balanced = { ...planned, balance: updateBalance(core, planned, records, now) };
   const policies = new Map<string, PolicyRecord>();
   const hasNewStrengths = false;
   const shareRows = createRowSharer(balanced, now, hasNewStrengths);
-  matches.forEach(({ policy, before }, i) => {
+  matches.forEach(({ structure: { policy }, before }, i) => {
     const record = records[i]!;
     policies.set(policy.id, shareRows(record, record === before ? before : undefined));
   });
@@ -132,28 +120,6 @@ function plannedVerdicts(core: SteeringCore): readonly EndpointVerdict[] {
   });
 }
 
-function sameVerdict(a: EndpointVerdict | undefined, b: EndpointVerdict): boolean {
-  if (a === b) return true;
-  return (
-    a !== undefined &&
-    a.status === b.status &&
-    a.v4 === b.v4 &&
-    a.v6 === b.v6 &&
-    a.phase === b.phase &&
-    a.isNew === b.isNew &&
-    a.suspect === b.suspect &&
-    a.lingers === b.lingers &&
-    a.returnMs === b.returnMs &&
-    a.upSince === b.upSince &&
-    a.endsAt === b.endsAt &&
-    sameValue(a.leaving, b.leaving) &&
-    a.recoveredAt === b.recoveredAt &&
-    a.returnedAt === b.returnedAt &&
-    a.forced?.state === b.forced?.state &&
-    sameValue(a.downFor, b.downFor)
-  );
-}
-
 /**
  * Brings the strengths up to date. Returns the groups whose members have other weights or families
  * now, and (`changed`) by group the bits of `classifyChange`.
@@ -164,25 +130,15 @@ function updateStrengths(
 ): { readonly groups: readonly GroupChange[]; readonly changed: Uint8Array } {
   const { endpoints, groups, strengths: before } = core.planned;
   const verdicts = settledVerdicts(core, endpoints, plannedVerdicts(core), now);
-  const hasNewVerdict = (i: number): boolean =>
-    !sameVerdict(core.planned.verdicts[i], verdicts[i]!);
   const relief = updateRelief(core, now);
-  const hasNewRelief = (i: number): boolean => relief?.[i] !== core.planned.relief?.[i];
-  const hasSameFacts = verdicts === core.planned.verdicts && relief === core.planned.relief;
-  const isDue = (group: Group, strength: Strength): boolean =>
-    strength.nextStepAt <= now ||
-    (!hasSameFacts &&
-      group.endpoints.some((endpoint) => hasNewVerdict(endpoint) || hasNewRelief(endpoint)));
+  const strengths = reviseStrengths(core.planned, { endpoints, groups, verdicts, relief }, now);
 
   const changed = new Uint8Array(groups.length);
   const changes: GroupChange[] = [];
-  const strengths = groups.map((group, i) => {
-    const old = before[i]!;
-    if (!isDue(group, old)) return old;
-    const next = computeGroupStrength(group, endpoints, verdicts, now, relief);
-    changed[i] = classifyChange(old, next);
-    if (!sameShares(old, next)) changes.push({ group: i, shares: next.shares });
-    return next;
+  strengths.forEach((next, group) => {
+    if (next === before[group]) return;
+    changed[group] = classifyChange(before[group]!, next);
+    if (!sameShares(before[group]!, next)) changes.push({ group, shares: next.shares });
   });
 
   const isSame = changed.every((change) => change === 0);

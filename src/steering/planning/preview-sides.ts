@@ -4,13 +4,21 @@
  * region get before and after a command.
  */
 
-import { getOrCompute } from "../../base/common/remembered.ts";
+import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { SHARED_DENIAL } from "../../base/common/scope-text.ts";
-import type { EndpointIndex } from "../rules/endpoints.ts";
-import { createPlanners } from "../rules/planner.ts";
+import {
+  collectRegions,
+  listDifferingRegions,
+  type PlanVector,
+  planAt,
+  type RegionPlans,
+} from "../rules/plan-vectors.ts";
+import { compareStrengths } from "../rules/planner.ts";
 import type { RegionPlan } from "../rules/region-plan.ts";
 import type { Strength } from "../rules/strength.ts";
+import { isSameRow } from "./plan-contents.ts";
+import { createRecordUpdater } from "./plan-records.ts";
 import {
   createServedFinder,
   type Loss,
@@ -18,7 +26,7 @@ import {
   type Served,
   serviceLevels,
 } from "./served.ts";
-import type { PolicyRecord } from "./state.ts";
+import type { PlannedWith, PolicyRecord } from "./state.ts";
 
 export interface Preview {
   /** By policy, the largest move first. */
@@ -46,8 +54,6 @@ export interface Preview {
   readonly warnings?: readonly string[];
 }
 
-export type PlanFilter = (plan: RegionPlan) => boolean;
-
 /**
  * By `serviceLevels`: what is left for clients who lose. The words fit both a prediction and a
  * completed change.
@@ -57,45 +63,52 @@ const LEFT_WORDS = ["no endpoint", "only endpoints that are down", "only drainin
 const DRAIN_ADVICE =
   "To avoid that, use a drain: drained endpoints stay in the answers if no others are left";
 
-/** One side of the comparison: what the clients of each region of a policy get. */
-export type Side = (structure: PolicyRecord["structure"]) => (region: number) => Served;
+/** One side of the comparison: the plans of each policy, and what their clients get. */
+export interface Side {
+  findPlans(record: PolicyRecord): RegionPlans;
+  findServed(structure: PolicyRecord["structure"], plan: RegionPlan): Served;
+}
 
-/** What clients get with these strengths. */
+/** What clients get with these strengths. It keeps the plans in force that they do not affect. */
 export function createSide(
-  index: EndpointIndex,
+  planned: PlannedWith,
   strengths: readonly Strength[],
   now: number,
 ): Side {
-  const createPlanner = createPlanners(strengths, now);
-  const findServed = createServedFinder(index, strengths);
-  const byPlan = new WeakMap<RegionPlan, Served>();
-
-  return (structure) => {
-    let planOf: ReturnType<typeof createPlanner> | undefined;
-    const describe = (plan: RegionPlan): Served => findServed(structure, plan);
-    return (region) => {
-      planOf ??= createPlanner(structure);
-      return getOrCompute(byPlan, planOf(region), describe);
-    };
+  const changed = compareStrengths(planned.strengths, strengths);
+  const update = createRecordUpdater({ ...planned, strengths }, changed, now);
+  const findServed = createServedFinder(planned.endpoints, strengths);
+  const byPlan = new Map<RegionPlan, Served>();
+  return {
+    findPlans: (record) => update(record.structure, record).plans,
+    findServed: (structure, plan) => getOrCompute(byPlan, plan, () => findServed(structure, plan)),
   };
 }
+
+/** The regions in which two vectors of a line may serve otherwise. */
+const compareVectors: (a: PlanVector) => (b: PlanVector) => readonly number[] = remembered(
+  (a: PlanVector) =>
+    remembered((b: PlanVector): readonly number[] => {
+      if (a.fork === undefined) return listDifferingRegions(a, b, () => false);
+      const inner = a.fork.branches.flatMap((branch, i) =>
+        compareVectors(branch)(b.fork!.branches[i]!),
+      );
+      return [...new Set([...listDifferingRegions(a, b, isSameRow), ...inner])];
+    }),
+);
 
 /**
  * Compares the sides for one policy. Returns the moves of its regions, and what is left for the
  * clients who lose.
  */
-export function compareSides(
-  { structure, plans }: PolicyRecord,
-  sides: readonly Side[],
-  mayDiffer: PlanFilter,
-) {
+export function compareSides(record: PolicyRecord, [before, after]: readonly Side[]) {
+  const { structure } = record;
   const moves = new Map<string, Omit<Preview["moves"][number], "policy"> & { regions: string[] }>();
   /** The regions that lose, by the words for what is left to them. */
   const losersByWords = new Map<string, number[]>();
   // The keys of `losersByWords` that mean an empty answer.
   const denials = new Set<string>();
 
-  const [servedBefore, servedAfter] = sides.map((side) => side(structure));
   // Caches `regionsOf`, by the old and the new result.
   const regionsByChange = new Map<Served, Map<Served, string[] | null>>();
   /**
@@ -111,11 +124,14 @@ export function compareSides(
     return move.regions;
   };
 
-  structure.regions.forEach(({ name }, region) => {
-    if (!mayDiffer(plans[region]!)) return;
-
-    const [old, next] = [servedBefore!(region), servedAfter!(region)];
-    if (sameValue(old, next)) return;
+  const [oldPlans, newPlans] = [before!.findPlans(record), after!.findPlans(record)];
+  const differing = collectRegions(oldPlans, (vector, line) =>
+    compareVectors(vector)(newPlans.vectors[line]!),
+  );
+  for (const region of differing) {
+    const old = before!.findServed(structure, planAt(oldPlans, region));
+    const next = after!.findServed(structure, planAt(newPlans, region));
+    if (sameValue(old, next)) continue;
 
     for (const loss of listServiceLosses(old, next)) {
       const words = describeRemainder(loss);
@@ -128,8 +144,8 @@ export function compareSides(
     const byNext = regionsByChange.get(old) ?? new Map<Served, string[] | null>();
     regionsByChange.set(old, byNext);
     if (!byNext.has(next)) byNext.set(next, regionsOf(old, next));
-    byNext.get(next)?.push(name);
-  });
+    byNext.get(next)?.push(structure.regions[region]!.name);
+  }
 
   const sorted = [...moves.values()].sort((a, b) => b.regions.length - a.regions.length);
   const losses = [...losersByWords].map(([words, losing]) => {

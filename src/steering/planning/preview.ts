@@ -13,30 +13,23 @@
 
 import { isHidden } from "../../base/common/alias-id.ts";
 import { getOrCompute, indexById } from "../../base/common/remembered.ts";
-import { sameValue } from "../../base/common/same-value.ts";
 import type { EndpointVerdict, ForcedState } from "../health/verdict.ts";
 import { collectPolicyReach, findInnerPolicies } from "../resource/chain.ts";
 import { describeRules } from "../resource/equal-policies.ts";
 import { isBranch } from "../resource/shares.ts";
 import type { EndpointIndex } from "../rules/endpoints.ts";
 import { exportLearnedBalance } from "../rules/learned.ts";
+import { listPlans, packPlans } from "../rules/plan-vectors.ts";
 import { isScored } from "../rules/preferences.ts";
-import { computeGroupStrength, type Strength } from "../rules/strength.ts";
+import type { Strength } from "../rules/strength.ts";
 import { applyPoolDelays, type Delays } from "./delays.ts";
-import { listRowsInForce } from "./destinations.ts";
+import { findRowsInForce } from "./destinations.ts";
 import { buildForcedTable, type ForcedTable } from "./forced.ts";
 import { overlayForced } from "./forced-verdicts.ts";
 import { warnOfDeadDestinations, warnOfThinPools } from "./move-warnings.ts";
 import { markNewcomers } from "./newcomers.ts";
 import { planAll } from "./plan.ts";
-import { classifyChange } from "./plan-records.ts";
-import {
-  compareSides,
-  createSide,
-  type PlanFilter,
-  type Preview,
-  type Side,
-} from "./preview-sides.ts";
+import { compareSides, createSide, type Preview, type Side } from "./preview-sides.ts";
 import { createServedFinder } from "./served.ts";
 import {
   type PlannedWith,
@@ -44,6 +37,7 @@ import {
   type SteeringCore,
   servingConfiguration,
 } from "./state.ts";
+import { reviseStrengths } from "./strengths.ts";
 
 /**
  * Predicts what would change if commands had forced the states `forced`, and the endpoints had the
@@ -75,8 +69,11 @@ export function previewForced(
 
   // For `popsOutMax`, drains by agents do not count.
   const createIsOut = (states: readonly ForcedState[]): IsOut => {
-    const verdicts = verdictsWith(buildForcedTable(desired, states), delaysNow);
-    return (endpoint) => ["down", "draining"].includes(verdicts[endpoint]!.status);
+    let verdicts: readonly EndpointVerdict[] | undefined;
+    return (endpoint) => {
+      verdicts ??= verdictsWith(buildForcedTable(desired, states), delaysNow);
+      return ["down", "draining"].includes(verdicts[endpoint]!.status);
+    };
   };
   const [outBefore, outAfter] = [createIsOut(core.forced), createIsOut(forced)];
 
@@ -106,10 +103,7 @@ function comparePolicies(
 ) {
   // A policy that others refer to is covered by those.
   const inner = findInnerPolicies(servingConfiguration(core).desired);
-  const sides = strengthsBySide.map((strengths) =>
-    createSide(core.planned.endpoints, strengths, now),
-  );
-  const mayDiffer = createPlanFilter(core.planned.strengths, strengthsBySide);
+  const sides = strengthsBySide.map((strengths) => createSide(core.planned, strengths, now));
   const scoredMoves = compareScored(core, verdictsBySide, now);
 
   const byRules = new Map<string, ReturnType<typeof compareSides>>();
@@ -117,9 +111,7 @@ function comparePolicies(
     if (inner.has(policy) || isBranch(policy) || isHidden(policy)) return [];
 
     const rules = describeRules(record.structure.policy);
-    const { losses, moves } = getOrCompute(byRules, rules, () =>
-      compareSides(record, sides, mayDiffer),
-    );
+    const { losses, moves } = getOrCompute(byRules, rules, () => compareSides(record, sides));
     return { policy, losses, moves: scoredMoves.get(rules) ?? moves };
   });
 }
@@ -151,29 +143,6 @@ function checkPopsOutMax(
   });
 }
 
-/**
- * Returns a predicate for the plans in force that depend on a group which differs on either side.
- * Only those regions are planned.
- */
-function createPlanFilter(
-  inForce: readonly Strength[],
-  sides: readonly (readonly Strength[])[],
-): PlanFilter {
-  const markGroups = (differs: (old: Strength, next: Strength) => boolean) =>
-    inForce.map((old, group) => sides.some((side) => differs(old, side[group]!)));
-  const isChanged = markGroups((old, next) => !sameValue(old, next));
-  // `classifyChange(old, old)` is the result for a group that serves the same families as before.
-  const servesOtherwise = markGroups(
-    (old, next) => classifyChange(old, next) !== classifyChange(old, old),
-  );
-
-  return ({ considered, gates }) => {
-    for (const group of considered) if (isChanged[group]) return true;
-    for (const group of gates) if (servesOtherwise[group]) return true;
-    return false;
-  };
-}
-
 /** POPs at which nothing of these pools is in service. */
 function listPopsOut(
   { endpoints }: EndpointIndex,
@@ -198,14 +167,20 @@ function computeSettledStrengths(
 ): readonly Strength[] {
   // The groups in force may be numbered by another index of endpoints than `verdicts`, so they are
   // matched by id. A removed endpoint keeps its last verdict.
-  const facts = planned.endpoints.endpoints.map(
-    ({ id }, i) => verdicts[endpoints.at.get(id) ?? -1] ?? settleVerdict(planned.verdicts[i]!),
-  );
-  return planned.groups.map((group) => computeGroupStrength(group, planned.endpoints, facts, now));
+  const facts =
+    endpoints === planned.endpoints
+      ? verdicts
+      : planned.endpoints.endpoints.map(
+          ({ id }, i) =>
+            verdicts[endpoints.at.get(id) ?? -1] ?? settleVerdict(planned.verdicts[i]!),
+        );
+  return reviseStrengths(planned, { ...planned, verdicts: facts, relief: null }, now);
 }
 
 /** The verdict as it will be when its slow start is over. */
 export function settleVerdict(verdict: EndpointVerdict): EndpointVerdict {
+  if (verdict.recoveredAt === null && verdict.returnedAt === null && !verdict.suspect)
+    return verdict;
   return { ...verdict, recoveredAt: null, returnedAt: null, suspect: false };
 }
 
@@ -243,17 +218,15 @@ function compareScored(
   const sides = versions.map((verdicts): Side => {
     const { policies, planned } = planAll(forkBalance(core), now, { ...core, desired, verdicts });
     const findServed = createServedFinder(planned.endpoints, planned.strengths);
-    return ({ policy }) => {
-      const record = policies.get(policy.id)!;
-      const rows = listRowsInForce(policies, record);
-      return (region) => findServed(record.structure, rows[region]!);
+    return {
+      // Packed, so that both sides have the same vectors, whatever load sharing has done.
+      findPlans: ({ structure }) =>
+        packPlans(listPlans(findRowsInForce(policies, policies.get(structure.policy.id)!))),
+      findServed: ({ policy }, plan) => findServed(policies.get(policy.id)!.structure, plan),
     };
   });
   return new Map(
-    Array.from(examples, ([rules, record]) => [
-      rules,
-      compareSides(record, sides, () => true).moves,
-    ]),
+    Array.from(examples, ([rules, record]) => [rules, compareSides(record, sides).moves]),
   );
 }
 

@@ -14,6 +14,7 @@
  * The pickers `all` and `independent` are not compared: only the first endpoint of an answer is
  * counted, and there it does not depend on weights.
  */
+
 import { getOrCompute } from "../../base/common/remembered.ts";
 import { runStart } from "../../base/common/runs.ts";
 import { sameValue } from "../../base/common/same-value.ts";
@@ -21,8 +22,9 @@ import { planStates } from "../../base/layout/plan.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
 import { isBranch, policyOfBranch } from "../resource/shares.ts";
 import type { Policy } from "../resource/types.ts";
+import { planAt, type RegionPlans } from "../rules/plan-vectors.ts";
 import type { RegionPlan } from "../rules/region-plan.ts";
-import { listRowsInForce } from "./destinations.ts";
+import { findRowsInForce } from "./destinations.ts";
 import { createPopWeights } from "./plan-weights.ts";
 import type { PolicyRecord, SteeringCore } from "./state.ts";
 
@@ -107,13 +109,13 @@ export function watchShares(
     const old = watch.get(policy);
     const hasSamePops = old !== undefined && sameValue(old.pops, pops);
     const hasSameCells = hasSamePops && old.cells.length === counts.length;
-    const rows = record === undefined ? [] : listRowsInForce(core.policies, record);
+    const rows = record && findRowsInForce(core.policies, record);
     // The usual case: nothing has changed since the last step.
     if (hasSameCells && old.rows === rows && old.strengths === strengths) {
       addAnswers(old, counts);
       return;
     }
-    if (record === undefined || pickersOf(record).some(isUnweighted)) {
+    if (rows === undefined || pickersOf(record!).some(isUnweighted)) {
       watch.delete(policy);
       return;
     }
@@ -237,16 +239,16 @@ function createExpectedShares(
 
 /** For each of the `parts` runs of regions: the shares that all its regions have, or null. */
 function listExpectedShares(
-  rows: readonly RegionPlan[],
+  rows: RegionPlans,
   parts: number,
   sharesOf: ExpectedShares,
 ): Watched["wanted"] {
   return Array.from({ length: parts }, (_, part) => {
-    const end = runStart(part + 1, rows.length, parts);
-    const first = runStart(part, rows.length, parts);
-    const shares = sharesOf(rows[first]!);
+    const end = runStart(part + 1, rows.lineOf.length, parts);
+    const first = runStart(part, rows.lineOf.length, parts);
+    const shares = sharesOf(planAt(rows, first));
     for (let i = first + 1; i < end; i += 1) {
-      if (rows[i] !== rows[i - 1] && !isEqual(sharesOf(rows[i]!), shares)) return null;
+      if (!isEqual(sharesOf(planAt(rows, i)), shares)) return null;
     }
     return shares;
   });

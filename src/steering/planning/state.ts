@@ -22,7 +22,7 @@ import type { Group } from "../rules/groups.ts";
 import type { LearnedBalance } from "../rules/learned.ts";
 import type { PolicyStructure } from "../rules/lines.ts";
 import type { Sharing } from "../rules/overlay.ts";
-import type { RegionPlan } from "../rules/region-plan.ts";
+import type { RegionPlans } from "../rules/plan-vectors.ts";
 import { type BalanceInput } from "../rules/rows.ts";
 import type { Strength } from "../rules/strength.ts";
 import type { LoadTable } from "./loads.ts";
@@ -31,13 +31,10 @@ import type { Unreached } from "./unreached.ts";
 /** One policy with the rows that are in force. */
 export interface PolicyRecord {
   readonly structure: PolicyStructure;
-  /** By region: its plan before load sharing. */
-  readonly plans: readonly RegionPlan[];
-  /**
-   * By region: the plan that the table has. It is the object of `plans`, unless load or scores have
-   * moved clients.
-   */
-  readonly rows: readonly RegionPlan[];
+  /** The plans before load sharing. */
+  readonly plans: RegionPlans;
+  /** The plans that the table has. Each is that of `plans`, unless load or scores have moved clients. */
+  readonly rows: RegionPlans;
   /** By line and region: how the moved regions are shared. Null if there are none. */
   readonly moved: readonly (ReadonlyMap<number, Sharing> | undefined)[] | null;
   /** When time alone changes a row. Infinity if it never does. */

@@ -6,9 +6,11 @@
  * The order is that of the table: `pool/endpoint` sorted by UTF-16 code units, whatever the order
  * of the pools, so that an endpoint's index is the same on every node (`Steering.endpoints`).
  */
+
 import { isHidden } from "../../base/common/alias-id.ts";
 import { assert } from "../../base/common/assert.ts";
 import { hashLabel, NAME_HASH_ROOT } from "../../base/common/hash.ts";
+import { getOrCompute, indexById, remembered } from "../../base/common/remembered.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
 import type { DelayRule } from "../health/delay.ts";
 import type { DesiredState, Endpoint, Pool, Pop } from "../resource/types.ts";
@@ -61,19 +63,33 @@ export interface EndpointIndex {
   readonly pops: readonly Pop[];
 }
 
-export function indexEndpoints(state: Pick<DesiredState, "pools" | "pops">): EndpointIndex {
-  const byId = new Map(state.pops.map((pop) => [pop.id, pop]));
-  const endpoints: IndexedEndpoint[] = [];
-  for (const pool of state.pools) {
-    for (const endpoint of pool.endpoints) {
-      const pop = byId.get(endpoint.pop);
-      assert(pop !== undefined, `endpoint ${pool.id}/${endpoint.id} has no POP`);
-      endpoints.push({ id: `${pool.id}/${endpoint.id}`, pool: pool.id, pop, endpoint });
-    }
-  }
+/** Cached, so that all that follows from an index survives a change of policies. */
+export function indexEndpoints({
+  pools,
+  pops,
+}: Pick<DesiredState, "pools" | "pops">): EndpointIndex {
+  return getOrCompute(findIndices(pools), pops, () => buildIndex({ pools, pops }));
+}
+
+const findIndices = remembered((_: readonly Pool[]) => new WeakMap<object, EndpointIndex>());
+
+/** Returns a function that lists the endpoints of a pool. It is cached, since most changes touch one pool. */
+const createEndpointLister = remembered((pops: readonly Pop[]) =>
+  remembered((pool: Pool) =>
+    pool.endpoints.map((endpoint): IndexedEndpoint => {
+      const pop = indexById(pops).get(endpoint.pop);
+      assert(pop !== undefined, "an endpoint has a POP");
+      return { id: `${pool.id}/${endpoint.id}`, pool: pool.id, pop, endpoint };
+    }),
+  ),
+);
+
+function buildIndex(state: Pick<DesiredState, "pools" | "pops">): EndpointIndex {
+  const endpoints = state.pools.flatMap((pool) => createEndpointLister(state.pops)(pool));
   endpoints.sort((a, b) => (a.id < b.id ? -1 : 1));
 
-  const at = new Map(endpoints.map((entry, index) => [entry.id, index]));
+  const at = new Map<string, number>();
+  for (let index = 0; index < endpoints.length; index += 1) at.set(endpoints[index]!.id, index);
   endpoints.forEach((entry, index) => {
     // A member, which is an address that a host name resolved to, points to its configured
     // endpoint.

@@ -17,19 +17,17 @@
  *       with `families: apart`.
  */
 
-import { remembered } from "../../base/common/remembered.ts";
 import { PLAN_FAMILIES } from "../../base/layout/limits.ts";
 import { BRANCH_WEIGHT_MAX, planStates } from "../../base/layout/plan.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
 import { branchId } from "../resource/shares.ts";
-import type { Section } from "./groups.ts";
-import { type Fork, isFork, type Line, listSections, type PolicyStructure } from "./lines.ts";
+import type { Group, Section } from "./groups.ts";
+import { isFork, type Line, listSections, type PolicyStructure } from "./lines.ts";
 import { ADDRESSES, ALL_FAMILIES, uniteEntryFamilies } from "./overlay.ts";
+import { joinBranchPlans } from "./plan-vectors.ts";
 import type { RegionBranch, RegionPlan } from "./region-plan.ts";
 import type { Strength } from "./strength.ts";
 import { ways } from "./ways.ts";
-
-type Planner = (region: number) => RegionPlan;
 
 /**
  * How well a branch would serve a family; lower is better. UP: from its own pools, or from a step
@@ -54,58 +52,23 @@ interface Option {
   readonly before: readonly Section[];
 }
 
-/** `plain` plans the lines without shares, and `plannerOf` gives the planner of a branch. */
-export function createForkPlanner(
-  structure: PolicyStructure,
-  strengths: readonly Strength[],
-  plain: Planner,
-  plannerOf: (branch: PolicyStructure) => Planner,
-): Planner {
-  const planners = new Map([...structure.branches!].map(([id, branch]) => [id, plannerOf(branch)]));
-  // Regions share a plan if they share those of all branches.
-  const numbers = new Map<RegionPlan, number>();
-  // Numbers the distinct plans for the cache key. A new plan gets the next number.
-  const numberOf = (plan: RegionPlan): number =>
-    numbers.get(plan) ?? numbers.set(plan, numbers.size).size - 1;
-  const known = new Map<string, RegionPlan>();
-
-  // The ids of the derived policies of a fork's branches.
-  const findIds = remembered(({ branches }: Fork) =>
-    branches.map(
-      ({ entry }) => structure.branches!.get(branchId(structure.policy.id, entry))!.policy.id,
-    ),
-  );
-
-  return (region) => {
-    const line = structure.lines[structure.lineOf[region]!]!;
-    const { steps = [] } = line;
-    const fork = steps.find(isFork);
-    if (fork === undefined) return plain(region);
-
-    const ids = findIds(fork);
-    const plans = ids.map((id) => planners.get(id)!(region));
-    const key = `${structure.lineOf[region]} ${plans.map(numberOf).join()}`;
-    const cached = known.get(key);
-    if (cached !== undefined) return cached;
-
-    const before = listSections(steps.slice(0, steps.indexOf(fork)));
-    const sum = fork.branches.reduce((total, { weight }) => total + weight, 0);
-    const options = fork.branches.map(({ weight, steps: branchSteps }, i) => {
-      const sections = listSections(branchSteps).filter(({ standby }) => !standby);
-      return { id: ids[i]!, share: weight / sum, plan: plans[i]!, sections, before };
-    });
-    const plan = { ...planFork(structure, line, options, strengths), by: fork.by };
-    known.set(key, plan);
-    return plan;
-  };
-}
-
-function planFork(
-  { policy }: PolicyStructure,
+/** `plans` are those of the branches of the line's first step with shares, in their order. */
+export function chooseBranches(
+  { policy, groups }: PolicyStructure,
   line: Line,
-  options: readonly Option[],
+  plans: readonly RegionPlan[],
   strengths: readonly Strength[],
 ): RegionPlan {
+  const steps = line.steps!;
+  const fork = steps.find(isFork)!;
+  const before = listSections(steps.slice(0, steps.indexOf(fork)));
+  const sum = fork.branches.reduce((total, { weight }) => total + weight, 0);
+  const options = fork.branches.map(({ entry, weight, steps: branchSteps }, i): Option => {
+    const sections = listSections(branchSteps).filter(({ standby }) => !standby);
+    const id = branchId(policy.id, entry);
+    return { id, share: weight / sum, plan: plans[i]!, sections, before };
+  });
+
   const isAllDown = options.every(({ plan }) => plan.state === planStates.ALL_DOWN);
   const offered = uniteEntryFamilies(options.flatMap(({ plan }) => plan.entries));
   // By option and kind of family: its grade.
@@ -118,7 +81,7 @@ function planFork(
       const usesDeadEndpoints =
         isAllDown || (flag === endpointFlags.V4 && policy.allDown === "all");
       if (option.plan.state === planStates.ALL_DOWN && !usesDeadEndpoints) return grades.NONE;
-      return gradeBranch(option, flag, line, strengths);
+      return gradeBranch(option, flag, line, groups, strengths);
     }),
   );
 
@@ -139,7 +102,8 @@ function planFork(
     const state = findBranchState(option, graded[i]!, ramps[i]!, strengths);
     return { id, share, weight: weights[i]!, families: families[i]!, state, plan };
   });
-  return combineBranchPlans(branches, line, strengths);
+  const outline = { ...summarizeBranches(branches), branches, by: fork.by };
+  return joinBranchPlans(outline, plans, listForkDependencies(line, strengths));
 }
 
 /**
@@ -149,6 +113,7 @@ function gradeBranch(
   { plan, share, sections, before }: Option,
   flag: number,
   { own }: Line,
+  groups: readonly Group[],
   strengths: readonly Strength[],
 ): number {
   // A "way" is a level of health. They are ordered: up, unknown, draining, down.
@@ -159,7 +124,7 @@ function gradeBranch(
   // endpoints serve, and `plan.despite` those that groups may serve although they are down for this
   // region.
   const gradeOfGroup = (group: number): number => {
-    const containsGroup = ({ groups }: Section): boolean => groups.includes(group);
+    const containsGroup = ({ whole }: Section): boolean => whole === groups[group]!.whole;
     const section = own.find(containsGroup);
     const isDown = plan.state === planStates.ALL_DOWN || ((plan.failed ?? 0) & flag) !== 0;
     if (isDown || !servesAtLeast(group, ways.draining)) return grades.DOWN;
@@ -283,21 +248,9 @@ function findBranchState(
   return sections.some(isThin) ? "thin" : "out";
 }
 
-/**
- * Combines the branches into one plan, for callers that need only the serving groups and the
- * dependencies.
- */
-function combineBranchPlans(
-  branches: readonly RegionBranch[],
-  { own }: Line,
-  strengths: readonly Strength[],
-): RegionPlan {
+/** The TTL, the state and the masks of families that follow from the serving branches. */
+function summarizeBranches(branches: readonly RegionBranch[]) {
   const serving = branches.filter(({ families }) => families !== 0);
-  const entries = serving.flatMap(({ plan, families }) =>
-    plan.entries
-      .map((entry) => ({ ...entry, families: entry.families & families }))
-      .filter((entry) => entry.families !== 0),
-  );
 
   // Unites a mask of the serving branches' plans, each limited to the families that its branch
   // serves.
@@ -312,32 +265,27 @@ function combineBranchPlans(
   const state = serving.every(({ plan }) => isDown(plan)) ? planStates.ALL_DOWN : liveState;
   const failed = flagsOf((plan) => (isDown(plan) ? ALL_FAMILIES : plan.failed));
   const despite = flagsOf((plan) => plan.despite);
-  const closed =
-    serving.reduce((all, { plan }) => all | (plan.closed ?? 0), 0) & ~uniteEntryFamilies(entries);
-
-  // Any change of a group in `considered` makes the plan stale; of one in `gates`, only a change of
-  // the families that it serves. A pool without a member at full strength is considered, because
-  // its ramp sets the weights.
-  const wholes = own.map(({ whole }) => whole);
-  const plans = branches.map(({ plan }) => plan);
-  const unsteady = wholes.filter((whole) => strengths[whole]!.steady === 0);
-  const { left } = serving[0]!.plan;
+  const given = flagsOf((plan) => uniteEntryFamilies(plan.entries));
+  const closed = serving.reduce((all, { plan }) => all | (plan.closed ?? 0), 0) & ~given;
   const limits = serving.flatMap(({ plan }) => plan.ttlLimitSecs ?? []);
 
   return {
     ttlSecs: Math.min(...serving.map(({ plan }) => plan.ttlSecs)),
     ...(limits.length > 0 && { ttlLimitSecs: Math.min(...limits) }),
     state,
-    entries,
-    branches,
-    considered: [...new Set([...plans.flatMap(({ considered }) => considered), ...unsteady])],
-    gates: [...new Set([...plans.flatMap(({ gates }) => gates), ...wholes])],
-    nextChangeAt: Math.min(...plans.map(({ nextChangeAt }) => nextChangeAt)),
     ...(state !== planStates.ALL_DOWN && failed !== 0 && { failed }),
     ...(despite !== 0 && { despite }),
     ...(closed !== 0 && { closed }),
-    ...(left && { left }),
   };
+}
+
+/**
+ * What the choice depends on beside the plans of the branches. A pool without a member at full
+ * strength is considered, because its ramp sets the weights.
+ */
+export function listForkDependencies({ own }: Line, strengths: readonly Strength[]) {
+  const gates = own.map(({ whole }) => whole);
+  return { considered: gates.filter((whole) => strengths[whole]!.steady === 0), gates };
 }
 
 /**

@@ -7,6 +7,7 @@
  * since it changes the weights inside. Plans also need a `Section`: the groups of one pool, by POP,
  * and whether they are in service or on standby (weight 0).
  */
+import { getOrCompute } from "../../base/common/remembered.ts";
 import type { Policy, Pop } from "../resource/types.ts";
 import { type EndpointIndex, findEndpointFamilies, type PoolSite } from "./endpoints.ts";
 
@@ -19,6 +20,8 @@ export interface Group {
   /** endpointFlags that occur in it. */
   readonly families: number;
   readonly slowStartMs: number;
+  /** The group with all endpoints of its section. */
+  readonly whole: number;
 }
 
 /**
@@ -54,7 +57,8 @@ export interface Section {
 export interface GroupTable {
   readonly index: EndpointIndex;
   readonly groups: Group[];
-  readonly sections: Map<string, Section | null>;
+  /** By the duration of the slow start, and by pool: the section in service, and that on standby. */
+  readonly sections: Map<number, Map<string, (Section | null)[]>>;
 }
 
 export function createGroups(index: EndpointIndex): GroupTable {
@@ -71,13 +75,14 @@ export function getOrCreateSection(
   standby: boolean,
   slowStartMs: number,
 ): Section | null {
-  const key = `${pool} ${standby} ${slowStartMs}`;
-  const cached = table.sections.get(key);
+  const byPool = getOrCompute(table.sections, slowStartMs, () => new Map());
+  const known = getOrCompute(byPool, pool, () => []);
+  const cached = known[Number(standby)];
   if (cached !== undefined) return cached;
 
   const sites = table.index.pools.get(pool)?.[standby ? "standby" : "service"] ?? [];
   const section = sites.length === 0 ? null : makeSection(table, pool, standby, slowStartMs, sites);
-  table.sections.set(key, section);
+  known[Number(standby)] = section;
   return section;
 }
 
@@ -89,18 +94,19 @@ function makeSection(
   sites: readonly PoolSite[],
 ): Section {
   const { index, groups } = table;
+  const whole = groups.length + (sites.length === 1 ? 0 : sites.length);
   const addGroup = (pop: Pop | null, endpoints: readonly number[]): number => {
     const families = endpoints.reduce(
       (all, endpoint) => all | findEndpointFamilies(index.endpoints[endpoint]!.endpoint),
       0,
     );
-    groups.push({ pool, pop, endpoints, families, slowStartMs });
+    groups.push({ pool, pop, endpoints, families, slowStartMs, whole });
     return groups.length - 1;
   };
 
   const byPop = new Map(sites.map((site) => [site.pop.id, addGroup(site.pop, site.endpoints)]));
   const allEndpoints = sites.flatMap((site) => site.endpoints).sort((a, b) => a - b);
-  const whole = sites.length === 1 ? [...byPop.values()][0]! : addGroup(null, allEndpoints);
+  if (sites.length > 1) addGroup(null, allEndpoints);
   return {
     pool,
     standby,

@@ -15,6 +15,7 @@ import {
 } from "../resource/equal-policies.ts";
 import type { Policy } from "../resource/types.ts";
 import { isSelfContained, type PolicyStructure } from "./lines.ts";
+import { listPlans, planAt, type RegionPlans } from "./plan-vectors.ts";
 import type { RegionPlan } from "./region-plan.ts";
 
 /** A policy with the plans that its regions have while there is room everywhere. */
@@ -57,11 +58,11 @@ export const SHARED_ROWS_MAX = 10_000;
  * scores affect it. `before` is the previous result, and is returned if nothing has changed.
  */
 export function mergeLines(
-  policies: readonly BalancedPolicy[],
+  policies: readonly Pick<BalancedPolicy, "structure">[],
   concerned: readonly boolean[],
   before?: Merging | null,
 ): Merging | null {
-  const countRegions = ({ plans }: BalancedPolicy): number => plans.length;
+  const countRegions = ({ structure }: (typeof policies)[number]) => structure.regions.length;
   if (!isLargeConfiguration(policies, countRegions)) return null;
 
   const sources = policies.map(({ structure }) => structure);
@@ -145,17 +146,22 @@ const NO_CLIENTS: RegionPlan = {
 
 /** The policies that are not merged, and then the stand-ins. */
 export function listBalancedPolicies(
-  { ids, lines }: Merging,
-  policies: readonly BalancedPolicy[],
+  merging: Merging | null,
+  policies: readonly { readonly structure: PolicyStructure; readonly plans: RegionPlans }[],
 ): readonly BalancedPolicy[] {
-  const standIns = lines.values().map(({ structure, planFrom }) => ({
+  const single = policies
+    .filter(({ structure }) => !merging?.ids.has(structure.policy.id))
+    .map(({ structure, plans }) => ({ structure, plans: findPlanList(plans) }));
+  const standIns = Array.from(merging?.lines.values() ?? [], ({ structure, planFrom }) => ({
     structure,
     plans: structure.regions.map((_, region) =>
-      planFrom[region] === -1 ? NO_CLIENTS : policies[planFrom[region]!]!.plans[region]!,
+      planFrom[region] === -1 ? NO_CLIENTS : planAt(policies[planFrom[region]!]!.plans, region),
     ),
   }));
-  return [...policies.filter(({ structure }) => !ids.has(structure.policy.id)), ...standIns];
+  return [...single, ...standIns];
 }
+
+const findPlanList = remembered(listPlans);
 
 /** The id by which load sharing knows a line of a policy. */
 export function findBalancedId(merging: Merging | null, policy: string, line: number): string {

@@ -1,148 +1,291 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Plans many regions of many policies at one moment, and computes each distinct plan once.
- *
- * 2,000 policies on 500 regions are a million plans, but few of them differ:
- *   - Regions with the same nearest POPs have the same plan, while those POPs serve them.
- *   - Lines that begin with the same pool have the same plans, while that pool serves all families.
+ * Plans many policies at one moment, by their vectors (plan-vectors.ts). Each vector is made once:
+ *   - Lines that begin with the same pool have the same vector, while that pool serves all families.
  *     `[eu, us]` in one policy and `[eu, asia]` in another differ only when `eu` has failed.
- * Equal plans are one object, so later steps can also do their work once for each.
+ *   - Regions with the same nearest POPs have the same plan, while those POPs serve them.
+ *   - A plan of the previous vector stays, unless a group that it depends on has changed, or its
+ *     time has come.
  */
 
-import { getOrCompute } from "../../base/common/remembered.ts";
+import { getOrCompute, remembered } from "../../base/common/remembered.ts";
+import { sameValue } from "../../base/common/same-value.ts";
 import { SPREAD_MAX } from "../../base/layout/limits.ts";
 import { describeOptions } from "../resource/equal-policies.ts";
+import { branchId } from "../resource/shares.ts";
 import { hasAbsentGroups, planWithoutAbsent } from "./absent.ts";
-import { createForkPlanner } from "./forks.ts";
+import { planFork } from "./fork-vectors.ts";
 import type { Section } from "./groups.ts";
-import { isSelfContained, type Line, newWalk, nextRank, type PolicyStructure } from "./lines.ts";
-import { planRegion } from "./plans.ts";
+import {
+  isFork,
+  isSelfContained,
+  type Line,
+  newWalk,
+  nextRank,
+  type PolicyStructure,
+} from "./lines.ts";
+import {
+  buildVector,
+  divideRegions,
+  type PlanVector,
+  planAt,
+  type RegionPlans,
+} from "./plan-vectors.ts";
+import { listAilingNeighbours, planRegion } from "./plans.ts";
 import type { RegionPlan } from "./region-plan.ts";
 import type { Strength } from "./strength.ts";
 import { ways } from "./ways.ts";
 
-export type Planner = (region: number) => RegionPlan;
+/**
+ * Bits for how a group has changed. CHANGED: in any way. SERVES_OTHERWISE: in the families that it
+ * serves, or how healthy it is in them.
+ */
+const CHANGED = 1;
+const SERVES_OTHERWISE = 2;
+/**
+ * It has fallen below `minUpRatio`. That also affects plans which have considered only one POP of
+ * the pool.
+ */
+const BECAME_THIN = 4;
 
-/** The cached plans of one line, shared by all policies with an equal line and equal options. */
-interface LinePlans {
-  readonly byRegion: (RegionPlan | undefined)[];
-  /** By the groups of the first rank: the nearest POPs of the first pool. */
-  readonly byRank: Map<string | number, RegionPlan>;
+export function classifyChange(old: Strength, next: Strength): number {
+  if (next.thin && !old.thin) return CHANGED | SERVES_OTHERWISE | BECAME_THIN;
+
+  const servesAlike =
+    next.thin === old.thin &&
+    next.steady === old.steady &&
+    next.partlyDown === old.partlyDown &&
+    next.serves.every((flags, way) => flags === old.serves[way]) &&
+    sameValue(next.absent, old.absent);
+  return servesAlike ? CHANGED : CHANGED | SERVES_OTHERWISE;
 }
 
-/**
- * Returns a function that creates the planner of a policy. All structures must have the same
- * groups, and the same regions for the same map. `overloadedSince` is since when the server gets
- * too many queries, or null.
- */
-export function createPlanners(
-  strengths: readonly Strength[],
-  now: number,
-  overloadedSince: number | null = null,
-): (structure: PolicyStructure) => Planner {
-  // The cached plans, by the options of a policy and then by line.
-  const plainPlans = new Map<string, Map<string, LinePlans>>();
-  const branchPlans: typeof plainPlans = new Map();
+/** By group: the bits of `classifyChange`, or 0 if it is the same. */
+export function compareStrengths(old: readonly Strength[], next: readonly Strength[]): Uint8Array {
+  return Uint8Array.from(next, (strength, group) =>
+    sameValue(old[group], strength) ? 0 : classifyChange(old[group]!, strength),
+  );
+}
 
-  const findLinePlans = (structure: PolicyStructure, line: number): LinePlans => {
-    const { policy, named, lines, regions } = structure;
-    // The plans of such a policy depend on its id or on other policies, so it gets a cache of its
-    // own.
-    const isUnshareable = !isSelfContained(structure);
-    // `named` lists the policies that this one refers to; a branch refers to the policy that it is
-    // derived from. Such plans name a policy in `by`, so they are cached apart. Any policy with the
-    // same options will do there.
-    const byOptions = named === undefined ? plainPlans : branchPlans;
-    const byLine = getOrCompute(
-      byOptions,
-      isUnshareable ? policy.id : describeOptions(policy),
-      () => new Map(),
-    );
-    return getOrCompute(
-      byLine,
-      isUnshareable ? `${line}` : describeLine(lines[line]!, strengths),
-      () => ({
-        byRegion: new Array(regions.length),
-        byRank: new Map(),
-      }),
-    );
-  };
+/** The nearest POPs of a pool. Regions with the same groups share the object. */
+type Rank = readonly number[];
 
-  // Plans a region, or reuses the plan of another region with the same first rank.
-  const planByRank = (structure: PolicyStructure, region: number, { byRank }: LinePlans) => {
-    const [section] = structure.lines[structure.lineOf[region]!]!.own;
-    const rank = section && nextRank(structure, region, section, newWalk());
-    if (!rank) return planRegion(structure, region, strengths, now, overloadedSince);
+/** What the planner has made for equal lines. */
+interface LinePlans {
+  readonly byRegions: Map<Uint16Array, PlanVector>;
+  /** By the first rank, as if no group were absent. */
+  readonly byRank: Map<Rank, RegionPlan>;
+}
 
-    const key = rank.length === 1 ? rank[0]! : rank.join();
-    const known = byRank.get(key);
-    if (known !== undefined) return known;
+/** All structures must have the same groups, and the same regions for the same map. */
+export class Planner {
+  private readonly strengths: readonly Strength[];
+  private readonly now: number;
+  private readonly overloadedSince: number | null;
+  private readonly changed: Uint8Array | null;
+  /** By the options of a policy, and by the part of a line that its plans can reach. */
+  private readonly lines = new Map<string, Map<string, LinePlans>>();
+  /** By a pool and the options that order its POPs. */
+  private readonly rankFinders = new Map<string, (region: number) => Rank | null>();
+  private readonly areUnchanged = remembered((groups: readonly number[]) =>
+    groups.every((group) => this.changed![group] === 0),
+  );
 
-    const plan = planRegion(structure, region, strengths, now, overloadedSince);
-    // A plan that considered groups beyond the first rank depends on what else is near, so it
-    // cannot be shared by rank.
-    const isOfRank = plan.considered.every(
-      (group) => group === section.whole || rank.includes(group),
-    );
-    if (isOfRank && rank.length <= SPREAD_MAX) byRank.set(key, plan);
-    return plan;
-  };
+  /**
+   * `overloadedSince` is since when the server gets too many queries. `changed` has by group how its
+   * strength differs from that of the earlier plans. Without it, all plans are new.
+   */
+  constructor(
+    strengths: readonly Strength[],
+    now: number,
+    overloadedSince: number | null = null,
+    changed: Uint8Array | null = null,
+  ) {
+    this.strengths = strengths;
+    this.now = now;
+    this.overloadedSince = overloadedSince;
+    this.changed = changed;
+  }
 
-  // Plans the lines without shares. `planCommon` ignores that a group may be down for some regions
-  // only ("absent"); `planWithoutAbsent` then corrects its plan.
-  const createLinePlanner = (structure: PolicyStructure): Planner => {
-    const byLine: LinePlans[] = [];
-    const planCommon: Planner = (region) => {
-      const line = structure.lineOf[region]!;
-      byLine[line] ??= findLinePlans(structure, line);
-      const plans = byLine[line];
-      plans.byRegion[region] ??= planByRank(structure, region, plans);
-      return plans.byRegion[region];
+  /** `before` are the earlier plans of the same structure. */
+  planPolicy(structure: PolicyStructure, before?: RegionPlans): RegionPlans {
+    const { lineOf, lines } = structure;
+    const { positionOf } = before ?? divideRegions(lineOf);
+    const vectors = lines.map((_, line) => {
+      const old = before?.vectors[line];
+      const regions = old?.regions ?? divideRegions(lineOf).regionsOf(line);
+      return this.planLine(structure, line, regions, old?.unmarked ?? old);
+    });
+    return { lineOf, positionOf, vectors };
+  }
+
+  /** Lets new policies use the vectors of these plans, which must be up to date. */
+  offer({ vectors }: RegionPlans): void {
+    for (const marked of vectors) {
+      const vector = marked.unmarked ?? marked;
+      if (vector.key === undefined) continue;
+      const { byRegions } = this.findLinePlans(vector.key.options, vector.key.line);
+      getOrCompute(byRegions, vector.regions, () => vector);
+    }
+  }
+
+  /** Whether no group of the line's pools has changed. */
+  isUntouched({ own, others, beside = [] }: Line): boolean {
+    const isSame = ({ groups }: Section): boolean => this.areUnchanged(groups);
+    if (this.changed === null || !own.every(isSame) || !others.every(isSame)) return false;
+    return beside.every((group) => this.changed![group] === 0);
+  }
+
+  private findLinePlans(options: string, line: string): LinePlans {
+    const byLine = getOrCompute(this.lines, options, () => new Map());
+    return getOrCompute(byLine, line, () => ({ byRegions: new Map(), byRank: new Map() }));
+  }
+
+  private planLine(
+    structure: PolicyStructure,
+    index: number,
+    regions: Uint16Array,
+    old: PlanVector | undefined,
+  ): PlanVector {
+    const line = structure.lines[index]!;
+    const fork = structure.branches && line.steps?.find(isFork);
+    if (fork) {
+      // A branch is planned like a policy, and may have branches itself.
+      const branches = fork.branches.map(({ entry }, i) => {
+        const branch = structure.branches!.get(branchId(structure.policy.id, entry))!;
+        return this.planLine(branch, index, regions, old?.fork?.branches[i]);
+      });
+      const isSame =
+        branches.every((branch, i) => branch === old?.fork?.branches[i]) &&
+        line.own.every(({ whole }) => this.changed?.[whole] === 0);
+      return isSame ? old! : planFork(structure, line, branches, this.strengths);
+    }
+
+    // The plans of a policy that is not self-contained depend on its id or on other policies.
+    const { policy } = structure;
+    const options = isSelfContained(structure) ? describeOptions(policy) : policy.id;
+    const { common, whole } = this.describeLine(structure, index);
+    const key = whole ?? common;
+    return getOrCompute(this.findLinePlans(options, key).byRegions, regions, () => {
+      const isKept = old?.key?.line === key && this.changed !== null && !this.hasNewThinPool(line);
+      const stale = isKept ? old.plans.map((plan) => this.isStale(plan)) : null;
+      if (stale?.includes(true) === false) return old!;
+
+      const { byRank } = this.findLinePlans(options, common);
+      const plan = this.createRegionPlanner(structure, line, byRank);
+      const vector = buildVector(regions, (position) => {
+        const kept = stale === null ? -1 : old!.planOf[position]!;
+        return kept < 0 || stale![kept] ? plan(regions[position]!) : old!.plans[kept]!;
+      });
+      return { ...vector, key: { options, line: key } };
+    });
+  }
+
+  private hasNewThinPool({ own, others }: Line): boolean {
+    const isNew = ({ whole }: Section): boolean => (this.changed![whole]! & BECAME_THIN) !== 0;
+    return own.some(isNew) || others.some(isNew);
+  }
+
+  /** Any change of a `considered` group counts, but one in `gates` only if it serves otherwise. */
+  private isStale({ considered, gates, nextChangeAt }: RegionPlan): boolean {
+    const changed = this.changed!;
+    for (const group of considered) if (changed[group] !== 0) return true;
+    for (const group of gates) if ((changed[group]! & SERVES_OTHERWISE) !== 0) return true;
+    return nextChangeAt <= this.now;
+  }
+
+  /**
+   * Keys of the part of a line that its plans can reach. `common` has the first pool
+   * alone if that serves all families, is not thin and is not being drained. `whole` is given if
+   * regions may get further all the same, because groups are absent for them.
+   */
+  private describeLine(structure: PolicyStructure, index: number) {
+    const { named, lines } = structure;
+    const { strengths } = this;
+    const line = lines[index]!;
+    const { own, others, families } = line;
+    const neighbours = listAilingNeighbours(line, strengths);
+    if (!isSelfContained(structure)) return { common: `${index} ${neighbours}` };
+
+    // The plans of a branch name a policy in `by`. Any with the same options will do there.
+    const start = `${named === undefined} ${neighbours}`;
+    const list = (sections: readonly Section[]): string =>
+      sections.map(({ whole }) => whole).join();
+    const describeAll = (): string => `${start} ${list(own)};${list(others)}`;
+
+    const first = own[0]?.whole;
+    if (first === undefined || !isEnough(strengths[first]!, families))
+      return { common: describeAll() };
+    const isAbsent = [first, ...neighbours].some((group) => strengths[group]!.absent);
+    return { common: `${start} ${families} ${first}`, ...(isAbsent && { whole: describeAll() }) };
+  }
+
+  /** Plans any region of the map by this line, also those that its policy gives to other lines. */
+  private createRegionPlanner(outer: PolicyStructure, line: Line, byRank: LinePlans["byRank"]) {
+    const { strengths, now, overloadedSince } = this;
+    const structure = { ...outer, lines: [line], lineOf: listZeros(outer.regions) };
+    const [section] = line.own;
+    const findRank = section && this.findRankFinder(structure, section);
+
+    // Ignores that a group may be down for some regions only. `planWithoutAbsent` corrects that.
+    const planCommon = (region: number): RegionPlan => {
+      const rank = findRank?.(region) ?? NO_RANK;
+      const known = byRank.get(rank);
+      if (known !== undefined) return known;
+
+      const plan = planRegion(structure, region, strengths, now, overloadedSince);
+      // A plan that considered groups beyond the first rank depends on what else is near.
+      const isOfRank = plan.considered.every(
+        (group) => group === section?.whole || rank.includes(group),
+      );
+      if (isOfRank && rank.length <= SPREAD_MAX) byRank.set(rank, plan);
+      return plan;
     };
     if (!hasAbsentGroups(strengths)) return planCommon;
 
-    return (region) =>
+    return (region: number): RegionPlan =>
       planWithoutAbsent(structure, region, strengths, planCommon(region), (seen, left) =>
         planRegion(structure, region, seen, now, overloadedSince, left),
       );
-  };
+  }
 
-  // A policy with shares has branches. Each is planned like a policy, and may have branches itself.
-  const createFor = (structure: PolicyStructure): Planner => {
-    const plain = createLinePlanner(structure);
-    if (structure.branches === undefined) return plain;
-    return createForkPlanner(structure, strengths, plain, createFor);
-  };
-  return createFor;
+  /** Returns a function that gives the first rank of a pool for a region. */
+  private findRankFinder(structure: PolicyStructure, section: Section) {
+    const { map, client } = structure.policy;
+    const { order, spread, toleranceRatio } = section.by ?? structure.policy;
+    const key = `${section.whole} ${map} ${client} ${order} ${spread} ${toleranceRatio}`;
+    return getOrCompute(this.rankFinders, key, () => {
+      const byRegion: Rank[] = [];
+      const byGroups = new Map<string, Rank>();
+      return (region) => {
+        if (byRegion[region] === undefined) {
+          const rank = nextRank(structure, region, section, newWalk()) ?? NO_RANK;
+          byRegion[region] = getOrCompute(byGroups, rank.join(), () => rank);
+        }
+        return byRegion[region];
+      };
+    });
+  }
 }
 
-/** Creates the planner of a single policy. */
+const NO_RANK: Rank = [];
+
+const listZeros = remembered(({ length }: PolicyStructure["regions"]) => new Uint16Array(length));
+
+/** Whether a pool serves all these families, so that no later one is tried. */
+function isEnough({ serves, thin, leaving }: Strength, families: number): boolean {
+  const served = serves[ways.up]! | serves[ways.unknown]!;
+  // Clients that are leaving a POP may be shared with the next pool.
+  return families !== 0 && (served & families) === families && !thin && !leaving;
+}
+
+/** Plans a single policy, and returns a function that gives the plan of a region. */
 export function createPlanner(
   structure: PolicyStructure,
   strengths: readonly Strength[],
   now: number,
   overloadedSince: number | null = null,
-): Planner {
-  return createPlanners(strengths, now, overloadedSince)(structure);
-}
-
-/**
- * A cache key of the part of a line that its plans can reach with these strengths. That is the
- * first pool alone if it serves all families, is not thin and is not being drained. Otherwise it is
- * the whole line.
- */
-function describeLine(
-  { own, others, families, beside = [] }: Line,
-  strengths: readonly Strength[],
-): string {
-  const isEnough = ({ whole }: Section): boolean => {
-    const { serves, thin, leaving } = strengths[whole]!;
-    const served = serves[ways.up]! | serves[ways.unknown]!;
-    // Clients that are leaving a POP may be shared with the next pool.
-    return families !== 0 && (served & families) === families && !thin && !leaving;
-  };
-  if (own[0] !== undefined && isEnough(own[0])) return `${families} ${own[0].whole} ${beside}`;
-
-  const list = (sections: readonly Section[]): string => sections.map(({ whole }) => whole).join();
-  return `${list(own)};${list(others)};${beside}`;
+): (region: number) => RegionPlan {
+  const plans = new Planner(strengths, now, overloadedSince).planPolicy(structure);
+  return (region) => planAt(plans, region);
 }

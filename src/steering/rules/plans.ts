@@ -31,7 +31,7 @@
  *   W1  If any group of the row is live in a family, the plan contains a group that is live in it.
  *   W2  Equal arguments give equal results. The result stays valid until `nextChangeAt`, until the
  *       strength of a group in `considered` changes, until `serves` of a group in `gates` changes,
- *       or until one of its pools becomes thin.
+ *       until one of its pools becomes thin, or until `listAilingNeighbours` changes.
  */
 
 import { PLAN_FAMILIES } from "../../base/layout/limits.ts";
@@ -104,17 +104,18 @@ export function planRegion(
       ? serveFailedFamily(search, open.slice(0, line.own.length))
       : 0;
 
-  // `beside` has the pools of the sibling branches, if this policy is a branch. Clients of a branch
-  // that has failed should return soon, so its trouble counts for the TTL here. A healthy one is
-  // only a gate.
-  for (const whole of line.beside ?? []) {
-    const { steady, thin } = strengths[whole]!;
-    (steady === 0 || thin ? search.considered : search.gates).push(whole);
-  }
-
+  search.considered.push(...listAilingNeighbours(line, strengths));
   const lease = computePlanLease([...search.asked], search, strengths, now, overloadedSince);
   const plan = { ...lease, ...collectSearchResult(search) };
   return failed === 0 ? plan : { ...plan, failed };
+}
+
+/**
+ * The pools of sibling branches whose trouble counts for the TTL of a branch, so that their clients
+ * return soon.
+ */
+export function listAilingNeighbours({ beside = [] }: Line, strengths: readonly Strength[]) {
+  return beside.filter((whole) => strengths[whole]!.steady === 0 || strengths[whole]!.thin);
 }
 
 /**

@@ -47,7 +47,9 @@ export function findBalancedPolicies({
   policies,
   index,
   loads,
-}: Pick<BalanceInput, "policies" | "index" | "loads">): readonly boolean[] {
+}: Pick<BalanceInput, "index" | "loads"> & {
+  readonly policies: readonly Pick<BalanceInput["policies"][number], "structure">[];
+}): readonly boolean[] {
   const reporting = new Set(index.endpoints.flatMap(({ id, pool }) => (loads.has(id) ? pool : [])));
   const hasReports = remembered((lines: readonly Line[]) =>
     lines.some(({ own }) => own.some(({ pool }) => reporting.has(pool))),

@@ -3,6 +3,7 @@
  * The name server of load-loop.ts in simulated time: the real control core, and the real files that it
  * keeps over a restart. Probes, reports and the choice among the groups of a plan are calculated.
  */
+
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { mixHash } from "../../../src/base/common/hash.ts";
@@ -11,6 +12,7 @@ import { createCore } from "../../../src/reconciler/core/core.ts";
 import type { ControlEvent } from "../../../src/reconciler/core/event.ts";
 import type { ControlCore } from "../../../src/reconciler/core/state.ts";
 import { createLog } from "../../../src/runtime/telemetry/log.ts";
+import { planAt } from "../../../src/steering/rules/plan-vectors.ts";
 import { desiredState, drive } from "../control.ts";
 import {
   addressOf,
@@ -115,7 +117,8 @@ function* eventsOf(
   }
   if (upSecs % COUNT_SECS === 0) {
     const totals = [...core.policies].map(
-      ([id, { rows }]) => [id, answers.get(id)?.slice() ?? new Float64Array(rows.length)] as const,
+      ([id, { rows }]) =>
+        [id, answers.get(id)?.slice() ?? new Float64Array(rows.lineOf.length)] as const,
     );
     yield { kind: "answers-counted", now, answers: new Map(totals) };
   }
@@ -133,7 +136,7 @@ function answer(
   const { policy, country, key } = resolver;
   const { structure, rows } = policies.get(policy)!;
   const region = structure.regions.findIndex(({ name }) => name.endsWith(`/${country}`));
-  const { entries, ttlSecs, branches } = rows[region]!;
+  const { entries, ttlSecs, branches } = planAt(rows, region);
   const costOf = (salt: number, weight: number): number =>
     -Math.log((mixHash(key ^ Math.imul(salt, 0x9e3779b1)) + 0.5) / 2 ** 32) / weight;
   if (branches !== undefined) {
@@ -141,7 +144,7 @@ function answer(
     const { id } = branches[costs.indexOf(Math.min(...costs))]!;
     return answer(one, core, answers, { ...resolver, policy: id });
   }
-  const counts = answers.get(policy) ?? new Float64Array(rows.length);
+  const counts = answers.get(policy) ?? new Float64Array(rows.lineOf.length);
   answers.set(policy, counts);
   counts[region]! += 1;
   let best = { pop: 0, cost: Number.POSITIVE_INFINITY };

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Pools and policies of chance, large enough for bundles, and all that can happen to their plans. */
+
 import { writePlans } from "../../../src/runtime/dataplane/plan-writer.ts";
 import type { PoolsAndPolicies } from "../../../src/serving/sign/offers.ts";
 import type { EndpointVerdict } from "../../../src/steering/health/verdict.ts";
 import type { Policy } from "../../../src/steering/resource/types.ts";
+import { listPlans, packPlans } from "../../../src/steering/rules/plan-vectors.ts";
 import { nextRandom, type Prng } from "../prng.ts";
 import { type Facts, plansOf, type Steering, type World } from "../world.ts";
 
@@ -133,7 +135,7 @@ export function shakePlans(random: Prng, world: World): void {
   const below = (n: number): number => nextRandom(random) % n;
   const { groups, policies } = plansOf(world.planner, drawFacts(random, world), FACTS_AT);
   const rows = policies.flatMap(({ policy, rows }, n) =>
-    rows.map((content, region) => {
+    listPlans(rows).map((content, region, list) => {
       if (below(3) !== 0 || content.branches !== undefined)
         return { policy, regions: [region], rows };
       const { lines, lineOf } = world.planner.structures[n]!;
@@ -146,7 +148,11 @@ export function shakePlans(random: Prng, world: World): void {
           return families === 0 ? [] : { group, families, part: 1 + below(127) };
         },
       );
-      return { policy, regions: [region], rows: rows.with(region, { ...content, entries }) };
+      return {
+        policy,
+        regions: [region],
+        rows: packPlans(list.with(region, { ...content, entries })),
+      };
     }),
   );
   writePlans(

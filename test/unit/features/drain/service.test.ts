@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,6 +12,7 @@ import { createTransitionRing } from "../../../../src/runtime/telemetry/transiti
 import { readForced } from "../../../../src/state/files/forced-file.ts";
 import type { ForcedRequest } from "../../../../src/steering/planning/forced-order.ts";
 import { applyPeriods } from "../../../../src/steering/resource/periods.ts";
+import { listPlans } from "../../../../src/steering/rules/plan-vectors.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
 const NOON = Date.UTC(2026, 10, 22, 12);
@@ -124,7 +126,8 @@ test("a state keeps its duration when the clock is set forward or back", (t) => 
 
 /** POPs of which European clients get addresses now. */
 const popsOf = ({ policies, planned }: ReturnType<typeof createCore>): readonly string[] => {
-  const { rows, structure } = policies.get("nearest")!;
+  const { structure } = policies.get("nearest")!;
+  const rows = listPlans(policies.get("nearest")!.rows);
   const row = rows[structure.regions.findIndex(({ name }) => name !== "NA/US")]!;
   return row.entries.map(({ group }) => planned.groups[group]!.pop!.id);
 };

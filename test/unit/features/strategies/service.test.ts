@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -7,6 +8,7 @@ import { createStrategies } from "../../../../src/features/strategies/service.ts
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import type { ControlEvent } from "../../../../src/reconciler/core/event.ts";
 import { createLog } from "../../../../src/runtime/telemetry/log.ts";
+import { listPlans } from "../../../../src/steering/rules/plan-vectors.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 
@@ -53,9 +55,8 @@ function start(t: TestContext) {
       }),
     /** The POPs of the United States and of all others. */
     pops: (policy: string) =>
-      core.policies
-        .get(policy)!
-        .rows.map(({ entries }) => core.planned.groups[entries[0]!.group]!.pop!.id)
+      listPlans(core.policies.get(policy)!.rows)
+        .map(({ entries }) => core.planned.groups[entries[0]!.group]!.pop!.id)
         .join(),
     failed: () =>
       strategies

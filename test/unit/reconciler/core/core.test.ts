@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nameFromText } from "../../../../src/dns/protocol/names.ts";
@@ -8,6 +9,7 @@ import type { ControlEffect } from "../../../../src/reconciler/core/effect.ts";
 import type { ControlCore } from "../../../../src/reconciler/core/state.ts";
 import type { Outcome } from "../../../../src/steering/health/types.ts";
 import { servingConfiguration } from "../../../../src/steering/planning/state.ts";
+import { listPlans } from "../../../../src/steering/rules/plan-vectors.ts";
 import {
   CONFIG,
   createFolder,
@@ -143,7 +145,7 @@ test("first-round: the first endpoint that is up at a start does not get all cli
   drive(core, configured(desiredState(createFolder(t).folder)));
   const steeredBy = ({ planned }: ControlCore) => planned.verdicts.map(({ status }) => status);
   const rows = () =>
-    [...core.policies.values()].flatMap((one) => one.rows.map((row) => row.entries));
+    [...core.policies.values()].flatMap((one) => listPlans(one.rows).map((row) => row.entries));
   const before = rows();
   const [first, second] = outcomes(core, true, 50);
   drive(core, { kind: "probe-reported", now: 50, outcomes: [second!] });
@@ -216,7 +218,7 @@ test("plans-keep-numbers: plans in force keep their endpoint numbers until the n
   drive(core, configured(desiredState(folder)));
   drive(core, { kind: "probe-reported", now: 100, outcomes: outcomes(core, true, 100) });
   drive(core, { kind: "tick", now: 200 });
-  const before = core.policies.get("nearest")!.rows;
+  const before = listPlans(core.policies.get("nearest")!.rows);
   const pool = "  alpha: { endpoints: { x: { pop: iad, v4: 203.0.113.7 } } }\n";
   const renumbered = CONFIG.replace("pools:\n", `pools:\n${pool}`);
   // Compilation is asked for and never reported: ticks go on with the old plans.
@@ -231,7 +233,7 @@ test("plans-keep-numbers: plans in force keep their endpoint numbers until the n
     effects.filter((one) => one.kind === "write-plans"),
     [],
   );
-  assert.deepEqual(core.policies.get("nearest")!.rows, before);
+  assert.deepEqual(listPlans(core.policies.get("nearest")!.rows), before);
 });
 
 test("an edited probe keeps its health status until its first result", (t) => {

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pickers } from "../../../../src/base/layout/plan.ts";
@@ -25,6 +26,7 @@ import {
   goOffline,
   observeRoot,
 } from "../../../../src/serving/table/publish.ts";
+import { listPlans, packPlans, planAt } from "../../../../src/steering/rules/plan-vectors.ts";
 import { createFolder, desiredState, drive, publications } from "../../../support/control.ts";
 
 /** Publishes the fixture's configuration as the loop does. */
@@ -101,7 +103,7 @@ test("a weak hold lasts until a publication lacks room", (t) => {
   reclaimAll(p);
   assert.ok(tableUse(p).retired > 0);
   const strong = takeHold(p);
-  const policies = [{ ...plans.policies[0]!, rows: new Array(2 ** 24) }];
+  const policies = [{ ...plans.policies[0]!, rows: { lineOf: new Uint16Array(2 ** 24) } }];
   publish(p, { revision: 3, plans: { ...plans, policies } });
   assert.deepEqual([isHeld(p, weak), isHeld(p, strong), tableUse(p).retired], [false, true, 0]);
 });
@@ -113,7 +115,10 @@ test("U3: a refused publication changes nothing", (t) => {
   const use = tableUse(p);
   // A policy that the steering does not name.
   const { groups, policies } = plans;
-  const twice = [...policies, { ...policies[0]!, policy: "unknown", rows: new Array(2 ** 24) }];
+  const twice = [
+    ...policies,
+    { ...policies[0]!, policy: "unknown", rows: { lineOf: new Uint16Array(2 ** 24) } },
+  ];
   const refused = publish(p, { revision: 2, plans: { groups, policies: twice } });
   assert.ok(!("epoch" in refused));
   assert.equal(refused[0]!.key, "TABLE_FULL");
@@ -126,12 +131,23 @@ test("plan words are written where they differ, and nowhere else", (t) => {
   const { folder } = createFolder(t);
   const { p } = setUp();
   const { plans } = publishAll(p, folder);
-  const [row] = plans.policies[0]!.rows;
+  const [row] = listPlans(plans.policies[0]!.rows);
   const content = { ...row!, ttlSecs: row!.ttlSecs + 1 };
-  assert.ok(writePlans(p, [], [{ policy: "nearest", regions: [0], rows: [content] }]) > 0);
-  assert.equal(writePlans(p, [], [{ policy: "nearest", regions: [0], rows: [content] }]), 0);
-  assert.equal(writePlans(p, [], [{ policy: "nearest", regions: [99_999], rows: [content] }]), 0);
-  assert.equal(writePlans(p, [], [{ policy: "unknown", regions: [0], rows: [content] }]), 0);
+  assert.ok(
+    writePlans(p, [], [{ policy: "nearest", regions: [0], rows: packPlans([content]) }]) > 0,
+  );
+  assert.equal(
+    writePlans(p, [], [{ policy: "nearest", regions: [0], rows: packPlans([content]) }]),
+    0,
+  );
+  assert.equal(
+    writePlans(p, [], [{ policy: "nearest", regions: [99_999], rows: packPlans([content]) }]),
+    0,
+  );
+  assert.equal(
+    writePlans(p, [], [{ policy: "unknown", regions: [0], rows: packPlans([content]) }]),
+    0,
+  );
 });
 
 test("a row has the picker and the number of answers of the policy that serves it", (t) => {
@@ -139,8 +155,8 @@ test("a row has the picker and the number of answers of the policy that serves i
   const { p } = setUp();
   const { plans, core } = publishAll(p, folder);
   const by = { ...core.desired.policies[0]!, picker: "all", answers: 4 } as const;
-  const content = { ...plans.policies[0]!.rows[0]!, by };
-  writePlans(p, [], [{ policy: "nearest", regions: [0], rows: [content] }]);
+  const content = { ...planAt(plans.policies[0]!.rows, 0), by };
+  writePlans(p, [], [{ policy: "nearest", regions: [0], rows: packPlans([content]) }]);
   const { row } = p.layout.policies.get("nearest")!;
   const rules = [row, row + 1].map((one) => readPlan(p.memory.plans, one));
   assert.deepEqual(

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
@@ -12,6 +13,7 @@ import {
   buildScoreTable,
   listStrategyQuestions,
 } from "../../../../src/steering/planning/strategies.ts";
+import { listPlans, packPlans, planAt } from "../../../../src/steering/rules/plan-vectors.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 import { isLong } from "../../../support/long.ts";
 import { type LoopCase, runLoop } from "../../../support/steering/load-loop.ts";
@@ -22,7 +24,12 @@ test("without load reports there is neither relief nor balance, and a policy sta
   assert.equal(updateRelief(core, 0), null);
   assert.equal(updateBalance(core, core.planned, [], 0), null);
   const record = {
-    ...{ structure: { policy: { id: "p" } }, plans: [], rows: [], moved: null },
+    ...{
+      structure: { policy: { id: "p" } },
+      plans: packPlans([]),
+      rows: packPlans([]),
+      moved: null,
+    },
     nextChangeAt: Number.POSITIVE_INFINITY,
   } as never;
   assert.equal(createRowSharer(core.planned, 0)(record, record), record);
@@ -34,7 +41,7 @@ test("a full POP gives clients to the next one, in the plans that are written", 
   const text = CONFIG.replaceAll("v4:", "capacity: 100, v4:").replace("    probes: [web]\n", "");
   const state = desiredState(folder, text);
   drive(core, { kind: "configured", now: 0, state, tableInForce: false });
-  const plain = core.policies.get("nearest")!.rows;
+  const plain = listPlans(core.policies.get("nearest")!.rows);
   core.loads = new Map([
     ["web/fra1", { load: 110, capacity: 0 }],
     ["web/iad1", { load: 5, capacity: 0 }],
@@ -42,13 +49,15 @@ test("a full POP gives clients to the next one, in the plans that are written", 
   const { rows } = replan(core, 10_000);
   assert.ok(rows.length > 0);
   assert.ok(
-    rows.every(({ regions, rows }) => regions.every((region) => rows[region].entries.length === 2)),
+    rows.every(({ regions, rows }) =>
+      regions.every((region) => planAt(rows, region).entries.length === 2),
+    ),
   );
   assert.deepEqual(replan(core, 10_250).rows, []);
   // The reports end: everybody goes to the nearest again.
   core.loads = new Map();
   replan(core, 20_000);
-  assert.deepEqual(core.policies.get("nearest")!.rows, plain);
+  assert.deepEqual(listPlans(core.policies.get("nearest")!.rows), plain);
 });
 
 test("the TTL falls when a POP fails that only a preset brought in, and rises slowly afterwards", (t) => {
@@ -66,7 +75,7 @@ test("the TTL falls when a POP fails that only a preset brought in, and rises sl
       step(core, { kind: "probe-reported", now, outcomes });
       step(core, { kind: "tick", now });
     }
-    return core.policies.get("nearest")!.rows.map(({ ttlSecs }) => ttlSecs);
+    return listPlans(core.policies.get("nearest")!.rows).map(({ ttlSecs }) => ttlSecs);
   };
   assert.deepEqual(ttls(0, true), [300, 300]);
   assert.deepEqual(ttls(30_000, false), [60, 60]);
@@ -91,9 +100,9 @@ test("the preset of a policy also applies to the policies that name it", (t) => 
   replan(core, 10_000);
   const { groups } = core.planned;
   for (const id of ["nearest", "www"]) {
-    const pops = core.policies
-      .get(id)!
-      .rows.map(({ entries }) => entries.map(({ group }) => groups[group]!.pop?.id));
+    const pops = listPlans(core.policies.get(id)!.rows).map(({ entries }) =>
+      entries.map(({ group }) => groups[group]!.pop?.id),
+    );
     assert.deepEqual(
       pops,
       regions.map(() => ["iad"]),
@@ -113,7 +122,8 @@ test("other weights of geo-latency-inverse are in force with the reload that bri
     );
     const state = desiredState(folder, text);
     drive(core, { kind: "configured", now, state, tableInForce: now > 0 });
-    const { structure, rows } = core.policies.get("nearest")!;
+    const { structure } = core.policies.get("nearest")!;
+    const rows = listPlans(core.policies.get("nearest")!.rows);
     const region = structure.regions.findIndex(({ name }) => name === "NA/US");
     const parts = rows[region]!.entries.map(({ group, part }) => {
       return [core.planned.groups[group]!.pop?.id, part] as const;
@@ -239,7 +249,7 @@ test("B5: a server serves the shares of the estimating server until it has bette
     return core;
   }) as [ControlCore, ControlCore];
   const plans = (core: ControlCore) =>
-    core.policies.get("nearest")!.rows.map(({ entries }) => entries);
+    listPlans(core.policies.get("nearest")!.rows).map(({ entries }) => entries);
   assert.notDeepEqual(plans(other), plans(first));
   const estimate = sharedEstimateSchema().parse(
     JSON.parse(JSON.stringify(buildSharedEstimate(first, "ns1"))),

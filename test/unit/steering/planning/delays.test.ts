@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
@@ -7,6 +8,7 @@ import type { ControlCore } from "../../../../src/reconciler/core/state.ts";
 import { listWaitingEndpoints, resumeEndpoints } from "../../../../src/steering/planning/delays.ts";
 import { previewForced } from "../../../../src/steering/planning/preview.ts";
 import { withStaged } from "../../../../src/steering/resource/staged.ts";
+import { listPlans } from "../../../../src/steering/rules/plan-vectors.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
 const FRA = "192.0.2.1";
@@ -36,7 +38,8 @@ function report(core: ControlCore, now: number, ...down: string[]): readonly Con
 
 /** POPs that European clients get. */
 function europe(core: ControlCore, policy = "nearest"): readonly string[] {
-  const { rows, structure } = core.policies.get(policy)!;
+  const { structure } = core.policies.get(policy)!;
+  const rows = listPlans(core.policies.get(policy)!.rows);
   const region = structure.regions.findIndex(({ name }) => name !== "NA/US");
   return rows[region]!.entries.map(({ group }) => core.planned.groups[group]!.pop!.id);
 }

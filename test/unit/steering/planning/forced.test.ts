@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
@@ -12,6 +13,7 @@ import {
   resumeForced,
   shiftForced,
 } from "../../../../src/steering/planning/forced.ts";
+import { listPlans, planAt } from "../../../../src/steering/rules/plan-vectors.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
 const NOON = Date.UTC(2026, 10, 22, 12);
@@ -117,7 +119,7 @@ test("a drain is in force at once: plans change, and the note has author, reason
   const effects = put(core, 2, drain);
   const [plans] = effects.filter((one) => one.kind === "write-plans");
   const served = plans!.rows
-    .flatMap(({ regions, rows }) => regions.map((region) => rows[region]))
+    .flatMap(({ regions, rows }) => regions.map((region) => planAt(rows, region)))
     .flatMap((content) => content.entries.map(({ group }) => core.planned.groups[group]!.pop?.id));
   assert.ok(served.length > 0 && !served.includes("fra"), `${served}`);
   const notes = effects.flatMap((one) => (one.kind === "note" ? one.notes : []));
@@ -233,7 +235,8 @@ test("a POP that is forced down is in no answer, though its endpoint is drained 
 
 /** Percent of the European clients by POP. */
 function traffic(core: ControlCore): Record<string, number> {
-  const { rows, structure } = core.policies.get("nearest")!;
+  const { structure } = core.policies.get("nearest")!;
+  const rows = listPlans(core.policies.get("nearest")!.rows);
   const region = structure.regions.findIndex(({ name }) => name !== "NA/US");
   const weights = rows[region]!.entries.map(({ group, part }) => {
     const { groups, strengths } = core.planned;

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
@@ -12,6 +13,7 @@ import {
   PAIRS_MAX,
   settleLatencies,
 } from "../../../../src/steering/planning/latencies.ts";
+import { listPlans } from "../../../../src/steering/rules/plan-vectors.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 import { createPrng, nextRandom } from "../../../support/prng.ts";
 
@@ -78,7 +80,8 @@ test("a policy that wants the fastest POP follows what browsers have measured", 
   const state = desiredState(createFolder(t).folder, text);
   drive(core, { kind: "configured", now: 0, state, tableInForce: false });
   const popOf = (): string | undefined => {
-    const { structure, rows } = core.policies.get("nearest")!;
+    const { structure } = core.policies.get("nearest")!;
+    const rows = listPlans(core.policies.get("nearest")!.rows);
     const region = structure.regions.findIndex(({ name }) => name === "NA/US");
     return core.planned.groups[rows[region]!.entries[0]!.group]!.pop?.id;
   };

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
@@ -10,6 +11,7 @@ import {
   buildScoreTable,
   listStrategyQuestions,
 } from "../../../../src/steering/planning/strategies.ts";
+import { listPlans } from "../../../../src/steering/rules/plan-vectors.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
 const FRA = "192.0.2.1";
@@ -62,7 +64,8 @@ function createServer(t: TestContext, text = CONFIG) {
 
 /** TTLs and entries of all regions. */
 function plansOf({ policies }: ControlCore) {
-  return policies.get("nearest")?.rows.map(({ ttlSecs, entries }) => ({ ttlSecs, entries }));
+  const record = policies.get("nearest");
+  return record && listPlans(record.rows).map(({ ttlSecs, entries }) => ({ ttlSecs, entries }));
 }
 
 test("R1: after a short gap one odd probe changes nothing; after a long one it decides", (t) => {

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import fc from "fast-check";
@@ -11,6 +12,7 @@ import type { ForcedState } from "../../../../src/steering/health/verdict.ts";
 import { listPolicyDestinations } from "../../../../src/steering/planning/destinations.ts";
 import { listPlaceWarnings } from "../../../../src/steering/planning/places.ts";
 import { previewForced } from "../../../../src/steering/planning/preview.ts";
+import { listPlans } from "../../../../src/steering/rules/plan-vectors.ts";
 import { createPlanner } from "../../../../src/steering/rules/planner.ts";
 import "../../../support/seeded.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
@@ -70,7 +72,8 @@ function createWorld(t: TestContext, text = CONFIG) {
     return popsOf();
   };
   const popsOf = () => {
-    const { structure, rows } = core.policies.get("nearest")!;
+    const { structure } = core.policies.get("nearest")!;
+    const rows = listPlans(core.policies.get("nearest")!.rows);
     const { groups } = core.planned;
     return Object.fromEntries(
       structure.regions.map(({ location }, i) => [
@@ -141,7 +144,7 @@ test("a regional failure never removes a region's last POP, and clients move onc
     EU: "fra",
     "NA/US": "fra",
   });
-  const rows = core.policies.get("nearest")!.rows;
+  const rows = listPlans(core.policies.get("nearest")!.rows);
   assert.ok(rows.every(({ ttlSecs }) => ttlSecs === 60));
   // It has been away for everybody, and so it starts slowly where another POP can help.
   const back = see({ ns1: ["fra"], ns2: ["fra"] });
@@ -213,7 +216,7 @@ test("a region that loses a POP gets the degraded TTL, however POPs are chosen",
   // The second region is EU.
   for (const by of ["order: nearest", "order: weight", "preset: spread"]) {
     const { see, core } = createWorld(t, CONFIG.replace("order: nearest", by));
-    const ttls = () => core.policies.get("nearest")!.rows.map(({ ttlSecs }) => ttlSecs);
+    const ttls = () => listPlans(core.policies.get("nearest")!.rows).map(({ ttlSecs }) => ttlSecs);
     see({});
     const [normal] = ttls();
     see({ ns1: ["fra"], ns2: ["fra"] });
@@ -237,7 +240,8 @@ test("an address family that fails for a region moves only its own clients", (t)
   const { see, core } = createWorld(t, dual);
   see({});
   see({ ns1: ["2001:db8::1"], ns2: ["2001:db8::1"] });
-  const { structure, rows } = core.policies.get("nearest")!;
+  const { structure } = core.policies.get("nearest")!;
+  const rows = listPlans(core.policies.get("nearest")!.rows);
   const eu = rows[structure.regions.findIndex(({ location }) => location === "EU")]!;
   const pops = eu.entries.map(({ group, families }) => [
     core.planned.groups[group]!.pop!.id,
@@ -252,7 +256,8 @@ test("an address family that fails for a region moves only its own clients", (t)
 test("a family that is down for a region everywhere goes where it works again", (t) => {
   const { see, core } = createWorld(t, MANY);
   const placesOfEu = () => {
-    const { structure, rows } = core.policies.get("nearest")!;
+    const { structure } = core.policies.get("nearest")!;
+    const rows = listPlans(core.policies.get("nearest")!.rows);
     const eu = rows[structure.regions.findIndex(({ location }) => location === "EU")]!;
     return eu.entries.map((one) => [core.planned.groups[one.group]!.pop!.id, one.families]);
   };
@@ -285,7 +290,8 @@ test("for any votes in any order, every region has a POP and the rows are up to 
           if (!set.delete(what)) set.add(what);
         }
         see(Object.fromEntries([...down].map(([name, set]) => [name, [...set]])));
-        const { structure, rows } = core.policies.get("nearest")!;
+        const { structure } = core.policies.get("nearest")!;
+        const rows = listPlans(core.policies.get("nearest")!.rows);
         const planOf = createPlanner(structure, core.planned.strengths, now());
         rows.forEach((row, region) => {
           const fresh = planOf(region);

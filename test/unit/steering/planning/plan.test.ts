@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
@@ -11,12 +12,13 @@ import {
   listPolicyPlans,
 } from "../../../../src/steering/planning/plan-contents.ts";
 import { computePopStatus } from "../../../../src/steering/planning/transitions.ts";
+import { listPlans, planAt } from "../../../../src/steering/rules/plan-vectors.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
 function replanByRow(core, now) {
   const changes = replan(core, now);
   const rows = changes.rows.flatMap(({ policy, regions, rows }) =>
-    regions.map((region) => ({ policy, content: rows[region] })),
+    regions.map((region) => ({ policy, content: planAt(rows, region) })),
   );
   return { ...changes, rows };
 }
@@ -33,8 +35,8 @@ test("policies have plans for every region, and these name existing groups", (t)
   const { policies, planned } = planAll(core, 0, core, (id) => core.maps.get(id)!.regions);
   const [plans] = listPolicyPlans(policies);
   const groups = listGroupContents(planned);
-  assert.equal(plans!.rows.length, regions);
-  for (const { entries } of plans!.rows) {
+  assert.equal(listPlans(plans!.rows).length, regions);
+  for (const { entries } of listPlans(plans!.rows)) {
     assert.ok(entries.length > 0 && entries.every(({ group }) => groups[group] !== undefined));
   }
   for (const { members, shares } of groups) assert.equal(members.length, shares.length);
@@ -162,7 +164,7 @@ test("the TTL falls before a schedule ends, where its endpoint serves", (t) => {
   drive(core, { kind: "configured", now: 0, state, ends, tableInForce: false });
   const ttls = (now: number) => {
     step(core, { kind: "tick", now });
-    const { rows } = core.policies.get("nearest")!;
+    const rows = listPlans(core.policies.get("nearest")!.rows);
     return rows.map(({ ttlSecs }) => ttlSecs).sort();
   };
   assert.deepEqual(ttls(700_000), [300, 300]);

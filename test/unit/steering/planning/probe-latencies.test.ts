@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
@@ -9,6 +10,7 @@ import {
   listProbeLatencyDocuments,
   measureProbeLatencies,
 } from "../../../../src/steering/planning/probe-latencies.ts";
+import { listPlans } from "../../../../src/steering/rules/plan-vectors.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
 test("a server's probes count for its region, and for those above and below it", () => {
@@ -31,7 +33,8 @@ test("where no client has measured, a policy follows the probes of this server a
   const state = desiredState(createFolder(t).folder, text);
   drive(core, { kind: "configured", now: 0, state, tableInForce: false });
   const popOf = (): string | undefined => {
-    const { structure, rows } = core.policies.get("nearest")!;
+    const { structure } = core.policies.get("nearest")!;
+    const rows = listPlans(core.policies.get("nearest")!.rows);
     const region = structure.regions.findIndex(({ name }) => name === "NA/US");
     return core.planned.groups[rows[region]!.entries[0]!.group]!.pop?.id;
   };

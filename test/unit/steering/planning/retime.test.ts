@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
+import { listPlans, planAt } from "../../../../src/steering/rules/plan-vectors.ts";
 import {
   CONFIG,
   createFolder,
@@ -25,7 +27,7 @@ function serving(t: TestContext, text = TEXT) {
   };
   const core = createCore();
   configure(core, text);
-  const rowsOf = (of: typeof core) => [...of.policies.values()].map(({ rows }) => rows);
+  const rowsOf = (of: typeof core) => [...of.policies.values()].map(({ rows }) => listPlans(rows));
   return {
     core,
     edit(next: string, refuse = false) {
@@ -46,9 +48,9 @@ test("a changed TTL rewrites the plans of its policy, and publishes nothing", (t
   const rows = effects
     .flatMap((one) => (one.kind === "write-plans" ? one.rows : []))
     .flatMap(({ policy, regions, rows }) =>
-      regions.map((region) => ({ policy, content: rows[region] })),
+      regions.map((region) => ({ policy, content: planAt(rows, region) })),
     );
-  assert.equal(rows.length, core.policies.get("other")!.rows.length);
+  assert.equal(rows.length, listPlans(core.policies.get("other")!.rows).length);
   assert.ok(rows.every(({ policy, content }) => policy === "other" && content.ttlSecs === 51));
   assert.equal(core.policies.get("nearest"), nearest);
 });
@@ -71,7 +73,10 @@ test("a TTL reaches the policies that name its policy, and one with skip", (t) =
   for (const text of [named, TEXT.replace("ttlSecs: 50", "ttlSecs: 50, skip: 1")]) {
     const { core, edit } = serving(t, text);
     edit(text.replace("ttlSecs: 50", "ttlSecs: 51"));
-    assert.equal((core.policies.get("outer") ?? core.policies.get("other"))!.rows[0]!.ttlSecs, 51);
+    assert.equal(
+      planAt((core.policies.get("outer") ?? core.policies.get("other"))!.rows, 0).ttlSecs,
+      51,
+    );
   }
 });
 
@@ -80,5 +85,5 @@ test("a TTL does not overtake steering that was refused", (t) => {
   const refused = TEXT.replace("192.0.2.1", "192.0.2.2");
   edit(refused, true);
   edit(refused.replace("ttlSecs: 50", "ttlSecs: 51"), true);
-  assert.equal(core.policies.get("other")!.rows[0]!.ttlSecs, 50);
+  assert.equal(listPlans(core.policies.get("other")!.rows)[0]!.ttlSecs, 50);
 });

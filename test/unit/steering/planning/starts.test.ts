@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The life cycle of endpoints from a source, from its list to the plans. */
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { planStates } from "../../../../src/base/layout/plan.ts";
@@ -14,6 +15,7 @@ import {
 } from "../../../../src/steering/planning/earlier.ts";
 import { HANDOVER_MS_MAX } from "../../../../src/steering/planning/handover.ts";
 import { START_MS } from "../../../../src/steering/planning/starts.ts";
+import { listPlans } from "../../../../src/steering/rules/plan-vectors.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
 import { finder, listOf } from "../../../support/steering/discovery.ts";
 
@@ -79,7 +81,8 @@ function open(t: TestContext, pool: string, { earlier = [], holdRatio = 0 }: Opt
   };
   const wait = (ms: number): void => void drive(core, { kind: "tick", now: (now += ms) });
   const row = () => {
-    const { rows, structure } = core.policies.get("www")!;
+    const { structure } = core.policies.get("www")!;
+    const rows = listPlans(core.policies.get("www")!.rows);
     return rows[structure.regions.findIndex(({ name }) => name !== "NA/US")]!;
   };
   /** The endpoints that European clients get. */

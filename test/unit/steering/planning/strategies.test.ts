@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
@@ -7,6 +8,7 @@ import {
   buildScoreTable,
   listStrategyQuestions,
 } from "../../../../src/steering/planning/strategies.ts";
+import { listPlans } from "../../../../src/steering/rules/plan-vectors.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
 test("a strategy is asked for the regions of its policy, and its scores decide", (t) => {
@@ -27,7 +29,7 @@ test("a strategy is asked for the regions of its policy, and its scores decide",
   assert.deepEqual([first!.strategy, first!.region.policy], ["own", "nearest"]);
   assert.deepEqual(first!.sites.map(({ pop }) => pop).sort(), ["fra", "iad"]);
   const popsNow = (): string[] => {
-    const { rows } = core.policies.get("nearest")!;
+    const rows = listPlans(core.policies.get("nearest")!.rows);
     const groups = rows.map(({ entries }) => core.planned.groups[entries[0]!.group]!.pop!.id);
     return [...new Set(groups)].sort();
   };

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { planStates } from "../../../../src/base/layout/plan.ts";
@@ -6,6 +7,7 @@ import { createSelector } from "../../../../src/serving/answer/select.ts";
 import { decodeSteps } from "../../../../src/steering/resource/schema/schema-shares.ts";
 import type { Policy } from "../../../../src/steering/resource/types.ts";
 import { computeBranchParts } from "../../../../src/steering/rules/forks.ts";
+import { planAt } from "../../../../src/steering/rules/plan-vectors.ts";
 import type { RegionPlan } from "../../../../src/steering/rules/region-plan.ts";
 import {
   clientOf,
@@ -46,7 +48,7 @@ const down = (pool: string, count = 4): Facts => all(pool, { status: "down" }, c
 function planOf({ planner }: World, facts: Facts = {}, policy = "www"): RegionPlan {
   const region = planner.structures[0]!.regions.findIndex(({ name }) => name === "net/all");
   const { rows } = plansOf(planner, facts, 100_000).policies.find((one) => one.policy === policy)!;
-  return rows[region] as RegionPlan;
+  return planAt(rows, region);
 }
 
 /** Percent by entry, of those that get clients. */

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RAMP_STEPS } from "../../../../src/base/layout/limits.ts";
@@ -11,6 +12,7 @@ import { buildForcedTable, findForcedState } from "../../../../src/steering/plan
 import { decideForced } from "../../../../src/steering/planning/forced-order.ts";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
 import { createGroups, getOrCreateSection } from "../../../../src/steering/rules/groups.ts";
+import { listPlans } from "../../../../src/steering/rules/plan-vectors.ts";
 import { computeSiteLoads, indexSites } from "../../../../src/steering/rules/sites.ts";
 import { computeGroupStrength } from "../../../../src/steering/rules/strength.ts";
 import type { EndpointFact } from "../../../../src/steering/rules/ways.ts";
@@ -138,7 +140,7 @@ zones: { plain.example: { file: plain.example.zone } }
     const state = expandPools(written, () => foundOf(addresses(2), { ttlSecs }));
     const core = createCore();
     drive(core, { kind: "configured", now: 0, state, tableInForce: false });
-    return core.policies.get("www")!.rows[0]!.ttlSecs;
+    return listPlans(core.policies.get("www")!.rows)[0]!.ttlSecs;
   };
   assert.deepEqual(
     [20, 90, 3600].map((ttlSecs) => ttlOf(ttlSecs, "pool: cdn")),

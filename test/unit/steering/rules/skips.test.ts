@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -8,6 +9,8 @@ import { type Balance, balanceClients } from "../../../../src/steering/rules/bal
 import { buildPolicyStructures } from "../../../../src/steering/rules/compose.ts";
 import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
 import { createGroups } from "../../../../src/steering/rules/groups.ts";
+import { listBalancedPolicies } from "../../../../src/steering/rules/merged-lines.ts";
+import { packPlans, planAt } from "../../../../src/steering/rules/plan-vectors.ts";
 import { planRegion } from "../../../../src/steering/rules/plans.ts";
 import { computeGroupStrength } from "../../../../src/steering/rules/strength.ts";
 import { type EndpointFact, ways } from "../../../../src/steering/rules/ways.ts";
@@ -42,15 +45,27 @@ function answers(policies: readonly Partial<Policy>[], moments: readonly Moment[
     const strengths = table.groups.map((group) => computeGroupStrength(group, index, facts, now));
     const records = structures.map((structure) => {
       const plans = [planRegion(structure, 0, strengths, now)];
-      return { structure, plans, rows: plans, moved: null, nextChangeAt: 0 };
+      return {
+        structure,
+        plans: packPlans(plans),
+        rows: packPlans(plans),
+        moved: null,
+        nextChangeAt: 0,
+      };
     });
     const reports = new Map(loads.map((load, one) => [ids[one]!, { load, capacity: 0 }]));
-    const input = { policies: records, index, groups: table.groups, strengths, loads: reports };
+    const input = {
+      policies: listBalancedPolicies(null, records),
+      index,
+      groups: table.groups,
+      strengths,
+      loads: reports,
+    };
     balance = balanceClients(input, balance, now);
     const planned = { endpoints: index, verdicts: [], groups: table.groups, strengths };
     const rest = { relief: null, balance, overloadedSince: null };
     const { rows } = createRowSharer({ ...planned, ...rest }, now)(records.at(-1)!);
-    return rows[0]!.entries.map(({ group }) => table.groups[group]!.pop!.id);
+    return planAt(rows, 0).entries.map(({ group }) => table.groups[group]!.pop!.id);
   });
 }
 
@@ -189,15 +204,30 @@ function scoredAnswers(
   const facts = pops.map((_, i): EndpointFact => (up[i] === false ? DOWN : UP));
   const strengths = table.groups.map((group) => computeGroupStrength(group, index, facts, 0));
   const plans = [planRegion(structure!, 0, strengths, 0)];
-  const record = { structure: structure!, plans, rows: plans, moved: null, nextChangeAt: 0 };
-  const input = { policies: [record], index, groups: table.groups, strengths, loads: new Map() };
+  const record = {
+    structure: structure!,
+    plans: packPlans(plans),
+    rows: packPlans(plans),
+    moved: null,
+    nextChangeAt: 0,
+  };
+  const input = {
+    policies: [{ structure, plans }],
+    index,
+    groups: table.groups,
+    strengths,
+    loads: new Map(),
+  };
   const latency = (_map: string, _region: string, id: string): number =>
     latencies[pops.findIndex((one) => one.id === id)]!;
   const balance = balanceClients({ ...input, latency }, null, 0);
   const planned = { endpoints: index, verdicts: [], groups: table.groups, strengths };
   const rest = { relief: null, balance, overloadedSince: null };
   const { rows } = createRowSharer({ ...planned, ...rest }, 0)(record);
-  return rows[0]!.entries.map(({ group, families }) => [table.groups[group]!.pop!.id, families]);
+  return planAt(rows, 0).entries.map(({ group, families }) => [
+    table.groups[group]!.pop!.id,
+    families,
+  ]);
 }
 
 test("each address family goes to the fastest POP that has it", () => {

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { copyFileSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -24,6 +25,7 @@ import { buildSteering } from "../../../../../src/serving/table/build/build-stee
 import { liveExtents } from "../../../../../src/serving/table/live-memory.ts";
 import { PLAN_ROW_SIZE } from "../../../../../src/serving/table/plans.ts";
 import { currentRoot } from "../../../../../src/serving/table/publish.ts";
+import { packPlans, planAt } from "../../../../../src/steering/rules/plan-vectors.ts";
 import {
   CONFIG,
   createFolder,
@@ -99,12 +101,12 @@ test("after any changes the file holds the active table", async (t) => {
     },
     () => {
       const { policy, rows } = plans.policies[below(plans.policies.length)]!;
-      const region = below(rows.length);
-      const content = { ...rows[region]!, ttlSecs: below(1000) };
+      const region = below(rows.lineOf.length);
+      const content = { ...planAt(rows, region), ttlSecs: below(1000) };
       writePlans(
         publisher,
         [],
-        [{ policy, regions: [region], rows: Array(region + 1).fill(content) }],
+        [{ policy, regions: [region], rows: packPlans(Array(region + 1).fill(content)) }],
       );
     },
     () => {
