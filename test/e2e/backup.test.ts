@@ -8,6 +8,7 @@ import { ask } from "../support/daemon-client.ts";
 import { longTest } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb } from "../support/verbs.ts";
+import { startSimplePrimary } from "../support/zones/simple-primary.ts";
 
 test("after a restore the server and its secondary serve the backup, with higher serials", async (t) => {
   const [first, second] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
@@ -73,6 +74,28 @@ test("after a restore the server and its secondary serve the backup, with higher
   await restore("-c", "azimuth.yaml");
   await bothServe("192.0.2.1", 12);
   assert.equal(await serialOf("example.net"), "3");
+});
+
+test("a backup of a running secondary has its zones, which `zone dump` shows without a primary", async (t) => {
+  const primary = await startSimplePrimary(t);
+  const site = createSite(t, {
+    remotes: { p: { addresses: [`127.0.0.1:${primary.port}`] } },
+    zones: { "example.org": { primaries: ["p"] } },
+  });
+  const server = await startTestDaemon(site);
+  await until("it is served", async () => (await ask(server.v4, "www.example.org")).length > 0);
+  assert.equal((await runVerb(site, "backup", "backup.tar")).code, 0);
+  await server.stop();
+
+  primary.manner = () => "closes";
+  rmSync(site.path("state"), { recursive: true });
+  assert.equal((await runVerb(site, "restore", "backup.tar", "--force")).code, 0);
+  const restored = await startTestDaemon(site);
+  await until("it is served", async () => (await ask(restored.v4, "www.example.org")).length > 0);
+  assert.match(
+    (await runVerb(site, "zone", "dump", "example.org")).out,
+    /^www.*198\.51\.100\.10$/m,
+  );
 });
 
 longTest("a restored server starts although one of its addresses is unavailable", async (t) => {

@@ -84,7 +84,7 @@ export function createApply(
 
     transfer.configured();
     services.configured(loaded, state);
-    // The saved files of secondary zones that were removed or reset. The transfer thread must
+    // The saved versions of secondary zones that were removed or reset. The transfer thread must
     // forget them.
     const forgotten = [...catalogs.handedOn(), ...host.storedZones.handedOn()];
     if (forgotten.length > 0) transfer.forget(forgotten);

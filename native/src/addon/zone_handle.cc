@@ -12,7 +12,9 @@
 #include <memory>
 
 #include "src/addon/writers.hh"
+#include "src/host_library.hh"
 #include "src/zones/record_run.hh"
+#include "src/zones/sha256.hh"
 #include "src/zones/small_zone.hh"
 
 namespace azimuth {
@@ -87,14 +89,14 @@ Napi::Value format_stamp(Napi::Env env, const struct stat& status) {
 using TextRoom = std::array<uint8_t, small::text_size_max + 2>;
 
 // Reads a file into `room`. Returns nothing unless it is a small regular file whose size did not
-// change meanwhile. It must have no writer, unless the server writes it. Never blocks on a pipe.
-Octets read_file(const char* path, bool is_own, struct stat& status, TextRoom& room) noexcept {
+// change meanwhile. It must have no writer. Never blocks on a pipe.
+Octets read_file(const char* path, struct stat& status, TextRoom& room) noexcept {
   const int file = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC | O_NOCTTY);
   if (file < 0) return {};
 
   const bool is_small = fstat(file, &status) == 0 && S_ISREG(status.st_mode) &&
                         static_cast<uint64_t>(status.st_size) <= small::text_size_max;
-  const bool may_read = is_small && (is_own || !has_writer(file, true));
+  const bool may_read = is_small && !has_writer(file, true);
   const bool is_whole = may_read && read(file, room.data(), room.size()) == status.st_size;
   close(file);
   return is_whole ? Octets(room).first(static_cast<size_t>(status.st_size)) : Octets();
@@ -113,6 +115,10 @@ std::span<T> span_of(Napi::Value array, size_t words = 1) noexcept {
 // A large zone gets room for one record or placeholder for each so many octets of its wire form.
 // LARGE_GROWTH of src/reconciler/compile/native-zones.ts follows from it.
 constexpr size_t wire_size_per_record = 16;
+
+// It is looked up once, when the addon is loaded.
+[[maybe_unused]] const bool has_host_sha256 =
+    (host_sha256 = HostLibrary().find("SHA256")) != nullptr;
 
 // Memory that is not initialized, so that only its used pages count. Empty if it is not available.
 template <typename T>
@@ -174,12 +180,11 @@ class ZoneCompiler : public Napi::ObjectWrap<ZoneCompiler> {
     at += static_cast<uint32_t>(zone.size());
   }
 
-  // compileFile(apex, file, octets, place, isOwn): the same for a file. Returns its stamp, or
+  // compileFile(apex, file, octets, place): the same for a file. Returns its stamp, or
   // undefined if it is declined. place[1] becomes 1 if the file ends with a newline, else 0.
   Napi::Value compile_file(const Napi::CallbackInfo& info) {
     struct stat status;
-    const bool is_own = info[4].As<Napi::Boolean>();
-    const Octets text = read_file(ShortText(info[1]).chars(), is_own, status, memory_->text);
+    const Octets text = read_file(ShortText(info[1]).chars(), status, memory_->text);
     uint32_t* const place = text.empty() || !has_stamp(status) ? nullptr : compile(info, text);
     if (place == nullptr) return info.Env().Undefined();
 

@@ -147,7 +147,15 @@ Sha256 hash(std::span<const uint8_t> octets, Compress compress_block) noexcept {
 
 }  // namespace
 
-Sha256 sha256(std::span<const uint8_t> octets) noexcept { return hash(octets, compress); }
+decltype(host_sha256) host_sha256 = nullptr;
+
+Sha256 sha256(std::span<const uint8_t> octets) noexcept {
+  // A call of OpenSSL costs about as much as some blocks.
+  const bool is_worth_call = octets.size() >= 16 * block_size && host_sha256 != nullptr;
+  Sha256 out;
+  if (is_worth_call && host_sha256(octets.data(), octets.size(), out.data())) return out;
+  return hash(octets, compress);
+}
 
 Sha256 sha256_portable(std::span<const uint8_t> octets) noexcept {
   return hash(octets, compress_portable);

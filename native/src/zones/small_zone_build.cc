@@ -231,6 +231,8 @@ bool put_shard(Out& out, const Draft& draft, std::span<const DraftNode> nodes) n
 
   const uint32_t start = out.skip(segment_size + sizeof head);
   const uint32_t slots = out.skip(head.slot_count * sizeof(Slot));
+  // The names of a shard are scattered over a large zone, and their data follows them.
+  for (const DraftNode& node : nodes) __builtin_prefetch(&node.owner.back());
   for (const DraftNode& node : nodes) {
     const uint32_t probe = put_slot(out, slots, head.slot_count - 1, {node.hash, out.at - start});
     head.probe_max = std::max(head.probe_max, probe);

@@ -108,8 +108,12 @@ bool has_no_finding(Draft& draft) noexcept {
     if (std::ranges::count(at_apex, type, &Record::type) == 0) return false;
   }
 
-  for (const DraftNode& node : draft.nodes) {
-    if (!is_good_node(draft, node)) return false;
+  // The names of a large zone are far apart in its memory.
+  constexpr size_t prefetch_distance = 16;
+  const std::span<const DraftNode> nodes = draft.nodes;
+  for (size_t i = 0; i < nodes.size(); i += 1) {
+    __builtin_prefetch(nodes[std::min(i + prefetch_distance, nodes.size() - 1)].owner.data());
+    if (!is_good_node(draft, nodes[i])) return false;
   }
   return std::ranges::all_of(draft.nodes, is_reachable);
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Saves the versions and timers of secondary zones (src/state/store/saved-zones.ts) in batches. A
- * batch is one transaction and one report, so its zones are also published together. Data that
- * cannot be written, as on a full or read-only disk, stays in memory and is written later.
+ * batch is one transaction and one report to the control thread. Data that cannot be written, as
+ * on a full or read-only disk, stays in memory and is written later.
  *
  * Invariants
  *   K1  Nothing here throws. A failed write is a warning, once for each zone until it is saved.

@@ -63,7 +63,7 @@ export interface Compilers {
     onProgress: OnProgress,
     abort?: AbortController,
   ): Promise<Result<BuiltZone>>;
-  /** Starts threads early, because a large text will soon have to be checked. */
+  /** Starts a thread early, because a large zone will soon have to be checked. */
   expectLarge(): void;
   isBusy(): boolean;
   close(): Promise<void>;

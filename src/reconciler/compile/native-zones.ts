@@ -16,13 +16,8 @@ import { reserve, type Writer } from "../../serving/table/build/writer.ts";
 export interface NativeZones {
   /** Octets of the largest zone that is compiled. */
   readonly zoneSizeMax: number;
-  /** Null if the zone is declined. `isOwn`: the server writes the file, and may keep it open. */
-  putFile(
-    w: Writer,
-    apex: string,
-    file: string,
-    isOwn?: boolean,
-  ): { stamp: string; endsLine: boolean } | null;
+  /** Null if the zone is declined. */
+  putFile(w: Writer, apex: string, file: string): { stamp: string; endsLine: boolean } | null;
   /** `text` has one character for each octet. False if the zone is declined. */
   putText(w: Writer, apex: string, text: string): boolean;
   /** The same for the wire form of a secondary zone. */
@@ -67,9 +62,9 @@ export function createNativeZones({ ZoneCompiler }: NativeAddon): NativeZones {
 
   return {
     zoneSizeMax,
-    putFile(w, apex, file, isOwn = false) {
+    putFile(w, apex, file) {
       begin(w);
-      const stamp = compiler.compileFile(apex, file, w.octets, cursor, isOwn);
+      const stamp = compiler.compileFile(apex, file, w.octets, cursor);
       w.at = cursor[0]!;
       return stamp === undefined ? null : { stamp, endsLine: cursor[1] === 1 };
     },

@@ -85,7 +85,7 @@ export interface Task extends Pick<WorkOrder, "name" | "need" | "needMin" | "sig
 export interface Pools {
   /** `work` must stop when its signal is aborted. It is called again after a lack of memory. */
   run<T>(task: Task, work: (pool: Piscina, running: RunningWork) => Promise<T>): Promise<T>;
-  /** Starts the threads for a large zone ahead of its job. */
+  /** Starts a thread for a large zone ahead of its job. Most zones need no helper. */
   warmUp(): void;
   isBusy(): boolean;
   hasThreads(): boolean;
@@ -136,11 +136,8 @@ export function createPools(entry: URL): Pools {
     run,
     isOccupied,
     warmUp() {
-      // Two empty jobs start two threads. Their failure does not matter.
-      for (const _ of ["leader", "helper"])
-        run({ isLarge: true, need: 0 }, (pool) => pool.run(null, { name: "nothing" })).catch(
-          () => {},
-        );
+      // The failure of this empty job does not matter.
+      run({ need: 0 }, (pool) => pool.run(null, { name: "nothing" })).catch(() => {});
     },
     isBusy: () => main.tasks.size + spare.tasks.size > 0,
     hasThreads: () => (main.pool?.threads.length ?? 0) > 0,

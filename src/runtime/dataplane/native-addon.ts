@@ -134,7 +134,6 @@ interface NativeZoneCompiler {
     file: string,
     octets: Uint8Array,
     place: Uint32Array,
-    isOwn: boolean,
   ): string | undefined;
 }
 

@@ -11,9 +11,15 @@
  *                  two servers write the file.
  */
 import { randomInt } from "node:crypto";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
 import type { SoaTimes } from "../../serving/transfer/secondary-state.ts";
-import { buildSavedZonePath, splitSavedZonePath } from "../../steering/resource/saved-path.ts";
+import {
+  buildSavedZonePath,
+  SAVED_ZONES_FILE,
+  splitSavedZonePath,
+} from "../../steering/resource/saved-path.ts";
 import type { Connection } from "./database.ts";
 import { changeSavedZones, openSavedZones } from "./saved-zones-file.ts";
 
@@ -236,23 +242,24 @@ export function appendSavedDifference(
 
 /** Removes zones of one folder. Returns why that failed, or null. */
 export function removeSavedZones(files: readonly string[]): string | null {
-  const saved = files.flatMap((file) => {
-    const id = peekSavedZone(file)?.id ?? unremoved.get(file);
-    return id === undefined ? [] : [{ file, id, ...splitSavedZonePath(file) }];
-  });
-  if (saved.length === 0) return null;
+  if (files.length === 0) return null;
+  const { folder } = splitSavedZonePath(files[0]!);
+  if (!existsSync(join(folder, SAVED_ZONES_FILE))) return null;
 
   try {
-    changeSavedZones(saved[0]!.folder, true, ({ sql }) => {
-      for (const { name } of saved) {
+    changeSavedZones(folder, true, ({ sql }) => {
+      for (const { name } of files.map(splitSavedZonePath)) {
         sql("DELETE FROM zones WHERE name = ?").run(name);
         sql("DELETE FROM pieces WHERE name = ?").run(name);
       }
     });
-    for (const { file } of saved) unremoved.delete(file);
+    for (const file of files) unremoved.delete(file);
     return null;
   } catch (error) {
-    for (const { file, id } of saved) unremoved.set(file, id);
+    for (const file of files) {
+      const saved = peekSavedZone(file);
+      if (saved !== null) unremoved.set(file, saved.id);
+    }
     return reasonOf(error);
   }
 }

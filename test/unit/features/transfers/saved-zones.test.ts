@@ -91,6 +91,10 @@ test("whole-version: pieces that are written ahead count only when their version
   await kept.writeAhead(a.file, refused!, Promise.resolve(false));
   assert.equal(readSavedPiece(a.file, refused!.id, 0), null);
 
+  await kept.writeAhead(a.file, refused!, Promise.resolve(true));
+  kept.forget([a.file]);
+  assert.equal(readSavedPiece(a.file, refused!.id, 0), null);
+
   // The other version removes the first pieces.
   const ahead = kept.writeAhead(a.file, next!, Promise.resolve(true));
   kept.save(a, timers(1), old);
