@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+/** Asks the system about its processes and its boot. */
 import { readFileSync } from "node:fs";
 
 /** Whether a process with this id exists, whichever user it belongs to. */
