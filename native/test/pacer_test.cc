@@ -4,12 +4,17 @@
 #include "src/addon/pacer.hh"
 
 #include <sched.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
+#include <algorithm>
 #include <ctime>
 #include <filesystem>
 #include <fstream>
+#include <numeric>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include "src/udp/cpus.hh"
 #include "test/check.hh"
@@ -26,8 +31,9 @@ void work(int64_t ns) {
   for (const int64_t end = spent() + ns; spent() < end;) continue;
 }
 
-// How often the thread of that name has slept; -1 if there is none.
-long sleeps_of_pacer() {
+// How often each thread of that name has slept.
+std::vector<long> sleeps_of_pacer() {
+  std::vector<long> counts;
   for (const auto& task : std::filesystem::directory_iterator("/proc/self/task")) {
     std::ifstream status(task.path() / "status");
     std::string word;
@@ -35,9 +41,9 @@ long sleeps_of_pacer() {
     while (status >> word && word != "voluntary_ctxt_switches:") continue;
     long count = 0;
     status >> count;
-    return count;
+    counts.push_back(count);
   }
-  return -1;
+  return counts;
 }
 
 // A batch that takes the pump `own` nanoseconds, beside other work. Gives the beats that are left.
@@ -53,13 +59,13 @@ void with_a_second_processor_it_never_starts() {
   if (cpu_count() < 2) return;
   Pacer pacer;
   for (int i = 0; i < 5; i += 1) CHECK(batch(pacer, sample_ns, 2 * long_turn_ns) == 0);
-  CHECK(sleeps_of_pacer() == -1);
+  CHECK(sleeps_of_pacer().empty());
 }
 
 void a_pump_alone_needs_none() {
   Pacer pacer;
   for (int i = 0; i < 5; i += 1) CHECK(batch(pacer, 20 * sample_ns, 0) == 0);
-  CHECK(sleeps_of_pacer() == -1);
+  CHECK(sleeps_of_pacer().empty());
 }
 
 void short_turns_of_others_need_none() {
@@ -88,11 +94,21 @@ void it_wakes_while_others_work_and_then_rests() {
   for (int round = 1; round <= 2; round += 1) {
     batch(pacer, sample_ns, 2 * long_turn_ns);
     while (pacer.beats_left() > 0) std::this_thread::yield();
-    CHECK(sleeps_of_pacer() >= round * static_cast<long>(beats_more) / 2);
+    const std::vector<long> sleeps = sleeps_of_pacer();
+    CHECK(sleeps.size() == 2);
+    CHECK(std::reduce(sleeps.begin(), sleeps.end()) >= round * static_cast<long>(beats_more) / 2);
     // Its own work is no reason to go on.
     CHECK(batch(pacer, 4 * sample_ns, 0) == 0);
   }
-  for (int i = 0; i < 20; i += 1) CHECK(batch(pacer, sample_ns, long_turn_ns) <= beats_max);
+  for (int i = 0; i < 40; i += 1) CHECK(batch(pacer, sample_ns, long_turn_ns) <= beats_max);
+}
+
+// The slice of this thread; 0 before Linux 6.12.
+uint64_t own_slice_ns() {
+  // The fourth word of struct sched_attr is the slice.
+  uint64_t words[6] = {};
+  CHECK(syscall(SYS_sched_getattr, 0, words, sizeof words, 0) == 0);
+  return words[3];
 }
 
 }  // namespace
@@ -104,7 +120,10 @@ int main() {
   CHECK(pin_thread(cpu_at(0)) == 0);
   a_pump_alone_needs_none();
   short_turns_of_others_need_none();
+  const uint64_t usual_slice_ns = own_slice_ns();
   it_wakes_while_others_work_and_then_rests();
+  // A pacer has run, and has shortened the slices of the other threads.
+  CHECK(own_slice_ns() == std::min(usual_slice_ns, other_slice_ns));
   std::puts("pacer: all holds");
   return 0;
 }

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "src/addon/pacer.hh"
 
+#include <dirent.h>
 #include <sched.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include <cstdlib>
 #include <ctime>
 
 #include "src/udp/cpus.hh"
@@ -19,20 +21,40 @@ bool has_one_processor() noexcept {
   return sched_getaffinity(getpid(), sizeof set, &set) == 0 && CPU_COUNT(&set) == 1;
 }
 
-int64_t cpu_time_ns(clockid_t clock) noexcept {
+// Threads that start later inherit the slice.
+void shorten_other_slices() noexcept {
+  static_assert(slice_ns < other_slice_ns && other_slice_ns < beat_ns);
+  DIR* threads = opendir("/proc/self/task");
+  if (threads == nullptr) return;
+  while (const dirent* entry = readdir(threads)) {
+    // The entries `.` and `..` give 0, which is this thread.
+    shorten_slice(std::atoi(entry->d_name), other_slice_ns);
+  }
+  closedir(threads);
+}
+
+int64_t read_clock_ns(clockid_t clock) noexcept {
   timespec time = {};
   clock_gettime(clock, &time);
   return int64_t{time.tv_sec} * 1'000'000'000 + time.tv_nsec;
 }
 
+// Sleeps until the next beat of thread `number`. The beats are the multiples of beat_ns on the clock.
+void sleep_until_beat(uint32_t number, uint64_t thread_count) noexcept {
+  const auto now = static_cast<uint64_t>(read_clock_ns(CLOCK_MONOTONIC));
+  const uint64_t round_ns = thread_count * beat_ns;
+  const timespec wait = {0, static_cast<long>(round_ns - (now + number * beat_ns) % round_ns)};
+  nanosleep(&wait, nullptr);
+}
+
 }  // namespace
 
 Pacer::~Pacer() {
-  if (!is_started_) return;
   is_ending_ = true;
-  beats_ += 1;
-  beats_.notify_one();
-  pthread_join(thread_, nullptr);
+  // Each thread may still take a beat.
+  beats_ += started_count_ + 1;
+  beats_.notify_all();
+  for (uint32_t i = 0; i < started_count_; i += 1) pthread_join(threads_[i], nullptr);
 }
 
 void Pacer::note(uint64_t now) noexcept {
@@ -45,20 +67,21 @@ void Pacer::note(uint64_t now) noexcept {
   }
 
   if (!is_confined_ || !is_crowded()) return;
-  if (!is_started_ && !start()) {
+  if (started_count_ == 0 && !start()) {
     // Do not try again before the processors are next counted.
     is_confined_ = false;
     return;
   }
-  if (beats_ + beats_more <= beats_max && beats_.fetch_add(beats_more) == 0) beats_.notify_one();
+  if (beats_ + beats_more <= beats_max && beats_.fetch_add(beats_more) == 0) beats_.notify_all();
 }
 
 bool Pacer::is_crowded() noexcept {
-  const int64_t own_total = cpu_time_ns(CLOCK_THREAD_CPUTIME_ID);
-  int64_t others_total = cpu_time_ns(CLOCK_PROCESS_CPUTIME_ID) - own_total;
-  clockid_t clock = 0;
-  if (is_started_ && pthread_getcpuclockid(thread_, &clock) == 0)
-    others_total -= cpu_time_ns(clock);
+  const int64_t own_total = read_clock_ns(CLOCK_THREAD_CPUTIME_ID);
+  int64_t others_total = read_clock_ns(CLOCK_PROCESS_CPUTIME_ID) - own_total;
+  for (uint32_t i = 0; i < started_count_; i += 1) {
+    clockid_t clock = 0;
+    if (pthread_getcpuclockid(threads_[i], &clock) == 0) others_total -= read_clock_ns(clock);
+  }
 
   const bool is_first = own_ns_ == 0;
   const int64_t own_ran = own_total - own_ns_;
@@ -74,19 +97,26 @@ bool Pacer::start() noexcept {
     static_cast<Pacer*>(pacer)->run();
     return nullptr;
   };
-  is_started_ = pthread_create(&thread_, nullptr, enter, this) == 0;
-  return is_started_;
+  while (started_count_ < threads_.size() &&
+         pthread_create(&threads_[started_count_], nullptr, enter, this) == 0) {
+    started_count_ += 1;
+  }
+  return started_count_ != 0;
 }
 
 void Pacer::run() noexcept {
   prctl(PR_SET_NAME, "pacer");
   prctl(PR_SET_TIMERSLACK, 1);
   shorten_slice();
-  const timespec beat = {0, beat_ns};
+  const uint32_t number = running_count_++;
+  if (number == 0) shorten_other_slices();
+
   while (!is_ending_) {
     beats_.wait(0);
-    nanosleep(&beat, nullptr);
-    beats_ -= 1;
+    sleep_until_beat(number, threads_.size());
+    // The other thread may have taken the last beat.
+    uint32_t left = beats_;
+    while (left != 0 && !beats_.compare_exchange_weak(left, left - 1)) continue;
   }
 }
 

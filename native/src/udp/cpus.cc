@@ -69,12 +69,12 @@ int pin_thread(int cpu) noexcept {
   return sched_setaffinity(0, sizeof set, &set) == 0 ? 0 : errno;
 }
 
-int shorten_slice() noexcept {
+int shorten_slice(int thread, uint64_t ns) noexcept {
   Schedule schedule;
-  if (syscall(SYS_sched_getattr, 0, &schedule, sizeof schedule, 0) != 0) return errno;
-  if (schedule.policy != SCHED_OTHER) return 0;
-  schedule.runtime = slice_ns;
-  return syscall(SYS_sched_setattr, 0, &schedule, 0) == 0 ? 0 : errno;
+  if (syscall(SYS_sched_getattr, thread, &schedule, sizeof schedule, 0) != 0) return errno;
+  if (schedule.policy != SCHED_OTHER || schedule.runtime <= ns) return 0;
+  schedule.runtime = ns;
+  return syscall(SYS_sched_setattr, thread, &schedule, 0) == 0 ? 0 : errno;
 }
 
 int attach_spread(int fd, uint32_t workers) noexcept {

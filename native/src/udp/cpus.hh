@@ -22,7 +22,8 @@ constexpr uint64_t slice_ns = 100'000;
 // Requests short time slices, which does not reduce the thread's share of the processor. Since
 // Linux 6.12, a waking thread with shorter slices preempts one with longer slices, instead of
 // waiting some milliseconds. Older systems ignore the request. Returns 0 or an errno.
-int shorten_slice() noexcept;
+// `thread` is an id of the system, or 0 for this thread. A slice that is shorter already stays.
+int shorten_slice(int thread = 0, uint64_t ns = slice_ns) noexcept;
 
 // Attaches a classic BPF program to the reuseport group of a bound socket
 // (SO_ATTACH_REUSEPORT_CBPF). Packets received by processor cpu_at(i) go to the i-th socket of the
