@@ -24,11 +24,11 @@ import {
   isRowIndex,
 } from "../../src/serving/table/shared-rows.ts";
 import { createQueryCounts } from "../../src/steering/planning/answers.ts";
+import { listPolicyDestinations } from "../../src/steering/planning/destinations.ts";
 import { buildSharedEstimate } from "../../src/steering/planning/estimate.ts";
 import { buildPlansChange } from "../../src/steering/planning/plan-contents.ts";
 import { createRecordUpdater } from "../../src/steering/planning/plan-records.ts";
 import { findResource } from "../../src/steering/resource/changes.ts";
-import { describeOptions } from "../../src/steering/resource/equal-policies.ts";
 import { branchId } from "../../src/steering/resource/shares.ts";
 import { planWithoutAbsent } from "../../src/steering/rules/absent.ts";
 import { buildPolicyStructures } from "../../src/steering/rules/compose.ts";
@@ -207,12 +207,6 @@ function planAlone(structure, region, strengths, now) {
   return chooseBranches(structure, line, plans, strengths);
 }
 
-/** A branch may have the plan of another policy with the same options. */
-function withoutIds({ by, asked, branches, withheld, ...rest }) {
-  const inner = branches?.map((branch) => ({ ...branch, plan: withoutIds(branch.plan) }));
-  return [rest, inner, [by ?? [], asked ?? []].flat().map(describeOptions)];
-}
-
 test("after random changes of health, a shared plan equals the plan made for its region alone", (t) => {
   const random = createPrng(SEED);
   const below = (n) => nextRandom(random) % n;
@@ -255,10 +249,8 @@ test("after random changes of health, a shared plan equals the plan made for its
 
     for (const { structure, plans } of records) {
       const alone = structure.regions.map((_, i) => planAlone(structure, i, strengths, now));
-      const marked = listPlans(markWithheld(structure.policy, packPlans(alone)));
-      const [found, wanted] = [listPlans(plans), marked].map((list) =>
-        list.map((plan) => [plan.withheld, withoutIds(plan)]),
-      );
+      const wanted = listPlans(markWithheld(structure.policy, packPlans(alone)));
+      const found = listPlans(plans);
       if (!sameValue(found, wanted))
         assert.deepEqual(found, wanted, `round ${round}, ${structure.policy.id}`);
     }
@@ -276,8 +268,22 @@ test("policies with other rules and shares have a vector for each pool, and one 
     .flatMap(({ plans }) => plans.vectors);
   const wide = [...new Set(vectors)].filter(({ regions }) => regions.length > 1);
   const [forks, plain] = [wide.filter(({ fork }) => fork), wide.filter(({ fork }) => !fork)];
-  assert.equal(plain.length, 3, "one for pool0, and one for each branch");
+  assert.equal(plain.length, 2, "one for each pool");
   assert.deepEqual(new Set(forks.map(({ plans }) => plans.length)), new Set([1]));
+});
+
+test("the destinations of a policy with shares name no policy that only has the same pools", (t) => {
+  const sections = createSections(2, 11);
+  for (const i of range(2))
+    sections.policies[`n${i}`] = {
+      match: { "net/r1": "pool0", default: [{ pool0: 1 + i, pool1: 1 }] },
+    };
+  const { core } = start(t, sections);
+  const plain = listPolicyDestinations(core, "n1").filter(({ byShares }) => !byShares);
+  assert.deepEqual(
+    plain.map(({ detail }) => detail),
+    ["pool pool0"],
+  );
 });
 
 test("policies that begin with the same pool have few plans, and a new weight keeps those of other POPs", (t) => {

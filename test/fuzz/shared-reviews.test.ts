@@ -155,6 +155,16 @@ test("the preview of a forced state equals one that plans all regions", (t) => {
   }
 });
 
+test("a preview has the clients of other POPs that a pool loses by its minUpRatio", (t) => {
+  const sections = createSections(1, REGIONS);
+  sections.pools.pool0.minUpRatio = 0.9;
+  sections.policies.n0 = { pools: ["pool0", "pool1"] };
+  const { core } = start(t, sections).compiled;
+  const { moves } = previewForced(core, force(core, "drain", "pop2"), 0);
+  const { regions } = core.policies.get("n0").structure;
+  assert.equal(moves.flatMap((move) => move.regions).length, regions.length);
+});
+
 test("the impact on many policies lists the largest moves, and sums up the others", (t) => {
   const [single, many] = [1, 100].map((count) => {
     const { core } = start(t, createSections(count, REGIONS)).compiled;

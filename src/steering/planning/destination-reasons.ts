@@ -144,6 +144,7 @@ export const BRANCH_WORDS: Readonly<Record<RegionBranch["state"], string>> = {
  * POPs, else the configured shares. Branches with a share of 0 are standbys, and are ignored.
  */
 export function findReasonForShares(
+  policy: Policy,
   branches: readonly RegionBranch[],
   describeFull: () => readonly Clause[],
 ): Reason {
@@ -155,9 +156,7 @@ export function findReasonForShares(
     return { why: isReturning ? "recovering" : "failover", detail: words.join("; ") };
   }
 
-  const isByLoad = shared.every(
-    ({ plan }) => plan.by === undefined || describeSharingMethod(plan.by) === "load",
-  );
+  const isByLoad = shared.every(({ plan }) => describeSharingMethod(plan.by ?? policy) === "load");
   const full = isByLoad ? describeFull() : [];
   if (full.length > 0) return joinClauses("load", full);
 

@@ -172,7 +172,7 @@ function describeDestination(
   const reason =
     row.branches === undefined || row.state === planStates.ALL_DOWN
       ? findReason(core, record, region, pops, describeFull)
-      : findReasonForShares(row.branches, describeFull);
+      : findReasonForShares(policy, row.branches, describeFull);
   return { pops, ...reason };
 }
 

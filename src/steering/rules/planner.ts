@@ -200,24 +200,24 @@ export class Planner {
    * regions may get further all the same, because groups are absent for them.
    */
   private describeLine(structure: PolicyStructure, index: number) {
-    const { named, lines } = structure;
     const { strengths } = this;
-    const line = lines[index]!;
+    const line = structure.lines[index]!;
     const { own, others, families } = line;
     const neighbours = listAilingNeighbours(line, strengths);
     if (!isSelfContained(structure)) return { common: `${index} ${neighbours}` };
 
-    // The plans of a branch name a policy in `by`. Any with the same options will do there.
-    const start = `${named === undefined} ${neighbours}`;
     const list = (sections: readonly Section[]): string =>
       sections.map(({ whole }) => whole).join();
-    const describeAll = (): string => `${start} ${list(own)};${list(others)}`;
+    const describeAll = (): string => `${neighbours} ${list(own)};${list(others)}`;
 
     const first = own[0]?.whole;
     if (first === undefined || !isEnough(strengths[first]!, families))
       return { common: describeAll() };
     const isAbsent = [first, ...neighbours].some((group) => strengths[group]!.absent);
-    return { common: `${start} ${families} ${first}`, ...(isAbsent && { whole: describeAll() }) };
+    return {
+      common: `${neighbours} ${families} ${first}`,
+      ...(isAbsent && { whole: describeAll() }),
+    };
   }
 
   /** Plans any region of the map by this line, also those that its policy gives to other lines. */

@@ -39,7 +39,7 @@ import { planStates } from "../../base/layout/plan.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
 import type { Section } from "./groups.ts";
 import { computePlanLease, degradedTtl } from "./lease.ts";
-import type { Line, PolicyStructure } from "./lines.ts";
+import { isSelfContained, type Line, type PolicyStructure } from "./lines.ts";
 import { ADDRESSES, uniteEntryFamilies } from "./overlay.ts";
 import { type Search, serveFromSections } from "./plan-search.ts";
 import type { RegionPlan } from "./region-plan.ts";
@@ -172,8 +172,9 @@ function collectSearchResult({
   const skip = first === null ? 0 : countSkippedRanks(first);
   const skipped = left.ranks.size === 0 ? {} : { skip, left: left.groups };
   const result = { entries, considered, gates, ...skipped, ...(closed !== 0 && { closed }) };
-  // Only a policy that refers to others records whose options apply.
-  if (structure.named === undefined) return result;
+  // Only a policy that refers to others records whose options apply. Other plans may be shared, and
+  // must name no policy.
+  if (structure.named === undefined || isSelfContained(structure)) return result;
   return { ...result, by: first?.by ?? structure.policy, asked: [...asked] };
 }
 
