@@ -68,6 +68,8 @@ export function createApp(options: AppOptions): FastifyInstance {
       maxHeaderSize: HEADERS_MAX,
       headersTimeout: REQUEST_TIMEOUT_MS,
       connectionsCheckingInterval: TIMEOUT_POLL_MS,
+      // A request without a body is no stream, and has no events. Older versions of Node.js ignore it.
+      ...{ optimizeEmptyRequests: true },
     },
     routerOptions: { maxParamLength: PARAM_MAX },
     clientErrorHandler: answerGarbage,

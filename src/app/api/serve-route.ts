@@ -40,7 +40,6 @@ export function addRoute(
 
     const isGone = (): boolean => request.raw.socket.destroyed;
     const memory = new ReplyMemory(row.id, isGone);
-    reply.raw.on("close", () => memory.release());
 
     const apiRequest: ApiRequest = {
       query: request.query as Readonly<Record<string, unknown>>,
@@ -77,6 +76,10 @@ export function addRoute(
     if (refusal === undefined)
       passOnOrCarryOut(row, recorder, apiRequest, request.headers, onReply, onFailure);
     else carryOut(row, recorder, apiRequest, onReply, onFailure);
+
+    // Most replies are complete by now, and too small to be counted.
+    if (!reply.raw.writableEnded || memory.octets > 0)
+      reply.raw.on("close", () => memory.release());
   };
 
   const bodyMax = body === null ? (row.bodyMax ?? 0) : jsonMaxOf(row);
