@@ -45,6 +45,12 @@ import type { Pump } from "./dgram.ts";
  */
 const IDLE_MS = { min: 100, max: 800 } as const;
 
+/**
+ * For this long, turns that end only to hand over slow requests follow each other without the event
+ * loop. It is `look_ns` of the pump.
+ */
+const LOOK_MS = 4;
+
 /** Binds every address and serves until closed. Rejects without the addon or an address. */
 export async function startPump(reader: Reader, seed: number, slow: SlowLink): Promise<Pump> {
   const { data, memory, answerer, counters } = reader;
@@ -87,16 +93,20 @@ export async function startPump(reader: Reader, seed: number, slow: SlowLink): P
   let idleMs: number = IDLE_MS.min;
   const turn = (): void => {
     const since = performance.now();
-    // Wait up to `idleMs` for datagrams, but not when closing. While slow replies are due, a
-    // message from another thread ends the turn early.
-    const received = pump.run(answer, onClosed === null ? idleMs : 0, slow.repliesDue);
-    // The turn has waited its full time, with no datagram and no slow request pending.
+    let received = 0;
+    let isOnlyHandOver = false;
+    do {
+      // Wait up to `idleMs` for datagrams, but not when closing. While slow replies are due, a
+      // message from another thread ends the turn early.
+      received += pump.run(answer, onClosed === null ? idleMs : 0, slow.repliesDue);
+      sent?.(pump.sentAgo());
+      countTurn(reader);
+      isOnlyHandOver = handOver() > 0 && slow.repliesDue === 0;
+    } while (isOnlyHandOver && performance.now() - since < LOOK_MS);
+
+    // The turn has waited its full time, with no datagram and no slow reply due.
     const isQuiet = received + slow.repliesDue === 0 && performance.now() - since >= idleMs;
     idleMs = isQuiet ? Math.min(idleMs * 2, IDLE_MS.max) : IDLE_MS.min;
-
-    sent?.(pump.sentAgo());
-    countTurn(reader);
-    handOver();
     if (onClosed === null) {
       setImmediate(turn);
       return;
@@ -122,8 +132,8 @@ export async function startPump(reader: Reader, seed: number, slow: SlowLink): P
 }
 
 /**
- * Returns a function that passes the slow requests of the last turn to the transfer thread. Each
- * reply is sent from the socket at which its request arrived.
+ * Returns a function that passes the slow requests of the last turn to the transfer thread, and
+ * returns their number. Each reply is sent from the socket at which its request arrived.
  */
 function createHandOver(
   { answerer }: Reader,
@@ -131,7 +141,7 @@ function createHandOver(
   pump: NativePump,
   slab: TableViews,
   slow: SlowLink,
-): () => void {
+): () => number {
   // The number of the socket at which each slow request arrived.
   const sockets = new Uint8Array(addon.slowMax);
   const pack = createDatagramPacker(slab);
@@ -156,6 +166,7 @@ function createHandOver(
       const start = slotAt + PACKET_SLOT_SIZE;
       send(slab.u8.subarray(start, start + size));
     }
+    return count;
   };
 }
 

@@ -87,6 +87,8 @@ Turn Pump::run(const Answerer& answerer, uint32_t wait_ms) noexcept {
 
     // Otherwise the slow requests of the next batch might find no room.
     if (slow_count_ + batch_max > slow_max) break;
+    // The queues were just emptied, so asking for more would only delay the slow requests.
+    if (slow_count_ != 0 && wait_ms != 0 && !is_gathering() && !has_backlog()) break;
     // The remaining reasons to end the turn are checked only once per look_ns.
     if (now < next_check_ns) continue;
     if (now >= start + turn_ns_max) break;
@@ -102,6 +104,12 @@ Turn Pump::run(const Answerer& answerer, uint32_t wait_ms) noexcept {
 // Whether the event loop has something to do, or a slow request waits to be handed over.
 bool Pump::is_wanted() noexcept {
   return slow_count_ != 0 || poll(&polled_[socket_count_], 1, 0) > 0;
+}
+
+// Whether more requests are known to wait.
+bool Pump::has_backlog() const noexcept {
+  const auto end = ready_.begin() + socket_count_;
+  return is_late_ || std::find(ready_.begin(), end, true) != end;
 }
 
 // Copies the slow requests of a batch to the slots at slow_at, as far as there is room. The

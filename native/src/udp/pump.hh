@@ -14,7 +14,7 @@
 //          all that are queued (MSG_WAITFORONE). That saves a poll, or an empty read, per batch.
 //          Several sockets need poll, whose cost grows with each descriptor, so the event loop is
 //          left out.
-//   cold   Nothing has arrived for a while, or slow requests are in progress. It polls all sockets
+//   cold   Nothing has arrived for a while, or slow replies are expected. It polls all sockets
 //          and the event loop. So an idle thread sees a message at once, and a busy one after a turn.
 //
 // The pump is "late" when batch after batch is full and an eighth of a socket's buffer is in use. It
@@ -26,10 +26,10 @@
 // batches are kept; the rest is dropped and counted.
 //
 // Invariants
-//   U1  A turn ends when nothing arrives, when a periodic check finds work for the event loop, and
-//       at the latest after turn_ns_max or turn_batches_max batches. The event loop is not run
-//       without such a check, because one run costs as much as a dozen answers, which shows in the
-//       99th percentile of latency.
+//   U1  A turn ends when nothing arrives, to hand over slow requests, when a periodic check finds
+//       work for the event loop, and at the latest after turn_ns_max or turn_batches_max batches.
+//       The event loop is not run without such a check, because one run costs as much as a dozen
+//       answers, which shows in the 99th percentile of latency.
 //   U2  The reader is offline (publish.hh) between turns and whenever the thread may sleep. The
 //       root is observed after the datagrams have arrived and before they are answered (P2, P4 in
 //       src/serving/table/publish.ts).
@@ -159,6 +159,7 @@ class Pump {
 
  private:
   bool is_wanted() noexcept;
+  bool has_backlog() const noexcept;
   bool is_gathering() const noexcept { return due_ + slow_count_ > few_slow; }
   void added(uint16_t& bound) noexcept;
   Batch* next(uint32_t wait_ms) noexcept;
