@@ -266,6 +266,17 @@ export function omitTally(layout: PlanLayout): PlanLayout {
   return { ...layout, tally: null };
 }
 
+/** Also drops the members of groups, for a thread that has planned them itself. */
+export function omitForms(layout: PlanLayout): PlanLayout {
+  return { ...omitTally(layout), groups: { ...layout.groups, forms: [] } };
+}
+
+/** Undoes `omitForms`, as far as a writer needs it: the seeds of members are in plan memory already. */
+export function withForms(layout: PlanLayout, groups: readonly GroupContent[]): PlanLayout {
+  if (layout.groups.forms.length === groups.length) return layout;
+  return { ...layout, groups: { ...layout.groups, forms: formGroups(groups, []) } };
+}
+
 /** Frees what was allocated for a layout that did not come into force. */
 export function releasePlans(allocator: Allocator, layout: PlanLayout): void {
   releaseTallies(allocator.tallies, layout.tally);
@@ -311,14 +322,7 @@ function allocateGroups(
   groups: readonly GroupContent[],
   seeds: readonly number[],
 ): GroupRows | null {
-  const forms = groups.map(({ members, seed }) =>
-    formGroup(
-      members.map(({ endpoint, weight, own, next }) => {
-        return { endpoint, weight, own, next, seed: (seeds[endpoint] ?? 0) | 0 };
-      }),
-      seed,
-    ),
-  );
+  const forms = formGroups(groups, seeds);
   if (sameValue(forms, allocator.layout.groups.forms)) return allocator.layout.groups;
 
   const sizes = forms.map(countGroupRows);
@@ -334,6 +338,17 @@ function allocateGroups(
     shapeGroup(allocator.plans.words, rows[i]! * PLAN_ROW_WORDS, form);
   });
   return { row, count, forms, rows };
+}
+
+function formGroups(groups: readonly GroupContent[], seeds: readonly number[]): GroupForm[] {
+  return groups.map(({ members, seed }) =>
+    formGroup(
+      members.map(({ endpoint, weight, own, next }) => {
+        return { endpoint, weight, own, next, seed: (seeds[endpoint] ?? 0) | 0 };
+      }),
+      seed,
+    ),
+  );
 }
 
 /**

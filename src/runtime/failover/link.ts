@@ -19,7 +19,7 @@ import type { SteeringEvent } from "../../steering/planning/event.ts";
 import { listLocalProbeTargets } from "../../steering/planning/following.ts";
 import { buildPlansChange } from "../../steering/planning/plan-contents.ts";
 import { extractSteeringRules, type SteeringCore } from "../../steering/planning/state.ts";
-import { omitTally, type PlanLayout } from "../dataplane/plan-layout.ts";
+import { omitForms, omitTally, type PlanLayout } from "../dataplane/plan-layout.ts";
 import { putPlans } from "../dataplane/plan-writer.ts";
 import { noteRows } from "../dataplane/saved/unsaved.ts";
 import type { ClusterHealth, ControlReport, FailoverChannel } from "../threads/messages.ts";
@@ -180,7 +180,7 @@ function stepInFailoverThread(
   channel!.port.postMessage({
     kind: "step",
     event: sentEvent,
-    layout: layout && omitTally(layout),
+    layout: layout && omitForms(layout),
   } satisfies Request);
   if (!replayUntil(link, "begun")) {
     takeBack(link);

@@ -14,7 +14,7 @@ import type { SteeringEvent } from "../../steering/planning/event.ts";
 import { listLocalProbeTargets } from "../../steering/planning/following.ts";
 import { buildPlansChange } from "../../steering/planning/plan-contents.ts";
 import type { SteeringCore } from "../../steering/planning/state.ts";
-import type { PlanLayout } from "../dataplane/plan-layout.ts";
+import { type PlanLayout, withForms } from "../dataplane/plan-layout.ts";
 import { type PlanWriter, putPlans, writePlans } from "../dataplane/plan-writer.ts";
 import type { HealthReport } from "../threads/messages.ts";
 import { createHealthReporter, type Membership } from "./cluster-health.ts";
@@ -67,7 +67,10 @@ export function createRunner(options: RunnerOptions): Runner {
     step(event, layout) {
       const effects = stepSteering(core, event);
       // Writes the present plans, not the prepared ones: rows in use must not revert, even briefly.
-      if (layout !== undefined) putPlans(writer, layout, buildPlansChange(core));
+      if (layout !== undefined) {
+        const plans = buildPlansChange(core);
+        putPlans(writer, withForms(layout, plans.groups), plans);
+      }
       for (const effect of effects) {
         if (effect.kind === "probe") sendTargets(effect.targets);
         else if (effect.kind === "write-plans")

@@ -10,7 +10,7 @@ import { allDownRules, MACHINES_SHIFT, pickers } from "../../base/layout/plan.ts
 import { MACHINES_DEFAULT } from "../resource/shares.ts";
 import type { Policy } from "../resource/types.ts";
 import { bundleRings } from "../rules/bundles.ts";
-import { findEndpointFamilies } from "../rules/endpoints.ts";
+import { findEndpointFamilies, type IndexedEndpoint } from "../rules/endpoints.ts";
 import type { Group } from "../rules/groups.ts";
 import type { PlanRule } from "../rules/row-values.ts";
 import type { GroupContent, PlansChange, PolicyPlans, RowContent } from "./effect.ts";
@@ -20,6 +20,10 @@ export function buildPlansChange({ planned, policies }: PlanSet): PlansChange {
   return { groups: listGroupContents(planned), policies: listPolicyPlans(policies) };
 }
 
+/** By the first member of a group, which is a new object whenever its pool has changed. */
+const ringsOfPools = new WeakMap<IndexedEndpoint, readonly number[]>();
+const ringsOfPops = new WeakMap<IndexedEndpoint, readonly number[]>();
+
 export function listGroupContents({
   endpoints,
   groups,
@@ -27,7 +31,9 @@ export function listGroupContents({
 }: PlannedWith): readonly GroupContent[] {
   return groups.map((group, i) => {
     const configured = group.endpoints.map((endpoint) => endpoints.endpoints[endpoint]!.endpoint);
-    const rings = bundleRings(configured);
+    const first = endpoints.endpoints[group.endpoints[0]!]!;
+    const known = group.pop === null ? ringsOfPools : ringsOfPops;
+    const rings = getOrCompute(known, first, () => bundleRings(configured));
     const members = configured.map((endpoint, n) => ({
       endpoint: group.endpoints[n]!,
       weight: Math.max(1, endpoint.weight),
