@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * A shortcut for `azimuth serve` with no argument but a configuration. It skips the command line
- * parser, because building that with all its commands would delay the first answer of every start.
- * It saves 11 % of the processor time of a start from a saved table
+ * parser, because loading that would delay the first answer of every start, and cost memory
  * (docs/internals/decisions/0019-shortcuts-of-the-start.md).
  */
 import type { Actions } from "../../runtime/terminal/actions.ts";
