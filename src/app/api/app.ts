@@ -45,6 +45,14 @@ import { createOidcSignIn } from "./sign-in-oidc.ts";
 
 const servedRoutes = [...routes, ...dialectRows];
 
+const HTTP_OPTIONS = {
+  maxHeaderSize: HEADERS_MAX,
+  headersTimeout: REQUEST_TIMEOUT_MS,
+  connectionsCheckingInterval: TIMEOUT_POLL_MS,
+  /** A request without a body then has no stream events. Older versions of Node.js ignore it. */
+  optimizeEmptyRequests: true,
+};
+
 /**
  * Replaces fastify's schema compilers, which take megabytes and are left out of the compiled
  * program.
@@ -64,13 +72,7 @@ export function createApp(options: AppOptions): FastifyInstance {
     bodyLimit: BODY_MAX,
     requestTimeout: REQUEST_TIMEOUT_MS,
     keepAliveTimeout: IDLE_TIMEOUT_MS,
-    http: {
-      maxHeaderSize: HEADERS_MAX,
-      headersTimeout: REQUEST_TIMEOUT_MS,
-      connectionsCheckingInterval: TIMEOUT_POLL_MS,
-      // A request without a body is no stream, and has no events. Older versions of Node.js ignore it.
-      ...{ optimizeEmptyRequests: true },
-    },
+    http: HTTP_OPTIONS,
     routerOptions: { maxParamLength: PARAM_MAX },
     clientErrorHandler: answerGarbage,
     frameworkErrors: (error, _request, reply) => {
