@@ -51,7 +51,6 @@ const lastMovements = new WeakMap<
  * is no longer steered.
  */
 export function findClientMovement(before: Outcome, after: Outcome | null): Movement | null {
-  if (before.plan === after?.plan) return null;
   const last = lastMovements.get(before);
   if (last?.after === after) return last.movement;
 
@@ -62,6 +61,10 @@ export function findClientMovement(before: Outcome, after: Outcome | null): Move
 
 function compareOutcomes(before: Outcome, after: Outcome | null): Movement | null {
   const [old, next] = [before.spread, after?.spread ?? NOWHERE];
+  // The same plan serves as well as before. But it may name a whole pool, whose POPs have other
+  // weights now.
+  if (before.plan === after?.plan && listSurplusSites(old, next).length === 0) return null;
+
   // The first way in which the service gets worse, if any. Level 0 means that no endpoint is left.
   const [loss] =
     after === null

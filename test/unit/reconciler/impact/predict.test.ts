@@ -152,6 +152,22 @@ test("the impact of a changed capacity, a new POP and another policy for a name 
   ]);
 });
 
+test("clients move when a pool keeps its total weight, but divides it otherwise among its POPs", (t) => {
+  const weigh = (lhr: number, iad: number) =>
+    CONFIG.replace("www: www", "www: even")
+      .replace("192.0.2.1,", `192.0.2.1, weight: ${lhr},`)
+      .replace("192.0.2.4,", `192.0.2.4, weight: ${iad},`);
+  const { change } = created(t, { text: weigh(190, 10) });
+  const listMoves = (next: string) =>
+    change(next)
+      .moves.filter(({ policy }) => policy === "even")
+      .map(({ from, to }) => `${from[0].pop}>${to[0].pop}`);
+
+  assert.deepEqual(listMoves(weigh(10, 190)), ["lhr>iad"]);
+  const relocated = weigh(190, 10).replace("fra2: { pop: fra", "fra2: { pop: iad");
+  assert.deepEqual(listMoves(relocated), ["fra>iad"]);
+});
+
 test("a policy that shares by weight has the load that its POPs report", (t) => {
   const text = ONE_POLICY.replace("order: nearest", "order: weight");
   const loads = { lhr1: 15, fra1: 15, fra2: 15, iad1: 15 };
