@@ -143,11 +143,12 @@ export function createRolloutMeter(core: Measured): RolloutMeter {
 }
 
 function cacheTargetUses(core: Measured) {
-  let lastTargets: SteeringCore["targets"] | null = null;
+  let lastInputs: readonly object[] = [];
   let uses: ReadonlyMap<string, TargetUse> = new Map();
   return (): ReadonlyMap<string, TargetUse> => {
-    if (core.targets !== lastTargets) uses = listTargetUses(core);
-    lastTargets = core.targets;
+    const inputs = [core.desired.policies, core.targets, core.endpoints];
+    if (inputs.some((input, i) => input !== lastInputs[i])) uses = listTargetUses(core);
+    lastInputs = inputs;
     return uses;
   };
 }

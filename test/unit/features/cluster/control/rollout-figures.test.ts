@@ -28,22 +28,28 @@ function world() {
   const unused = { ...pool("unused", [at("a", 5)]), probes: ["p"] };
   const loads = new Map<string, LoadFact>();
   const core = { ...createCore(), loads };
+  const probes = [probe];
   const configure = (pools: readonly Pool[], policies: readonly Policy[]): void => {
     core.desired = { ...core.desired, policies };
-    core.targets = planTargets({ pools, probes: [probe] });
+    core.targets = planTargets({ pools, probes }, core.targets);
     core.endpoints = indexEndpoints({ pools, pops: [pop("fra")] });
   };
   const near = policy({ id: "near", match: [{ location: "default", pools: ["www"] }] });
-  configure([inForce, unused], [near]);
+  const pools = [inForce, unused];
+  configure(pools, [near]);
   const meter = createRolloutMeter(core);
   const match = [{ location: "default", pools: ["www~7", "new"] }];
   const stage = (): void =>
     configure([inForce, unused, staged, added], [near, { ...near, id: "near~7", match }]);
+  const stagePolicy = (revision: number, pool: string): void => {
+    const match = [{ location: "default", pools: [pool] }];
+    configure(pools, [near, { ...near, id: `near~${revision}`, match }]);
+  };
   const ask = (now: number, last: number, passed: boolean, rttMs: number): void => {
     const target = core.targets.targets.find(({ address }) => address === `192.0.2.${last}`)!;
     meter.probed([{ key: target.key, passed, rttMs, reason: "", at: now }], now);
   };
-  return { loads, meter, stage, ask };
+  return { loads, meter, stage, stagePolicy, ask };
 }
 
 test("only endpoints that the staged revision alone has are compared with the others", () => {
@@ -82,6 +88,18 @@ test("a revision that follows a withdrawn one at once is not judged by its probe
     9000,
   )!;
   assert.deepEqual([staged.failed, servfail, servfailBefore], [0, 0, 0.01]);
+});
+
+test("a revision that changes only a policy is judged by the pool that it begins to use", () => {
+  const { meter, stagePolicy, ask } = world();
+  const countFailures = (revision: number, pool: string) => {
+    const totals = { answers: 0, servfail: 0 };
+    stagePolicy(revision, pool);
+    meter.sample(totals, revision, 0);
+    ask(0, 5, false, 0);
+    return meter.sample(totals, revision, 0)!.staged.failed;
+  };
+  assert.deepEqual([countFailures(7, "www"), countFailures(8, "unused")], [0, 1]);
 });
 
 test("SERVFAIL and load are compared with what they were before the rollout", () => {
