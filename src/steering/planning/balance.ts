@@ -9,7 +9,7 @@ import { type Balance, balanceClients, balanceStepMs } from "../rules/balance.ts
 import { raiseDoubtedLoads } from "../rules/doubt.ts";
 import type { EndpointIndex } from "../rules/endpoints.ts";
 import { findBalancedId, listBalancedPolicies, mergeLines } from "../rules/merged-lines.ts";
-import { planAt } from "../rules/plan-vectors.ts";
+import { findPlanAt } from "../rules/plan-vectors.ts";
 import { findBalancedPolicies, listSiteCandidates } from "../rules/preferences.ts";
 import { computeReliefSteps } from "../rules/relief.ts";
 import { type BalanceInput, computeRowSiteLoads, resolveRow } from "../rules/rows.ts";
@@ -149,8 +149,9 @@ export function listComparedLatencies(
 ): ReadonlyMap<string, { readonly latencyMs: number; readonly latencyBy: string }> {
   const { balance } = core.planned;
   const record = core.policies.get(policy);
-  if (balance === null || record === undefined) return new Map();
-  const { scorer, strategy } = planAt(record.plans, region).by ?? record.structure.policy;
+  const plan = findPlanAt(record?.plans, region);
+  if (balance === null || record === undefined || plan === undefined) return new Map();
+  const { scorer, strategy } = plan.by ?? record.structure.policy;
   if (strategy !== undefined || !LATENCY_SCORERS.has(scorer ?? "distance")) return new Map();
 
   const { rows } = balance;

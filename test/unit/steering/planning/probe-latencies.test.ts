@@ -68,6 +68,7 @@ test("where no client has measured, a policy follows the probes of this server a
     fra: { latencyMs: 95, latencyBy: "probes" },
     iad: { latencyMs: 185, latencyBy: "probes" },
   });
+  assert.equal(listComparedLatencies(core, "nearest", -1).size, 0, "an unknown region");
   const row = { map: "world", region: "NA/US", source: "probes", networks: 0 };
   assert.deepEqual(listProbeLatencyDocuments(core), [
     { ...row, pop: "fra", ms: 90 },
