@@ -55,7 +55,7 @@ export async function runVerbAt(
   };
   const { createActions, runProgram } = await load();
   try {
-    const code = await runProgram(createActions(null), args, terminal);
+    const code = await runProgram(createActions(), args, terminal);
     return { code, ...output };
   } catch (error) {
     if (error instanceof Exit) return { code: error.code, ...output };

@@ -108,7 +108,7 @@ function encodeClientSubnet(ecs: ClientSubnet): Uint8Array {
   return data;
 }
 
-/** Offsets of names written so far, by the lower-case octets of each suffix. */
+/** A suffix of a name that was written, in lower case. */
 interface Suffix {
   /** It is the end of this name, from the offset `from` on. */
   readonly name: Uint8Array;
@@ -117,6 +117,7 @@ interface Suffix {
   readonly at: number;
 }
 
+/** By the hash of the suffix. */
 type Suffixes = Map<number, Suffix>;
 
 /** All messages are written here, and then copied out. Its origin, the root, is not used. */
