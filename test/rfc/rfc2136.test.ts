@@ -3,6 +3,7 @@
  * RFC 2136, 3007: a zone is changed by nsupdate, by section. What an update makes of a zone, case by
  * case, is tried in test/unit/serving/transfer/update.test.ts; here are the real client and a real server.
  */
+
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -19,6 +20,7 @@ import type { WantedZone } from "../../src/runtime/dataplane/transfer-wanted.ts"
 import { tsigCrypto } from "../../src/runtime/net/tsig.ts";
 import { openStoreReader } from "../../src/state/store/reader.ts";
 import { readRRsetRows, zoneScope } from "../../src/state/store/zone-rows.ts";
+import { packPlans } from "../../src/steering/rules/plan-vectors.ts";
 import {
   createSite,
   type Site,
@@ -310,7 +312,7 @@ test("§3.3: a steered name cannot be updated, its neighbours can", async (t) =>
     members: [{ endpoint: 0, weight: 1, own: 1 }],
     shares: [{ ramp: 16, answers: 1 }],
   };
-  const plans = { groups: [group], policies: [{ policy: "m", rule, rows: [row, row] }] };
+  const plans = { groups: [group], policies: [{ policy: "m", rule, rows: packPlans([row, row]) }] };
   const place = { file: "", line: 0, column: 0 };
   const { thread, store } = await threadWith(
     t,
