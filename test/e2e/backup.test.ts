@@ -3,11 +3,13 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
+import { STATE_FORMAT } from "../../src/state/files/format.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { longTest } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb } from "../support/verbs.ts";
+import { savedPath, saveZone, versionOfText } from "../support/zones/saved-zones.ts";
 import { startSimplePrimary } from "../support/zones/simple-primary.ts";
 
 test("after a restore the server and its secondary serve the backup, with higher serials", async (t) => {
@@ -96,6 +98,25 @@ test("a backup of a running secondary has its zones, which `zone dump` shows wit
     (await runVerb(site, "zone", "dump", "example.org")).out,
     /^www.*198\.51\.100\.10$/m,
   );
+});
+
+test("`zone dump` rescues the records of a secondary that has expired", async (t) => {
+  const primary = await startSimplePrimary(t, { manner: () => "closes" });
+  const site = createSite(t, {
+    remotes: { p: { addresses: [`127.0.0.1:${primary.port}`] } },
+    zones: { "example.org": { primaries: ["p"] } },
+  });
+  const version = versionOfText(zoneText(1, "last A 192.0.2.7"));
+  saveZone(savedPath(site.path("state")), version, { confirmedAt: 1, expiresAt: 2 });
+  site.write("state/format", `${STATE_FORMAT}\n`);
+  const server = await startTestDaemon(site);
+  const readState = async () => (await server.api("/api/v1/zones/example.org")).body.state;
+  await until("it has expired", async () => (await readState()) === "expired");
+
+  const { out } = await runVerb(site, "zone", "dump", "example.org");
+  assert.match(out, /^last.*192\.0\.2\.7$/m);
+  site.write("rescued.zone", out);
+  assert.equal((await runVerb(site, "zone", "check", "example.org", "rescued.zone")).code, 0);
 });
 
 longTest("a restored server starts although one of its addresses is unavailable", async (t) => {

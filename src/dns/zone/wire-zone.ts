@@ -171,12 +171,14 @@ export function isRegularZone(zone: ZoneValue): boolean {
   return true;
 }
 
-/** Writes the records of `readWireZone` as the text of a master file. */
+/** Yields the records of `readWireZone` as the lines of a master file, in ASCII. */
+export function* generateWireLines(zone: ZoneValue): Generator<string> {
+  for (let i = 0; i < zone.recordCount; i += 1) yield receivedRecordToLine(readRecord(zone, i));
+}
+
 export function wireZoneToText(zone: ZoneValue): Uint8Array {
   const sink = createWire();
-  for (let i = 0; i < zone.recordCount; i += 1) {
-    // The line is ASCII.
-    const line = receivedRecordToLine(readRecord(zone, i));
+  for (const line of generateWireLines(zone)) {
     reserve(sink, line.length);
     for (let k = 0; k < line.length; k += 1) sink.octets[sink.at + k] = line.charCodeAt(k);
     sink.at += line.length;

@@ -33,6 +33,7 @@ import { isSafeRelativePath } from "../../state/revision/revision.ts";
 import { openForReading, STORE_FILE } from "../../state/store/database.ts";
 import { KEY_SCOPES, readKeyRow } from "../../state/store/key-rows.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
+import { isDamage } from "../../state/store/saved-zones-file.ts";
 import { hasOwnFile } from "../../steering/resource/roles.ts";
 import { SAVED_ZONES_FILE } from "../../steering/resource/saved-path.ts";
 import { type AddMember, type Manifest, type Member, memberName, writeArchive } from "./archive.ts";
@@ -112,7 +113,7 @@ async function writeBackup(
     const { taken, lacking, ...described } = contents;
     await writeArchive(archive, /\.t?gz$/.test(file), { ...about, ...described }, async (add) => {
       const collector = createCollector(dirname(config), stateFolder, add, contents);
-      await addState(stateFolder, scratch, collector);
+      await addState(stateFolder, scratch, collector, warnings);
       await addConfiguration(config, sources, collector, warnings);
     });
 
@@ -260,13 +261,19 @@ function createCollector(
   };
 }
 
-async function addState(folder: string, scratch: string, { copy, put }: Collector): Promise<void> {
-  const savedZones = join(SAVED_ZONES_FOLDER, SAVED_ZONES_FILE);
-  for (const name of [STORE_FILE, savedZones]) {
+async function addState(folder: string, scratch: string, { copy, put }: Collector, warnings: string[]): Promise<void> {
+  const addDatabase = async (name: string): Promise<void> => {
     const snapshot = join(scratch, basename(name));
     if (copyDatabaseTo(folder, name, snapshot))
       await put(join(folder, name), statSync(snapshot).size, createReadStream(snapshot));
-  }
+  };
+  await addDatabase(STORE_FILE);
+
+  const savedZones = join(SAVED_ZONES_FOLDER, SAVED_ZONES_FILE);
+  await addDatabase(savedZones).catch((error: unknown) => {
+    if (!isDamage(error)) throw error;
+    warnings.push(`${savedZones} is damaged, so a restored server must transfer its zones again`);
+  });
 
   try {
     for await (const { path, octets } of readRevisionFiles(folder)) {

@@ -19,6 +19,7 @@ import type { TransferContext } from "../../runtime/threads/transfer/context.ts"
 import {
   appendSavedDifference,
   findSavedZone,
+  listExpiredZones,
   PIECE_SIZE,
   removePiecesAhead,
   removeSavedZones,
@@ -51,6 +52,9 @@ const RETRY_MS = 5000;
 const FAILURES_MAX = 3;
 /** How long one attempt may keep the thread from other work. */
 const WORK_MS_MAX = 100;
+
+/** Until then the copy of a zone that has left the configuration may be its only one. */
+const PURGE_AFTER_EXPIRY_MS = 90 * 86_400_000;
 
 type ZoneLocation = Pick<WantedZone, "apex" | "file">;
 
@@ -248,6 +252,16 @@ export class SavedZones {
     const reason = removeSavedZones(files);
     if (reason !== null)
       this.#owner.log.warn({ reason }, "former secondary zones cannot be removed");
+  }
+
+  /** Removes the unused copies that have expired long ago; call it periodically. */
+  purge(folder: string, isUsed: (file: string) => boolean): void {
+    try {
+      const expired = listExpiredZones(folder, Date.now() - PURGE_AFTER_EXPIRY_MS);
+      this.forget(expired.filter((file) => !isUsed(file)));
+    } catch {
+      // `read` warns of a file that cannot be read.
+    }
   }
 
   /** Makes a last attempt to save, without waiting for the end of a pause. */

@@ -26,10 +26,12 @@
  *       (cluster-copies.ts). A copy and a transfer of one zone never run together.
  */
 
+import { join } from "node:path";
 import type { CopyQuestion, NotifiedZones } from "../../runtime/dataplane/transfer-link.ts";
 import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import type { TransferContext, WantedChanges } from "../../runtime/threads/transfer/context.ts";
 import { createSecondary } from "../../serving/transfer/secondary-state.ts";
+import { SAVED_ZONES_FOLDER } from "../../state/config/load-sections.ts";
 import { apexOf } from "../../steering/resource/changes.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
 import { createAgenda } from "./agenda.ts";
@@ -57,6 +59,7 @@ const QUERIES_MAX = 256;
  */
 const COPIES_MAX = 4;
 const TICK_MS = 500;
+const PURGE_MS = 3_600_000;
 
 export interface Secondaries {
   /** Applies a change of the configuration. `wanted` of the context already has the new one. */
@@ -106,7 +109,7 @@ export function createSecondaries(
       log: context.log,
       report: context.report,
       expectsMore: () => state.transfers.waiting() + state.checking.size > 0,
-      onLost: (apex) => dispatch(apex, { kind: "outdated" }),
+      onLost: (apex) => refetch(apex),
     }),
     transfers: createPlaces(PLACES_PER_PRIMARY, TRANSFERS_MAX),
     queries: createPlaces(PLACES_PER_PRIMARY, QUERIES_MAX),
@@ -120,6 +123,10 @@ export function createSecondaries(
     const entry = zones.get(apex);
     if (entry !== undefined) stepZone(state, entry, result);
   };
+  const refetch = (apex: string): void => {
+    context.log.warn({ zone: apex }, "the saved zone is lost, so it is transferred again");
+    dispatch(apex, { kind: "outdated" });
+  };
 
   const timer = setInterval(() => {
     for (const entry of state.agenda.take(steadyNow())) stepZone(state, entry, { kind: "tick" });
@@ -128,6 +135,10 @@ export function createSecondaries(
     reportNotified(state);
     reportStatus(state);
   }, TICK_MS);
+  const purgeTimer = setInterval(() => {
+    const used = new Set(zones.values().map(({ zone }) => zone.file));
+    kept.purge(join(context.stateFolder, SAVED_ZONES_FOLDER), (file) => used.has(file));
+  }, PURGE_MS);
 
   return {
     wanted({ removed, put }) {
@@ -138,7 +149,7 @@ export function createSecondaries(
         kept.drop(apex);
       }
       const entries = put.filter(isSecondary).map((zone) => addOrUpdateZone(state, zone));
-      void reportIfTableDiffers(state, entries);
+      void reportIfTableDiffers(state, entries, refetch);
       reportStatus(state);
     },
     notified(apex, primary, serial) {
@@ -166,6 +177,7 @@ export function createSecondaries(
     },
     close() {
       clearInterval(timer);
+      clearInterval(purgeTimer);
       for (const apex of zones.keys()) abandonZone(state, apex);
       kept.close();
     },

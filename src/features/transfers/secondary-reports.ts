@@ -9,6 +9,7 @@ import type { SecondaryStatus } from "../../runtime/dataplane/transfer-link.ts";
 import { readSoaInForce } from "../../runtime/threads/transfer/served-soa.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
 import { busyWith } from "../../serving/transfer/secondary-state.ts";
+import { hasDamagedPieces } from "../../state/store/saved-zones.ts";
 import type { State, ZoneEntry } from "./secondary-state.ts";
 import { readClockOffsetMs } from "./secondary-timers.ts";
 
@@ -16,10 +17,12 @@ import { readClockOffsetMs } from "./secondary-timers.ts";
  * Reports the saved versions again of which the table has another serial. The control thread learns
  * of a version only by a report. That report is lost if this thread ends, and during an upgrade the
  * old server may save a zone after the new one has compiled it.
+ * A version that cannot be read goes to `onLost`, since a primary would only confirm its serial.
  */
 export async function reportIfTableDiffers(
   { context, zones, kept }: State,
   entries: readonly ZoneEntry[],
+  onLost: (apex: string) => void,
 ): Promise<void> {
   const differs = (entry: ZoneEntry): boolean => {
     const { zone, machine } = entry;
@@ -33,8 +36,9 @@ export async function reportIfTableDiffers(
     if (!differs(entry)) continue;
     const { apex } = entry.zone;
     await context.isServed(apex);
-    if (differs(entry) && !kept.isUnsaved(apex))
-      context.report({ kind: "zones-saved", apexes: [apex] });
+    if (!differs(entry) || kept.isUnsaved(apex)) continue;
+    if (hasDamagedPieces(entry.zone.file)) onLost(apex);
+    else context.report({ kind: "zones-saved", apexes: [apex] });
   }
 }
 

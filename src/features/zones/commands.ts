@@ -169,7 +169,7 @@ const verbs: readonly Verb<ZoneActions>[] = [
   {
     name: "zone dump",
     summary: "print the served zone as a master file",
-    doc: "Prints all records in force. Each steered name is a comment.",
+    doc: "Prints all records in force, or the last ones of an expired secondary. Each steered name is a comment.",
     arguments: [apex],
     options: ofServer,
     negative: "there is no such zone",

@@ -100,7 +100,7 @@ export const routes: readonly RouteRow[] = [
     role: "read",
     rights: "read",
     path: "/api/v1/zones/:zone/file",
-    doc: "The records that are served, as a master file. Steered names are comments in it.",
+    doc: "The records that are served, or the last ones of an expired secondary, as a master file. Steered names are comments in it.",
     params: zoneParam,
     query: noQuery,
     replies: [

@@ -43,6 +43,7 @@ import { answerLacksSurvey } from "./lacks.ts";
 import { collectCatalogMetrics, collectSerialMetrics, collectZoneMetrics } from "./metrics.ts";
 import { createRebases } from "./rebases.ts";
 import type { Found, Search } from "./records/record-search.ts";
+import { dumpExpiredZone } from "./records/expired-zone.ts";
 import { dumpZoneFile, readRecordState, readRecords } from "./records/records.ts";
 import { reserveZoneCopy } from "./records/zone-copy.ts";
 import { logRepointed, submitReviewedChange } from "./repointed.ts";
@@ -116,7 +117,7 @@ export interface ZoneService extends Service {
   ): Promise<(() => Promise<ImportPlan | ZoneFailure>) | ZoneFailure>;
   /** The serial that a signed zone serves when its records have `serial`; undefined for other zones. */
   servedSerial(zone: string, serial: number): number | undefined;
-  /** The served zone as a master file, in pieces that are made as they are read; null if it has no data. */
+  /** The served or expired zone as a master file, in pieces that are made as they are read; null if it has no data. */
   zoneFile(zone: string, request: Pick<RouteRequest, "memory">): Promise<Iterable<string> | null>;
 }
 
@@ -245,6 +246,9 @@ export const service = defineService("zones", (host): ZoneService => {
       return offset ? serialAdd(serial, offset) : undefined;
     },
     async zoneFile(zone, request) {
+      const record = loop.core.zones.get(zone);
+      if (record?.expired) return dumpExpiredZone(record.zone, request);
+
       await reserveZoneCopy(memory, zone, request);
       return dumpZoneFile(memory, zone, zoneAt(zone)?.steered);
     },

@@ -3,7 +3,7 @@
  * Opens the SQLite file of the saved zones (saved-zones.ts), and keeps it open only while it is in
  * use. An open file would prevent a read-only mount of its disk, and would hide that it was replaced.
  */
-import { renameSync, rmSync } from "node:fs";
+import { renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { makeFolder } from "../../base/system/folder.ts";
 import { SAVED_ZONES_FILE } from "../../steering/resource/saved-path.ts";
@@ -27,6 +27,8 @@ interface Open {
   readonly connection: Connection;
   /** Null for a connection that only reads, which is closed when the running code has ended. */
   readonly idleTimer: NodeJS.Timeout | null;
+  /** That of the file which a writer has open. */
+  readonly inode?: bigint | undefined;
 }
 
 /** The connection of this thread. */
@@ -75,9 +77,7 @@ export function changeSavedZones<T>(
     return runTransaction(folder, isDurable, work);
   } catch (error) {
     closeSavedZones();
-    // The low octet is the primary code.
-    const { errcode = 0 } = error as { errcode?: number };
-    if (!DAMAGE_CODES.includes(errcode & 0xff)) throw error;
+    if (!isDamage(error)) throw error;
   }
 
   const file = join(folder, SAVED_ZONES_FILE);
@@ -86,17 +86,30 @@ export function changeSavedZones<T>(
   return runTransaction(folder, isDurable, work);
 }
 
+/** Whether an error of SQLite is about the contents of the file, and not about its disk. */
+export function isDamage(error: unknown): boolean {
+  // The low octet is the primary code.
+  const { errcode = 0 } = error as { errcode?: number };
+  return DAMAGE_CODES.includes(errcode & 0xff);
+}
+
+function readInode(folder: string): bigint | undefined {
+  return statSync(join(folder, SAVED_ZONES_FILE), { bigint: true, throwIfNoEntry: false })?.ino;
+}
+
 function runTransaction<T>(
   folder: string,
   isDurable: boolean,
   work: (connection: Connection) => T,
 ): T {
-  if (open?.folder !== folder || open.idleTimer === null) {
+  // A busy writer is never idle. It must not go on with a file that no other thread can open.
+  if (open?.folder !== folder || open.idleTimer === null || open.inode !== readInode(folder)) {
     closeSavedZones();
     emptyFolder = null;
     makeFolder(folder, 0o700);
     const connection = openForWriting(folder, true, SAVED_ZONES_FILE, TABLES_SQL);
-    open = { folder, connection, idleTimer: setTimeout(closeSavedZones, WRITER_IDLE_MS).unref() };
+    const idleTimer = setTimeout(closeSavedZones, WRITER_IDLE_MS).unref();
+    open = { folder, connection, idleTimer, inode: readInode(folder) };
   }
 
   const { connection, idleTimer } = open;

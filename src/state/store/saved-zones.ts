@@ -21,7 +21,7 @@ import {
   splitSavedZonePath,
 } from "../../steering/resource/saved-path.ts";
 import type { Connection } from "./database.ts";
-import { changeSavedZones, openSavedZones } from "./saved-zones-file.ts";
+import { changeSavedZones, isDamage, openSavedZones } from "./saved-zones-file.ts";
 
 /** A piece also travels between servers, and must not delay the heartbeats on that connection. */
 export const PIECE_SIZE = 256 * 1024;
@@ -147,6 +147,27 @@ function readPiece({ sql }: Connection, { name, id, at }: PieceKey): Uint8Array 
     at,
   );
   return (row?.["octets"] as Uint8Array | undefined) ?? null;
+}
+
+/** Whether the zone has timers, but records that the file has lost. */
+export function hasDamagedPieces(file: string): boolean {
+  try {
+    const { id = 0, size = 0 } = findSavedZone(file) ?? {};
+    for (let at = 0; at < size; ) {
+      const piece = readSavedPiece(file, id, at);
+      if (!piece?.length) return true;
+      at += piece.length;
+    }
+    return false;
+  } catch (error) {
+    return isDamage(error);
+  }
+}
+
+/** Lists the `file` of each zone that has expired before this UNIX time. Throws if the file cannot be read. */
+export function listExpiredZones(folder: string, beforeMs: number): string[] {
+  const select = openSavedZones(folder)?.sql("SELECT name FROM zones WHERE expiresAt < ?");
+  return (select?.all(beforeMs) ?? []).map(({ name }) => buildSavedZonePath(folder, name as string));
 }
 
 /** Lists the `file` of each saved zone of the API. Throws if the file cannot be read. */

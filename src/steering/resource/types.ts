@@ -539,7 +539,7 @@ export interface Forwarding {
 export interface Zone {
   /** Apex in lower-case text form with a trailing dot. */
   readonly apex: string;
-  /** Absolute path of the zone file. For a secondary, the file in which the received zone is saved. */
+  /** Absolute path of the zone file. For a secondary, the name of its saved version (saved-path.ts). */
   readonly file: string;
   readonly steered: SteeredNames;
   /** The regions for which ALIAS targets are resolved separately, by the owner of the ALIAS record. */

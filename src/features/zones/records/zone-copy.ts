@@ -16,9 +16,13 @@ export async function reserveZoneCopy(
   request: Pick<RouteRequest, "memory">,
 ): Promise<void> {
   const header = sourceZone(table, currentRoot(control), nameFromText(apex)!);
-  if (header === null) return;
+  if (header !== null) await reserveZoneOctets(measureZone(table, header).octets, request);
+}
 
-  const { octets } = measureZone(table, header);
+export async function reserveZoneOctets(
+  octets: number,
+  request: Pick<RouteRequest, "memory">,
+): Promise<void> {
   // A small zone does not wait for the downloads of large ones.
   await request.memory?.reserve(octets, octets < LARGE_NEED ? "small zone" : "large zone");
   await awaitRoom(octets);

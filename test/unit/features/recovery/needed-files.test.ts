@@ -104,3 +104,12 @@ test("a private folder stays private, and belongs to the service's group on the 
   assert.deepEqual([mode & 0o7777, uid, gid], [0o2750, 0, 4321]);
   assert.equal(statSync(join(fresh, "tls/token")).gid, 4321);
 });
+
+test("damaged secondary zones are left out, and do not prevent the backup", async (t) => {
+  const site = createSite(t, { zones: {} });
+  site.write("state/zones/secondary.db", "damage".repeat(2000));
+  const made = await makeBackup(site.configFile, site.path("backup.tar"), false);
+  assert.ok(!("error" in made), JSON.stringify(made));
+  assert.equal(made.complete, true);
+  assert.match(made.warnings.join(), /secondary\.db is damaged/);
+});

@@ -121,3 +121,33 @@ test("a damaged file is set aside, and its zones are reported as lost", async (t
   assert.deepEqual(events.slice(1), ["warning", "zones-saved b.", "lost a."]);
   assert.ok(existsSync(join(folder, "zones/secondary.db.damaged")));
 });
+
+test("a file that is deleted while it is in use is made anew", (t) => {
+  const { folder, kept, a, b } = create(t);
+  kept.save(a, timers(1), versionOf(10));
+  kept.flush();
+  rmSync(join(folder, "zones"), { recursive: true });
+
+  kept.save(b, timers(2), versionOf(10));
+  kept.flush();
+  closeSavedZones();
+  assert.deepEqual(kept.read(b.file), timers(2));
+});
+
+test("a copy is purged when it is unused, and expired for 90 days", (t) => {
+  const { folder, kept, a, b } = create(t);
+  const daysAgo = (days: number) => timers(1, Date.now() - days * 86_400_000);
+  const recent = { apex: "c.", file: savedPath(folder, "c.") };
+  const old = versionOf(10);
+  kept.save(a, daysAgo(91), old);
+  kept.save(b, daysAgo(91), versionOf(10));
+  kept.save(recent, daysAgo(89), versionOf(10));
+  kept.flush();
+
+  kept.purge(join(folder, "zones"), (file) => file === b.file);
+  assert.deepEqual(
+    [a, b, recent].map(({ file }) => kept.read(file) !== null),
+    [false, true, true],
+  );
+  assert.equal(readSavedPiece(a.file, old.id, 0), null);
+});

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Zones that are wanted otherwise, or not at all, while their transfers are under way (S4). */
 import assert from "node:assert/strict";
-import { rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -13,6 +13,7 @@ import { createSecondaries } from "../../../../src/features/transfers/secondarie
 import { compileZone } from "../../../../src/reconciler/compile/zone.ts";
 import type { WantedZone } from "../../../../src/runtime/dataplane/transfer-wanted.ts";
 import { createQuestions } from "../../../../src/runtime/threads/transfer/questions.ts";
+import { peekSavedZone } from "../../../../src/state/store/saved-zones.ts";
 import type { Remote } from "../../../../src/steering/resource/types.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
@@ -320,4 +321,19 @@ test("S5: when many zones are saved together, a zone with an error is left out",
   for (const { apex, file } of zones) assert.equal(findSavedZone(file) === null, apex === wrong);
   assert.ok(listBatches().length < 299);
   assert.equal(new Set(checked).size, addon === null ? 300 : 1);
+});
+
+test("a saved version whose records are damaged is transferred again under the same serial", async (t) => {
+  const primary = await startSimplePrimary(t);
+  const thread = await startTransferThread(t);
+  const version = versionOfText(`${soaLine(primary.serial)}\n@ 60 NS ns.invalid.\n`);
+  const file = saveZone(savedPath(thread.folder), version, { serial: primary.serial });
+  // The first two pages have the schema and the timers.
+  const database = join(thread.folder, "zones/secondary.db");
+  writeFileSync(database, readFileSync(database).fill(0xff, 2 * 4096));
+  assert.equal(findSavedZone(file)!.id, version.id);
+
+  await want(thread, primary.port, ["example.org."]);
+  await until("it is replaced", () => (peekSavedZone(file)?.id ?? version.id) !== version.id);
+  assert.match(readSavedText(file)!, /^www.*198\.51\.100\.10$/m);
 });
