@@ -10,6 +10,7 @@ import { existsSync, globSync, readFileSync, rmSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { errorsOf } from "../base/common/faults.ts";
 import { defaultCountryFile } from "../base/system/default-country.ts";
+import { FILE_SIZE_MAX, readRegular } from "../base/system/file.ts";
 import { Type } from "../dns/protocol/iana.ts";
 import { nameFromText } from "../dns/protocol/names.ts";
 import { recordRdata, recordType } from "../dns/zone/records.ts";
@@ -41,18 +42,12 @@ export const secondaryZones: Step = {
   name: "the secondary zones",
   run(draft) {
     const folder = join(draft.folder, SAVED_ZONES_FOLDER);
-    const names = globSync(["*.zone", "api/*.zone"], { cwd: folder });
-    if (names.length === 0) return;
-
     const ownFiles = listOwnFiles(draft);
-    const { own = [], copies = [] } = Object.groupBy(names, (name) =>
-      ownFiles?.has(join(draft.stateFolder, SAVED_ZONES_FOLDER, name)) ? "own" : "copies",
-    );
-    for (const file of own.map((name) => join(folder, name))) {
-      if (existsSync(locateTimers(file)) && readFileSync(file).includes(DIFFERENCE_MARK))
-        throw new Error(`${basename(file)} has IXFR differences: replace it by its \`zone dump\``);
-    }
+    for (const file of ownFiles ?? []) refuseDifferences(file);
 
+    const copies = globSync(["*.zone", "api/*.zone"], { cwd: folder }).filter(
+      (name) => !ownFiles?.has(join(draft.stateFolder, SAVED_ZONES_FOLDER, name)),
+    );
     try {
       importAll(draft, folder, copies);
     } finally {
@@ -74,6 +69,15 @@ function listOwnFiles({ configFile }: Draft): ReadonlySet<string> | null {
     served: true,
   });
   return value && new Set(value.state.zones.filter(hasOwnFile).map(({ file }) => file));
+}
+
+/** A former copy, wherever it lies, was read with its differences. Without them it would serve old records. */
+function refuseDifferences(file: string): void {
+  const octets = readRegular(file, FILE_SIZE_MAX);
+  if (typeof octets === "string") return;
+  const text = Buffer.from(octets.buffer, octets.byteOffset, octets.length);
+  if (text.includes(`\n${DIFFERENCE_MARK}`))
+    throw new Error(`${file} has IXFR differences: replace it by its \`zone dump\``);
 }
 
 const locateTimers = (zoneFile: string): string => zoneFile.replace(/zone$/, "json");

@@ -261,7 +261,12 @@ function createCollector(
   };
 }
 
-async function addState(folder: string, scratch: string, { copy, put }: Collector, warnings: string[]): Promise<void> {
+async function addState(
+  folder: string,
+  scratch: string,
+  { copy, put }: Collector,
+  warnings: string[],
+): Promise<void> {
   const addDatabase = async (name: string): Promise<void> => {
     const snapshot = join(scratch, basename(name));
     if (copyDatabaseTo(folder, name, snapshot))

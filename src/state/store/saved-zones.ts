@@ -167,7 +167,9 @@ export function hasDamagedPieces(file: string): boolean {
 /** Lists the `file` of each zone that has expired before this UNIX time. Throws if the file cannot be read. */
 export function listExpiredZones(folder: string, beforeMs: number): string[] {
   const select = openSavedZones(folder)?.sql("SELECT name FROM zones WHERE expiresAt < ?");
-  return (select?.all(beforeMs) ?? []).map(({ name }) => buildSavedZonePath(folder, name as string));
+  return (select?.all(beforeMs) ?? []).map(({ name }) =>
+    buildSavedZonePath(folder, name as string),
+  );
 }
 
 /** Lists the `file` of each saved zone of the API. Throws if the file cannot be read. */

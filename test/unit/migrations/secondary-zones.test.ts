@@ -61,3 +61,11 @@ test("copies get the names of their zones and are removed, but the files of prim
   write("zones/own.zone", `${textOf("own.")};;IXFR-difference at 1 from 7 to 8\n`);
   assert.throws(run, /own\.zone has IXFR differences/);
 });
+
+test("a copy with differences that has become a primary's file elsewhere is refused", (t) => {
+  const { folder, write } = createFolder(t);
+  const configFile = write("azimuth.yaml", "zones: { own: { file: promoted.zone } }\n");
+  write("promoted.zone", `${textOf("own.")};;IXFR-difference at 1 from 7 to 8\n`);
+  const draft = { folder, stateFolder: folder, configFile, warn: assert.fail };
+  assert.throws(() => secondaryZones.run(draft), /promoted\.zone has IXFR differences/);
+});
