@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MessageChannel } from "node:worker_threads";
@@ -12,6 +13,7 @@ import { createTransitionRing } from "../../../../src/runtime/telemetry/transiti
 import { currentRoot } from "../../../../src/serving/table/publish.ts";
 import { CONFIG, createFolder, desiredState } from "../../../support/control.ts";
 import { until, zoneText } from "../../../support/daemon.ts";
+import { versionOfText } from "../../../support/zones/saved-zones.ts";
 
 test("events update the table, the prober's targets and the transitions", async (t) => {
   const { folder } = createFolder(t);
@@ -120,8 +122,8 @@ test("only the table keeps the octets of a map, also when other steering is publ
   assert.deepEqual(image.maps, maps);
 });
 
-test("a zone is compiled if a received text is checked when the search for known zones ends", async (t) => {
-  const { folder, write } = createFolder(t);
+test("a zone is compiled if a received version is checked when the search for known zones ends", async (t) => {
+  const { folder } = createFolder(t);
   let endSearch = (): void => {};
   const loop = createLoop({
     publisher: createPublisher(createMemory(64)),
@@ -139,7 +141,8 @@ test("a zone is compiled if a received text is checked when the search for known
   });
   t.after(() => loop.close());
   loop.feed({ kind: "configured", now: 0, state: desiredState(folder), tableInForce: false });
-  const checked = loop.check(loop.core.zones.get("plain.example.")!.zone, write("draft", "?\n"));
+  const version = versionOfText(zoneText(3, "www CNAME ns1", "www A 192.0.2.1"), "plain.example.");
+  const checked = loop.check(loop.core.zones.get("plain.example.")!.zone, version);
   endSearch();
   assert.ok((await checked).length > 0);
   await until("no job is left", () => !loop.serving.isRunning());

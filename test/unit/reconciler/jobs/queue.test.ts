@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The order of jobs, with compilers whose jobs end when the test says so. */
+
 import assert from "node:assert/strict";
-import { renameSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { fault } from "../../../../src/base/common/faults.ts";
@@ -11,6 +11,7 @@ import { createChangeWorld } from "../../../support/change-world.ts";
 import { CONFIG, createFolder } from "../../../support/control.ts";
 import { until, zoneText } from "../../../support/daemon.ts";
 import { longTest } from "../../../support/long.ts";
+import { saveZone, versionOfText } from "../../../support/zones/saved-zones.ts";
 
 const APEX = "plain.example.";
 const configOf = (settings = {}, others = {}): string =>
@@ -32,10 +33,40 @@ async function start(t: TestContext) {
       world.touch(APEX);
       return turn();
     },
-    async check(text: string) {
-      const file = write("received", text);
-      const [faults] = await Promise.all([world.loop.check(zone, file), world.drain()]);
-      return { faults, install: () => renameSync(file, zone.file) };
+  };
+}
+
+const secondaryOf = (settings = {}): string =>
+  JSON.stringify({
+    node: { state: "state" },
+    remotes: { main: { addresses: ["192.0.2.1"] } },
+    zones: { [APEX]: { primaries: ["main"], ...settings } },
+  });
+
+const versionOf = (serial: number, ...lines: string[]) =>
+  versionOfText(zoneText(serial, ...lines), APEX);
+const BESIDE_CNAME = ["www CNAME ns1", "www A 192.0.2.1"];
+
+/** A secondary that serves the serial 2. */
+async function startSecondary(t: TestContext) {
+  const world = createChangeWorld(t, createFolder(t).folder);
+  world.configure(secondaryOf());
+  const { zone } = world.loop.core.zones.get(APEX)!;
+  const save = (version) => {
+    saveZone(zone.file, version);
+    world.touch(APEX);
+    return turn();
+  };
+  await save(versionOf(2));
+  await world.drain();
+  return {
+    ...world,
+    zone,
+    save,
+    serial: () => world.zoneOf(APEX)?.header.serial,
+    async check(version) {
+      const [faults] = await Promise.all([world.loop.check(zone, version), world.drain()]);
+      return faults;
     },
   };
 }
@@ -125,53 +156,52 @@ test("steering waits for the zone that was changed with it, not for an earlier j
 });
 
 test("edit-if-possible: an edit of a large zone needs no build, unless it is refused", async (t) => {
-  const { edit, jobs, drain, serial, check } = await start(t);
+  const { edit, jobs, drain, serial } = await start(t);
   const hosts = Array.from({ length: 2200 }, (_, i) => `h${i} A 192.0.2.1 ; ${"x".repeat(120)}`);
   await edit(zoneText(3, ...hosts));
   await drain();
   await edit(zoneText(4, "more A 192.0.2.2", ...hosts));
   await drain(APEX);
   assert.deepEqual([serial(), jobs.size], [4, 0]);
-  assert.deepEqual((await check(zoneText(5, ...hosts))).faults, []);
-  assert.equal(serial(), 4);
   await edit(zoneText(5, "h1 CNAME h2", ...hosts));
   assert.deepEqual([...jobs.keys()], [APEX]);
 });
 
-test("the result of a check is served once its text is the zone's file, and only once", async (t) => {
-  const { check, touch, drain, serial, jobs } = await start(t);
-  const { faults, install } = await check(zoneText(5));
-  assert.deepEqual([faults, serial()], [[], 2]);
-  install();
+test("the result of a check is served once its version is saved, and only once", async (t) => {
+  const { check, save, drain, serial, jobs } = await startSecondary(t);
+  const version = versionOf(5);
+  assert.deepEqual([await check(version), serial()], [[], 2]);
   for (const builds of [0, 1]) {
-    touch(APEX);
+    await save(version);
     await drain(APEX);
     assert.deepEqual([serial(), jobs.size], [5, builds]);
   }
 });
 
-test("the result of a check is not used for another text, or for other settings", async (t) => {
-  const { check, touch, configure, drain, serial, jobs, zone } = await start(t);
-  const [{ place }] = (await check("@ SOA this is none\n")).faults;
-  assert.deepEqual([place.file, place.line], [zone.file, 1]);
-  await check(zoneText(7));
+test("the result of a check is not used for another version, or for other settings", async (t) => {
+  const { check, touch, configure, drain, serial, jobs, zone } = await startSecondary(t);
+  const version = versionOf(7);
+  await check(version);
   touch(APEX);
   await drain();
   assert.equal(serial(), 2);
-  (await check(zoneText(7))).install();
-  configure(configOf({ strict: true }));
+  await check(version);
+  saveZone(zone.file, version);
+  configure(secondaryOf({ strict: true }));
   await drain(APEX);
   assert.deepEqual([serial(), jobs.size], [2, 1]);
 });
 
 test("checks wait for the builds of their zone, and each gets its own result", async (t) => {
-  const { loop, zone, write, edit, drain, serial } = await start(t);
-  await edit(zoneText(3));
-  const checks = [zoneText(8), "?\n"].map((text, i) => loop.check(zone, write(`text${i}`, text)));
-  await edit(zoneText(4));
-  await drain();
-  const areSound = (await Promise.all(checks)).map(({ length }) => length === 0);
-  assert.deepEqual([areSound, serial()], [[true, false], 4]);
+  const { loop, zone, save, drain, serial } = await startSecondary(t);
+  await save(versionOf(3));
+  const checks = [versionOf(8), versionOf(9, ...BESIDE_CNAME)].map((one) => loop.check(zone, one));
+  await save(versionOf(4));
+  // Small versions are gathered by a timer.
+  let results = null;
+  void Promise.all(checks).then((all) => (results = all));
+  await until("both are checked", () => drain().then(() => results));
+  assert.deepEqual([results.map(({ length }) => length === 0), serial()], [[true, false], 4]);
 });
 
 test("few-before-many, bounded-backlog: single zones overtake thousands of unfinished jobs", async (t) => {
