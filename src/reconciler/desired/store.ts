@@ -70,6 +70,8 @@ export interface ControlStore {
   readonly reader: StoreReader;
   /** The state of the store up to which the services have received its changes. */
   head(): LocalHead;
+  /** Whether the file has the store of a cluster already, which the services must not use yet (joining.ts). */
+  isHeldBack(): boolean;
   /** Why the store cannot be read; "" if it can. */
   trouble(): string;
   /**
@@ -181,6 +183,8 @@ export function createControlStore(options: ControlStoreOptions): ControlStore {
   return {
     reader,
     head: () => seenHead,
+    isHeldBack: () =>
+      joining?.isHolding() === true && tryReading(reader.head)?.resets !== seenHead.resets,
     trouble: () => trouble,
     commit: (prepare) =>
       commit(options.transfer(), prepare, catchUp).catch((error) => ({

@@ -14,6 +14,7 @@
  */
 
 import type { Fault } from "../../base/common/faults.ts";
+import { fault } from "../../base/common/faults.ts";
 import { sameOctets } from "../../base/common/octets.ts";
 import { concat } from "../../dns/protocol/message.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
@@ -22,6 +23,7 @@ import { unpackZone } from "../../serving/table/packed-zone.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import { sourceOf } from "../../serving/table/table-image.ts";
 import { type FileBounds, isOutside } from "../../state/config/file-bounds.ts";
+import { STORE_FILE } from "../../state/store/database.ts";
 import type { ZoneVersion } from "../../state/store/saved-zones.ts";
 import {
   hasOwnFile,
@@ -90,9 +92,10 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
   const acceptResult = (
     work: Work,
     zone: ZoneToCompile,
-    result: CompiledZone,
+    compiled: CompiledZone,
     isGuarded: boolean,
   ): void => {
+    const result = refuseHeldRows(parts, zone, compiled);
     edits.keep(result, zone);
     const loss = isGuarded ? refuseLostNames(parts, zone, result) : null;
     // An edit of steered names would take the refused file for the served one.
@@ -159,6 +162,20 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
     close: checkResults.close,
   };
   return builds;
+}
+
+/**
+ * A build reads the store by itself. While this server joins a cluster, it may find the cluster's
+ * rows without this server's own. The served version then stays, until the store is in force.
+ */
+function refuseHeldRows({ store, core }: RowParts, zone: Zone, result: CompiledZone): CompiledZone {
+  const isAtRisk =
+    result.built !== null && !isSecondary(zone) && core.zones.get(zone.apex)?.inForce;
+  if (!isAtRisk || !store.isHeldBack()) return result;
+
+  const detail = "the store of the cluster is not in force here yet";
+  const place = { file: STORE_FILE, line: 0, column: 0 };
+  return { ...result, built: null, faults: [fault("ZONE_STORE_UNREADABLE", place, detail)] };
 }
 
 const readNowSecs = (): number => Math.floor(Date.now() / 1000);

@@ -143,6 +143,7 @@ const ALONE: Required<LoopOptions>["health"] = { node: { name: "" }, post() {}, 
 const NO_STORE: RowParts["store"] = {
   reader: openStoreReader("/dev/null"),
   head: () => EMPTY_HEAD,
+  isHeldBack: () => false,
   report() {},
 };
 

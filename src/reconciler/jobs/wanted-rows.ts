@@ -33,7 +33,7 @@ import type { ChangedRows, Work } from "./queue.ts";
 import type { ReceivedZones } from "./received-zones.ts";
 
 export interface RowParts extends LoopParts {
-  readonly store: Pick<ControlStore, "reader" | "head" | "report">;
+  readonly store: Pick<ControlStore, "reader" | "head" | "isHeldBack" | "report">;
   readonly received: Pick<ReceivedZones, "has" | "lagOf" | "obstacleOf">;
   /**
    * By apex: a callback for each change that waits for the basis of its zone. It tries again to

@@ -115,7 +115,12 @@ function createServer(t: TestContext, shared: SharedStore, options: ServerOption
   const writeFile = (serial: number, ...lines: readonly string[]): string =>
     write("zone", `${apexText(serial)}${lines.join("\n")}\n`);
   const file = writeFile(1, ...(options.lines ?? []));
-  const state = { revision: options.revision, isDeaf: false, onConfirm: () => {} };
+  const state = {
+    revision: options.revision,
+    isDeaf: false,
+    isJoining: false,
+    onConfirm: () => {},
+  };
   const { loop, context, logged } = createParts(t, shared, state, options.tableMiB ?? 16);
   const commits = createCommits(context);
   const header = () =>
@@ -174,7 +179,12 @@ function createServer(t: TestContext, shared: SharedStore, options: ServerOption
 function createParts(
   t: TestContext,
   shared: SharedStore,
-  state: { revision: number | undefined; isDeaf: boolean; onConfirm: () => void },
+  state: {
+    revision: number | undefined;
+    isDeaf: boolean;
+    isJoining: boolean;
+    onConfirm: () => void;
+  },
   tableMiB: number,
 ) {
   const memory = createMemory(tableMiB);
@@ -195,6 +205,7 @@ function createParts(
       storeLags: () => loop.rows.lags(),
     },
     transfer: () => ({ store: () => Promise.reject(new Error("only records are changed")) }),
+    joining: { holds: () => state.isJoining, isHolding: () => state.isJoining },
     isServing: () => true,
     onProgress: storeLog.progressed,
   });

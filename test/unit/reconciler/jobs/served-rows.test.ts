@@ -157,6 +157,19 @@ test("after a copy of another store, zones have its rows, also at the same versi
   assert.equal((await server.put(www(4))).outcome, "done");
 });
 
+test("a build during a join does not serve the store of the cluster before it is in force", async (t) => {
+  const shared = createSharedStore(t);
+  const server = await startServer(t, shared, { lines: [www(1)] });
+  await server.put(www(2));
+  server.state.isJoining = true;
+  assert.ok(shared.writer.beginCopy().finish({ version: 0, digest: 0 }));
+  await server.edit(5, www(1), "new TXT a");
+  assert.deepEqual(server.served(), [www(2)]);
+
+  server.state.isJoining = false;
+  await until("the zone is built again", () => server.served().length === 2);
+});
+
 test("a damaged row is reported, and the file is not served without the others", async (t) => {
   const shared = createSharedStore(t);
   const server = await startServer(t, shared, { lines: [www(1)] });
