@@ -43,8 +43,10 @@ const secondaryOf = (settings = {}): string =>
     zones: { [APEX]: { primaries: ["main"], ...settings } },
   });
 
+/** A small version would be compiled without a job. */
+const FILLER = `$GENERATE 1-400 h$ TXT ${"x".repeat(240)}`;
 const versionOf = (serial: number, ...lines: string[]) =>
-  versionOfText(zoneText(serial, ...lines), APEX);
+  versionOfText(zoneText(serial, FILLER, ...lines), APEX);
 const BESIDE_CNAME = ["www CNAME ns1", "www A 192.0.2.1"];
 
 /** A secondary that serves the serial 2. */
@@ -197,11 +199,9 @@ test("checks wait for the builds of their zone, and each gets its own result", a
   await save(versionOf(3));
   const checks = [versionOf(8), versionOf(9, ...BESIDE_CNAME)].map((one) => loop.check(zone, one));
   await save(versionOf(4));
-  // Small versions are gathered by a timer.
-  let results = null;
-  void Promise.all(checks).then((all) => (results = all));
-  await until("both are checked", () => drain().then(() => results));
-  assert.deepEqual([results.map(({ length }) => length === 0), serial()], [[true, false], 4]);
+  await drain();
+  const areSound = (await Promise.all(checks)).map(({ length }) => length === 0);
+  assert.deepEqual([areSound, serial()], [[true, false], 4]);
 });
 
 test("few-before-many, bounded-backlog: single zones overtake thousands of unfinished jobs", async (t) => {

@@ -18,6 +18,7 @@ import {
   setsOf,
   startServer,
 } from "../../../support/zones/record-servers.ts";
+import { savedPath, saveZone, versionOfText } from "../../../support/zones/saved-zones.ts";
 import { put } from "../../state/store/support.ts";
 
 const www = (last: number): string => `www 300 A 192.0.2.${last}`;
@@ -116,7 +117,8 @@ test("rows are inactive while the zone is a secondary or not configured", async 
   const shared = createSharedStore(t);
   const server = await startServer(t, shared, { lines: [www(1)] });
   await server.put(www(2));
-  await server.configure({ transfer: { ...NO_TRANSFER, primaries: ["p"] } });
+  const file = saveZone(savedPath(shared.folder), versionOfText(`${apexText(1)}${www(1)}\n`));
+  await server.configure({ file, transfer: { ...NO_TRANSFER, primaries: ["p"] } });
   assert.deepEqual([server.served(), server.serial()], [[www(1)], 1]);
   assert.match((await server.put(www(3))).reason, /received from a primary/);
   await server.configure(null);
