@@ -104,7 +104,10 @@ async function convertCopy(draft: Draft): Promise<Changes> {
     if (hasWriteAheadLog(stateFolder, name) || hasWriteAheadLog(folder, name))
       throw new Error(`${name} is in use, or its disk is full`);
   }
-  const removed = [...before.keys()].filter((name) => !after.has(name));
+  // A step may know a file by the JSON file beside it, so that one goes last.
+  const removed = [...before.keys()]
+    .filter((name) => !after.has(name))
+    .sort((a, b) => Number(a.endsWith(".json")) - Number(b.endsWith(".json")));
   return { written, removed };
 }
 

@@ -49,6 +49,7 @@ export const secondaryZones: Step = {
       (name) => !ownFiles?.has(join(draft.stateFolder, SAVED_ZONES_FOLDER, name)),
     );
     try {
+      removeLeftTimers(folder);
       importAll(draft, folder, copies);
     } finally {
       closeSavedZones();
@@ -78,6 +79,16 @@ function refuseDifferences(file: string): void {
   const text = Buffer.from(octets.buffer, octets.byteOffset, octets.length);
   if (text.includes(`\n${DIFFERENCE_MARK}`))
     throw new Error(`${file} has IXFR differences: replace it by its \`zone dump\``);
+}
+
+/** A migration that was killed may have removed the text of an imported zone, but not its timers. */
+function removeLeftTimers(folder: string): void {
+  for (const name of globSync(["*.json", "api/*.json"], { cwd: folder })) {
+    const textName = name.replace(/json$/, "zone");
+    if (existsSync(join(folder, textName))) continue;
+    const { apex, copy } = parseFileName(textName);
+    if (peekSavedZone(buildSavedZonePath(folder, apex, copy)) !== null) rmSync(join(folder, name));
+  }
 }
 
 const locateTimers = (zoneFile: string): string => zoneFile.replace(/zone$/, "json");
