@@ -44,7 +44,7 @@ function beginOn(
   const reader = openStoreReader(folder);
   t.after(reader.close);
   const loop = createLoop({
-    store: { reader, head: reader.head, report() {} },
+    store: { reader, head: reader.head, isHeldBack: () => false, report() {} },
     publisher,
     compilerEntry,
     log,
