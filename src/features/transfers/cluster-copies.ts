@@ -91,10 +91,9 @@ export async function fetchCopy(
     at += piece.octets.length;
   }
 
-  const rejection = await checkReceived(context, job, version);
+  const rejection = await checkReceived(context, job, version, signal);
   if (rejection !== null) throw new Error(rejection);
 
-  signal.throwIfAborted();
   const confirmedAt = Math.min(timers.confirmedAt, askedAt);
   return { timers: { ...timers, confirmedAt, expiresAt }, version };
 }

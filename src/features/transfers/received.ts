@@ -23,12 +23,13 @@ const FAULTS_REPORTED_MAX = 5;
 
 /**
  * Returns a description of the errors in a received zone, or null if it has none. A large zone is
- * written to the disk meanwhile.
+ * written to the disk meanwhile. Throws if `signal` is aborted by the end of the check.
  */
 export async function checkReceived(
   context: TransferContext,
   { zone, kept }: { readonly zone: WantedZone; readonly kept: Pick<SavedZones, "writeAhead"> },
   version: ZoneVersion,
+  signal: AbortSignal | undefined,
 ): Promise<string | null> {
   if (hasNoFinding(zone, version.wire, context.memory.table.u8.length)) return null;
 
@@ -36,8 +37,10 @@ export async function checkReceived(
     .check(zone.apex, version)
     .then((faults) => faults ?? checkInThisThread(zone, version));
   const isValid = checked.then((faults) => !hasError(faults)).catch(() => false);
-  await kept.writeAhead(zone.file, version, isValid);
-  return describeErrors(context, zone, await checked);
+  await kept.writeAhead(zone.file, version, async () => (await isValid) && !signal?.aborted);
+  const faults = await checked;
+  signal?.throwIfAborted();
+  return describeErrors(context, zone, faults);
 }
 
 function describeErrors(

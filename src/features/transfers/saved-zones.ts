@@ -20,8 +20,9 @@ import {
   appendSavedDifference,
   findSavedZone,
   listExpiredZones,
+  listZonesWithLoosePieces,
   PIECE_SIZE,
-  removePiecesAhead,
+  removeLoosePieces,
   removeSavedZones,
   type SavedSize,
   type SavedZone,
@@ -196,13 +197,19 @@ export class SavedZones {
 
   /**
    * Writes most of a large version while it is checked, and leaves the thread to other work in
-   * between. The pieces are removed again unless `isValid` resolves with true.
+   * between. The pieces are removed again unless `isKept` then resolves with true.
    */
-  async writeAhead(file: string, version: ZoneVersion, isValid: Promise<boolean>): Promise<void> {
+  async writeAhead(
+    file: string,
+    version: ZoneVersion,
+    isKept: () => Promise<boolean>,
+  ): Promise<void> {
     if (version.wire.length <= PIECE_SIZE) return;
     try {
+      // A server that was killed during a check has left its pieces.
+      removeLoosePieces(file);
       while (writePiecesAhead(file, version, BATCH_SIZE_MAX / PIECE_SIZE)) await nextTurn();
-      if (!(await isValid)) removePiecesAhead(file, version);
+      if (!(await isKept())) removeLoosePieces(file);
     } catch {
       // Saving the version reports the failure.
     }
@@ -254,11 +261,12 @@ export class SavedZones {
       this.#owner.log.warn({ reason }, "former secondary zones cannot be removed");
   }
 
-  /** Removes the unused copies that have expired long ago; call it periodically. */
+  /** Removes loose pieces, and the unused copies that have expired long ago; call it periodically. */
   purge(folder: string, isUsed: (file: string) => boolean): void {
     try {
       const expired = listExpiredZones(folder, Date.now() - PURGE_AFTER_EXPIRY_MS);
       this.forget(expired.filter((file) => !isUsed(file)));
+      for (const file of listZonesWithLoosePieces(folder)) removeLoosePieces(file);
     } catch {
       // `read` warns of a file that cannot be read.
     }

@@ -229,8 +229,7 @@ async function receiveAndCheck(
   const version = whole.end();
   if (whole.size <= SMALL_SIZE_MAX) job.onFetched();
 
-  const rejection = await checkReceived(context, job, version);
-  server.signal?.throwIfAborted();
+  const rejection = await checkReceived(context, job, version, server.signal);
   if (rejection !== null) return makeFailure(rejection);
 
   if (hasCoveredRecords) job.edited.harmlessSteering = undefined;

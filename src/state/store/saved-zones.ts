@@ -236,12 +236,26 @@ export function writePiecesAhead(file: string, { id, wire }: ZoneVersion, count:
   });
 }
 
-/** Takes back `writePiecesAhead`. Throws errors of the disk. */
-export function removePiecesAhead(file: string, { id }: ZoneVersion): void {
+/** The condition for a piece that was written ahead, and whose version has not been saved. */
+const IS_LOOSE = "id IS NOT (SELECT id FROM zones WHERE name = pieces.name)";
+
+/**
+ * Takes back `writePiecesAhead`. If such a version is saved after all, its pieces are written again.
+ * Throws errors of the disk.
+ */
+export function removeLoosePieces(file: string): void {
   const { folder, name } = splitSavedZonePath(file);
   changeSavedZones(folder, false, ({ sql }) =>
-    sql("DELETE FROM pieces WHERE name = ? AND id = ?").run(name, id),
+    sql(`DELETE FROM pieces WHERE name = ? AND ${IS_LOOSE}`).run(name),
   );
+}
+
+/** Lists the `file` of each zone with loose pieces. Throws if the file cannot be read. */
+export function listZonesWithLoosePieces(folder: string): string[] {
+  const select = openSavedZones(folder)?.sql(
+    `SELECT name FROM pieces WHERE at = 0 AND ${IS_LOOSE}`,
+  );
+  return (select?.all() ?? []).map(({ name }) => buildSavedZonePath(folder, name as string));
 }
 
 /**

@@ -4,6 +4,7 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { checkReceived } from "../../../../src/features/transfers/received.ts";
 import { APPENDABLE_SIZE_MIN, SavedZones } from "../../../../src/features/transfers/saved-zones.ts";
 import {
   createZoneVersion,
@@ -14,6 +15,7 @@ import {
 import { closeSavedZones } from "../../../../src/state/store/saved-zones-file.ts";
 import { createFolder } from "../../../support/control.ts";
 import { savedPath } from "../../../support/zones/saved-zones.ts";
+import { wantedZone } from "../../../support/zones/transfer-thread.ts";
 
 const times = { refreshSecs: 2, retrySecs: 2, expireSecs: 15 };
 const timers = (serial: number, at = 100) => ({
@@ -88,15 +90,15 @@ test("K3, own-version: differences are appended only to an unchanged zone, up to
 test("whole-version: pieces that are written ahead count only when their version is saved", async (t) => {
   const { kept, a } = create(t);
   const [old, refused, next] = [10, 2 * PIECE_SIZE, 17 * PIECE_SIZE].map(versionOf);
-  await kept.writeAhead(a.file, refused!, Promise.resolve(false));
+  await kept.writeAhead(a.file, refused!, async () => false);
   assert.equal(readSavedPiece(a.file, refused!.id, 0), null);
 
-  await kept.writeAhead(a.file, refused!, Promise.resolve(true));
+  await kept.writeAhead(a.file, refused!, async () => true);
   kept.forget([a.file]);
   assert.equal(readSavedPiece(a.file, refused!.id, 0), null);
 
   // The other version removes the first pieces.
-  const ahead = kept.writeAhead(a.file, next!, Promise.resolve(true));
+  const ahead = kept.writeAhead(a.file, next!, async () => true);
   kept.save(a, timers(1), old);
   kept.flush();
   await ahead;
@@ -104,6 +106,33 @@ test("whole-version: pieces that are written ahead count only when their version
   kept.save(a, timers(2), next);
   kept.flush();
   assert.deepEqual(readSavedVersion(a.file), next);
+});
+
+test("pieces of an aborted transfer or of a killed server are removed, and the version stays", async (t) => {
+  const { folder, kept, a, b } = create(t);
+  const [old, aborted, left, next] = [2, 2, 2, 2].map((count) => versionOf(count * PIECE_SIZE));
+  const has = ({ file }, version) => readSavedPiece(file, version.id, 0) !== null;
+  kept.save(a, timers(1), old);
+  kept.flush();
+
+  const abort = new AbortController();
+  const context = { check: async () => [], memory: { table: { u8: [] } } };
+  const checked = checkReceived(
+    context,
+    { zone: wantedZone("a.", a), kept },
+    aborted,
+    abort.signal,
+  );
+  abort.abort();
+  await assert.rejects(checked);
+  assert.ok(!has(a, aborted));
+
+  for (const zone of [a, b]) await kept.writeAhead(zone.file, left!, async () => true);
+  await kept.writeAhead(a.file, next!, async () => true);
+  assert.deepEqual([has(a, left), has(a, next), has(b, left)], [false, true, true]);
+  kept.purge(join(folder, "zones"), () => true);
+  assert.deepEqual([has(a, next), has(b, left)], [false, false]);
+  assert.deepEqual(readSavedVersion(a.file), old);
 });
 
 test("a damaged file is set aside, and its zones are reported as lost", async (t) => {
