@@ -19,6 +19,7 @@ import type { TransferContext } from "../../runtime/threads/transfer/context.ts"
 import {
   appendSavedDifference,
   findSavedZone,
+  formatStamp,
   listExpiredZones,
   listZonesWithLoosePieces,
   PIECE_SIZE,
@@ -220,21 +221,24 @@ export class SavedZones {
     return this.#appendable.has(file);
   }
 
-  /** Saves the version `serial` as a difference, at once. False if it has to be saved as a whole. */
-  append(file: string, serial: number, wire: Uint8Array): boolean {
+  /**
+   * Saves the version `serial` as a difference, at once. Returns its stamp, or null if it has to be
+   * saved as a whole.
+   */
+  append(file: string, serial: number, wire: Uint8Array): string | null {
     const before = this.#appendable.get(file);
-    if (before === undefined) return false;
+    if (before === undefined) return null;
 
     const size = before.size + wire.length;
-    if (size > Math.min(FILE_SIZE_MAX, before.baseSize * (1 + DIFFERENCES_SHARE_MAX))) return false;
+    if (size > Math.min(FILE_SIZE_MAX, before.baseSize * (1 + DIFFERENCES_SHARE_MAX))) return null;
     try {
-      if (!appendSavedDifference(file, before, { serial, wire })) return false;
+      if (!appendSavedDifference(file, before, { serial, wire })) return null;
     } catch {
       // Saving the whole zone reports the reason, if it fails too.
-      return false;
+      return null;
     }
     this.#appendable.set(file, { ...before, size });
-    return true;
+    return formatStamp(before.id, size);
   }
 
   /** Whether the present version of a zone is only in memory. */

@@ -354,6 +354,6 @@ function editAndAppend(
 
   const { built, changes } = edit;
   edited.last = { digests: built.shards.digests, children };
-  if (!kept.append(zone.file, built.serial, encodeDifference(changes))) return null;
-  return { before: { shardDigests, denialDigests }, built };
+  const stamp = kept.append(zone.file, built.serial, encodeDifference(changes));
+  return stamp === null ? null : { before: { shardDigests, denialDigests }, built, stamp };
 }

@@ -1,20 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Applies a few changed steered names to a large zone that has rows in the store, without compiling
- * it again. Other large zones are edited by comparing them with their kept text (zone-source.ts).
- * No text is kept of a zone with rows, so the settings that it was compiled with are kept here.
+ * Applies a few changed steered names to a large zone that is a secondary or has rows in the store,
+ * without compiling it again. Other large zones are edited by comparing them with their kept text
+ * (zone-source.ts). These have no kept text, so the settings that they were compiled with are kept here.
  *
  * Invariant
  *   N1  The result equals that of a full compilation. It is made only if the files are unchanged
  *       since they were read, the zone in force has all rows, and no row belongs to a changed name.
+ *       Of a secondary, the zone in force must have all records of the latest version.
  */
 
+import { sameOctets } from "../../base/common/octets.ts";
 import { sha256 } from "../../base/system/digest.ts";
-import { readFileStamp } from "../../base/system/file-stamp.ts";
+import type { ReceivedEdit } from "../../runtime/dataplane/transfer-link.ts";
 import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import type { Children } from "../../serving/table/edit/edit-tree.ts";
 import { editZone } from "../../serving/table/edit/edit-zone.ts";
+import { isSecondary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
+import type { ZoneToCompile } from "./batches.ts";
+import { readZoneStamp } from "./stamps.ts";
 import { listSteeringEdits } from "./steering-diff.ts";
 import type { ZoneResult } from "./zone.ts";
 import type { ZoneInForce } from "./zone-source.ts";
@@ -28,11 +33,13 @@ export type SettledBasis = (apex: string, owners: readonly Uint8Array[]) => Zone
 export interface SteeringEditor {
   /** Must be called with each result of a zone. With null, the zone is forgotten. */
   keep(zone: Zone, result: ZoneResult | null): void;
+  /** Must be called when an incremental transfer has edited the zone. */
+  follow(apex: string, edit: ReceivedEdit): void;
   has(apex: string): boolean;
   retain(isWanted: (apex: string) => boolean): void;
   /** Null if the zone has to be compiled as a whole. */
   edit(
-    zone: Zone,
+    zone: ZoneToCompile,
     inForce: () => ZoneInForce | null,
     findSettledBasis: SettledBasis,
   ): ZoneResult | null;
@@ -61,10 +68,18 @@ export function createSteeringEditor(): SteeringEditor {
       kept.delete(zone.apex);
       if (result === null) return;
 
-      const { apex, built, basis, faults, files, recordCount } = result;
-      if (!basis || !built || built.ownerCount < OWNERS_MIN || faults.length > 0) return;
+      const { apex, built, basis, faults, files, recordCount, isAsReceived } = result;
+      if (!(basis || isAsReceived) || !built || built.ownerCount < OWNERS_MIN || faults.length > 0)
+        return;
       const children = childrenByResult.get(result) ?? { counts: null };
       kept.set(apex, { zone, files, recordCount, children, digests: built.shards.digests.slice() });
+    },
+    follow(apex, { before, built, stamp }) {
+      const last = kept.get(apex);
+      if (last === undefined || !sameOctets(last.digests, before.shardDigests)) return;
+      const files = [{ file: last.zone.file, stamp }];
+      const digests = built.shards.digests.slice();
+      kept.set(apex, { ...last, files, digests, children: { counts: null } });
     },
     retain(isWanted) {
       for (const apex of [...kept.keys()]) if (!isWanted(apex)) kept.delete(apex);
@@ -76,19 +91,20 @@ export function createSteeringEditor(): SteeringEditor {
       if (last === undefined || last.zone.file !== zone.file || zone.strict) return null;
 
       const { files, recordCount } = last;
-      const hasChangedFile = files.some(({ file, stamp }) => readFileStamp(file) !== stamp);
-      if (hasChangedFile) return null;
+      const hasChangedFile = files.some(({ file, stamp }) => readZoneStamp(file) !== stamp);
+      if (hasChangedFile || zone.unsaved !== undefined) return null;
       const inForce = inForceNow();
       if (inForce === null) return null;
 
       const edits = listSteeringEdits(last.zone.steered, zone.steered, inForce.policies);
       if (edits === null || edits.length === 0) return null;
       const owners = edits.map(({ owner }) => owner);
-      const basis = findSettledBasis(apex, owners);
-      if (basis === null) return null;
+      const isLastInForce = sameOctets(last.digests, inForce.header.shardDigests);
+      const basis = isSecondary(zone) ? null : findSettledBasis(apex, owners);
+      const isAsReceived = isSecondary(zone) && isLastInForce;
+      if (basis === null && !isAsReceived) return null;
 
-      const areCountsCurrent = Buffer.compare(last.digests, inForce.header.shardDigests) === 0;
-      const children = areCountsCurrent ? last.children : { counts: null };
+      const children = isLastInForce ? last.children : { counts: null };
       const built = editZone({
         ...inForce,
         ...NO_RECORDS,
@@ -97,7 +113,8 @@ export function createSteeringEditor(): SteeringEditor {
       });
       if (built === null) return null;
 
-      const result = { apex, built, faults: [], files, recordCount, source: null, basis };
+      const origin = basis === null ? { isAsReceived } : { basis };
+      const result = { apex, built, faults: [], files, recordCount, source: null, ...origin };
       childrenByResult.set(result, children);
       return result;
     },

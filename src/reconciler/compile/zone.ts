@@ -53,6 +53,8 @@ export interface ZoneResult extends StoreFacts {
   readonly recordCount: number;
   /** Lets the next edit compile only the changed lines. Null if it has to compile the whole zone. */
   readonly source: ZoneSource | null;
+  /** A secondary with all its received records: no steered name covers any. */
+  readonly isAsReceived?: boolean;
 }
 
 /**
@@ -127,13 +129,14 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
 
   // An edit of the kept text (the source) does not check the whole zone, and assumes that it is
   // served as written.
-  const isAsWritten = !changes.hasRows && !scanned.hasCovered && reading.version === undefined;
+  const isAsWritten = !changes.hasRows && !scanned.hasCovered;
+  const isAsReceived = isAsWritten && reading.version !== undefined;
   const needsWholeCheck = faults.length > 0 || strict || job.verifiesZonemd;
-  const keepsSource = isAsWritten && !needsWholeCheck;
+  const keepsSource = isAsWritten && !isAsReceived && !needsWholeCheck;
   const compiled = { file: job.file, text: reading.text, checkpoints, zone, index, built };
   const source = keepsSource ? createZoneSource({ ...compiled, steered: job.steered }) : null;
 
-  return { apex: job.apex, built, faults, files, recordCount, source, ...storeFacts };
+  return { apex: job.apex, built, faults, files, recordCount, source, isAsReceived, ...storeFacts };
 }
 
 /**

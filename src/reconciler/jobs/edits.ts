@@ -13,6 +13,7 @@
 import { Breach } from "../../base/common/assert.ts";
 import { sha256 } from "../../base/system/digest.ts";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
+import type { ReceivedEdit } from "../../runtime/dataplane/transfer-link.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import { isSecondary, verifiesZonemd } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
@@ -43,7 +44,7 @@ export interface Edits {
   /** Prepares the edits for rows that are still going to disk (edits-ahead.ts). */
   readonly ahead: EditsAhead["prepare"];
   /** Takes a zone that the transfer thread has edited. */
-  put(apex: string, built: BuiltZone): void;
+  put(apex: string, edit: ReceivedEdit): void;
 }
 
 export function createEdits(parts: RowParts): Edits {
@@ -81,9 +82,9 @@ export function createEdits(parts: RowParts): Edits {
       editByRows(parts, work, ahead);
     },
     ahead: ahead.prepare,
-    put(apex, built) {
-      sources.keep(apex, null);
-      parts.queue.want([apex], (work) => putEdited(parts, work, built, () => {}));
+    put(apex, edit) {
+      steering.follow(apex, edit);
+      parts.queue.want([apex], (work) => putEdited(parts, work, edit.built, () => {}));
     },
   };
 }
@@ -96,14 +97,14 @@ function editByFiles(
   zone: ZoneToCompile,
 ): ZoneResult | null {
   const { apex, file } = zone;
-  if (isSecondary(zone)) return null;
-
   // A ZONEMD covers the whole text, so only a full build can verify it.
   if (verifiesZonemd(zone)) return null;
 
   const inForce = () => sourceInForce(parts, apex);
   // With rows, only changes of steered names can be applied as an edit (rows-need-the-file).
-  if (mayHaveRows(parts, zone)) return steering.edit(zone, inForce, settledBasis(parts));
+  // A secondary has no text.
+  if (isSecondary(zone) || mayHaveRows(parts, zone))
+    return steering.edit(zone, inForce, settledBasis(parts));
 
   const files = [{ file, stamp: readFileStamp(file) }];
   const edit = sources.edit(zone, inForce);

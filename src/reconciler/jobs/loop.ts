@@ -12,7 +12,6 @@
 
 import type { Fault } from "../../base/common/faults.ts";
 import { createFailover, type Failover } from "../../runtime/failover/link.ts";
-import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import { EMPTY_HEAD } from "../../state/store/database.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
 import type { ZoneVersion } from "../../state/store/saved-zones.ts";
@@ -68,7 +67,7 @@ export interface Loop extends Pick<LoopParts, "publisher" | "feed" | "filesRead"
    */
   inForce(apex: string): ZoneInForce | null;
   /** Replaces the served zone with an edited version of it. */
-  put(apex: string, built: BuiltZone): void;
+  readonly put: Edits["put"];
   /** Sets the version of a secondary that could not be saved. Null means that it is saved. */
   setUnsaved(apex: string, version: ZoneVersion | null): void;
   /**

@@ -98,7 +98,8 @@ function isLoaded({ core, filesRead }: Loop, apex: string): boolean {
  * Applies an incremental transfer directly to the served zone. Returns false if the served version
  * is not the one that the edit is based on, or other work on the zone is pending.
  */
-function applyReceivedEdit(loop: Loop, apex: string, { before, built }: ReceivedEdit): boolean {
+function applyReceivedEdit(loop: Loop, apex: string, edit: ReceivedEdit): boolean {
+  const { before, built } = edit;
   const record = loop.core.zones.get(apex);
   if (record === undefined || loop.serving.ofZone(apex).kind !== "served") return false;
 
@@ -111,6 +112,6 @@ function applyReceivedEdit(loop: Loop, apex: string, { before, built }: Received
   if (!sameOctets(header.shardDigests, before.shardDigests)) return false;
   if (!sameOctets(header.denialDigests, before.denialDigests)) return false;
 
-  loop.put(apex, { ...built, policies });
+  loop.put(apex, { ...edit, built: { ...built, policies } });
   return true;
 }

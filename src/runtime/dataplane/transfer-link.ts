@@ -277,6 +277,8 @@ export interface ReceivedEdit {
   readonly before: Pick<ZoneHeader, "shardDigests" | "denialDigests">;
   /** With the changed segments only, and without the ids of its policies. */
   readonly built: BuiltZone;
+  /** That of the saved version, with this difference. */
+  readonly stamp: string;
 }
 
 /** The status of one secondary zone. Times are Unix time in milliseconds. */

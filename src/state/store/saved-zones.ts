@@ -73,7 +73,7 @@ export function createZoneVersion(wire: Uint8Array): ZoneVersion {
 /** Like the stamp of a file, it changes with the records, and has the size in its second part. */
 export const stampOfVersion = ({ id, wire }: ZoneVersion): string => formatStamp(id, wire.length);
 
-const formatStamp = (id: number, size: number): string => [id, size].join("-");
+export const formatStamp = (id: number, size: number): string => `${id}-${size}`;
 
 /** Returns "" if the zone is not saved, or cannot be read. */
 export function readSavedStamp(file: string): string {

@@ -7,6 +7,8 @@ import { setImmediate as turn } from "node:timers/promises";
 import { fault } from "../../../../src/base/common/faults.ts";
 import { PACK_ZONES_MAX } from "../../../../src/reconciler/compile/bulk.ts";
 import { THREADS } from "../../../../src/reconciler/compile/pool.ts";
+import { compileZone } from "../../../../src/reconciler/compile/zone.ts";
+import { stampOfVersion } from "../../../../src/state/store/saved-zones.ts";
 import { createChangeWorld } from "../../../support/change-world.ts";
 import { CONFIG, createFolder } from "../../../support/control.ts";
 import { until, zoneText } from "../../../support/daemon.ts";
@@ -192,6 +194,54 @@ test("the result of a check is not used for another version, or for other settin
   configure(secondaryOf({ strict: true }));
   await drain(APEX);
   assert.deepEqual([serial(), jobs.size], [2, 1]);
+});
+
+test("edit-if-possible: steered names of a large secondary are edited, unless records are covered", async (t) => {
+  const steering = (...names: string[]): string =>
+    JSON.stringify({
+      ...JSON.parse(secondaryOf({ steer: Object.fromEntries(names.map((name) => [name, "p"])) })),
+      pops: { fra: { latitude: 50, longitude: 8 } },
+      pools: { edge: { endpoints: { a: { pop: "fra", v4: "192.0.2.2" } } } },
+      policies: { p: { pool: "edge", order: "weight" } },
+    });
+  const { loop, configure, save, touch, drain, jobs, zoneOf, zone } = await startSecondary(t);
+  const digests = () => [...zoneOf(APEX)!.header.shardDigests];
+  const isEdited = async (...names: string[]): Promise<boolean> => {
+    configure(steering(...names));
+    await drain(APEX);
+    const isBuilt = jobs.has(APEX);
+    await drain();
+    return !isBuilt;
+  };
+  const hosts = "$GENERATE 1-1000 a$ A 192.0.2.1";
+  await save(versionOf(3, hosts));
+  await drain();
+  assert.deepEqual([await isEdited("one"), await isEdited("one", "x.y")], [false, true]);
+  assert.ok(await isEdited("x.y", "h1"));
+  const edited = digests();
+  touch(APEX);
+  await drain();
+  assert.deepEqual(digests(), edited);
+
+  // The record of a1 is covered, and has to come back.
+  assert.deepEqual([await isEdited("x.y", "a1"), await isEdited("x.y", "h1")], [false, false]);
+  assert.deepEqual(digests(), edited);
+
+  // An incremental transfer has saved and edited the zone.
+  const { header, policies } = zoneOf(APEX)!;
+  const next = versionOf(4, hosts);
+  saveZone(zone.file, next);
+  const { built } = compileZone({
+    ...loop.core.zones.get(APEX)!.zone,
+    isSecondary: true,
+    known: null,
+  });
+  loop.put(APEX, { before: header, built: { ...built!, policies }, stamp: stampOfVersion(next) });
+  await drain();
+  assert.ok(await isEdited("x.y"));
+
+  saveZone(zone.file, versionOf(5, hosts));
+  assert.deepEqual([await isEdited("one"), zoneOf(APEX)!.header.serial], [false, 5]);
 });
 
 test("checks wait for the builds of their zone, and each gets its own result", async (t) => {
