@@ -4,13 +4,12 @@
  *
  * The native addon checks a small, ordinary zone at once, which costs less than a message to
  * another thread. The compilers of the control thread check all other zones while transfers go on.
- * They keep the compiled result, which is served once the version is saved
- * (src/reconciler/compile/checked.ts). If the control thread is down, the zone is compiled here,
+ * Either result is kept, and served once the version is saved (saved-zones.ts,
+ * src/reconciler/compile/checked.ts). If the control thread is down, the zone is compiled here,
  * which blocks this thread: receiving a zone must not depend on another thread.
  */
 import { errorsOf, type Fault, hasError } from "../../base/common/faults.ts";
 import { COUNTER_RECEIVED_UNSOUND } from "../../base/layout/gen/counters.ts";
-import { hasNoFinding } from "../../reconciler/compile/secondary-zone.ts";
 import { compileZone } from "../../reconciler/compile/zone.ts";
 import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
@@ -27,11 +26,14 @@ const FAULTS_REPORTED_MAX = 5;
  */
 export async function checkReceived(
   context: TransferContext,
-  { zone, kept }: { readonly zone: WantedZone; readonly kept: Pick<SavedZones, "writeAhead"> },
+  {
+    zone,
+    kept,
+  }: { readonly zone: WantedZone; readonly kept: Pick<SavedZones, "pack" | "writeAhead"> },
   version: ZoneVersion,
   signal: AbortSignal | undefined,
 ): Promise<string | null> {
-  if (hasNoFinding(zone, version.wire, context.memory.table.u8.length)) return null;
+  if (kept.pack.add(zone, version, context.memory.table.u8.length)) return null;
 
   const checked = context
     .check(zone.apex, version)

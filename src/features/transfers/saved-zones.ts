@@ -14,6 +14,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { reasonOf } from "../../base/common/reason.ts";
 import { FILE_SIZE_MAX } from "../../base/system/file.ts";
 import { collectIfLarge } from "../../base/system/garbage.ts";
+import { PackBuilder } from "../../reconciler/compile/secondary-zone.ts";
 import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
 import {
@@ -72,6 +73,8 @@ export interface SavedZonesOwner extends Pick<TransferContext, "log" | "report">
 }
 
 export class SavedZones {
+  /** The small versions that were compiled since the last report, which takes them along. */
+  readonly pack = new PackBuilder();
   readonly #owner: SavedZonesOwner;
   /** By apex: the writes of the next batch, and those that have failed. No zone is in both. */
   readonly #waiting = new Map<string, Write>();
@@ -119,7 +122,8 @@ export class SavedZones {
     if (writes === this.#failed) return void this.reportUnsaved(apex);
 
     this.#waitingSize += version.wire.length;
-    const mayWait = this.#owner.expectsMore() && this.#waitingSize < BATCH_SIZE_MAX;
+    const isFull = Math.max(this.#waitingSize, this.pack.size) >= BATCH_SIZE_MAX;
+    const mayWait = this.#owner.expectsMore() && !isFull;
     if (!mayWait) this.#immediate ??= setImmediate(() => this.flush());
   }
 
@@ -169,6 +173,7 @@ export class SavedZones {
 
   /** Returns the reason for a failure, or null. */
   #write(batch: readonly Write[]): string | null {
+    const pack = this.pack.take(batch.flatMap(({ version }) => version ?? []));
     let lost: readonly Write[];
     try {
       lost = writeSavedZones(batch);
@@ -186,7 +191,7 @@ export class SavedZones {
       collectIfLarge(size);
       apexes.push(apex);
     }
-    if (apexes.length > 0) this.#owner.report({ kind: "zones-saved", apexes });
+    if (apexes.length > 0) this.#owner.report({ kind: "zones-saved", apexes, pack });
     for (const { apex } of lost) queueMicrotask(() => this.#owner.onLost(apex));
     return null;
   }

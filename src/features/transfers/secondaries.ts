@@ -4,8 +4,8 @@
  * (src/serving/transfer/secondary.ts). This file feeds it with events (ticks, NOTIFY), and
  * secondary-steps.ts carries out its effects: SOA queries, transfers and expiry.
  *
- * A received zone is checked like a zone file, and saved in the state folder (saved-zones.ts). The
- * control thread compiles it from there, so after a restart it is served before any primary is
+ * A received zone is checked like a zone file, and saved in the state folder (saved-zones.ts). After a
+ * restart the control thread compiles it from there, so it is served before any primary is
  * queried. Differences of a large zone are appended to the saved version, and put into the table
  * without a compilation (transfer-in.ts).
  *

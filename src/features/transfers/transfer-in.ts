@@ -63,7 +63,7 @@ export interface IncomingTransfer {
   readonly zone: WantedZone;
   /** The SOA of the version from which an IXFR is requested; null for an AXFR. */
   readonly have: TransferRecord | null;
-  readonly kept: Pick<SavedZones, "takesDifferences" | "append" | "writeAhead">;
+  readonly kept: Pick<SavedZones, "takesDifferences" | "append" | "pack" | "writeAhead">;
   /** Data that is kept with the zone from one transfer to the next. */
   readonly edited: EditedVersion;
   /** Called when a small zone is complete, and only waits for its check. */

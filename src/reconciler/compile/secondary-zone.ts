@@ -2,19 +2,22 @@
 /**
  * Shortcuts that give the result of a secondary zone without a job in the pool. The round trip to
  * the pool costs several times as much as the work, and a new secondary needs three results for
- * each of its zones: before the transfer, for its check, and for the saved version.
+ * each of its zones: before the transfer, for its check, and for the saved version. The last two are
+ * one: the transfer thread compiles a batch into a pack, and sends that when the batch is saved.
  *
  * Invariant
- *   same-result  Each result equals that of `compileZone`. If that is uncertain, null is returned.
+ *   same-result  Each result equals that of `compileZone`. If that is uncertain, there is none.
  */
 
 import { SEGMENT_ALIGN } from "../../base/layout/limits.ts";
+import type { ReceivedPack } from "../../runtime/dataplane/transfer-link.ts";
 import type { WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import { createWriter, skip, type Writer } from "../../serving/table/build/writer.ts";
 import { PackedZone } from "../../serving/table/packed-zone.ts";
 import { viewsOf } from "../../serving/table/reader.ts";
-import { findSavedZone, readSavedVersion, stampOfVersion } from "../../state/store/saved-zones.ts";
+import { findSavedZone, stampOfVersion, type ZoneVersion } from "../../state/store/saved-zones.ts";
 import { isSecondary, verifiesZonemd } from "../../steering/resource/roles.ts";
+import type { Zone } from "../../steering/resource/types.ts";
 import type { CompiledZone, ZoneToCompile } from "./batches.ts";
 import { loadNativeZones } from "./native-zones.ts";
 import { createUnreceivedFault } from "./saved-reading.ts";
@@ -37,47 +40,56 @@ function isMissing(file: string): boolean {
   }
 }
 
-/** The result of a secondary that the addon compiles; null for any other zone. */
-export function compileReceived(zone: ZoneToCompile, tableOctets: number): CompiledZone | null {
-  const { apex, file } = zone;
-  if (!isSecondary(zone) || zone.steered.length > 0 || zone.aliases || verifiesZonemd(zone))
-    return null;
+/** Compiles small received zones for their check, and gathers the results of one batch. */
+export class PackBuilder {
+  #writer: Writer | null = null;
+  #zones = new Map<ZoneVersion, ReceivedPack["zones"][number]>();
 
-  const version = zone.unsaved ?? readIfSmall(file);
-  const octets = version && compileWithAddon(apex, version.wire, tableOctets);
-  if (version === null || octets === null) return null;
+  /** The octets so far. */
+  get size(): number {
+    return this.#writer?.at ?? 0;
+  }
 
-  const built = new PackedZone(viewsOf(octets.slice()), SEGMENT_ALIGN, octets.length);
-  return { apex, built, faults: [], files: [{ file, stamp: stampOfVersion(version) }] };
-}
+  /** False if the zone is large or unusual, or may have a finding. The full check must then decide. */
+  add(zone: WantedZone, version: ZoneVersion, tableOctets: number): boolean {
+    if (zone.steered || verifiesZonemd(zone) || version.wire.length > QUICK_SIZE_MAX) return false;
+    const native = loadNativeZones();
+    if (native === null || native.zoneSizeMax > tableOctets) return false;
 
-function readIfSmall(file: string) {
-  try {
-    return readSavedVersion(file, (size) => (size <= QUICK_SIZE_MAX ? new Uint8Array(size) : null));
-  } catch {
-    return null;
+    const { apex, file } = zone;
+    const writer = (this.#writer ??= createWriter());
+    if (writer.at === 0) skip(writer, SEGMENT_ALIGN);
+    const { at } = writer;
+    if (!native.putWire(writer, apex, version.wire)) return false;
+
+    this.#zones.set(version, { apex, file, stamp: stampOfVersion(version), at, end: writer.at });
+    return true;
+  }
+
+  /** Returns a pack with those of the versions that were added, and begins a new one. */
+  take(versions: readonly ZoneVersion[]): ReceivedPack {
+    const zones = versions.flatMap((version) => this.#zones.get(version) ?? []);
+    // A message would carry the writer's spare room too.
+    const octets = this.#writer?.octets.slice(0, this.size) ?? new Uint8Array(0);
+    this.#writer = null;
+    this.#zones.clear();
+    return { octets, zones };
   }
 }
 
-/**
- * Whether a received zone is certain to have no error or warning. If false, the full check must
- * decide.
- */
-export function hasNoFinding(zone: WantedZone, wire: Uint8Array, tableOctets: number): boolean {
-  if (zone.steered || verifiesZonemd(zone) || wire.length > QUICK_SIZE_MAX) return false;
-  return compileWithAddon(zone.apex, wire, tableOctets) !== null;
+/** Returns the results in a pack by apex. Each is valid for a zone that `fitsPacked`. */
+export function readPack({ octets, zones }: ReceivedPack): Map<string, CompiledZone> {
+  const views = viewsOf(octets);
+  const results = new Map<string, CompiledZone>();
+  for (const { apex, file, stamp, at, end } of zones) {
+    const built = new PackedZone(views, at, end);
+    results.set(apex, { apex, built, faults: [], files: [{ file, stamp }] });
+  }
+  return results;
 }
 
-let writer: Writer | undefined;
-
-/** Null if the zone is large or unusual, or may have a finding. The next call overwrites the result. */
-function compileWithAddon(apex: string, wire: Uint8Array, tableOctets: number): Uint8Array | null {
-  const native = loadNativeZones();
-  if (native === null || native.zoneSizeMax > tableOctets) return null;
-
-  writer ??= createWriter();
-  writer.octets.fill(0, 0, writer.at);
-  writer.at = 0;
-  skip(writer, SEGMENT_ALIGN);
-  return native.putWire(writer, apex, wire) ? writer.octets.subarray(0, writer.at) : null;
+/** The transfer thread may have had older settings of the zone. */
+export function fitsPacked(zone: Zone, { files }: CompiledZone): boolean {
+  const isPlain = zone.steered.length === 0 && !zone.aliases && !verifiesZonemd(zone);
+  return isPlain && isSecondary(zone) && zone.file === files[0]!.file;
 }

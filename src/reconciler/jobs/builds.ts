@@ -37,7 +37,7 @@ import type { CompiledZone } from "../compile/batches.ts";
 import { type Build, findReceived, type ZoneToCompile } from "../compile/batches.ts";
 import { createCheckedZones } from "../compile/checked.ts";
 import { HELPER_SIZE_MIN } from "../compile/pool.ts";
-import { compileReceived, compileUnreceived } from "../compile/secondary-zone.ts";
+import { compileUnreceived } from "../compile/secondary-zone.ts";
 import { QUICK_SIZE_MAX, type ZoneJob } from "../compile/zone-job.ts";
 import { isSourceOf } from "../core/next-signing.ts";
 import { NEVER } from "../core/zone-work.ts";
@@ -65,6 +65,8 @@ export interface Builds {
   flush(isUrgent: boolean, backlog: number): void;
   /** Ends the running build of the zone once it has taken too long (repair-passes). */
   interrupt(work: Work): void;
+  /** By apex: results that the transfer thread has made, while the loop takes them in. */
+  packed: ReadonlyMap<string, CompiledZone> | null;
   /** By apex: the versions of secondaries that could not be saved. */
   readonly unsaved: Map<string, ZoneVersion>;
   /**
@@ -108,6 +110,7 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
   };
 
   const builds: Builds = {
+    packed: null,
     unsaved: new Map(),
     admit: () => null,
     canEdit: (apex) => checkResults.has(apex) || edits.has(apex),
@@ -137,7 +140,7 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
           acceptResult(work, zone, result, wasGuarded && guardsNames());
       };
 
-      const result = compileWithoutJob(parts, zone);
+      const result = builds.packed?.get(work.apex) ?? compileUnreceived(zone);
       if (result === null) gatheredBuilds.push({ zone, done });
       else done(result);
       return true;
@@ -202,20 +205,6 @@ function findBogusRefusal(parts: RowParts, zone: Zone, { built, faults }: Compil
 function isServedVersion(served: ZoneInTable, next: BuiltZone): boolean {
   const chain = concat(next.denial.segments.map(({ digest }) => digest));
   return isSourceOf(served, next) && sameOctets(sourceOf(served.header).denialDigests, chain);
-}
-
-/**
- * Compiles a secondary at once, in this thread, if its version is small (`compileReceived`) or missing
- * (`compileUnreceived`). Returns null for any other zone.
- */
-function compileWithoutJob(
-  { core, publisher }: RowParts,
-  zone: ZoneToCompile,
-): CompiledZone | null {
-  const tableOctets = publisher.memory.shared.table.byteLength;
-
-  // At a start all results wait for the first table, so they go through packs, which the budget of memory limits.
-  return (core.hasStarted ? compileReceived(zone, tableOctets) : null) ?? compileUnreceived(zone);
 }
 
 export function makeBuildOptions(

@@ -11,6 +11,7 @@
  */
 
 import type { Fault } from "../../base/common/faults.ts";
+import type { ReceivedPack } from "../../runtime/dataplane/transfer-link.ts";
 import { createFailover, type Failover } from "../../runtime/failover/link.ts";
 import { EMPTY_HEAD } from "../../state/store/database.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
@@ -21,6 +22,7 @@ import { placeNowhere } from "../../steering/resource/place.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { createCheckQueue } from "../compile/check-queue.ts";
 import { type Compilers, createCompilers } from "../compile/compilers.ts";
+import { fitsPacked, readPack } from "../compile/secondary-zone.ts";
 import type { ZoneInForce } from "../compile/zone-source.ts";
 import { createCore } from "../core/core.ts";
 import type { ControlEvent } from "../core/event.ts";
@@ -68,6 +70,8 @@ export interface Loop extends Pick<LoopParts, "publisher" | "feed" | "filesRead"
   inForce(apex: string): ZoneInForce | null;
   /** Replaces the served zone with an edited version of it. */
   readonly put: Edits["put"];
+  /** Serves the saved versions of these secondaries. Those in `pack` share one publication. */
+  loadSaved(apexes: readonly string[], pack?: ReceivedPack): void;
   /** Sets the version of a secondary that could not be saved. Null means that it is saved. */
   setUnsaved(apex: string, version: ZoneVersion | null): void;
   /**
@@ -125,6 +129,7 @@ export function createLoop(options: LoopOptions): Loop {
     },
     inForce: (apex) => (received.has(apex) ? null : sourceInForce(loop, apex)),
     put: loop.edits.put,
+    loadSaved: (apexes, pack) => loadSaved(loop, apexes, pack),
     setUnsaved: (apex, version) =>
       void (version ? builds.unsaved.set(apex, version) : builds.unsaved.delete(apex)),
     close() {
@@ -134,6 +139,26 @@ export function createLoop(options: LoopOptions): Loop {
       return compilers.close();
     },
   };
+}
+
+function loadSaved(loop: LoopState, apexes: readonly string[], pack?: ReceivedPack): void {
+  const { core, builds, signing } = loop;
+  loop.feed({ kind: "files-changed", now: loop.now(), zones: apexes, maps: [] });
+  // At a start all results wait for the first table, so the budget of memory has to limit them.
+  if (pack === undefined || !core.hasStarted) return;
+
+  const results = readPack(pack);
+  for (const [apex, result] of results) {
+    const zone = core.zones.get(apex)?.zone;
+    // Signing a whole batch would take too long for one turn.
+    const isQuick = zone && fitsPacked(zone, result) && signing.orderOf(zone).kind === "plain";
+    if (!isQuick) results.delete(apex);
+  }
+
+  // A zone that has to wait for another job is compiled from its saved version later.
+  builds.packed = results;
+  loop.queue.runNow([...results.keys()]);
+  builds.packed = null;
 }
 
 /** The health options of a server without a cluster. */

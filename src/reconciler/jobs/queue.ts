@@ -86,6 +86,11 @@ export interface Queue {
    */
   wake(apexes: readonly string[]): void;
   /**
+   * Gives these zones a turn of their own at once, however long it takes. Their jobs must be quick,
+   * and no event may be running (never-inside-an-event).
+   */
+  runNow(apexes: readonly string[]): void;
+  /**
    * Drops the outstanding builds and drafts of these zones. The results of their running jobs are
    * dropped too.
    */
@@ -186,6 +191,14 @@ export function createQueue(): Queue {
       addWork(state, isMany ? withWork(apexes) : apexes, (work) => void (work.isOutdated = true));
     },
     wake: (apexes) => addWork(state, withWork(apexes), () => {}),
+    runNow(apexes) {
+      const { runner, backlog } = state;
+      if (runner === null) return;
+      for (const apex of apexes)
+        if (works.has(apex) || backlog.has(apex))
+          advance(state, runner, getOrCreateWork(state, apex));
+      runner.flush(false, 0);
+    },
     cancel(apexes) {
       for (const apex of apexes) state.backlog.delete(apex);
       addWork(state, withWork(apexes), cancelZoneWork);

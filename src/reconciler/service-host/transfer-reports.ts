@@ -67,7 +67,10 @@ function feedReport(loop: Loop, report: TransferNotice, now: number): void {
       break;
     case "zones-saved":
       for (const apex of report.apexes) loop.setUnsaved(apex, null);
-      compile(report.apexes.filter((apex) => !isLoaded(loop, apex)));
+      loop.loadSaved(
+        report.apexes.filter((apex) => !isLoaded(loop, apex)),
+        report.pack,
+      );
       break;
     case "zone-unsaved":
       loop.setUnsaved(report.apex, report.version);

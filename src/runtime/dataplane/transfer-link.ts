@@ -192,8 +192,12 @@ export type TransferReport =
   | { readonly kind: "basis"; readonly id: number; readonly apex: string }
   /** Before an IXFR: asks whether the table has the version that the differences build on. */
   | { readonly kind: "served"; readonly id: number; readonly apex: string }
-  /** These secondary zones have new saved versions, which are to be compiled. */
-  | { readonly kind: "zones-saved"; readonly apexes: readonly string[] }
+  /** These secondary zones have new saved versions, which are in `pack` or are to be compiled. */
+  | {
+      readonly kind: "zones-saved";
+      readonly apexes: readonly string[];
+      readonly pack?: ReceivedPack;
+    }
   /** This version could not be saved, and is to be compiled from memory. */
   | { readonly kind: "zone-unsaved"; readonly apex: string; readonly version: ZoneVersion }
   /** A difference is saved. If `edit` cannot be used, the zone is to be compiled. */
@@ -270,6 +274,19 @@ export type TransferReport =
       /** Apexes of zones that are no longer secondaries. */
       readonly removed: readonly string[];
     };
+
+/** Small secondary zones in compiled form (src/serving/table/packed-zone.ts). */
+export interface ReceivedPack {
+  readonly octets: Uint8Array;
+  /** Each takes [at, end) of `octets`. `stamp` is that of its saved version. */
+  readonly zones: readonly {
+    readonly apex: string;
+    readonly file: string;
+    readonly stamp: string;
+    readonly at: number;
+    readonly end: number;
+  }[];
+}
 
 /** The compiled form of a secondary zone after an IXFR was applied to it. */
 export interface ReceivedEdit {

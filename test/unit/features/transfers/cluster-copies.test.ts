@@ -44,7 +44,7 @@ function createPair(t: TestContext, text: string, beforePiece = (_: CopyQuestion
   const fetch = (zone = copy!) =>
     fetchCopy(
       context as never,
-      { zone, kept: { async writeAhead() {} } },
+      { zone, kept: { pack: { add: () => false }, async writeAhead() {} } },
       new AbortController().signal,
     );
   return { original: original!.file, copy: copy!, timers, context, fetch };

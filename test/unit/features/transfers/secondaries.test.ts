@@ -320,6 +320,8 @@ test("S5: when many zones are saved together, a zone with an error is left out",
   await until("all are checked", () => countWritten() === 299 && checked.includes(wrong));
   for (const { apex, file } of zones) assert.equal(findSavedZone(file) === null, apex === wrong);
   assert.ok(listBatches().length < 299);
+  const packed = thread.reports.flatMap(({ pack }) => pack?.zones ?? []);
+  assert.equal(packed.length, addon === null ? 0 : 299);
   assert.equal(new Set(checked).size, addon === null ? 300 : 1);
 });
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ZoneToCompile } from "../../../../src/reconciler/compile/batches.ts";
 import {
-  compileReceived,
   compileUnreceived,
-  hasNoFinding,
+  fitsPacked,
+  PackBuilder,
+  readPack,
 } from "../../../../src/reconciler/compile/secondary-zone.ts";
 import { compileZone } from "../../../../src/reconciler/compile/zone.ts";
 import { shardDigestsOf } from "../../../../src/serving/table/packed-zone.ts";
@@ -45,40 +45,34 @@ test("same-result: a secondary without a version gets the same result as from a 
 
 test("same-result: an ordinary received zone gets the result of a full compilation, others get none", {
   skip,
-}, (t) => {
-  const { folder } = createFolder(t);
-  const write = (name: string, text: string) =>
-    saveZone(savedPath(folder, name), versionOfText(text));
-  const check = (zone: ZoneToCompile, file: string, tableSize = TABLE_SIZE) =>
-    compileReceived({ ...zone, file }, tableSize);
+}, () => {
+  const builder = new PackBuilder();
+  const add = (version, settings = {}, tableSize = TABLE_SIZE) =>
+    builder.add({ ...wantedZone(plain!.apex), file: plain!.file, ...settings }, version, tableSize);
 
-  const texts = [write("long", zoneText(1, "more TXT text")), write("short", zoneText(2))];
-  const results = texts.map((text) => check(plain!, text)!);
-  for (const [i, { built, faults, files }] of results.entries()) {
-    const whole = compileZone({ ...plain!, file: texts[i]!, known: null, isSecondary: true });
-    assert.deepEqual([...shardDigestsOf(built!)], [...shardDigestsOf(whole.built!)]);
-    assert.deepEqual([faults, files[0]!.stamp], [whole.faults, whole.files[0]!.stamp]);
+  for (const received of [zoneText(1, "more TXT text"), zoneText(2)].map((one) =>
+    versionOfText(one),
+  )) {
+    assert.ok(add(received) && add(versionOfText(zoneText(9))));
+    const result = readPack(builder.take([received])).get("example.org.")!;
+    const whole = compileZone({ ...plain!, received, known: null, isSecondary: true });
+    assert.deepEqual([...shardDigestsOf(result.built!)], [...shardDigestsOf(whole.built!)]);
+    assert.deepEqual([result.faults, result.files], [whole.faults, whole.files]);
+
+    const { file } = plain!;
+    const zones = [plain, { ...plain, file: "other" }, { ...steered, file }, { ...digested, file }];
+    assert.deepEqual(
+      zones.map((zone) => fitsPacked(zone, result)),
+      [true, false, false, false],
+    );
+    assert.deepEqual(builder.take([received]).zones, []);
   }
 
-  for (const zone of [steered!, digested!]) assert.equal(check(zone, texts[0]!), null);
-  assert.equal(
-    check({ ...plain!, unsaved: versionOfText(zoneText(3)) }, texts[0]!)!.built!.serial,
-    3,
-  );
-  assert.equal(check(plain!, texts[0]!, 1024), null);
-  for (const line of ["@ CNAME other.example.", "a ALIAS other.example."]) {
-    assert.equal(check(plain!, write("unusual", zoneText(1, line))), null, line);
-  }
-});
-
-test("only a usual zone without further checks is sure to pass", { skip }, () => {
-  const zone = wantedZone("example.org.", { primaries: ["main"] });
-  const usual = versionOfText(zoneText(1)).wire;
-  assert.ok(hasNoFinding(zone, usual, TABLE_SIZE));
-
-  assert.ok(!hasNoFinding(zone, versionOfText(zoneText(1, "@ CNAME other.")).wire, TABLE_SIZE));
-  assert.ok(!hasNoFinding({ ...zone, steered: true }, usual, TABLE_SIZE));
-  assert.ok(!hasNoFinding({ ...zone, transfer: digested!.transfer }, usual, TABLE_SIZE));
+  const usual = versionOfText(zoneText(1));
+  assert.ok(!add(usual, { steered: true }) && !add(usual, { transfer: digested!.transfer }));
+  assert.ok(!add(usual, {}, 1024));
+  for (const line of ["@ CNAME other.example.", "a ALIAS other.example."])
+    assert.ok(!add(versionOfText(zoneText(1, line))), line);
 });
 
 test("a secondary warns of an ALIAS that leaves its name without addresses, and keeps serving", () => {

@@ -7,12 +7,14 @@ import { setImmediate as turn } from "node:timers/promises";
 import { fault } from "../../../../src/base/common/faults.ts";
 import { PACK_ZONES_MAX } from "../../../../src/reconciler/compile/bulk.ts";
 import { THREADS } from "../../../../src/reconciler/compile/pool.ts";
+import { PackBuilder } from "../../../../src/reconciler/compile/secondary-zone.ts";
 import { compileZone } from "../../../../src/reconciler/compile/zone.ts";
 import { stampOfVersion } from "../../../../src/state/store/saved-zones.ts";
 import { createChangeWorld } from "../../../support/change-world.ts";
 import { CONFIG, createFolder } from "../../../support/control.ts";
 import { until, zoneText } from "../../../support/daemon.ts";
 import { longTest } from "../../../support/long.ts";
+import { nativeForTests } from "../../../support/native.ts";
 import { saveZone, versionOfText } from "../../../support/zones/saved-zones.ts";
 
 const APEX = "plain.example.";
@@ -45,10 +47,8 @@ const secondaryOf = (settings = {}): string =>
     zones: { [APEX]: { primaries: ["main"], ...settings } },
   });
 
-/** A small version would be compiled without a job. */
-const FILLER = `$GENERATE 1-400 h$ TXT ${"x".repeat(240)}`;
 const versionOf = (serial: number, ...lines: string[]) =>
-  versionOfText(zoneText(serial, FILLER, ...lines), APEX);
+  versionOfText(zoneText(serial, ...lines), APEX);
 const BESIDE_CNAME = ["www CNAME ns1", "www A 192.0.2.1"];
 
 /** A secondary that serves the serial 2. */
@@ -213,7 +213,7 @@ test("edit-if-possible: steered names of a large secondary are edited, unless re
     await drain();
     return !isBuilt;
   };
-  const hosts = "$GENERATE 1-1000 a$ A 192.0.2.1";
+  const hosts = "$GENERATE 1-1200 a$ A 192.0.2.1\nh1 TXT text";
   await save(versionOf(3, hosts));
   await drain();
   assert.deepEqual([await isEdited("one"), await isEdited("one", "x.y")], [false, true]);
@@ -242,6 +242,37 @@ test("edit-if-possible: steered names of a large secondary are edited, unless re
 
   saveZone(zone.file, versionOf(5, hosts));
   assert.deepEqual([await isEdited("one"), zoneOf(APEX)!.header.serial], [false, 5]);
+});
+
+test("a batch of received zones needs no job and one publication, unless a zone is busy", {
+  skip: nativeForTests().reason,
+}, async (t) => {
+  const { loop, configure, touch, drain, jobs, zoneOf } = await startSecondary(t);
+  const apexes = [APEX, ...Array.from({ length: 1000 }, (_, i) => `z${i}.example.`)];
+  const zones = Object.fromEntries(apexes.map((apex) => [apex, { primaries: ["main"] }]));
+  configure(JSON.stringify({ ...JSON.parse(secondaryOf()), zones }));
+  await drain();
+
+  const builder = new PackBuilder();
+  const versions = apexes.map((apex) => {
+    const version = versionOfText(zoneText(3), apex);
+    const { file, transfer } = loop.core.zones.get(apex)!.zone;
+    assert.ok(builder.add({ apex, file, transfer }, version, 2 ** 24));
+    return version;
+  });
+  touch(APEX);
+  await turn();
+  saveZone(loop.core.zones.get(APEX)!.zone.file, versionOf(4));
+
+  const before = loop.last.publications;
+  loop.loadSaved(apexes, builder.take(versions));
+  await drain(APEX);
+  assert.deepEqual([[...jobs.keys()], loop.last.publications - before], [[APEX], 1]);
+  await drain();
+  assert.deepEqual(
+    apexes.map((apex) => zoneOf(apex)!.header.serial),
+    [4, ...Array(1000).fill(3)],
+  );
 });
 
 test("checks wait for the builds of their zone, and each gets its own result", async (t) => {
