@@ -2,6 +2,7 @@
 #include "src/addon/zone_handle.hh"
 
 #include <fcntl.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -120,6 +121,19 @@ constexpr size_t wire_size_per_record = 16;
 [[maybe_unused]] const bool has_host_sha256 =
     (host_sha256 = HostLibrary().find("SHA256")) != nullptr;
 
+// Asks for huge pages in memory that is about to be filled from its start. The faults of small
+// pages would take a large share of a compilation.
+template <typename T>
+void prefer_huge_pages([[maybe_unused]] std::span<T> items) noexcept {
+#ifdef MADV_HUGEPAGE
+  constexpr size_t huge_size = 2 * 1024 * 1024;
+  void* start = items.data();
+  size_t size = items.size_bytes();
+  if (std::align(huge_size, huge_size, start, size) != nullptr)
+    madvise(start, size - size % huge_size, MADV_HUGEPAGE);
+#endif
+}
+
 // Memory that is not initialized, so that only its used pages count. Empty if it is not available.
 template <typename T>
 struct Block {
@@ -176,6 +190,9 @@ class ZoneCompiler : public Napi::ObjectWrap<ZoneCompiler> {
     draft.records = records.items;
     draft.node_room = nodes.items;
     draft.out = span_of<uint8_t>(info[2]).subspan(at);
+    prefer_huge_pages(draft.records);
+    prefer_huge_pages(draft.node_room);
+    prefer_huge_pages(draft.out);
     const Octets zone = small::compile_wire(draft, ShortText(info[0]).octets(), wire, at).octets;
     at += static_cast<uint32_t>(zone.size());
   }

@@ -4,6 +4,8 @@
 // name. It needs no hash table: one sort by hash gives the order of the table, and names are then
 // found by binary search. Twin of src/dns/zone/owner-index.ts and
 // src/serving/table/build/zone-nodes.ts.
+#include <numeric>
+
 #include "src/hash.hh"
 #include "src/zones/small_zone.hh"
 
@@ -30,6 +32,38 @@ bool is_before(const Record& a, const Record& b) noexcept {
     if (left != right) return left < right;
   }
   return a.rdata.size() < b.rdata.size();
+}
+
+// Sorts records whose mixed hashes have the same first `known_bits`. Many are first dealt into piles
+// by the next bits, in place, which spares most comparisons.
+void sort_records(std::span<Record> records, uint32_t known_bits = 0) noexcept {
+  constexpr uint32_t pile_bits = 8;
+  constexpr uint32_t pile_count = 1 << pile_bits;
+  if (records.size() < pile_count || known_bits == 32) {
+    std::sort(records.begin(), records.end(),
+              [](const Record& a, const Record& b) { return is_before(a, b); });
+    return;
+  }
+
+  const auto pile_of = [&](const Record& record) {
+    return (record.mixed << known_bits) >> (32 - pile_bits);
+  };
+  std::array<uint32_t, pile_count + 1> starts = {};
+  for (const Record& record : records) starts[pile_of(record) + 1] += 1;
+  std::partial_sum(starts.begin(), starts.end(), starts.begin());
+
+  // The first place of each pile that does not have its final record yet.
+  auto next = starts;
+  for (uint32_t pile = 0; pile < pile_count; pile += 1) {
+    while (next[pile] < starts[pile + 1]) {
+      Record& record = records[next[pile]];
+      const size_t to = next[pile_of(record)]++;
+      __builtin_prefetch(&records[std::min(to + 2, records.size() - 1)]);
+      std::swap(record, records[to]);
+    }
+    sort_records(records.subspan(starts[pile], starts[pile + 1] - starts[pile]),
+                 known_bits + pile_bits);
+  }
 }
 
 bool has_same_owner(const Record& a, const Record& b) noexcept {
@@ -96,8 +130,7 @@ DraftNode* find_node(const Draft& draft, Octets name) noexcept {
 
 bool gather_nodes(Draft& draft) noexcept {
   std::span<Record> records = draft.records.first(draft.record_count);
-  std::sort(records.begin(), records.end(),
-            [](const Record& a, const Record& b) { return is_before(a, b); });
+  sort_records(records);
 
   size_t count = 0;
   for (; !records.empty(); count += 1) {
