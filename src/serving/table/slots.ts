@@ -123,7 +123,7 @@ function insertionSortByHash(mixed: Uint32Array, count: number): HashOrder {
 }
 
 /**
- * Sorts the indices 0..count by their mixed hash. It is a radix sort in three passes, since a
+ * Sorts the indices 0..count by their mixed hash. It is a radix sort, since a
  * comparison sort of a million would take longer than everything else. The hashes move with the
  * indices, so that each pass reads sequentially. It is stable; the caller orders equal hashes.
  */
@@ -133,18 +133,21 @@ export function sortByHash(mixed: Uint32Array, count: number): HashOrder {
   let keys = mixed.slice(0, count);
   let toOrder = new Uint32Array(count);
   let toKeys = new Uint32Array(count);
-  const starts = new Uint32Array(2049);
+  // For a few hundred keys, as in an index shard, a further pass costs less than many counters.
+  const digitBits = count < 2048 ? 8 : 11;
+  const mask = (1 << digitBits) - 1;
+  const starts = new Uint32Array(mask + 2);
   for (let i = 0; i < count; i += 1) order[i] = i;
 
-  // Each pass sorts by an 11-bit digit, which has 2048 values: it counts them, turns the counts
-  // into start positions, and moves each key to its place.
-  for (let shift = 0; shift < 33; shift += 11) {
+  // Each pass sorts by one digit: it counts its values, turns the counts into start positions, and
+  // moves each key to its place.
+  for (let shift = 0; shift < 32; shift += digitBits) {
     starts.fill(0);
-    for (let i = 0; i < count; i += 1) starts[((keys[i]! >>> shift) & 0x7ff) + 1]! += 1;
-    for (let d = 0; d < 2048; d += 1) starts[d + 1]! += starts[d]!;
+    for (let i = 0; i < count; i += 1) starts[((keys[i]! >>> shift) & mask) + 1]! += 1;
+    for (let d = 0; d <= mask; d += 1) starts[d + 1]! += starts[d]!;
     for (let i = 0; i < count; i += 1) {
       const key = keys[i]!;
-      const digit = (key >>> shift) & 0x7ff;
+      const digit = (key >>> shift) & mask;
       const to = starts[digit]!;
       toOrder[to] = order[i]!;
       toKeys[to] = key;
