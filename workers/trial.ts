@@ -14,10 +14,10 @@ import { guardThread } from "../src/runtime/telemetry/guard.ts";
 guardThread("trial");
 
 lowerThreadPriority(NICE_COMPILE);
-const { node, versions, shownPolicy } = workerData as TrialJob;
+const { node, versions, maps, shownPolicy } = workerData as TrialJob;
 
 const [before, after] = versions.map(({ state, names, homes }) =>
-  trySteered(node, state, names, homes),
+  trySteered(node, state, names, homes, maps),
 );
 
 const report = await whatIfSteered(before!, after!);

@@ -5,6 +5,7 @@
  * the fraction for each site.
  */
 
+import { remembered } from "../../base/common/remembered.ts";
 import type { Impact } from "../../state/documents/documents.ts";
 import { listServiceLosses } from "../../steering/planning/served.ts";
 import type { Outcome } from "./scene.ts";
@@ -59,11 +60,23 @@ export function findClientMovement(before: Outcome, after: Outcome | null): Move
   return movement;
 }
 
+/**
+ * The same plan serves as well as before. But it may name a whole pool, whose POPs have other
+ * weights now.
+ */
+function isUnchanged(before: Outcome, after: Outcome): boolean {
+  if (before.plan !== after.plan || before.branches.length !== after.branches.length) return false;
+  if (before.branches.length === 0) return hasSameSites(before.spread)(after.spread);
+  return before.branches.every((branch, i) => isUnchanged(branch, after.branches[i]!));
+}
+
+const hasSameSites = remembered((a: Spread) =>
+  remembered((b: Spread) => listSurplusSites(a, b).length === 0),
+);
+
 function compareOutcomes(before: Outcome, after: Outcome | null): Movement | null {
   const [old, next] = [before.spread, after?.spread ?? NOWHERE];
-  // The same plan serves as well as before. But it may name a whole pool, whose POPs have other
-  // weights now.
-  if (before.plan === after?.plan && listSurplusSites(old, next).length === 0) return null;
+  if (after !== null && isUnchanged(before, after)) return null;
 
   // The first way in which the service gets worse, if any. Level 0 means that no endpoint is left.
   const [loss] =

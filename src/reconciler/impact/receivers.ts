@@ -116,7 +116,7 @@ function addPart<K>(sums: Map<K, Amount>, key: K, amount: Readonly<Amount>, part
  */
 function sumReceived({ outlets }: Scene) {
   const [bySite, byEndpoint] = [new Map<PoolAtPopKey, Amount>(), new Map<string, Amount>()];
-  for (const { sites, endpoints, received: amount } of outlets.values()) {
+  for (const { sites, endpoints, received: amount } of outlets) {
     for (const [site, part] of sites) addPart(bySite, site, amount, part);
     for (const [id, part] of endpoints) addPart(byEndpoint, id, amount, part);
   }

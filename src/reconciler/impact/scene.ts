@@ -8,6 +8,7 @@
  * clients, and `rows` are those in force after that.
  */
 
+import { getOrCompute } from "../../base/common/remembered.ts";
 import { planStates } from "../../base/layout/plan.ts";
 import { VERDICT_UNPROBED } from "../../steering/health/verdict.ts";
 import { createSteeringCore } from "../../steering/planning/core.ts";
@@ -22,7 +23,13 @@ import type { PlanSet, PolicyRecord } from "../../steering/planning/state.ts";
 import { indexEndpoints } from "../../steering/rules/endpoints.ts";
 import type { LearnedBalance } from "../../steering/rules/learned.ts";
 import type { PolicyStructure } from "../../steering/rules/lines.ts";
-import { listPlans, type RegionPlans } from "../../steering/rules/plan-vectors.ts";
+import {
+  describePosition,
+  type PlanVector,
+  planAt,
+  planInVector,
+  type RegionPlans,
+} from "../../steering/rules/plan-vectors.ts";
 import { isScored } from "../../steering/rules/preferences.ts";
 import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 import type { Version } from "./change.ts";
@@ -37,6 +44,8 @@ export interface Outcome {
   readonly calm: Spread;
   /** The plan in force. A scene keeps the plans of the one before that the change does not affect. */
   readonly plan: RegionPlan;
+  /** With shares: the outcome of each branch. `plan` then has only the choice among them. */
+  readonly branches: readonly Outcome[];
   /** The POPs and pools that answer, and how healthy their endpoints are. */
   findServed(): Served;
   /** True if scores such as latencies, and not load alone, make `spread` differ from `calm`. */
@@ -50,7 +59,7 @@ export interface Scene extends PlanSet {
    */
   listOutcomes(policy: string): readonly Outcome[];
   /** The outlets of all outcomes that were listed so far. */
-  readonly outlets: ReadonlyMap<string, Outlet>;
+  readonly outlets: readonly Outlet[];
 }
 
 /** Without a clock, gradual drains count as complete. */
@@ -96,48 +105,51 @@ export function planScene(
 function createScene({ policies, planned }: PlanSet): Scene {
   const { outlets, findSpread } = createSpreads(planned);
   const findServed = createServedFinder(planned.endpoints, planned.strengths);
-  // `calmPlan` is the region's plan before load or scores move any client.
-  const createOutcome = (
-    structure: PolicyStructure,
-    planInForce: RegionPlan,
-    calmPlan: RegionPlan,
-  ): Outcome => {
-    // If all endpoints are down, clients reach them only if the policy has `allDown: all`.
-    const spreadPlan = (regionPlan: RegionPlan): Spread =>
-      regionPlan.state === planStates.ALL_DOWN && structure.policy.allDown !== "all"
-        ? NOWHERE
-        : findSpread(regionPlan);
-    const spread = spreadPlan(planInForce);
-    return {
-      spread,
-      calm: planInForce === calmPlan ? spread : spreadPlan(calmPlan),
-      plan: planInForce,
-      findServed: () => findServed(structure, calmPlan),
-      /**
-       * `by` is set if another policy, to which this one refers, decides the answers of the plan.
-       */
-      isScored: planInForce !== calmPlan && isScored(planInForce.by ?? structure.policy),
-    };
-  };
+  // If all endpoints are down, clients reach them only if the policy has `allDown: all`.
+  const spreadPlan = ({ policy }: PolicyStructure, plan: RegionPlan, branches?: Outcome[]) =>
+    plan.state === planStates.ALL_DOWN && policy.allDown !== "all"
+      ? NOWHERE
+      : findSpread(
+          plan,
+          branches?.map(({ spread }) => spread),
+        );
 
-  /**
-   * Caches the outcomes of plans that many policies share. Two kinds of plan are cached only within
-   * their policy. A plan with `branches` (one for each share) belongs to one policy, and would only
-   * waste memory here. The outcome of an ALL_DOWN plan depends on the policy's `allDown`.
-   */
-  const sharedOutcomes = new Map<RegionPlan, Outcome>();
-  const createOutcomes = ({ structure, plans }: PolicyRecord, rows: RegionPlans) => {
-    const plansInForce = listPlans(rows);
-    const policyOutcomes = new Map<RegionPlan, Outcome>();
-    return listPlans(plans).map((plan, region) => {
-      // A plan that load or scores have changed is not cached.
-      if (plansInForce[region] !== plan)
-        return createOutcome(structure, plansInForce[region]!, plan);
-
-      const isShareable = plan.branches === undefined && plan.state !== planStates.ALL_DOWN;
-      const cache = isShareable ? sharedOutcomes : policyOutcomes;
-      return cache.get(plan) ?? cache.set(plan, createOutcome(structure, plan, plan)).get(plan)!;
+  // By position. The policies that share a vector have the same options, so any stands for all.
+  const byVector = new Map<PlanVector, readonly Outcome[]>();
+  const listCalm = (structure: PolicyStructure, vector: PlanVector): readonly Outcome[] =>
+    getOrCompute(byVector, vector, () => {
+      const lists = vector.fork?.branches.map((branch) => listCalm(structure, branch));
+      const known = new Map<string | number, Outcome>();
+      return Array.from(vector.planOf, (index, position) =>
+        getOrCompute(known, lists ? describePosition(vector, position) : index, () => {
+          const [plan, branches] = [vector.plans[index]!, lists?.map((list) => list[position]!)];
+          const spread = spreadPlan(structure, plan, branches);
+          return {
+            spread,
+            calm: spread,
+            plan,
+            branches: branches ?? [],
+            findServed: () => findServed(structure, planInVector(vector, position)),
+            isScored: false,
+          };
+        }),
+      );
     });
+
+  const createOutcomes = ({ structure, plans }: PolicyRecord, rows: RegionPlans) => {
+    const lists = plans.vectors.map((vector) => listCalm(structure, vector));
+    const outcomes: Outcome[] = [];
+    for (let region = 0; region < plans.lineOf.length; region += 1) {
+      const calm = lists[plans.lineOf[region]!]![plans.positionOf[region]!]!;
+      const plan = rows === plans ? null : planAt(rows, region);
+      if (plan === null || plan === planAt(plans, region)) outcomes.push(calm);
+      else {
+        // `by` is set if another policy, to which this one refers, decides the answers of the plan.
+        const moved = { plan, branches: [], isScored: isScored(plan.by ?? structure.policy) };
+        outcomes.push({ ...calm, ...moved, spread: spreadPlan(structure, plan) });
+      }
+    }
+    return outcomes;
   };
 
   let last:
@@ -147,7 +159,7 @@ function createScene({ policies, planned }: PlanSet): Scene {
     const record = policies.get(policy)!;
     const plansInForce = findRowsInForce(policies, record);
     // Consecutive policies with the same inputs get the same list.
-    const inputs = [plansInForce, record.plans, record.structure.policy.allDown];
+    const inputs = [plansInForce, record.plans];
     if (!last?.inputs.every((input, i) => input === inputs[i]))
       last = { inputs, outcomes: createOutcomes(record, plansInForce) };
     return last.outcomes;

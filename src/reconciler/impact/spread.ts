@@ -3,7 +3,7 @@
  * Computes the spread of a region's plan: the fraction of its clients that goes to each site and
  * endpoint. A site is the part of a pool at one POP.
  */
-import { getOrCompute, remembered } from "../../base/common/remembered.ts";
+import { getOrCompute } from "../../base/common/remembered.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
 import { createPlanWeights } from "../../steering/planning/plan-weights.ts";
 import type { PlannedWith } from "../../steering/planning/state.ts";
@@ -53,16 +53,41 @@ export interface Outlet {
 
 type Outlets = readonly { readonly outlet: Outlet; readonly part: number }[];
 
+const KINDS = [endpointFlags.V4, endpointFlags.V6, endpointFlags.OTHER];
+
 /** How a plan divides its clients. The fractions add up to 1. */
-export interface Spread {
+export class Spread {
+  /** The outlets for each of KINDS. */
+  readonly byKind: readonly Outlets[];
   readonly outlets: Outlets;
-  readonly sites: ReadonlyMap<PoolAtPopKey, number>;
-  /** IPv4 and IPv6 go to different sites. */
-  readonly isByFamily: boolean;
+  #sites: ReadonlyMap<PoolAtPopKey, number> | undefined;
+  #isByFamily: boolean | undefined;
+
+  constructor(byKind: readonly Outlets[]) {
+    const [v4 = [], v6 = [], other = []] = byKind;
+    this.byKind = byKind;
+    // Queries are not counted by type, so A and AAAA count as equally frequent. Only a plan without
+    // addresses uses its endpoints of other record types.
+    if (v4.length > 0 && v6.length > 0) this.outlets = mixOutlets([v4, v6], [1, 1]);
+    else this.outlets = v4.length > 0 ? v4 : v6.length > 0 ? v6 : other;
+  }
+
+  get sites(): ReadonlyMap<PoolAtPopKey, number> {
+    this.#sites ??= sumSites(this.outlets);
+    return this.#sites;
+  }
+
+  /** Whether IPv4 or IPv6 lacks a site that the other has. */
+  get isByFamily(): boolean {
+    const isPart = (outlets: Outlets): boolean =>
+      outlets !== this.outlets && outlets.length > 0 && sumSites(outlets).size < this.sites.size;
+    this.#isByFamily ??= this.byKind.slice(0, 2).some(isPart);
+    return this.#isByFamily;
+  }
 }
 
 /** The spread of clients that get no endpoint. */
-export const NOWHERE: Spread = { outlets: [], sites: new Map(), isByFamily: false };
+export const NOWHERE = new Spread(KINDS.map(() => []));
 
 export function addAmount(
   sum: Amount,
@@ -74,12 +99,12 @@ export function addAmount(
   sum.load += part * load;
 }
 
-/** Returns `findSpread`, and the map in which it collects all outlets that it creates. */
+/** Returns `findSpread`, and the list in which it collects all outlets that it creates. */
 export function createSpreads(planned: PlannedWith) {
   // `index.at` gives the position of an endpoint id in `index.endpoints`.
   const { endpoints: index } = planned;
   const weightsOf = createPlanWeights({ planned }, ({ id }) => id);
-  const outlets = new Map<string, Outlet>();
+  const outlets: Outlet[] = [];
 
   const makeOutlet = (weights: ReadonlyMap<string, number>): Outlet => {
     const totalWeight = weights.values().reduce((sum, weight) => sum + weight, 0);
@@ -92,45 +117,33 @@ export function createSpreads(planned: PlannedWith) {
     return { endpoints, sites, received: { rate: 0, weight: 0, load: 0 } };
   };
 
-  // Returns a key that is equal for plans that answer alike. Each entry of a plan names a group of
-  // endpoints, the address families that it serves (as bits), and its part of the clients.
-  const describeEntries = remembered(({ entries }: RegionPlan) =>
-    entries.map(({ group, families, part }) => `${group}.${families}.${part}`).join(),
-  );
-
-  // Returns the outlets of a plan for one address family; `flag` is from `endpointFlags`. A plan
-  // with branches (shares) mixes the outlets of its branches. Any other has one outlet, or none if
-  // it has no endpoint of that family.
-  const listOutlets = (plan: RegionPlan, flag: number): Outlets => {
-    const { branches, entries } = plan;
-    if (!entries.some(({ families }) => families & flag)) return [];
-    if (branches !== undefined)
-      return mixOutlets(
-        branches.map((branch) => listOutlets(branch.plan, flag)),
-        computeBranchParts(branches, flag),
-      );
-
-    const outlet = getOrCompute(outlets, `${flag} ${describeEntries(plan)}`, () =>
-      makeOutlet(weightsOf(plan, flag)),
-    );
-    return outlet.sites.size === 0 ? [] : [{ outlet, part: 1 }];
+  // A plan without shares has one outlet for a family, or none if it has no endpoint of it. Each
+  // entry names a group of endpoints, the families that it serves (as bits), and its part of the
+  // clients.
+  const spreads = new Map<string, Spread>();
+  const spreadEntries = (plan: RegionPlan): Spread => {
+    const key = plan.entries.map(({ group, families, part }) => `${group}.${families}.${part}`);
+    const listOutlets = (flag: number): Outlets => {
+      const weights = weightsOf(plan, flag);
+      if (weights.size === 0) return [];
+      outlets.push(makeOutlet(weights));
+      return [{ outlet: outlets.at(-1)!, part: 1 }];
+    };
+    return getOrCompute(spreads, key.join(), () => new Spread(KINDS.map(listOutlets)));
   };
 
-  /** Queries are not counted by type, so A and AAAA count as equally frequent. */
-  const findSpread = (plan: RegionPlan): Spread => {
-    const [v4, v6] = [listOutlets(plan, endpointFlags.V4), listOutlets(plan, endpointFlags.V6)];
-    // Only a plan without addresses uses its endpoints of other record types.
-    const mixed =
-      v4.length + v6.length > 0
-        ? mixOutlets([v4, v6], [1, 1])
-        : listOutlets(plan, endpointFlags.OTHER);
+  /** `known` are the spreads of the plan's branches (shares), if the caller has them. */
+  const findSpread = (plan: RegionPlan, known?: readonly Spread[]): Spread => {
+    const { branches } = plan;
+    if (branches === undefined) return spreadEntries(plan);
 
-    const sites = sumSites(mixed);
-    const hasBoth = v4.length > 0 && v6.length > 0;
-    // True if one family lacks a site that the other has.
-    const isByFamily =
-      hasBoth && [v4, v6].some((familyOutlets) => sumSites(familyOutlets).size < sites.size);
-    return { outlets: mixed, sites, isByFamily };
+    const inner = known ?? branches.map((branch) => findSpread(branch.plan));
+    const mix = (flag: number, kind: number): Outlets =>
+      mixOutlets(
+        inner.map(({ byKind }) => byKind[kind]!),
+        computeBranchParts(branches, flag),
+      );
+    return new Spread(KINDS.map(mix));
   };
   return { outlets, findSpread };
 }

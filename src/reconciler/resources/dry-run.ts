@@ -1,22 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Builds and runs the trial of a dry run: the comparison of `azimuth what-if`, which shows whose
- * answers a change would alter. It compiles maps and answers queries for thousands of clients, so
- * it runs in a separate thread. That thread gets only the part of the state that the change
- * affects.
+ * answers a change would alter. It answers queries for thousands of clients, and may have to compile
+ * a map, so it runs in a separate thread. That thread gets only the part of the state that the
+ * change affects.
  */
 
+import { hasError } from "../../base/common/faults.ts";
 import { indexById } from "../../base/common/remembered.ts";
 import { sameLargeValues } from "../../base/common/same-value.ts";
+import { freeBuffers } from "../../base/system/garbage.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { runOnce } from "../../runtime/threads/run-once.ts";
+import { sameDigest } from "../../serving/table/patch-draft.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
 import { collectPolicyReach, findChangedPolicies } from "../../steering/resource/chain.ts";
 import { findResource } from "../../steering/resource/changes.ts";
 import { pickDnssec } from "../../steering/resource/signing.ts";
 import { sampleNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, SteeredName } from "../../steering/resource/types.ts";
+import type { MapRecord } from "../core/state.ts";
 import type { SigningZone } from "../offline/to-be-signed.ts";
+import type { Host } from "../service-host/service.ts";
 import type { TrialReport } from "./types.ts";
 
 type States = readonly [before: DesiredState, after: DesiredState];
@@ -34,6 +39,8 @@ export interface TrialJob {
     names: readonly SteeredName[];
     homes: readonly SigningZone[];
   }[];
+  /** By id: the served maps that the versions use, with their octets. */
+  readonly maps?: ReadonlyMap<string, MapRecord>;
   /** The policy that the report is to show, if the caller has named one. */
   readonly shownPolicy?: string | undefined;
 }
@@ -145,12 +152,38 @@ function createStateExtractor(
   };
 }
 
+/** Copies the maps of a job from the table, since a city database takes many seconds to compile. */
+function copyServedMaps(
+  { core, publisher: { image } }: Host["loop"],
+  { versions }: TrialJob,
+): ReadonlyMap<string, MapRecord> {
+  const copies = new Map<string, MapRecord>();
+  for (const placed of image.maps) {
+    const record = core.maps.get(placed.id);
+    const isUsed = versions.some(({ state }) => findResource(state.maps, placed.id));
+    if (!isUsed || !record?.built || !sameDigest(placed, record.built)) continue;
+    // These have a map that was not made from their `source`.
+    if (record.compiling || record.bare || record.isSetAside || hasError(record.faults)) continue;
+
+    const octets = image.views.u8.slice(placed.ref, placed.ref + placed.size);
+    copies.set(placed.id, { ...record, built: { ...record.built, octets } });
+  }
+  return copies;
+}
+
 export async function runTrial(
-  entry: URL,
+  { entries, loop }: Pick<Host, "entries" | "loop">,
   job: TrialJob,
   stop: AbortSignal,
 ): Promise<TrialReport | Refusal> {
   const signal = AbortSignal.any([stop, AbortSignal.timeout(DEADLINE_MS)]);
-  const result = await runOnce<TrialReport | Refusal>(entry, "trial", job, signal);
+  const maps = copyServedMaps(loop, job);
+  const result = await runOnce<TrialReport | Refusal>(
+    entries.trial,
+    "trial",
+    { ...job, maps },
+    signal,
+  );
+  for (const { built } of maps.values()) freeBuffers(built!.octets);
   return "value" in result ? result.value : result;
 }

@@ -16,11 +16,12 @@ import { type ChangeOptions, type DryRun, type Refused, refused } from "./types.
  * Runs the two comparisons of a dry run: the impact on traffic, and the answers that clients get.
  */
 export async function tryChange(
-  { configuration, entries, services }: Host,
+  host: Host,
   { resources, warnings, states }: Checked,
   stop: AbortSignal,
   shownPolicy: string | undefined,
 ): Promise<DryRun | Refused> {
+  const { configuration, services } = host;
   // Null if the change affects no steered name. There is no report then.
   const job = createTrialJob(configuration.state.loaded.node, states);
   const predicting = services.get(impactService).predict({ states });
@@ -29,7 +30,7 @@ export async function tryChange(
   if (isMemoryTight()) await predicting;
   const [predicted, report] = await Promise.all([
     predicting,
-    job && runTrial(entries.trial, { ...job, shownPolicy }, stop),
+    job && runTrial(host, { ...job, shownPolicy }, stop),
   ]);
   if (report !== null && "error" in report) {
     return refused(503, `The dry run failed: ${report.error}.`);

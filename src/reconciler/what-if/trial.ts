@@ -140,12 +140,13 @@ export function trySteered(
   state: DesiredState,
   steered: readonly SteeredName[],
   homes: readonly SigningZone[] = [],
+  maps?: CompileOptions["maps"],
 ): Tried {
   const lists = { primaries: [], notify: [], allowTransfer: [], allowNotify: [], allowUpdate: [] };
   const transfer = { ...lists, catalog: null, steered: "refuse" } as const;
   const zones = [{ apex: ".", file: "", steered, transfer }];
   const emptySources = { files: [], folders: [], digest: "", placeOf: placeNowhere("") };
-  const options = { allUp: true, zoneText: Buffer.from(ROOT_TEXT) };
+  const options = { allUp: true, zoneText: Buffer.from(ROOT_TEXT), maps };
   const { compiled, faults } = compileLoaded(
     { ...emptySources, node, state: { ...state, zones } },
     options,

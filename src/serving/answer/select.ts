@@ -7,6 +7,7 @@
  * explains one answer. Both run the kernel, so neither can differ from the real answer.
  */
 
+import { getOrCompute } from "../../base/common/remembered.ts";
 import * as s from "../../base/layout/gen/slab.ts";
 import * as t from "../../base/layout/gen/table.ts";
 import { TCP_SIZE_MAX, UDP_SIZE_MAX } from "../../base/layout/limits.ts";
@@ -78,8 +79,11 @@ export function createSelector(k: Kernel): Selector {
 
     const { picked } = k;
     if (picked.planAt < 0) return null;
+    const endpoints: string[] = [];
+    for (let i = 0; i < picked.count; i += 1)
+      endpoints.push(readEndpointName(picked.endpoints[i]!));
     return {
-      endpoints: Array.from(picked.endpoints.subarray(0, picked.count), readEndpointName),
+      endpoints,
       scope: picked.scope,
       region: picked.region,
       allDown: picked.allDown !== 0,
@@ -93,18 +97,21 @@ export function createSelector(k: Kernel): Selector {
  */
 function createQueryBuilder() {
   const questions = new Map<string, Uint8Array>();
-  return (name: string, type: string, client: Uint8Array | null): Uint8Array => {
-    const bits = (client?.length ?? 0) * 8;
-    const key = `${name} ${type} ${bits}`;
-    let query = questions.get(key);
-    if (query === undefined) {
-      const ecs = client === null ? {} : { ecs: bits === 32 ? "0.0.0.0/32" : "::/128" };
-      query = composeQuery({ name, type, ...ecs });
-      if (questions.size >= QUESTIONS_MAX) questions.clear();
-      questions.set(key, query);
-    }
+  const findQuery = (name: string, type: string, size: number): Uint8Array => {
+    if (questions.size >= QUESTIONS_MAX) questions.clear();
+    return getOrCompute(questions, `${name} ${type} ${size}`, () =>
+      composeQuery({ name, type, ...(size > 0 && { ecs: size === 4 ? "0.0.0.0/32" : "::/128" }) }),
+    );
+  };
 
-    if (client !== null) query.set(client, query.length - client.length);
-    return query;
+  // Many clients in a row ask the same, and its key would cost as much as the answer.
+  let last: { name: string; type: string; size: number; query: Uint8Array } | undefined;
+  return (name: string, type: string, client: Uint8Array | null): Uint8Array => {
+    const size = client?.length ?? 0;
+    if (last?.name !== name || last.type !== type || last.size !== size)
+      last = { name, type, size, query: findQuery(name, type, size) };
+
+    if (client !== null) last.query.set(client, last.query.length - size);
+    return last.query;
   };
 }

@@ -92,8 +92,8 @@ export function planInVector(vector: PlanVector, position: number): RegionPlan {
 /** The whole plans of a line with shares that were asked for. */
 const findJoined = remembered((_: PlanVector) => new Map<string, RegionPlan>());
 
-/** One character for the number of the plan in each vector. */
-function describePosition({ planOf, fork }: PlanVector, position: number): string {
+/** A key of the whole plan: one character for the number of the plan in each vector. */
+export function describePosition({ planOf, fork }: PlanVector, position: number): string {
   let text = String.fromCharCode(planOf[position]!);
   if (fork !== undefined)
     for (const branch of fork.branches) text += describePosition(branch, position);
