@@ -24,6 +24,8 @@ import {
   isOutside,
   resolveProbeChoice,
 } from "../../base/common/probe.ts";
+import { indexById } from "../../base/common/remembered.ts";
+import { sameValue } from "../../base/common/same-value.ts";
 import { plainId } from "../../base/common/staged-id.ts";
 import { adaptProbeToEndpoint } from "./endpoint-probe.ts";
 import { createOutsideTarget } from "./outside.ts";
@@ -69,72 +71,91 @@ export interface TargetPlan {
   readonly endpoints: ReadonlyMap<string, EndpointTargets>;
 }
 
-/** The cached targets of an endpoint, with the inputs that they were made from. */
-interface CachedTargets {
-  readonly endpoint: ProbedEndpoint;
-  /**
-   * The probes of the configuration, the pool's list of probes, and how many of them must be up.
-   * They are compared by identity.
-   */
-  readonly rules: readonly unknown[];
+/** The targets of one endpoint. */
+interface OwnTargets {
+  /** `pool/endpoint`. */
+  readonly id: string;
   readonly keys: EndpointTargets;
   readonly targets: readonly ProbeTarget[];
 }
 
-type PlanInputs = Pick<ProbedConfiguration, "pools" | "probes"> & {
-  readonly cache: ReadonlyMap<string, CachedTargets>;
-};
+interface PoolTargets {
+  readonly pool: ProbedPool;
+  readonly endpoints: readonly OwnTargets[];
+}
 
-const inputsByPlan = new WeakMap<TargetPlan, PlanInputs>();
+/** What each plan was last made from. `pools` is by id. */
+const inputsByPlan = new WeakMap<
+  TargetPlan,
+  Pick<ProbedConfiguration, "probes"> & { readonly pools: ReadonlyMap<string, PoolTargets> }
+>();
 
 /**
  * Every target that the configuration needs. Unknown probe ids and bad addresses are passed over.
- * Endpoints that are the same objects as in `before` keep their targets, so a few changes among
- * thousands cost little.
+ * Only pools that are other objects than for `before` are visited. If their targets are the same,
+ * as after a change of weight, the result is `before` itself.
  */
 export function planTargets(configuration: ProbedConfiguration, before?: TargetPlan): TargetPlan {
+  const { probes } = configuration;
   const old = before && inputsByPlan.get(before);
-  if (old?.pools === configuration.pools && old.probes === configuration.probes) return before!;
+  const pools = new Map<string, PoolTargets>();
+  let isSame = old?.pools.size === configuration.pools.length;
+  for (const pool of configuration.pools) {
+    const known = old?.pools.get(pool.id);
+    const next = planPoolTargets(pool, probes, known, old?.probes === probes);
+    isSame &&= next.endpoints === known?.endpoints;
+    pools.set(pool.id, next);
+  }
 
-  const probes = new Map(configuration.probes.map((probe) => [probe.id, probe]));
-  const cache = new Map<string, CachedTargets>();
+  const plan = isSame ? before! : joinTargets([...pools.values()]);
+  inputsByPlan.set(plan, { pools, probes });
+  return plan;
+}
+
+/** Keeps the objects of `known` that are still right, since verdicts are cached by them. */
+function planPoolTargets(
+  pool: ProbedPool,
+  probes: ProbedConfiguration["probes"],
+  known: PoolTargets | undefined,
+  hasSameProbes: boolean,
+): PoolTargets {
+  if (hasSameProbes && known?.pool === pool) return known;
+
+  const hasSameRules =
+    hasSameProbes &&
+    known?.pool.probes === pool.probes &&
+    known.pool.probesUpMin === pool.probesUpMin;
+  const positions = new Map(known?.pool.endpoints.map(({ id }, i) => [id, i]));
+  const endpoints = pool.endpoints.map((endpoint): OwnTargets => {
+    const position = positions.get(endpoint.id) ?? -1;
+    const old = known?.endpoints[position];
+    if (hasSameRules && known.pool.endpoints[position] === endpoint) return old!;
+
+    const byKey = new Map<string, ProbeTarget>();
+    const keys = planEndpointTargets(pool, endpoint, indexById(probes), byKey);
+    const next = { id: `${pool.id}/${endpoint.id}`, keys, targets: [...byKey.values()] };
+    return sameValue(old, next) ? old! : next;
+  });
+
+  const isSame =
+    known?.endpoints.length === endpoints.length &&
+    known.endpoints.every((old, i) => old === endpoints[i]);
+  return { pool, endpoints: isSame ? known.endpoints : endpoints };
+}
+
+function joinTargets(pools: readonly PoolTargets[]): TargetPlan {
   const byKey = new Map<string, ProbeTarget>();
   const endpoints = new Map<string, EndpointTargets>();
-
-  for (const pool of configuration.pools) {
-    const rules = [configuration.probes, pool.probes, pool.probesUpMin];
-    for (const endpoint of pool.endpoints) {
-      const id = `${pool.id}/${endpoint.id}`;
-      const cached = old?.cache.get(id);
-      const isCached = cached?.endpoint === endpoint && hasSameRules(cached, rules);
-      const entry = isCached ? cached : buildCacheEntry(pool, endpoint, probes, rules);
-
-      cache.set(id, entry);
-      endpoints.set(id, entry.keys);
-      addSharedTargets(byKey, entry.targets);
+  for (const pool of pools) {
+    for (const { id, keys, targets } of pool.endpoints) {
+      endpoints.set(id, keys);
+      addSharedTargets(byKey, targets);
     }
   }
 
   const sorted = [...byKey.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
   const targets = sorted.filter(({ probe }) => !probe.observe);
-  const plan = { targets, observed: sorted.filter(({ probe }) => probe.observe), endpoints };
-  inputsByPlan.set(plan, { pools: configuration.pools, probes: configuration.probes, cache });
-  return plan;
-}
-
-function hasSameRules(cached: CachedTargets, rules: CachedTargets["rules"]): boolean {
-  return cached.rules.every((rule, i) => rule === rules[i]);
-}
-
-function buildCacheEntry(
-  pool: ProbedPool,
-  endpoint: ProbedEndpoint,
-  probes: ReadonlyMap<string, ProbeSettings>,
-  rules: CachedTargets["rules"],
-): CachedTargets {
-  const ownTargets = new Map<string, ProbeTarget>();
-  const keys = planEndpointTargets(pool, endpoint, probes, ownTargets);
-  return { endpoint, rules, keys, targets: [...ownTargets.values()] };
+  return { targets, observed: sorted.filter(({ probe }) => probe.observe), endpoints };
 }
 
 /** Adds the targets of one endpoint to those of all. */

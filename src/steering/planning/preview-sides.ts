@@ -97,6 +97,16 @@ const compareVectors: (a: PlanVector) => (b: PlanVector) => readonly number[] = 
     }),
 );
 
+/** Cached, because thousands of policies have the same pairs. `move` is null if POPs and pools stay. */
+const compareServed = remembered((old: Served) =>
+  remembered((next: Served) => {
+    const move = { from: old.pops, to: next.pops, fromPools: old.pools, toPools: next.pools };
+    const stays = sameValue([old.pops, old.pools], [next.pops, next.pools]);
+    const losses = sameValue(old, next) ? [] : listServiceLosses(old, next);
+    return { losses, key: Object.values(move).join(">"), move: stays ? null : move };
+  }),
+);
+
 /**
  * Compares the sides for one policy. Returns the moves of its regions, and what is left for the
  * clients who lose.
@@ -109,21 +119,6 @@ export function compareSides(record: PolicyRecord, [before, after]: readonly Sid
   // The keys of `losersByWords` that mean an empty answer.
   const denials = new Set<string>();
 
-  // Caches `regionsOf`, by the old and the new result.
-  const regionsByChange = new Map<Served, Map<Served, string[] | null>>();
-  /**
-   * The list of regions of the move between these two results. Null if POPs and pools stay the
-   * same.
-   */
-  const regionsOf = (old: Served, next: Served): string[] | null => {
-    const [from, to, fromPools, toPools] = [old.pops, next.pops, old.pools, next.pools];
-    if (from.join() === to.join() && fromPools.join() === toPools.join()) return null;
-    const key = [from, to, fromPools, toPools].join(">");
-    const move = moves.get(key) ?? { from, to, fromPools, toPools, regions: [] };
-    moves.set(key, move);
-    return move.regions;
-  };
-
   const [oldPlans, newPlans] = [before!.findPlans(record), after!.findPlans(record)];
   const differing = collectRegions(oldPlans, (vector, line) =>
     compareVectors(vector)(newPlans.vectors[line]!),
@@ -131,20 +126,17 @@ export function compareSides(record: PolicyRecord, [before, after]: readonly Sid
   for (const region of differing) {
     const old = before!.findServed(structure, planAt(oldPlans, region));
     const next = after!.findServed(structure, planAt(newPlans, region));
-    if (sameValue(old, next)) continue;
-
-    for (const loss of listServiceLosses(old, next)) {
+    const { losses, key, move } = compareServed(old)(next);
+    for (const loss of losses) {
       const words = describeRemainder(loss);
       if (loss.level === serviceLevels.NONE) denials.add(words);
-      const losing = losersByWords.get(words) ?? [];
-      losersByWords.set(words, losing);
-      losing.push(region);
+      getOrCompute(losersByWords, words, () => []).push(region);
     }
 
-    const byNext = regionsByChange.get(old) ?? new Map<Served, string[] | null>();
-    regionsByChange.set(old, byNext);
-    if (!byNext.has(next)) byNext.set(next, regionsOf(old, next));
-    byNext.get(next)?.push(structure.regions[region]!.name);
+    if (move !== null)
+      getOrCompute(moves, key, () => ({ ...move, regions: [] })).regions.push(
+        structure.regions[region]!.name,
+      );
   }
 
   const sorted = [...moves.values()].sort((a, b) => b.regions.length - a.regions.length);

@@ -19,9 +19,10 @@
  *   drains    the endpoints whose agents ask for no new clients; both share this set
  */
 
+import { remembered } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { inheritTracks } from "../health/inherit.ts";
-import { planTargets } from "../health/targets.ts";
+import { planTargets, type TargetPlan } from "../health/targets.ts";
 import { keepTracks, type Track } from "../health/track.ts";
 import type { ProbeTarget } from "../health/types.ts";
 import type { DesiredState } from "../resource/types.ts";
@@ -97,6 +98,11 @@ export function takeWanted(
   return new Map([...inheritDownTracks(core, core.tracks, now), ...inherited]);
 }
 
+const indexByKey = remembered(
+  ({ targets }: TargetPlan): ReadonlyMap<string, ProbeTarget> =>
+    new Map(targets.map((target) => [target.key, target])),
+);
+
 /**
  * Probes the targets of both the new and the serving configuration (probe-what-serves), and drops
  * the tracks of all others.
@@ -106,10 +112,8 @@ export function updateTargets(
   now: number,
   initialTracks?: ReadonlyMap<string, Track>,
 ): SteeringEffect {
-  const probed = new Map<string, ProbeTarget>();
-  for (const { targets } of new Set([servingConfiguration(core), core])) {
-    for (const target of targets.targets) probed.set(target.key, target);
-  }
+  const [old, next] = [servingConfiguration(core), core].map(({ targets }) => indexByKey(targets));
+  const probed = old === next ? next! : new Map([...old!, ...next!]);
   core.probed = probed;
 
   for (const key of core.tracks.keys()) if (!probed.has(key)) core.tracks.delete(key);

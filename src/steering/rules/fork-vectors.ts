@@ -11,7 +11,7 @@ import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import { chooseBranches, listForkDependencies } from "./forks.ts";
 import type { Group } from "./groups.ts";
 import type { Line, PolicyStructure } from "./lines.ts";
-import { buildVector, type PlanVector, planInVector } from "./plan-vectors.ts";
+import { buildVector, listZeros, type PlanVector, planInVector } from "./plan-vectors.ts";
 import type { RegionPlan } from "./region-plan.ts";
 import type { Strength } from "./strength.ts";
 import { ways } from "./ways.ts";
@@ -29,18 +29,22 @@ export function planFork(
     return chooseBranches(structure, line, plans, strengths);
   };
 
+  const { regions } = branches[0]!;
   const known = new Map<string, RegionPlan>();
-  let lastPlan: RegionPlan;
-  const vector = buildVector(branches[0]!.regions, (position) => {
-    // Most regions are of the same kinds as their neighbour.
-    let isAsLast = position > 0;
-    for (const kindOf of kinds) isAsLast &&= kindOf[position] === kindOf[position - 1];
-    if (isAsLast) return lastPlan;
+  const findPlan = (position: number): RegionPlan =>
+    getOrCompute(known, kinds.map((kindOf) => kindOf[position]).join(), () => choose(position));
 
-    const key = kinds.map((kindOf) => kindOf[position]).join();
-    lastPlan = getOrCompute(known, key, () => choose(position));
-    return lastPlan;
-  });
+  let lastPlan: RegionPlan;
+  const vector =
+    kinds.length === 0 && regions.length > 0
+      ? { regions, plans: [choose(0)], planOf: listZeros(regions) }
+      : buildVector(regions, (position) => {
+          // Most regions are of the same kinds as their neighbour.
+          let isAsLast = position > 0;
+          for (const kindOf of kinds) isAsLast &&= kindOf[position] === kindOf[position - 1];
+          if (!isAsLast) lastPlan = findPlan(position);
+          return lastPlan;
+        });
 
   const nextChangeAt = Math.min(...branches.map((branch) => branch.nextChangeAt));
   return { ...vector, nextChangeAt, fork: { ...listForkDependencies(line, strengths), branches } };

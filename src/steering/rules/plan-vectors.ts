@@ -176,6 +176,9 @@ export const divideRegions = remembered((lineOf: Uint16Array) => {
   return { positionOf, regionsOf: (line: number): Uint16Array => own[line] ?? listNumbers(0) };
 });
 
+/** A zero for each item. */
+export const listZeros = remembered(({ length }: ArrayLike<unknown>) => new Uint16Array(length));
+
 /** By length. */
 const numberLists = createCache<Uint16Array>(64);
 
@@ -220,7 +223,13 @@ export function listDifferingRegions(
   isSame: (a: RegionPlan, b: RegionPlan) => boolean,
 ): number[] {
   const regions: number[] = [];
-  for (let position = 0; a !== b && position < a.regions.length; position += 1) {
+  if (
+    a.planOf === b.planOf &&
+    a.plans.every((old, i) => old === b.plans[i] || isSame(old, b.plans[i]!))
+  )
+    return regions;
+
+  for (let position = 0; position < a.regions.length; position += 1) {
     const [old, next] = [a.plans[a.planOf[position]!]!, b.plans[b.planOf[position]!]!];
     if (old !== next && !isSame(old, next)) regions.push(a.regions[position]!);
   }

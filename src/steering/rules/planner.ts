@@ -27,6 +27,7 @@ import {
 import {
   buildVector,
   divideRegions,
+  listZeros,
   type PlanVector,
   planAt,
   type RegionPlans,
@@ -86,7 +87,7 @@ export class Planner {
   /** By the options of a policy, and by the part of a line that its plans can reach. */
   private readonly lines = new Map<string, Map<string, LinePlans>>();
   /** By a pool and the options that order its POPs. */
-  private readonly rankFinders = new Map<string, (region: number) => Rank | null>();
+  private readonly rankFinders = new Map<string, (region: number) => Rank>();
   private readonly areUnchanged = remembered((groups: readonly number[]) =>
     groups.every((group) => this.changed![group] === 0),
   );
@@ -163,8 +164,9 @@ export class Planner {
 
     // The plans of a policy that is not self-contained depend on its id or on other policies.
     const { policy } = structure;
-    const options = isSelfContained(structure) ? describeOptions(policy) : policy.id;
-    const { common, whole } = this.describeLine(structure, index);
+    const isShared = isSelfContained(structure);
+    const options = isShared ? describeOptions(policy) : policy.id;
+    const { common, whole } = this.describeLine(line, isShared ? null : index);
     const key = whole ?? common;
     return getOrCompute(this.findLinePlans(options, key).byRegions, regions, () => {
       const isKept = old?.key?.line === key && this.changed !== null && !this.hasNewThinPool(line);
@@ -197,14 +199,14 @@ export class Planner {
   /**
    * Keys of the part of a line that its plans can reach. `common` has the first pool
    * alone if that serves all families, is not thin and is not being drained. `whole` is given if
-   * regions may get further all the same, because groups are absent for them.
+   * regions may get further all the same, because groups are absent for them. `ownIndex` is
+   * the number of a line that no other policy can share.
    */
-  private describeLine(structure: PolicyStructure, index: number) {
+  private describeLine(line: Line, ownIndex: number | null) {
     const { strengths } = this;
-    const line = structure.lines[index]!;
     const { own, others, families } = line;
     const neighbours = listAilingNeighbours(line, strengths);
-    if (!isSelfContained(structure)) return { common: `${index} ${neighbours}` };
+    if (ownIndex !== null) return { common: `${ownIndex} ${neighbours}` };
 
     const list = (sections: readonly Section[]): string =>
       sections.map(({ whole }) => whole).join();
@@ -269,8 +271,6 @@ export class Planner {
 }
 
 const NO_RANK: Rank = [];
-
-const listZeros = remembered(({ length }: PolicyStructure["regions"]) => new Uint16Array(length));
 
 /** Whether a pool serves all these families, so that no later one is tried. */
 function isEnough({ serves, thin, leaving }: Strength, families: number): boolean {

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Steering resources over REST, gRPC and commands: served at once, and kept beside the files. */
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { credentials, loadPackageDefinition } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 import {
+  countryMmdb,
   createSite,
   httpRequest,
   runAzimuth,
@@ -213,4 +215,18 @@ test("steering resources can be changed over REST, gRPC and the command line", a
     const { status, text } = await again("names", "video.example.org");
     assert.equal(status, 503, text);
   });
+});
+
+test("a dry run uses the map that is served, and does not read its database again", async (t) => {
+  const maps = { world: { country: "country.mmdb", default: "NA" } };
+  const site = createSite(t, { ...files("192.0.2.1"), maps, node: { watch: false } });
+  site.write("org", zoneText(1));
+  site.write("country.mmdb", countryMmdb({ "44.0.0.0/8": "DE" }));
+  const server = await startTestDaemon(site);
+  await until("the name is served", async () => (await ask(server.v4, "www.example.org"))[0]);
+  rmSync(site.path("country.mmdb"));
+
+  const set = { v4: "192.0.2.2" };
+  const { body, text } = await server.api(`${FRA1}?dryRun=true`, "PATCH", { set });
+  assert.ok(body.cases?.[0].moves[0].regions.includes("EU/DE"), text);
 });

@@ -16,6 +16,7 @@
 
 import { addressFromText } from "../../../base/common/address.ts";
 import { type Fault, type FaultKey, fault } from "../../../base/common/faults.ts";
+import { remembered } from "../../../base/common/remembered.ts";
 import { bad, good, type Result } from "../../../base/common/result.ts";
 import { plainId } from "../../../base/common/staged-id.ts";
 import {
@@ -32,7 +33,13 @@ import { lowerName, nameFromText } from "../../../dns/protocol/names.ts";
 import { rdatasFromText } from "../../../dns/protocol/rdata-text.ts";
 import { countPolicyRows, listPolicyKinds } from "../../../steering/resource/equal-policies.ts";
 import { withBranches } from "../../../steering/resource/shares.ts";
-import type { DesiredState, Endpoint, Policy, Pop } from "../../../steering/resource/types.ts";
+import type {
+  DesiredState,
+  Endpoint,
+  Policy,
+  Pool,
+  Pop,
+} from "../../../steering/resource/types.ts";
 import type { Digest } from "../digest.ts";
 import { microdegrees } from "./build-map.ts";
 import { putRecordNode, putRecords, type RecordWriter } from "./endpoint-records.ts";
@@ -92,12 +99,7 @@ export function buildSteering(
   // policy, a "branch" (shares.ts).
   const policies = withBranches(state.policies);
   const pops = sortById(state.pops, (pop) => pop.id);
-  const endpoints = sortById(
-    state.pools.flatMap((pool) =>
-      pool.endpoints.map((endpoint) => ({ id: `${pool.id}/${endpoint.id}`, endpoint })),
-    ),
-    (named) => named.id,
-  );
+  const endpoints = sortById(state.pools.flatMap(listNamedEndpoints), (named) => named.id);
   const sortedMaps = sortById(maps, (map) => map.id);
   const mapIndex = indexById(sortedMaps);
   const popIndex = indexById(pops);
@@ -129,7 +131,7 @@ export function buildSteering(
   const weightOf = createWeightLookup(endpoints);
   endpoints.forEach((named, i) => {
     const at = listAt(layout.STEERING_ENDPOINTS) + i * layout.ENDPOINT_SIZE;
-    putEndpoint(records, at, named.id, named.endpoint, popIndex.get(named.endpoint.pop)!, digest);
+    putEndpoint(records, at, named, popIndex.get(named.endpoint.pop)!, digest);
     put16(w, at + layout.ENDPOINT_WEIGHT, weightOf(named));
   });
   pops.forEach((pop, i) => {
@@ -180,7 +182,7 @@ function findSizeFaults(rows: number, endpoints: number, pops: number): Fault[] 
 
 function findReferenceFaults(
   policies: readonly Policy[],
-  endpoints: readonly { readonly id: string; readonly endpoint: Endpoint }[],
+  endpoints: readonly NamedEndpoint[],
   mapIndex: ReadonlyMap<string, number>,
   popIndex: ReadonlyMap<string, number>,
 ): Fault[] {
@@ -196,12 +198,12 @@ function findReferenceFaults(
     if (!mapIndex.has(policy.map)) report(`the policy ${policy.id} names the map ${policy.map}`);
   }
 
-  for (const { id, endpoint } of endpoints) {
+  for (const { id, endpoint, v4, v6 } of endpoints) {
     if (!popIndex.has(endpoint.pop)) report(`the endpoint ${id} names the POP ${endpoint.pop}`);
-    if (endpoint.v4 !== null && addressFromText(endpoint.v4)?.length !== 4) {
+    if (endpoint.v4 !== null && v4?.length !== 4) {
       report(`the endpoint ${id} has the IPv4 address ${endpoint.v4}`);
     }
-    if (endpoint.v6 !== null && addressFromText(endpoint.v6)?.length !== 16) {
+    if (endpoint.v6 !== null && v6?.length !== 16) {
       report(`the endpoint ${id} has the IPv6 address ${endpoint.v6}`);
     }
     if (endpoint.target !== null && nameFromText(endpoint.target) === null) {
@@ -237,13 +239,10 @@ function getEndpointSeed(id: string, endpoint: Endpoint, digest: Digest): number
 function putEndpoint(
   records: RecordWriter,
   at: number,
-  id: string,
-  endpoint: Endpoint,
+  { id, endpoint, v4, v6 }: NamedEndpoint,
   pop: number,
   digest: Digest,
 ): void {
-  const v4 = endpoint.v4 === null ? null : addressFromText(endpoint.v4);
-  const v6 = endpoint.v6 === null ? null : addressFromText(endpoint.v6);
   // The format has no endpoint without data, so one without addresses, records and target gets the
   // root as its target. It is never in an answer.
   const isBare = (endpoint.v4 ?? endpoint.v6 ?? endpoint.records) === undefined;
@@ -285,7 +284,20 @@ function putEndpoint(
 interface NamedEndpoint {
   readonly id: string;
   readonly endpoint: Endpoint;
+  /** Null also for a text that is no address. */
+  readonly v4: Uint8Array | null;
+  readonly v6: Uint8Array | null;
 }
+
+/** Cached, since most changes touch one pool. */
+const listNamedEndpoints = remembered(({ id, endpoints }: Pool): readonly NamedEndpoint[] =>
+  endpoints.map((endpoint) => {
+    const [v4, v6] = [endpoint.v4, endpoint.v6].map((text) =>
+      text === null ? null : addressFromText(text),
+    );
+    return { id: `${id}/${endpoint.id}`, endpoint, v4: v4!, v6: v6! };
+  }),
+);
 
 /**
  * Returns a function that gives the stored weight of an endpoint. An endpoint with a host name is

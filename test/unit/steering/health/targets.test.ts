@@ -200,3 +200,30 @@ test("targets of limited endpoints are marked, unless the operator asks for them
     assert.deepEqual(marked, ["192.0.2.1", "192.0.2.2"]);
   }
 });
+
+test("a change that leaves all targets as they are keeps the plan, and so its verdicts", () => {
+  const probes = [web];
+  const pool = (id: string, ...addresses: string[]) => ({
+    id,
+    probes: ["web"],
+    endpoints: addresses.map((v4, i) => endpoint(`e${i}`, { v4 })),
+  });
+  const other = pool("b", "192.0.2.9");
+  const plan = (before, ...pools) => planTargets({ probes, pools }, before);
+  const first = plan(undefined, pool("a", "192.0.2.1"), other);
+  assert.equal(plan(first, pool("a", "192.0.2.1"), other), first);
+
+  for (const pools of [
+    [pool("a", "192.0.2.1", "192.0.2.2"), other],
+    [pool("a", "192.0.2.3"), other],
+    [{ ...pool("a", "192.0.2.1"), probes: [] }, other],
+    [pool("c", "192.0.2.1"), other],
+    [other],
+  ]) {
+    const next = plan(first, ...pools);
+    assert.deepEqual(next, plan(undefined, ...pools));
+    assert.equal(next.endpoints.get("b/e0"), first.endpoints.get("b/e0"));
+  }
+  const slower = { probes: [{ ...web, intervalMs: 9000 }], pools: [other] };
+  assert.deepEqual(planTargets(slower, plan(first, other)), planTargets(slower));
+});
