@@ -24,7 +24,6 @@ import {
   isRowIndex,
 } from "../../src/serving/table/shared-rows.ts";
 import { createQueryCounts } from "../../src/steering/planning/answers.ts";
-import { listPolicyDestinations } from "../../src/steering/planning/destinations.ts";
 import { buildSharedEstimate } from "../../src/steering/planning/estimate.ts";
 import { buildPlansChange } from "../../src/steering/planning/plan-contents.ts";
 import { createRecordUpdater } from "../../src/steering/planning/plan-records.ts";
@@ -43,6 +42,7 @@ import { computeGroupStrength } from "../../src/steering/rules/strength.ts";
 import { createFolder, desiredState } from "../support/control.ts";
 import { rounds } from "../support/long.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
+import { listPolicyDestinations } from "../support/steering/destinations.ts";
 import { createSections, drawPolicy, POPS, range } from "../support/steering/many-policies.ts";
 import { askOctets, createWorldKernel, hex } from "../support/world.ts";
 import { UP } from "../unit/steering/rules/world.ts";

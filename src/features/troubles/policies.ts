@@ -72,8 +72,7 @@ function createDetourFinder(planned: PlannedWith): ((plans: RegionPlans) => Deto
     isPossible ? createRegionFinder(test) : null;
   const drained = findIf(
     strengths.some(({ serves }) => serves[ways.draining]),
-    ({ entries }) =>
-      entries.some(({ group, families }) => families & strengths[group]!.serves[ways.draining]!),
+    (plan) => listDrainedEntries(plan, planned).length > 0,
   );
   const passing = findIf(
     strengths.some(({ thin }) => thin),

@@ -42,18 +42,6 @@ export interface RegionGroups {
 }
 
 /**
- * Lists the destinations of a policy in force, that with the most regions first. Null if there is
- * no such policy.
- */
-export function listPolicyDestinations(
-  core: SteeringCore,
-  policy: string,
-): readonly Destination[] | null {
-  const grouped = groupRegionsByDestination(core, policy);
-  return grouped && addDestinationTraffic(grouped, null);
-}
-
-/**
  * Turns grouped regions into destinations, with the busiest regions first. `rates` are queries per
  * second by region.
  */

@@ -156,18 +156,13 @@ export function buildPolicyStructure(
   return { policy, regions, lines, lineOf, nearest, groups: table.groups };
 }
 
-/** Adds the groups of a policy's pools to the table, in the order in which its lines name them. */
+/** Adds the groups of a policy's pools to the table. */
 export function addPolicyGroups(policy: Policy, table: GroupTable): void {
   const slowStartMs = slowStartOf(policy);
-  for (const pools of listTriedPools(policy))
+  for (const { pools } of policy.match)
     for (const standby of [false, true])
       for (const pool of pools) getOrCreateSection(table, pool, standby, slowStartMs);
 }
-
-const listTriedPools = remembered(({ match, fence }: Policy) => {
-  const [first = [], ...later] = match.map(({ pools }) => pools);
-  return [first, fence ? [] : listSharedPools(match), ...later];
-});
 
 /**
  * Whether each plan follows from the policy's options and one line alone, and not from its id or

@@ -6,10 +6,10 @@ import { createImpactJob } from "../../../../src/reconciler/impact/job.ts";
 import { predictImpact } from "../../../../src/reconciler/impact/predict.ts";
 import { formatImpact } from "../../../../src/reconciler/impact/text.ts";
 import type { Impact } from "../../../../src/state/documents/documents.ts";
-import { listPolicyDestinations } from "../../../../src/steering/planning/destinations.ts";
 import { decideForced } from "../../../../src/steering/planning/forced-order.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
 import { countryMmdb } from "../../../support/daemon.ts";
+import { listPolicyDestinations } from "../../../support/steering/destinations.ts";
 
 const CONFIG = `
 pops:

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import type { ControlCore } from "../../../../src/reconciler/core/state.ts";
-import { listPolicyDestinations } from "../../../../src/steering/planning/destinations.ts";
 import { decideForced, type ForcedAction } from "../../../../src/steering/planning/forced-order.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
+import { listPolicyDestinations } from "../../../support/steering/destinations.ts";
 
 /** The two POPs, and clients in the United States and in Europe. */
 function created(t: TestContext, text = CONFIG): ControlCore {

@@ -9,11 +9,11 @@ import type { ControlEffect } from "../../../../src/reconciler/core/effect.ts";
 import { findTargetList } from "../../../../src/steering/health/agree.ts";
 import { listRegionalOutages } from "../../../../src/steering/health/endpoint-status.ts";
 import type { ForcedState } from "../../../../src/steering/health/verdict.ts";
-import { listPolicyDestinations } from "../../../../src/steering/planning/destinations.ts";
 import { listPlaceWarnings } from "../../../../src/steering/planning/places.ts";
 import { previewForced } from "../../../../src/steering/planning/preview.ts";
 import { listPlans } from "../../../../src/steering/rules/plan-vectors.ts";
 import { createPlanner } from "../../../../src/steering/rules/planner.ts";
+import { listPolicyDestinations } from "../../../support/steering/destinations.ts";
 import "../../../support/seeded.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
