@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { until, zoneText } from "../../support/daemon.ts";
+import { runAzimuth, type TestProcess, until, zoneText } from "../../support/daemon.ts";
 import { skipUnlessLong } from "../../support/long.ts";
 import { lacksCgroups } from "../../support/memory/cgroup.ts";
 import { type LimitedServer, startLimitedServer } from "../../support/memory/limited-server.ts";
@@ -17,13 +17,24 @@ function slowZone(serial: number): string {
   return zoneText(serial, ...lines);
 }
 
-/** Kills the server while its record has this work, which nothing else could tell so quickly. */
-async function killDuring(server: LimitedServer, kind: string, subject: string): Promise<void> {
+/** Kills two servers while their record has this work, which nothing else could tell so quickly. */
+async function killTwiceDuring(server: LimitedServer, kind: string, subject: string) {
+  const { site, cgroup } = server;
   // A slot begins with its state, and 2 means that it runs.
   const running = new RegExp(`\\x02\\0\\0\\0.{22}{"kind":"${kind}","subject":"${subject}"`, "s");
-  await until(`${kind} ${subject} runs`, () =>
-    running.test(readFileSync(server.site.path("state/work.record"), "latin1")),
-  );
+  const killDuring = async ({ child, ended }: TestProcess, ...patterns: RegExp[]) => {
+    await until(`${kind} ${subject} runs`, () => {
+      const record = readFileSync(site.path("state/work.record"), "latin1");
+      return patterns.every((pattern) => pattern.test(record));
+    });
+    child.kill("SIGKILL");
+    await ended;
+  };
+  await killDuring(server.process, running);
+
+  // The work may end before a server answers, so nothing is asked of the second. It has counted one end.
+  const second = runAzimuth(site, ["serve", site.configFile], site.folder, "ignore", cgroup.under);
+  await killDuring(second, running, new RegExp(`"subject":"${subject}"[^}]*"ends":1`));
   await server.restart("SIGKILL");
 }
 
@@ -40,7 +51,7 @@ test("a server detects an unclean shutdown, and sets aside the work that caused 
     site.write(`${apex}zone`, slowZone(1));
     sections.zones[apex] = { file: `${apex}zone` };
     server.reload().catch(() => {});
-    for (const _ of ["first", "second"]) await killDuring(server, "the build of", apex);
+    await killTwiceDuring(server, "the build of", apex);
   };
 
   await t.test("a kill counts as an unclean shutdown, and a stop does not", async () => {
@@ -107,8 +118,7 @@ test("a server detects an unclean shutdown, and sets aside the work that caused 
       const settings = { primaries: [`127.0.0.1:${primary.port}`] };
       const created = await server.api("POST", "/zones", { zone: "secondary.example", settings });
       assert.equal(created.status, 201, created.text);
-      for (const _ of ["first", "second"])
-        await killDuring(server, "the transfer of", "secondary.example.");
+      await killTwiceDuring(server, "the transfer of", "secondary.example.");
 
       primary.manner = () => "answers";
       await until("the transfer is refused", async () =>
