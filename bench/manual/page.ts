@@ -84,6 +84,7 @@ function blocksOf(results: Results): Readonly<Record<string, string>> {
     store: ownTables(results, "store"),
     memory: ownTables(results, "memory"),
     "large-cdn": ownTables(results, "large-cdn"),
+    operations: ownTables(results, "operations"),
     threads: ownTables(results, "threads"),
     failover: failoverTable(results),
     load: loadTable(results),
