@@ -10,6 +10,7 @@ import {
   createZoneVersion,
   PIECE_SIZE,
   readSavedPiece,
+  readSavedStamp,
   readSavedVersion,
 } from "../../../../src/state/store/saved-zones.ts";
 import { closeSavedZones } from "../../../../src/state/store/saved-zones-file.ts";
@@ -77,7 +78,7 @@ test("K3, own-version: differences are appended only to an unchanged zone, up to
   const difference = new Uint8Array(12_000);
   first.save(a, timers(1), versionOf(APPENDABLE_SIZE_MIN));
   first.flush();
-  assert.ok(first.append(a.file, 2, difference));
+  assert.equal(first.append(a.file, 2, difference), readSavedStamp(a.file));
 
   const second = create(t, folder).kept;
   assert.deepEqual(second.read(a.file), timers(2));
