@@ -17,6 +17,7 @@ import {
   type YAMLMap,
 } from "yaml";
 import { canonicalText, isMapping, type Written } from "../../steering/resource/written.ts";
+import { hideRows } from "./hidden-rows.ts";
 import { parseYaml } from "./yaml.ts";
 
 const STYLE = { lineWidth: 0, aliasDuplicateObjects: false } as const;
@@ -25,10 +26,13 @@ const STYLE = { lineWidth: 0, aliasDuplicateObjects: false } as const;
 export function editYaml(text: string, before: Written, after: Written): string {
   if (isSame(before, after)) return text;
 
-  const document = parseDocument(text, { merge: true });
-  if (isMap(document.contents) && document.errors.length === 0) {
+  const hidden = hideRows(text, listChangedKeys(before, after));
+  for (const source of new Set([hidden.text, text])) {
+    const document = parseDocument(source, { merge: true });
+    if (!isMap(document.contents) || document.errors.length > 0) continue;
+
     editMap({ document, aliases: collectAliases(document) }, document.contents, before, after);
-    const edited = document.toString(STYLE);
+    const edited = hidden.restore(document.toString(STYLE));
     if (isSame(parseYaml("", Buffer.from(edited)).value, after)) return edited;
   }
 
@@ -38,6 +42,14 @@ export function editYaml(text: string, before: Written, after: Written): string 
 
 const isSame = (a: unknown, b: unknown): boolean =>
   a === b || canonicalText(a) === canonicalText(b);
+
+/** The keys, at any depth, whose values differ. */
+function listChangedKeys(before: unknown, after: unknown): string[] {
+  if (!isMapping(before) || !isMapping(after)) return [];
+  return Object.keys({ ...before, ...after })
+    .filter((key) => !isSame(before[key], after[key]))
+    .flatMap((key) => [key, ...listChangedKeys(before[key], after[key])]);
+}
 
 interface Editing {
   readonly document: Document;

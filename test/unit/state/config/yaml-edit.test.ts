@@ -4,7 +4,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseYaml } from "../../../../src/state/config/yaml.ts";
 import { editYaml } from "../../../../src/state/config/yaml-edit.ts";
-import { mergePatch, type Written } from "../../../../src/steering/resource/written.ts";
+import {
+  canonicalText,
+  mergePatch,
+  type Written,
+} from "../../../../src/steering/resource/written.ts";
 
 const TEXT = `# Head
 b: &usual
@@ -38,4 +42,32 @@ test("keys added to an empty mapping get their own lines", () => {
   const after = { zones: { a: { file: "a" }, b: { file: "b" } } };
   const text = editYaml("zones: {}\n", { zones: {} }, after);
   assert.equal(text, "zones:\n  a:\n    file: a\n  b:\n    file: b\n");
+});
+
+const rows = (indent: string, from: number, to: number): string =>
+  Array.from({ length: to - from }, (_, i) => `${indent}e${from + i}: {v4: [a]} # row\n`).join("");
+
+function editText(text: string, patch: object): string {
+  const before = parseYaml("", Buffer.from(text)).value as Written;
+  const after = mergePatch(before, patch) as Written;
+  const edited = editYaml(text, before, after);
+  assert.equal(canonicalText(parseYaml("", Buffer.from(edited)).value), canonicalText(after));
+  return edited;
+}
+
+test("long runs of unchanged rows keep their spelling, and move with their mapping", () => {
+  const text = `pool:\n${rows("    ", 0, 40)}    # more\n${rows("    ", 40, 60)}`;
+  assert.equal(
+    editText(text, { pool: { e20: null, e39: { v4: ["b"] }, new: 1 } }),
+    `pool:\n${rows("  ", 0, 20)}${rows("  ", 21, 39)}  e39: { v4: [ b ] } # row\n  # more\n${rows("  ", 40, 60)}  new: 1\n`,
+  );
+});
+
+test("rows that cannot be hidden cost no comment", () => {
+  const aliased = `# Head\na: &all\n${rows("  ", 0, 20)}b: *all\n`;
+  assert.match(editText(aliased, { a: { new: 1 } }), /^# Head/);
+  const inText = `# Head\na: >\n${rows("  ", 0, 20)}b: 1\n`;
+  assert.match(editText(inText, { b: 2 }), /^# Head/);
+  const continued = `# Head\na:\n${rows("  ", 0, 20)}  b: one\n    two\nc: 1\n`;
+  assert.match(editText(continued, { c: 2 }), /^# Head/);
 });
