@@ -24,6 +24,7 @@ import { isMapping, mergePatch, type Written } from "../../steering/resource/wri
 import { runAddMachine, runPrune, runRemoveMachine } from "./machine-run.ts";
 import { type NameOptions, runSteer } from "./name-run.ts";
 import { type DoneVerb, linesText, resultText, titleOf } from "./result-text.ts";
+import { createValueSummarizer } from "./value-summary.ts";
 
 export type Action = "show" | "add" | "set" | "remove" | "reset";
 
@@ -207,17 +208,11 @@ export function runList(call: Call, query: QueryOf<"listResources">): Promise<Ou
   );
 }
 
-const VALUE_MAX = 80;
-
 function formatResourceList(resources: readonly ResourceDocument[], colour: boolean): string {
   if (resources.length === 0) return "There are no such resources.\n";
+  const summarize = createValueSummarizer();
   const rows = resources.map((resource) => {
-    const flow = { collectionStyle: "flow", lineWidth: 0 } as const;
-    const text =
-      resource.value === null
-        ? "deleted"
-        : stringify(resource.value, flow).replaceAll(/\s+/g, " ").trim();
-    const value = text.length > VALUE_MAX ? `${text.slice(0, VALUE_MAX - 1)}…` : text;
+    const value = resource.value === null ? "deleted" : summarize(resource.value);
     const valueCell =
       resource.problem === undefined ? cell(value) : cell(`not served: ${resource.problem}`, "bad");
     return [cell(titleOf(resource), "bold"), cell(resource.source), valueCell];

@@ -39,13 +39,9 @@ export function readResource(merged: Readable, { kind, parent, id }: ResourceKey
   const value = findValueInView(merged.view, key);
   const { note } = merged.rows.get(keyText(key)) ?? {};
   const { reason: problem } = merged.suspended.get(keyText(key)) ?? {};
-  const resource: Resource = {
-    ...key,
-    value,
-    source: determineSource(merged, key),
-    etag: computeResourceEtag(value),
-  };
-  return { ...resource, ...(note !== undefined && { note }), ...(problem && { problem }) };
+  const source = determineSource(merged, key);
+  const remarks = { ...(note !== undefined && { note }), ...(problem && { problem }) };
+  return { kind, parent, id, value, source, etag: computeResourceEtag(value), ...remarks };
 }
 
 export function differsFromFiles(merged: Readable, key: ResourceKey): boolean {

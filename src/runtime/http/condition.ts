@@ -8,7 +8,7 @@
  *   C1  Between the comparison and the end of a change, no other conditional request changes the
  *       same resource. Requests without a condition do not wait.
  */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { fieldReply, problemReply, type Reply } from "./problem.ts";
 import type { RouteRequest, RouteRow } from "./route.ts";
 import { createTurns } from "./turns.ts";
@@ -19,8 +19,7 @@ type TagOf = Exclude<RouteRow["tagOf"], "own" | undefined>;
 
 /** The ETag of a document that is small and changes as a whole. */
 export function digestTag(document: unknown): string {
-  const hash = createHash("sha256").update(JSON.stringify(document));
-  return `"${hash.digest("hex").slice(0, 16)}"`;
+  return `"${hash("sha256", JSON.stringify(document)).slice(0, 16)}"`;
 }
 
 /** Runs the handler of a route, after checking If-Match and If-None-Match. */
