@@ -40,9 +40,10 @@ export function buildEndpointMetrics(core: CoreView): readonly LongFamily[] {
     ),
     longFamily(
       "azimuth_endpoint_status",
-      rows().flatMap(({ labels, verdict }) =>
+      // The labels are named, because V8 is slow to add fields to a spread object.
+      rows().flatMap(({ labels: { endpoint, pool, pop }, verdict }) =>
         healthStatuses.map((status) => ({
-          labels: { ...labels, status },
+          labels: { endpoint, pool, pop, status },
           value: verdict.status === status ? 1 : 0,
         })),
       ),
@@ -65,9 +66,9 @@ export function buildEndpointMetrics(core: CoreView): readonly LongFamily[] {
     longFamily(
       "azimuth_endpoint_probe_rtt_seconds",
       rows().flatMap(({ labels }) => {
+        const secsOf = ({ rttMs }: Track) => (rttMs === null ? null : rttMs / 1000);
         // If an address has several probes, the slowest counts.
-        const ofAddress = samplePerAddress(core, labels, ({ rttMs }) => rttMs, Math.max);
-        return ofAddress.map((sample) => ({ ...sample, value: sample.value / 1000 }));
+        return samplePerAddress(core, labels, secsOf, Math.max);
       }),
     ),
     longFamily(
@@ -173,17 +174,13 @@ function buildLoadMetrics(
  */
 function samplePerAddress(
   core: CoreView,
-  labels: EndpointLabels,
+  { endpoint, pool, pop }: EndpointLabels,
   measure: (track: Track) => number | null,
   choose: (a: number, b: number) => number,
 ) {
   // The keys of the endpoint's probe targets: those for its IPv4 address, for its IPv6 address, and
   // for the endpoint as a whole. It has none if it was removed during the scrape.
-  const {
-    v4,
-    v6,
-    whole = [],
-  } = servingConfiguration(core).targets.endpoints.get(labels.endpoint) ?? {};
+  const { v4, v6, whole = [] } = servingConfiguration(core).targets.endpoints.get(endpoint) ?? {};
   const chosen = new Map<string, number>();
   for (const key of [...(v4 ?? []), ...(v6 ?? []), ...whole]) {
     // `probed` has each target by its key, and `tracks` its results.
@@ -193,5 +190,8 @@ function samplePerAddress(
     if (value !== null) chosen.set(address, choose(value, chosen.get(address) ?? value));
   }
 
-  return [...chosen].map(([address, value]) => ({ labels: { ...labels, address }, value }));
+  return [...chosen].map(([address, value]) => ({
+    labels: { endpoint, pool, pop, address },
+    value,
+  }));
 }

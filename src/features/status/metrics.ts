@@ -27,6 +27,7 @@ import {
   family,
   type LongFamily,
   longFamily,
+  type SampleOf,
   single,
 } from "../../runtime/telemetry/metrics.ts";
 import { processFamilies } from "../../runtime/telemetry/process.ts";
@@ -192,20 +193,21 @@ function buildRegionFamily(host: Host): LongFamily {
     if (regions.length !== countedRegions || isHidden(policy)) return [];
 
     const seriesCount = Math.min(parts.length, REGION_SERIES_MAX);
-    const series = Array.from({ length: seriesCount }, (_, i) => {
+    const series: SampleOf<"azimuth_steered_region_answers_total">[] = [];
+    for (let i = 0; i < seriesCount; i += 1) {
       // `runStart(i, n, k)` is where run `i` begins if `n` items are cut into `k` runs. The ends
       // are exclusive.
-      const [firstPart, endPart] = [i, i + 1].map((index) =>
-        runStart(index, parts.length, seriesCount),
-      );
-      const [firstRegion, endRegion] = [firstPart!, endPart!].map((part) =>
-        runStart(part, regions.length, parts.length),
-      );
-      const names = [regions[firstRegion!]!.name, regions[endRegion! - 1]!.name];
-      const region = [...new Set(names)].join(" to ");
-      const value = parts.subarray(firstPart, endPart).reduce((sum, count) => sum + count, 0);
-      return { labels: { ...policyLabels(policy), region }, value };
-    }).filter(({ value }) => value > 0);
+      const firstPart = runStart(i, parts.length, seriesCount);
+      const endPart = runStart(i + 1, parts.length, seriesCount);
+      let value = 0;
+      for (let part = firstPart; part < endPart; part += 1) value += parts[part]!;
+      if (value === 0) continue;
+
+      const first = regions[runStart(firstPart, regions.length, parts.length)]!.name;
+      const last = regions[runStart(endPart, regions.length, parts.length) - 1]!.name;
+      const region = first === last ? first : `${first} to ${last}`;
+      series.push({ labels: { ...policyLabels(policy), region }, value });
+    }
     // Two regions may have the same name.
     return dropRepeatedSamples(series);
   });

@@ -86,9 +86,7 @@ export function answersByPart(
   return new Map(
     Array.from(cells, ([policy, counts]) => {
       const sums = new Float64Array(counts.length / pops.length);
-      counts.forEach((count, i) => {
-        sums[Math.floor(i / pops.length)]! += count;
-      });
+      for (let i = 0; i < counts.length; i += 1) sums[Math.floor(i / pops.length)]! += counts[i]!;
       return [policy, sums];
     }),
   );

@@ -101,13 +101,22 @@ export interface WorkerBlock {
   readonly words: Float64Array;
 }
 
-/** Yields the lines of a page of metrics. */
+/** Characters of the lines that are yielded together. */
+const PIECE_SIZE = 4096;
+
+/** Yields a page of metrics in pieces of whole lines. */
 export function* generateExposition(families: readonly AnyFamily[]): Generator<string> {
+  const formatSeries = createSeriesFormatter();
   for (const { name, help, type, samples } of mergeFamilies(families)) {
     assert(METRIC_NAME.test(name), `metric name ${name}`);
-    yield `# HELP ${name} ${escapeHelp(help)}\n# TYPE ${name} ${type}\n`;
-    for (const sample of samples)
-      yield `${name}${formatSeries(sample)} ${formatValue(sample.value)}\n`;
+    let text = `# HELP ${name} ${escapeHelp(help)}\n# TYPE ${name} ${type}\n`;
+    for (const sample of samples) {
+      text += `${name}${formatSeries(sample)} ${formatValue(sample.value)}\n`;
+      if (text.length < PIECE_SIZE) continue;
+      yield text;
+      text = "";
+    }
+    yield text;
   }
 }
 
@@ -170,6 +179,7 @@ const BOUNDS_SECS = [...DURATION_BOUNDS_MICROS.map((micros) => String(micros / 1
 
 const METRIC_NAME = /^[a-zA-Z_:][a-zA-Z0-9_:]*$/;
 const LABEL_NAME = /^[a-zA-Z_][a-zA-Z0-9_]*$/;
+const ESCAPED = /[\\\n"]/;
 
 /** Counter rows in the order of their words, with the labels as a record. */
 const COUNTER_ROWS = Object.values(counters).map((row) => ({
@@ -205,17 +215,32 @@ export function* mergeFamilies(families: readonly AnyFamily[]): Generator<AnyFam
 /** Keeps the first sample of each series. */
 export function dropRepeatedSamples<T extends Sample>(samples: readonly T[]): readonly T[] {
   const seen = new Set<string>();
+  const formatSeries = createSeriesFormatter();
   return samples.filter((sample) => seen.size < seen.add(formatSeries(sample)).size);
 }
 
-const formatSeries = ({ suffix, labels }: Sample): string => (suffix ?? "") + formatLabels(labels);
-
-function formatLabels(labels: Labels): string {
-  const parts = Object.entries(labels).map(([name, value]) => {
-    assert(LABEL_NAME.test(name), `label name ${name}`);
-    return `${name}="${escapeLabel(String(value))}"`;
-  });
-  return parts.length === 0 ? "" : `{${parts.join(",")}}`;
+/**
+ * Returns a function that writes the suffix and the labels of a sample. Neighbouring samples
+ * mostly differ in one label, so it keeps the text of the others.
+ */
+function createSeriesFormatter(): (sample: Sample) => string {
+  const last: { name: string; value: string | number; text: string }[] = [];
+  return ({ suffix = "", labels }) => {
+    let text = "";
+    let i = 0;
+    for (const name in labels) {
+      const value = labels[name]!;
+      let label = last[i];
+      if (label?.name !== name) assert(LABEL_NAME.test(name), `label name ${name}`);
+      if (label?.name !== name || label.value !== value) {
+        label = { name, value, text: `${i === 0 ? "{" : ","}${name}="${escapeLabel(`${value}`)}"` };
+        last[i] = label;
+      }
+      text += label.text;
+      i += 1;
+    }
+    return i === 0 ? suffix : `${suffix}${text}}`;
+  };
 }
 
 /** The format spells infinity `+Inf`; everything else is as JavaScript writes it. */
@@ -231,5 +256,5 @@ function escapeHelp(text: string): string {
 
 /** A label value is quoted, so the quote is escaped too; a help text is not. */
 function escapeLabel(text: string): string {
-  return escapeHelp(text).replaceAll('"', '\\"');
+  return ESCAPED.test(text) ? escapeHelp(text).replaceAll('"', '\\"') : text;
 }

@@ -17,6 +17,8 @@ import {
   counterFamilies,
   durationSamples,
   type Family,
+  generateExposition,
+  type LongFamily,
   single,
 } from "../../../../src/runtime/telemetry/metrics.ts";
 import { counter, exposition, gauge } from "../../../support/families.ts";
@@ -153,4 +155,18 @@ test("promtool accepts the name of every metric in the source", {
   const input = exposition(families);
   const { status, stdout, stderr } = spawnSync("promtool", ["check", "metrics"], { input });
   assert.equal(status, 0, `${stdout}${stderr}`);
+});
+
+test("a long family comes in few pieces, and no sample has a label of its neighbour", () => {
+  const forms = [{ a: "1", b: "2" }, { b: "1", a: "2" }, { b: "1" }, {}];
+  const texts = ['{a="1",b="2"}', '{b="1",a="2"}', '{b="1"}', ""];
+  const samples = Array.from({ length: 1000 }, (_, i) => ({ labels: forms[i % 4]!, value: i }));
+  const long = { name: "m", help: "M.", type: "gauge", samples: samples.values(), holds: 0 };
+  const pieces = [...generateExposition([long as LongFamily])];
+
+  assert.ok(pieces.length < 10);
+  assert.deepEqual(
+    pieces.join("").split("\n").slice(2, -1),
+    samples.map((_, i) => `m${texts[i % 4]} ${i}`),
+  );
 });
