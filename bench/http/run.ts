@@ -22,8 +22,8 @@ import {
 import { k6Target, startBare, startTarget, type Target, type Transport, urlsOf } from "./target.ts";
 
 const CONNECTIONS = 64;
-/** More than the server caches. */
-const URLS = 30_000;
+/** Each connection of h2load asks them from the first on, so a cache in the server would flatter it. */
+const URLS = 1000;
 /** What h2load asks for, by way; it cannot send another message of gRPC with each request. */
 const TRANSPORTS: Readonly<Record<Way, readonly Transport[]>> = {
   rest: ["rest", "tls"],

@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Chooses the endpoints of a client for programs that do not use DNS, with a cache. */
+/** Chooses the endpoints of a client for programs that do not use DNS. */
 
 import { defineService, type Service } from "../../reconciler/service-host/service.ts";
 import { maySendPrivateSubnet } from "../../serving/answer/access.ts";
 import { setClient } from "../../serving/answer/locate.ts";
 import { isPrivateAddress } from "../../serving/answer/private-address.ts";
 import type { Client } from "../../serving/answer/scratch.ts";
-import { currentEpoch, currentRoot } from "../../serving/table/publish.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
 import type { SelectDocument } from "../../state/documents/documents.ts";
 import { parseAddress } from "../../steering/geo/prefix.ts";
-import { rememberSelections } from "./selections.ts";
 
 export interface SelectService extends Service {
   /**
@@ -25,14 +24,9 @@ export interface SelectService extends Service {
 /** The interface behind a link-local address, as in `fe80::1%eth0`. */
 const ZONE_ID = /%.*/;
 
-export const service = defineService("redirect", ({ memory, loop, explainer }): SelectService => {
-  const select = rememberSelections({
-    select: (name, client, type): SelectDocument | null =>
-      currentRoot(memory.control) === 0 ? null : explainer().select(name, client, type),
-    // Both counters only grow, so their sum changes whenever either does.
-    version: () => currentEpoch(memory.control) + loop.last.wordsWritten,
-    now: () => performance.now(),
-  });
+export const service = defineService("redirect", ({ memory, explainer }): SelectService => {
+  const select = (name: string, client: string, type: string): SelectDocument | null =>
+    currentRoot(memory.control) === 0 ? null : explainer().select(name, client, type);
 
   const { buffer, byteOffset, byteLength } = memory.settings;
   const settings = new Uint8Array(buffer, byteOffset, byteLength);
