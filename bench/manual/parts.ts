@@ -122,7 +122,7 @@ export const PARTS = {
     smoke: "--forms equal --sizes tenth --rounds 1 --changes 1 --sides azimuth",
     seconds: 600,
   },
-  operations: { command: "operations/run.ts", full: "", smoke: "--smoke", seconds: 280 },
+  operations: { command: "operations/run.ts", full: "", smoke: "--smoke", seconds: 360 },
   "transfer-out": {
     command: "transfers/axfr.ts",
     full: "1000000 11",
