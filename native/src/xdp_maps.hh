@@ -40,7 +40,7 @@ enum class MapNumber : uint32_t {
 // at the last offset is still inside. table_octets_max is the most that the verifier accepts
 // (BPF_MAX_VAR_OFF).
 constexpr uint32_t table_octets_max = 512u << 20;
-constexpr uint32_t plans_octets = 32u << 20;
+constexpr uint32_t plans_octets_max = 256u << 20;
 constexpr uint32_t cursors_octets = 2u << 20;
 constexpr uint32_t tallies_octets = tallies_max * 8;
 // The buckets of large answers follow.

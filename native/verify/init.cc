@@ -25,18 +25,20 @@ int main() {
   const auto make_map = [](uint32_t octets) {
     return create_map({"azimuth_verify", MapType::array, 4, octets + xdp::page_size, 1, true});
   };
-  constexpr uint32_t table_octets = 16u << 20;
+  constexpr uint32_t octets = 16u << 20;
   const XdpMemory memory = {
-      .table = make_map(table_octets),
-      .plans = make_map(xdp::plans_octets),
+      .table = make_map(octets),
+      .plans = make_map(octets),
       .control = make_map(xdp::page_size),
       .settings = make_map(xdp::page_size),
       .limits = make_map(xdp::limits_octets + large_buckets * 4),
       .overload = make_map(xdp::overload_octets),
+      .table_octets = octets,
+      .plans_octets = octets,
   };
 
   XdpProgram program;
-  std::string refusal = program.load(memory, table_octets, xdp::answer_size_max, 0);
+  std::string refusal = program.load(memory, xdp::answer_size_max, 0);
   const int error = refusal.empty() ? try_link(program) : 0;
   if (error != 0) refusal = std::string("it cannot be attached: ") + std::strerror(error);
   std::printf("%s\n%s\n", program.log().c_str(), refusal.empty() ? "accepted" : refusal.c_str());

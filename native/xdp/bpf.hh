@@ -80,7 +80,7 @@ AZIMUTH_INLINE uint8_t* value_of() {
 }
 
 // The address of offset `at` in a map, masked to its size (V1). `octets` is a power of two. For the
-// table, the loader patches in the real size.
+// table and the plans, the loader patches in the real size.
 template <MapNumber map, uint32_t octets>
 AZIMUTH_INLINE uint8_t* octets_at(uint64_t at) {
   asm volatile("%0 &= %1" : "+r"(at) : "i"(octets - 1));
@@ -114,7 +114,8 @@ AZIMUTH_INLINE void fetch_word(uint32_t list, uint32_t index) {
 // and only once.
 using PlanWords = const volatile uint32_t*;
 AZIMUTH_INLINE PlanWords plan_words(uint32_t at) {
-  return reinterpret_cast<PlanWords>(octets_at<MapNumber::plans, plans_octets>(uint64_t{at} * 4));
+  return reinterpret_cast<PlanWords>(
+      octets_at<MapNumber::plans, plans_octets_max>(uint64_t{at} * 4));
 }
 
 AZIMUTH_INLINE uint32_t plan_word(uint32_t at) { return *plan_words(at); }

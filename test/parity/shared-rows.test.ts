@@ -14,11 +14,12 @@ import { askOctets, createWorld } from "../support/world.ts";
 const { addon, reason } = nativeForTests();
 const QUERIES = [0, 7, 7, 269].map((i) => composeQuery({ name: `n${i}.t.`, type: "A" }));
 
-function askScript(memory?) {
+function askScript(memory?, takenRows = 0) {
   const ids = range(270).map((i) => `n${i}`);
   const networks = range(250).map((i) => ({ name: `r${i}`, prefixes: [`10.${i}.0.0/16`] }));
   const world = createWorld({
     memory,
+    takenRows,
     planRows: 32_768,
     zones: { "t.": "@ 300 SOA ns1 h 1 7200 1800 259200 120\n@ NS ns1\nns1 A 192.0.2.53\n" },
     pops: [{ id: "ams" }, { id: "fra" }],
@@ -53,4 +54,10 @@ test("C++ and XDP count shared rows in the same words", { skip: xdpReason(addon,
     xdp.counters.slice(POLICY_TALLIES_AT),
     counters.slice(POLICY_TALLIES_AT, xdp.counters.length),
   );
+});
+
+test("XDP follows plans beyond its default memory", { skip: xdpReason(addon, reason) }, (t) => {
+  const xdp = openXdpWorld(addon, (memory) => askScript(memory, 500_000), 48);
+  t.after(xdp.close);
+  for (const query of QUERIES) assert.ok(askXdp(xdp, Uint8Array.of(10, 99, 0, 1), query, 1));
 });

@@ -40,7 +40,7 @@ import { buildMap } from "../../src/serving/table/build/build-map.ts";
 import { buildSteering } from "../../src/serving/table/build/build-steering.ts";
 import { type BuiltZone, buildZone } from "../../src/serving/table/build/build-zone.ts";
 import { FORWARD_MEMORY_SIZE } from "../../src/serving/table/cache-entries.ts";
-import { PLAN_ROW_SIZE } from "../../src/serving/table/plans.ts";
+import { allocateRows, PLAN_ROW_SIZE } from "../../src/serving/table/plans.ts";
 import { CONTROL_MEMORY_SIZE, currentRoot, initControl } from "../../src/serving/table/publish.ts";
 import { type TableViews, tableViews } from "../../src/serving/table/reader.ts";
 import { foldMap } from "../../src/steering/geo/build.ts";
@@ -91,6 +91,8 @@ export interface WorldInput extends Steering {
   readonly geo?: WalkedDatabase;
   readonly tableMiB?: number;
   readonly planRows?: number;
+  /** So many rows at the start of plan memory are taken already. */
+  readonly takenRows?: number;
   readonly udpSizeMax?: number;
   /** Memories that somebody else sees, too. */
   readonly memory?: Memory;
@@ -305,6 +307,7 @@ export function createWorld(input: WorldInput): World {
   const parts = complete(input);
   const memory = input.memory ?? createWorldMemory(input.tableMiB ?? 16, input.planRows ?? 4096);
   const publisher = createPublisher(memory);
+  if (input.takenRows) allocateRows(publisher.plans, input.takenRows, input.takenRows);
   const folded = new Map<string, FoldedMap>();
   const maps = parts.maps.map((map) => {
     const resolvers = readResolvers(input.resolvers ?? "");

@@ -72,11 +72,11 @@ function loadProgram(): XdpProgram | string {
   if (isRealTime(version(), realTimeFlag))
     return "real-time kernels (PREEMPT_RT) are not supported";
 
-  const { maps = null, table } = data.memory;
+  const { maps = null } = data.memory;
   const native = loadNative();
   if (native.addon === null) return native.reason;
   if (maps === null) return "the table was not allocated for XDP";
-  return loadXdp(native.addon, maps, table.byteLength, data.udpSizeMax, data.reader);
+  return loadXdp(native.addon, maps, data.memory, data.udpSizeMax, data.reader);
 }
 
 /**

@@ -70,9 +70,9 @@ Napi::Function XdpHandle::define(Napi::Env env) {
 
 Napi::Value XdpHandle::Load(const Napi::CallbackInfo& info) {
   const XdpMemory memory = {descriptor(info[0]), descriptor(info[1]), descriptor(info[2]),
-                            descriptor(info[3]), descriptor(info[4]), descriptor(info[5])};
-  const std::string refusal =
-      program_.load(memory, number(info[6]), number(info[7]), number(info[8]));
+                            descriptor(info[3]), descriptor(info[4]), descriptor(info[5]),
+                            number(info[6]),     number(info[7])};
+  const std::string refusal = program_.load(memory, number(info[8]), number(info[9]));
   return Napi::String::New(info.Env(), refusal);
 }
 

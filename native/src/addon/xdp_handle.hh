@@ -27,8 +27,8 @@ class XdpHandle : public Napi::ObjectWrap<XdpHandle> {
   explicit XdpHandle(const Napi::CallbackInfo& info) : Napi::ObjectWrap<XdpHandle>(info) {}
 
  private:
-  // load(table, plans, control, settings, limits, overload, tableOctets, answerSizeMax, worker): an
-  // error message, or "" on success.
+  // load(table, plans, control, settings, limits, overload, tableOctets, plansOctets, answerSizeMax,
+  // worker): an error message, or "" on success.
   Napi::Value Load(const Napi::CallbackInfo& info);
   // log(): the end of the BPF verifier's log.
   Napi::Value Log(const Napi::CallbackInfo& info);

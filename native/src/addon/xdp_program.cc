@@ -58,17 +58,20 @@ void unmap(std::span<T> memory) noexcept {
   if (!memory.empty()) munmap(memory.data(), memory.size_bytes());
 }
 
-// Returns the program with its table mask patched. It is compiled to mask offsets for the largest
-// table; each such `and` gets the mask of the actual table (V1 of xdp/bpf.hh).
-std::vector<uint64_t> fit_program_to_table(uint32_t table_octets) {
+// Returns the program with its masks patched. It is compiled to mask offsets for the largest table
+// and plans; each such `and` gets the mask of the actual size (V1 of xdp/bpf.hh).
+std::vector<uint64_t> fit_program(const XdpMemory& memory) {
   // A BPF instruction has its opcode in the low 8 bits, and its constant in the upper 32.
   constexpr uint64_t and_with_constant = 0x57;
   std::vector<uint64_t> program(std::begin(xdp::program_instructions),
                                 std::end(xdp::program_instructions));
   for (size_t i = 0; i < program.size(); i += 1) {
     const uint64_t code = program[i] & 0xff;
-    if (code == and_with_constant && program[i] >> 32 == xdp::table_octets_max - 1) {
-      program[i] = (program[i] & 0xffffffff) | uint64_t{table_octets - 1} << 32;
+    const uint64_t octets = code == and_with_constant ? (program[i] >> 32) + 1 : 0;
+    if (octets == xdp::table_octets_max || octets == xdp::plans_octets_max) {
+      const uint32_t size =
+          octets == xdp::table_octets_max ? memory.table_octets : memory.plans_octets;
+      program[i] = (program[i] & 0xffffffff) | uint64_t{std::bit_ceil(size) - 1} << 32;
     }
     // A load of a 64-bit constant takes two words, and the second is no instruction.
     if (code == 0x18) i += 1;
@@ -151,8 +154,7 @@ std::string XdpProgram::make_maps(uint32_t answer_size_max) {
   return {};
 }
 
-std::string XdpProgram::load(const XdpMemory& memory, uint32_t table_octets,
-                             uint32_t answer_size_max, uint32_t worker) {
+std::string XdpProgram::load(const XdpMemory& memory, uint32_t answer_size_max, uint32_t worker) {
   if (xdp::program_fingerprint != layout_fingerprint) return "it was compiled for another layout";
   if (!can_wait_for_runs()) return "membarrier is not available; boot Linux without nohz_full";
 
@@ -170,7 +172,7 @@ std::string XdpProgram::load(const XdpMemory& memory, uint32_t table_octets,
   maps[static_cast<size_t>(MapNumber::limits)] = memory.limits;
   maps[static_cast<size_t>(MapNumber::overload)] = memory.overload;
 
-  const std::vector<uint64_t> instructions = fit_program_to_table(table_octets);
+  const std::vector<uint64_t> instructions = fit_program(memory);
   const auto* types = reinterpret_cast<const uint8_t*>(xdp::program_types);
   const ProgramParts parts = {
       .instructions = instructions,

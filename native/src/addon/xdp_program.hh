@@ -31,6 +31,8 @@ struct XdpMemory {
   int settings;
   int limits;
   int overload;
+  uint32_t table_octets;
+  uint32_t plans_octets;
 };
 
 // Replaces the pages of `memory` with those of a new BPF map, so that the program shares them.
@@ -46,9 +48,8 @@ class XdpProgram {
   ~XdpProgram();
 
   // Creates the remaining maps and loads the program, which takes the verifier some seconds.
-  // Returns an error message, or "" on success. `table_octets` is a power of two.
-  std::string load(const XdpMemory& memory, uint32_t table_octets, uint32_t answer_size_max,
-                   uint32_t worker);
+  // Returns an error message, or "" on success.
+  std::string load(const XdpMemory& memory, uint32_t answer_size_max, uint32_t worker);
 
   // The end of the verifier's log, with the number of instructions that it visited.
   const std::string& log() const noexcept { return log_; }

@@ -23,6 +23,7 @@ import { getSystemErrorName } from "node:util";
 import { SETTINGS_SIZE } from "../../base/layout/gen/settings.ts";
 import { LIMIT_MEMORY_WORDS } from "../../serving/answer/limit.ts";
 import { CONTROL_MEMORY_SIZE } from "../../serving/table/publish.ts";
+import { XDP_PLAN_MIB } from "../../state/config/node/section.ts";
 import type { SharedMemory } from "./memory.ts";
 import { type MemoryMaps } from "./memory.ts";
 import type { NativeAddon } from "./native-addon.ts";
@@ -47,8 +48,6 @@ const { Memory: PagedMemory } = (
 const MIB = 1024 * 1024;
 /** Size of a WebAssembly page in octets. */
 const WASM_PAGE_SIZE = 65_536;
-/** Size of plan memory: 419,430 rows. It must match native/src/xdp_maps.hh. */
-const PLANS_MIB = 32;
 
 type BpfMemory = Pick<SharedMemory, keyof MemoryMaps | "maps">;
 
@@ -56,10 +55,14 @@ type BpfMemory = Pick<SharedMemory, keyof MemoryMaps | "maps">;
  * Creates the memories that the BPF program shares, to be passed to `createMemory`. Returns a
  * message on failure.
  */
-export function createBpfMemory(addon: NativeAddon, tableMiB: number): BpfMemory | string {
+export function createBpfMemory(
+  addon: NativeAddon,
+  tableMiB: number,
+  planMiB: number = XDP_PLAN_MIB.default,
+): BpfMemory | string {
   const sizes = {
     table: tableMiB * MIB,
-    plans: PLANS_MIB * MIB,
+    plans: planMiB * MIB,
     control: CONTROL_MEMORY_SIZE,
     settings: SETTINGS_SIZE,
     limits: LIMIT_MEMORY_WORDS * 4,

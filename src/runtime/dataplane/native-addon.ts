@@ -150,6 +150,7 @@ export interface NativeXdpHandle {
     limits: number,
     overload: number,
     tableOctets: number,
+    plansOctets: number,
     answerSizeMax: number,
     worker: number,
   ): string;

@@ -362,5 +362,9 @@ function takeRows(allocator: Allocator, count: number, filled = 0): number | nul
 }
 
 function createPlansFullFault(subject: string): Fault {
-  return fault("TABLE_FULL", { file: "", line: 0, column: 0 }, `there is no room for ${subject}`);
+  return fault(
+    "TABLE_FULL",
+    { file: "", line: 0, column: 0 },
+    `there is no room for ${subject} (with XDP, see node.limits.xdpPlanMiB)`,
+  );
 }

@@ -40,7 +40,7 @@ import { dnsListenField, listenField, reachableField } from "./node/schema-liste
 import { overloadFields } from "./node/schema-overload.ts";
 import { nodeSigningFields } from "./node/schema-signing.ts";
 import { dnstapFields, otlpFields, webhooksField } from "./node/schema-telemetry.ts";
-import { STATE_DEFAULT, TABLE_MIB } from "./node/section.ts";
+import { STATE_DEFAULT, TABLE_MIB, XDP_PLAN_MIB } from "./node/section.ts";
 
 const apiField = z
   .string()
@@ -70,6 +70,12 @@ const limitFields = deferStrictObject(() => ({
     unit: "MiB",
     doc: "Size limit of the table with all zones, maps and policies. Memory is used only as the table grows; with `xdp` all of it is allocated at the start, and the limit is 256 by default and 512 at most. A zone that cannot fit is refused.",
   }).default(TABLE_MIB.default),
+  xdpPlanMiB: integer({
+    min: XDP_PLAN_MIB.default,
+    max: XDP_PLAN_MIB.max,
+    unit: "MiB",
+    doc: "With `xdp`: the memory for the plans of policies, which is allocated at the start. A large configuration needs 8 bytes for each policy and region, and about 15 MiB more.",
+  }).default(XDP_PLAN_MIB.default),
   tcpConnections: integer({
     min: 1,
     max: 1_000_000,

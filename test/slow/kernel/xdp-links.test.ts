@@ -64,7 +64,7 @@ function findLink(): XdpLink {
 function loadOtherProgram(): XdpProgram {
   const seen = seenMemory(addon!);
   assert.ok(typeof seen !== "string");
-  const program = loadXdp(addon!, seen.maps, 16 * 2 ** 20, 1232);
+  const program = loadXdp(addon!, seen.maps, seen.memory.shared, 1232);
   assert.ok(typeof program !== "string");
   return program;
 }

@@ -31,7 +31,7 @@ const FLOOD = { outstanding: 64, patienceMs: 50 } as const;
 const { addon } = loadNative();
 const seen = seenMemory(addon!);
 if (typeof seen === "string") throw new Error(seen);
-const program = loadXdp(addon!, seen.maps, 16 * 1024 * 1024, 1232);
+const program = loadXdp(addon!, seen.maps, seen.memory.shared, 1232);
 if (typeof program === "string") throw new Error(program);
 const index = Number(readFileSync(`/sys/class/net/${process.argv[2]}/ifindex`, "utf8"));
 const link = program.attach(index, "native");

@@ -38,7 +38,7 @@ if (typeof seen === "string") throw new Error(seen);
 const { memory, maps } = seen;
 const { publisher } = createWorld({ zones: { "example.org.": zoneText(0) }, memory });
 publisher.image = restoreImage(memory.table.u8, currentRoot(memory.control), { poison: true });
-const program = loadXdp(addon!, maps, memory.table.u8.length, 1232);
+const program = loadXdp(addon!, maps, memory.shared, 1232);
 if (typeof program === "string") throw new Error(program);
 const counters = new Float64Array(POLICY_TALLIES_AT);
 const reader = startXdpReader(program, memory.control, counters, READER, {

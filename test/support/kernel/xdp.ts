@@ -71,8 +71,11 @@ export interface XdpWorld {
 }
 
 /** Memories that a program sees, or why there are none here: rights, or the system. */
-export function seenMemory(addon: NativeAddon): { memory: Memory; maps: MemoryMaps } | string {
-  const seen = createBpfMemory(addon, TABLE_MIB);
+export function seenMemory(
+  addon: NativeAddon,
+  planMiB?: number,
+): { memory: Memory; maps: MemoryMaps } | string {
+  const seen = createBpfMemory(addon, TABLE_MIB, planMiB);
   if (typeof seen === "string") return seen;
   return { memory: createMemory(TABLE_MIB, seen), maps: seen.maps! };
 }
@@ -82,19 +85,23 @@ export function xdpReason(addon: NativeAddon | null, reason: string | false): st
   if (addon === null) return reason || "there is no addon";
   const seen = seenMemory(addon);
   if (typeof seen === "string") return seen;
-  const program = loadXdp(addon, seen.maps, TABLE_MIB * 1024 * 1024, ANSWER_SIZE_MAX);
+  const program = loadXdp(addon, seen.maps, seen.memory.shared, ANSWER_SIZE_MAX);
   closeMaps(seen.maps);
   // What the verifier refuses is a failure of the tests that follow.
   return typeof program === "string" && /not permitted/.test(program) ? program : false;
 }
 
 /** Loads the program over the memories that `build` fills. */
-export function openXdpWorld(addon: NativeAddon, build: (memory: Memory) => unknown): XdpWorld {
-  const seen = seenMemory(addon);
+export function openXdpWorld(
+  addon: NativeAddon,
+  build: (memory: Memory) => unknown,
+  planMiB?: number,
+): XdpWorld {
+  const seen = seenMemory(addon, planMiB);
   if (typeof seen === "string") throw new Error(seen);
   const { memory, maps } = seen;
   build(memory);
-  const program = loadXdp(addon, maps, TABLE_MIB * 1024 * 1024, ANSWER_SIZE_MAX);
+  const program = loadXdp(addon, maps, memory.shared, ANSWER_SIZE_MAX);
   if (typeof program === "string") throw new Error(program);
   const doors = new DoorMaps(program);
   const setNetwork: XdpWorld["setNetwork"] = (network, settings) =>

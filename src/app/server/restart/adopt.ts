@@ -25,7 +25,7 @@ import {
 const CLOSE_MS_MAX = 3000;
 const CLOSE_POLL_MS = 5;
 /** Memory for the other maps of XDP, and for a server that has just started. */
-const OTHER_MEMORY_MIB = 160;
+const OTHER_MEMORY_MIB = 128;
 
 /**
  * Returns the socket settings as text, for comparison. Options stay with a socket, and some cannot
@@ -98,8 +98,8 @@ export function selectSockets(
  * both, each new server would be killed at its start.
  */
 function hasMemoryForBoth({ limits }: NodeConfig): boolean {
-  const tableMiB = 2 ** Math.ceil(Math.log2(limits.tableMiB));
-  return measureRoom() > (tableMiB + OTHER_MEMORY_MIB) * 2 ** 20;
+  const sizes = [limits.tableMiB, limits.xdpPlanMiB].map((mib) => 2 ** Math.ceil(Math.log2(mib)));
+  return measureRoom() > (sizes[0]! + sizes[1]! + OTHER_MEMORY_MIB) * 2 ** 20;
 }
 
 /** If a socket stays open, the start reports that when it binds the address. */

@@ -53,7 +53,7 @@ export function prepareXdp(
     return { ...nothing, refusal };
   }
 
-  const seen = createBpfMemory(addon, limits.tableMiB);
+  const seen = createBpfMemory(addon, limits.tableMiB, limits.xdpPlanMiB);
   if (typeof seen === "string") return { ...nothing, refusal: seen };
   return { seen, refusal: null, waitForRuns: () => addon.waitForRuns() };
 }

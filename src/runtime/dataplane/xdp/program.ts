@@ -10,8 +10,8 @@ import { getSystemErrorName } from "node:util";
 import { assert } from "../../../base/common/assert.ts";
 import { POLICY_TALLIES_AT } from "../../../base/layout/gen/counters.ts";
 import { UDP_PLAIN_SIZE_MAX } from "../../../base/layout/limits.ts";
-import { XDP_TABLE_MIB } from "../../../state/config/node/section.ts";
-import type { MemoryMaps } from "../memory.ts";
+import { XDP_PLAN_MIB, XDP_TABLE_MIB } from "../../../state/config/node/section.ts";
+import type { MemoryMaps, SharedMemory } from "../memory.ts";
 import type { NativeAddon } from "../native-addon.ts";
 import type { XdpLink } from "../threads.ts";
 import { linkFromNative, linkToNative } from "./dispatcher.ts";
@@ -105,14 +105,13 @@ export function isRealTime(version: string, flag: string): boolean {
 export function loadXdp(
   addon: NativeAddon,
   maps: MemoryMaps,
-  tableOctets: number,
+  sizes: Pick<SharedMemory, "table" | "plans">,
   answerSizeMax: number,
   worker = 0,
 ): XdpProgram | string {
-  // The map's size is a power of two (native/src/addon/xdp_program.cc), so that one `and` bounds an
-  // offset.
-  const mapSize = 2 ** Math.ceil(Math.log2(tableOctets));
-  assert(mapSize <= XDP_TABLE_MIB.max * 1024 * 1024, "the system lets a program reach so far");
+  const [tableSize, plansSize] = [sizes.table.byteLength, sizes.plans.byteLength];
+  assert(tableSize <= XDP_TABLE_MIB.max * 2 ** 20, "the system lets a program reach so far");
+  assert(plansSize <= XDP_PLAN_MIB.max * 2 ** 20, "the program reaches all plans");
   assert(answerSizeMax >= UDP_PLAIN_SIZE_MAX, "512 octets may always be sent");
 
   const handle = new addon.Xdp();
@@ -125,7 +124,8 @@ export function loadXdp(
       settings,
       limits,
       overload,
-      mapSize,
+      tableSize,
+      plansSize,
       answerSizeMax,
       worker,
     ] as const),

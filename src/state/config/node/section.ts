@@ -15,6 +15,8 @@ export const TABLE_MIB = { min: 16, max: 2047, default: 1024 } as const;
  * larger offset.
  */
 export const XDP_TABLE_MIB = { max: 512, default: 256 } as const;
+/** The same for the plans. The maximum, that of native/src/xdp_maps.hh, holds POLICY_REGIONS_MAX twice. */
+export const XDP_PLAN_MIB = { max: 256, default: 32 } as const;
 
 export interface NodeSigning {
   /** Absolute path, or "". */

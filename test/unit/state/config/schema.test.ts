@@ -50,6 +50,7 @@ test("a node without options is a node with defaults", () => {
     log: { level: "info" },
     limits: {
       tableMiB: 1024,
+      xdpPlanMiB: 32,
       tcpConnections: 1000,
       tcpConnectionsPerClient: 50,
       tcpConnectionsPerPrefix: 200,
