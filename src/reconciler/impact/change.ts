@@ -5,6 +5,8 @@
  */
 
 import { isHidden } from "../../base/common/alias-id.ts";
+import { resolveProbeChoice } from "../../base/common/probe.ts";
+import { indexById } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import type { EndpointVerdict, ForcedState } from "../../steering/health/verdict.ts";
 import { applyPoolDelays, type Delays } from "../../steering/planning/delays.ts";
@@ -99,7 +101,8 @@ export function describeConfigChange(
   const judged = computeVerdicts(core, forced, servingConfiguration(core).delays, now);
 
   // An endpoint keeps its verdict only if it is still probed in the same way.
-  const [oldProbing, newProbing] = [collectProbeSettings(before!), collectProbeSettings(after!)];
+  const oldProbing = collectProbeSettings(before!.pools, states[0].probes);
+  const newProbing = collectProbeSettings(after!.pools, states[1].probes);
   const keptVerdicts = [...judged].filter(([id]) =>
     sameValue(oldProbing.get(id), newProbing.get(id)),
   );
@@ -122,13 +125,20 @@ export function describeConfigChange(
  * Returns, by endpoint id, the settings that decide what is probed. If they change, the present
  * verdict does not apply.
  */
-function collectProbeSettings({ pools }: DesiredState): ReadonlyMap<string, unknown> {
+function collectProbeSettings(
+  pools: DesiredState["pools"],
+  probes: DesiredState["probes"],
+): ReadonlyMap<string, unknown> {
+  const probesById = indexById(probes);
   return new Map(
-    pools.flatMap(({ id: pool, probes, endpoints }) =>
-      endpoints.map(({ id, v4, v6, target, probeAddress, probePort }) => [
-        `${pool}/${id}`,
-        [probes, v4, v6, target, probeAddress, probePort],
-      ]),
+    pools.flatMap((pool) =>
+      pool.endpoints.map((endpoint) => {
+        const { id, v4, v6, target, probeAddress, probePort, probe } = endpoint;
+        const { probes: ids, probesUpMin } = resolveProbeChoice(pool, endpoint);
+        const used = ids.map((probeId) => probesById.get(probeId));
+        const settings = [used, probesUpMin, probe, v4, v6, target, probeAddress, probePort];
+        return [`${pool.id}/${id}`, settings];
+      }),
     ),
   );
 }

@@ -6,6 +6,7 @@
  * each region, as estimated by load sharing, which balances POPs by their reported load.
  */
 
+import { resolveProbeChoice } from "../../base/common/probe.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import type { Impact } from "../../state/documents/documents.ts";
 import { roundRate } from "../../steering/planning/traffic.ts";
@@ -134,9 +135,12 @@ function listAssumptions(
   { versions: [old, next] }: ImpactJob,
   { isByFamily }: ClientTotals,
 ): readonly string[] {
-  const hasUnprobedEndpoints = next.state.pools.some(
-    ({ id, probes, endpoints }) =>
-      probes.length > 0 && endpoints.some((endpoint) => !next.judged.has(`${id}/${endpoint.id}`)),
+  const hasUnprobedEndpoints = next.state.pools.some((pool) =>
+    pool.endpoints.some(
+      (endpoint) =>
+        !next.judged.has(`${pool.id}/${endpoint.id}`) &&
+        resolveProbeChoice(pool, endpoint).probes.length > 0,
+    ),
   );
 
   const newPolicies = new Map(next.state.policies.map((policy) => [policy.id, policy]));

@@ -175,3 +175,24 @@ test("a policy that shares by weight has the load that its POPs report", (t) => 
     sides(created(t, { text, loads }).force("lhr").pops).includes("fra: 25 0.3 > 33.3 0.4"),
   );
 });
+
+test("an endpoint that is down keeps its verdict only while it is probed in the same way", (t) => {
+  const probes = "probes:\n  a: { kind: http, path: /wrong }\n  b: { kind: tcp, port: 80 }\n";
+  const text = probes + ONE_POLICY.replace("lhr1: {", "lhr1: { probes: [a],");
+  const { core, change } = created(t, { text });
+  const [{ key }] = core.targets.targets;
+  const now = 150_001;
+  const outcomes = [{ key, passed: false, reason: "status 404", at: now, rttMs: 1 }];
+  step(core, { kind: "probe-reported", now, outcomes });
+
+  const predict = (from: string, to: string) => change(text.replace(from, to));
+  const isBack = ({ pops }: Impact) => sides(pops).some((one) => /^lhr: 0 .* > 20 /.test(one));
+  assert.ok(!isBack(predict("port: 80", "port: 81")));
+  assert.ok(!isBack(predict("probes: [a],", "probes: [a], weight: 50,")));
+  assert.ok(isBack(predict("probes: [a]", "probes: []")));
+  assert.ok(isBack(predict("probes: [a]", "probes: [b]")));
+  assert.ok(isBack(predict("probes: [a]", "probes: [a], probe: { path: /right }")));
+  const mended = predict("/wrong", "/right");
+  assert.ok(isBack(mended));
+  assert.ok(mended.notes.includes("New and changed endpoints count as healthy."));
+});
