@@ -10,6 +10,7 @@
  * most plans. If more are needed, because POPs have failed or a pool is at few of them, more are
  * sorted, and finally all.
  */
+import { remembered } from "../../base/common/remembered.ts";
 import { findNearestKeys, indexPlaces, type PlaceIndex } from "../geo/geohash.ts";
 import type { Region } from "../geo/types.ts";
 import type { Pop } from "../resource/types.ts";
@@ -36,29 +37,36 @@ const GROWTH_FACTOR = 8;
 /** Distances are compared in millimetres, or as precisely as a sort key allows. */
 const MM_PER_KM = 1e6;
 
-const cacheByRegions = new WeakMap<readonly Region[], NearestPops>();
+/** The two last orders for these regions, since the review of a change asks for both versions in turn. */
+const cacheByRegions = new WeakMap<readonly Region[], readonly NearestPops[]>();
+
+const indexPops = remembered((pops: readonly Pop[]) =>
+  indexPlaces(
+    pops.map((pop) => {
+      const { latitude, longitude, costKm = 0 } = pop;
+      return { latitude, longitude, factor: biasFactorOf(pop), extraKm: costKm };
+    }),
+  ),
+);
 
 /**
  * Returns the cached order for these regions and POPs, or an empty one. `pops` must be sorted by
  * id, which breaks ties.
  */
 export function createNearestPops(regions: readonly Region[], pops: readonly Pop[]): NearestPops {
-  const cached = cacheByRegions.get(regions);
-  if (cached?.pops === pops) return cached;
-  if (cached !== undefined && samePlaces(cached.pops, pops)) {
-    cacheByRegions.set(regions, { ...cached, pops });
-    return cacheByRegions.get(regions)!;
-  }
+  const cached = cacheByRegions.get(regions) ?? [];
+  const same = cached.find((nearest) => nearest.pops === pops);
+  if (same !== undefined) return same;
 
-  const places = indexPlaces(
-    pops.map((pop) => {
-      const { latitude, longitude, costKm = 0 } = pop;
-      return { latitude, longitude, factor: biasFactorOf(pop), extraKm: costKm };
-    }),
-  );
-  const order = new Uint16Array(regions.length * pops.length);
-  const nearest = { pops, regions, places, order, sorted: new Uint32Array(regions.length) };
-  cacheByRegions.set(regions, nearest);
+  const alike = cached.find((nearest) => samePlaces(nearest.pops, pops));
+  const nearest = {
+    pops,
+    regions,
+    places: alike?.places ?? indexPops(pops),
+    order: alike?.order ?? new Uint16Array(regions.length * pops.length),
+    sorted: alike?.sorted ?? new Uint32Array(regions.length),
+  };
+  cacheByRegions.set(regions, [nearest, ...cached.slice(0, 1)]);
   return nearest;
 }
 

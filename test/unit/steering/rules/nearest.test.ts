@@ -61,3 +61,15 @@ test("only the requested number of POPs is sorted", () => {
   assert.equal(findNearestPop(nearest, 1, 399), 0);
   assert.deepEqual(known(), [0, 400]);
 });
+
+test("two versions of the POPs that are asked for in turn are each sorted once", () => {
+  const regions = [region("EU/DE", 51, 10)];
+  const versions = [50, 10].map((latitude) => [pop("fra", latitude, 8), pop("iad", 45, -20)]);
+  const first = versions.map((pops) => createNearestPops(regions, pops));
+  assert.deepEqual(
+    first.map((nearest) => order(nearest, 0)[0]),
+    ["fra", "iad"],
+  );
+  for (const [i, pops] of versions.entries())
+    assert.equal(createNearestPops(regions, pops), first[i]);
+});
