@@ -225,3 +225,39 @@ test("what-if asks the clients of a region once for each plan, and finds the sam
   // Other seeds give a hundred clients of a region other endpoints.
   for (const [i, part] of expected.entries()) assert.ok(Math.abs(part - found[i]) < 0.04);
 });
+
+test("what-if asks few clients of a policy with shares where none can move, and finds every move", (t) => {
+  const sections = createSections(3, REGIONS);
+  sections.policies = mapping("n", 3, () => ({ match: { default: [{ pool0: 3, pool1: 1 }] } }));
+  const before = start(t, sections);
+  sections.pools.pool0.endpoints.e2.weight = 90;
+  sections.policies.n1 = { ...sections.policies.n1, answers: 2 };
+  sections.policies.n2 = { match: { default: [{ pool0: 3, pool1: 2 }] } };
+  const after = start(t, sections);
+
+  let queries = 0;
+  const counted = { ...after, select: (...args) => ++queries && after.select(...args) };
+  const clients = range(2400).map((i) => ({
+    address: Uint8Array.of(10, i % REGIONS, i / REGIONS, 1),
+    part: 1 / 2400,
+  }));
+  const common = { types: ["A"], maps: [before.networks("n0")], clients };
+  const [alone, shared] = [false, true].map((isShared) => {
+    const compare = createComparer([before, counted], new Map(), isShared);
+    return before.names.map((name) => {
+      queries = 0;
+      const { moved } = compare({ ...common, names: [name, name], owners: [name.owner] });
+      return { moved: moved.toFixed(6), queries };
+    });
+  });
+  assert.deepEqual(
+    shared.map(({ moved }) => moved),
+    alone.map(({ moved }) => moved),
+  );
+  assert.ok(alone.every(({ moved }) => moved > 0));
+  // One query for each client finds its region.
+  assert.ok(
+    shared[0].queries - clients.length < alone[0].queries / 2,
+    `${shared[0].queries} queries`,
+  );
+});

@@ -5,15 +5,23 @@
  *
  * Policies with the same options and the same plan for a region differ only in their hash seeds. A
  * single client may get another endpoint, but each endpoint gets the same fraction of all clients.
- * So the clients of a region are evaluated only once for each distinct plan.
+ * So the clients of a region are evaluated only once for each distinct plan. Plans with shares are
+ * seldom equal. Where no client of such a plan can move, fewer clients are asked instead.
  */
 
 import { getOrCompute } from "../../base/common/remembered.ts";
+import { sameValue } from "../../base/common/same-value.ts";
 import { findRowsInForce, planToKey } from "../../steering/planning/destinations.ts";
 import { listReferencedPolicyIds } from "../../steering/resource/chain.ts";
 import type { SteeredName } from "../../steering/resource/types.ts";
-import { listPlans, outlineAt, type RegionPlans } from "../../steering/rules/plan-vectors.ts";
+import {
+  listPlans,
+  outlineAt,
+  planAt,
+  type RegionPlans,
+} from "../../steering/rules/plan-vectors.ts";
 import type { RegionPlan } from "../../steering/rules/region-plan.ts";
+import type { Admitted } from "./admitted.ts";
 import type { SampleClient } from "./samples.ts";
 import type { Trial } from "./trial.ts";
 
@@ -24,6 +32,8 @@ export interface Question {
   readonly names: readonly (SteeredName | null)[];
   readonly types: readonly string[];
   readonly clients: Clients;
+  /** Undefined if the name is public in all trials. */
+  readonly admitted?: Admitted | undefined;
 }
 
 /**
@@ -36,6 +46,8 @@ export type SampleAsker<T> = (question: Question, ask: (clients: Clients) => T) 
 interface Cell<T> {
   readonly regions: readonly number[];
   readonly clients: Clients;
+  /** Some of `clients`, which stand for all. */
+  readonly few: Clients;
   /** The cached results, by the numbers of the plans of these regions. */
   readonly byPlans: Map<string, T>;
 }
@@ -48,6 +60,7 @@ export function createSampleAsker<T>(trials: readonly Trial[]): SampleAsker<T> {
   type ByOptions = Map<string, { cells: Cell<T>[]; byPlans: Map<string, readonly T[]> }>;
   const byClients = new Map<Clients, ByOptions>();
   const numberPlans = createPlanNumberer();
+  const isSameGroup = createGroupComparer(trials);
 
   return (question, ask) => {
     const options = describeQuestion(trials, question);
@@ -67,13 +80,21 @@ export function createSampleAsker<T>(trials: readonly Trial[]): SampleAsker<T> {
       // A plan with `branches` splits its clients by shares. Such plans are seldom equal, so the
       // results of their cells are not cached.
       const withShares: Clients[] = [];
-      for (const { regions, clients, byPlans: cellResults } of cells) {
-        const key = regions.map((region, i) => numbersByTrial[i]!.byRegion[region]).join();
-        if (
-          regions.some((region, i) => region >= 0 && outlineAt(plansByTrial[i]!, region).branches)
-        )
-          withShares.push(clients);
-        else results.push(getOrCompute(cellResults, key, () => ask(clients)));
+      const isSamePolicy = isAskedAlike(trials, question);
+      for (const { regions, clients, few, byPlans: cellResults } of cells) {
+        const numbers = regions.map((region, i) => numbersByTrial[i]!.byRegion[region]);
+        const hasShares = (region: number, i: number) =>
+          region >= 0 && outlineAt(plansByTrial[i]!, region).branches;
+        if (!regions.some(hasShares)) {
+          results.push(getOrCompute(cellResults, numbers.join(), () => ask(clients)));
+          continue;
+        }
+
+        const hasSamePlan = isSamePolicy && regions[0]! >= 0 && numbers[0] === numbers[1];
+        const stays =
+          hasSamePlan &&
+          planAt(plansByTrial[0]!, regions[0]!).entries.every(({ group }) => isSameGroup(group));
+        withShares.push(stays ? few : clients);
       }
       return [...results, ask(withShares.flat())];
     });
@@ -109,6 +130,15 @@ function describeQuestion(trials: readonly Trial[], { names, types }: Question):
   return sides.includes(null) ? null : JSON.stringify([types, sides]);
 }
 
+/** Whether there are two trials, in which only other plans or groups can move a client. */
+function isAskedAlike(trials: readonly Trial[], { names, admitted }: Question): boolean {
+  const [before, after] = trials.map(({ compiled: { core }, isSigned }, i) => [
+    core.policies.get(names[i]!.policy)!.structure.policy,
+    isSigned(names[i]!.owner),
+  ]);
+  return admitted === undefined && sameValue(before, after);
+}
+
 function divideClients<T>(
   trials: readonly Trial[],
   { names, types, clients }: Question,
@@ -119,8 +149,33 @@ function divideClients<T>(
   return Array.from(cells.values(), (cellClients) => ({
     regions: locate(cellClients[0]!),
     clients: cellClients,
+    few: thinOut(cellClients),
     byPlans: new Map(),
   }));
+}
+
+/** One of so many clients is kept. That gives the share of a POP to about a percent. */
+const THINNING = 8;
+
+function thinOut(clients: Clients): Clients {
+  return Array.from({ length: Math.ceil(clients.length / THINNING) }, (_, i) => {
+    const run = clients.slice(i * THINNING, (i + 1) * THINNING);
+    return { address: run[0]!.address, part: run.reduce((sum, { part }) => sum + part, 0) };
+  });
+}
+
+/** Returns a test for whether a group has the same members, weights and health in two trials. */
+function createGroupComparer(trials: readonly Trial[]): (group: number) => boolean {
+  const known = new Map<number, boolean>();
+  return (group) =>
+    getOrCompute(known, group, () => {
+      const [before, after] = trials.map(({ compiled: { core } }) => {
+        const { groups, endpoints, strengths } = core.planned;
+        const members = groups[group]!.endpoints.map((index) => endpoints.endpoints[index]!);
+        return [members.map(({ id, endpoint }) => [id, endpoint]), strengths[group]!.shares];
+      });
+      return sameValue(before, after);
+    });
 }
 
 /**
