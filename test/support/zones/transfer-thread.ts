@@ -37,6 +37,7 @@ import type { ZoneTransfer } from "../../../src/steering/resource/types.ts";
 import { parse } from "../daemon-client.ts";
 import { workerEntry } from "../program.ts";
 import { NO_TRANSFER } from "./no-transfer.ts";
+import { savedPath } from "./saved-zones.ts";
 
 export interface AskOptions {
   readonly transport?: number;
@@ -228,13 +229,13 @@ async function end(worker: Worker): Promise<void> {
   await ended;
 }
 
-/** A transfer setting of a zone: closed, but for what is given. */
+/** A transfer setting of a zone: closed, but for what is given. Its file cannot be written, even by root. */
 export function wantedZone(
   apex: string,
   transfer: Partial<ZoneTransfer> = {},
   more: Partial<WantedZone> = {},
 ): WantedZone {
-  const zone = { apex, file: `/nowhere/${apex}zone`, steered: false, flattened: [] };
+  const zone = { apex, file: savedPath("/dev/null", apex), steered: false, flattened: [] };
   return { ...zone, transfer: { ...NO_TRANSFER, ...transfer }, ...more };
 }
 

@@ -110,7 +110,7 @@ test("S7: zones that wait behind a silent primary are copied once one of them ha
   t.after(() => secondaries.close());
 
   const put = apexes.map((apex) =>
-    wantedZone(apex, { primaries: ["hidden"] }, { file: savedPath("/nowhere", apex) }),
+    wantedZone(apex, { primaries: ["hidden"] }, { file: savedPath("/dev/null", apex) }),
   );
   secondaries.wanted({ removed: [], put, isWhole: true });
   await until("the last zone is asked for", () => asked.has(apexes.at(-1)!));
