@@ -32,13 +32,17 @@ test("the threads that take input are restarted before the kernel kills the serv
   await server.restart("SIGTERM");
   const countLost = await keepAsking(server);
 
-  // The first request takes some MiB, which the strategy would not leave.
+  // The first request and the start of the transfer thread take some MiB, which the strategy would not leave.
+  const change = async (address: string) => {
+    const record = { ttl: 5, data: [address] };
+    const changed = await server.api("PUT", "/zones/example.org/records/a.example.org/A", record);
+    assert.equal(changed.status, 200, changed.text);
+  };
+  await change("192.0.2.8");
   assert.equal(await server.findTrouble("memory-low"), null);
   site.write("trigger", "");
   await until("the restart is a trouble", () => server.findTrouble("memory-low"));
-  const record = { ttl: 5, data: ["192.0.2.9"] };
-  const changed = await server.api("PUT", "/zones/example.org/records/a.example.org/A", record);
-  assert.equal(changed.status, 200, changed.text);
+  await change("192.0.2.9");
   assert.equal(await countLost(), 0);
   assert.equal(server.cgroup.kills(), 0);
 });
