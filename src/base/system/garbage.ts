@@ -182,9 +182,10 @@ export function collectIfGrown(): void {
   if (used_heap_size + external_memory >= GROWN_SIZE_MIN) collectGarbage();
 }
 
-/** Frees large arrays without a collection. All views of their buffers are empty afterwards. */
+/** Frees large arrays without a collection. All views of their buffers are empty afterwards, unless these are shared. */
 export function freeBuffers(...views: readonly ArrayBufferView[]): void {
-  for (const { buffer } of views) if (buffer.byteLength > 0) (buffer as ArrayBuffer).transfer(0);
+  for (const { buffer } of views)
+    if (buffer instanceof ArrayBuffer && buffer.byteLength > 0) buffer.transfer(0);
 }
 
 const BURST_CHECK_MS = 10_000;

@@ -164,10 +164,7 @@ export function compileLoaded(
   const core = createCore();
   for (const map of loaded.state.maps) {
     const known = options.maps?.get(map.id);
-    if (!known?.built || !sameValue(known.source[0], map)) continue;
-    // The publication frees the octets that it gets.
-    const built = { ...known.built, octets: known.built.octets.slice() };
-    core.maps.set(map.id, { ...known, built });
+    if (known !== undefined && sameValue(known.source[0], map)) core.maps.set(map.id, known);
   }
   const sources = {
     store: zoneText ? undefined : findStore(options.stateFolder ?? loaded.node.stateFolder),

@@ -9,7 +9,6 @@
 import { hasError } from "../../base/common/faults.ts";
 import { indexById } from "../../base/common/remembered.ts";
 import { sameLargeValues } from "../../base/common/same-value.ts";
-import { freeBuffers } from "../../base/system/garbage.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { runOnce } from "../../runtime/threads/run-once.ts";
 import { sameDigest } from "../../serving/table/patch-draft.ts";
@@ -152,38 +151,44 @@ function createStateExtractor(
   };
 }
 
-/** Copies the maps of a job from the table, since a city database takes many seconds to compile. */
-function copyServedMaps(
-  { core, publisher: { image } }: Host["loop"],
-  { versions }: TrialJob,
-): ReadonlyMap<string, MapRecord> {
-  const copies = new Map<string, MapRecord>();
-  for (const placed of image.maps) {
-    const record = core.maps.get(placed.id);
-    const isUsed = versions.some(({ state }) => findResource(state.maps, placed.id));
-    if (!isUsed || !record?.built || !sameDigest(placed, record.built)) continue;
+/**
+ * Finds the maps of a job in the table, since a city database takes many seconds to compile. Their
+ * octets are the table's own, and are valid only while the maps stay in it.
+ */
+function findServedMaps({ core, publisher: { image } }: Host["loop"], { versions }: TrialJob) {
+  const maps = new Map<string, MapRecord>();
+  const placed = image.maps.filter(({ id }) =>
+    versions.some(({ state }) => findResource(state.maps, id)),
+  );
+  for (const map of placed) {
+    const record = core.maps.get(map.id);
+    if (!record?.built || !sameDigest(map, record.built)) continue;
     // These have a map that was not made from their `source`.
     if (record.compiling || record.bare || record.isSetAside || hasError(record.faults)) continue;
 
-    const octets = image.views.u8.slice(placed.ref, placed.ref + placed.size);
-    copies.set(placed.id, { ...record, built: { ...record.built, octets } });
+    const octets = image.views.u8.subarray(map.ref, map.ref + map.size);
+    maps.set(map.id, { ...record, built: { ...record.built, octets } });
   }
-  return copies;
+  return { maps, placed };
 }
 
+/** A trial is repeated if one of its maps was replaced meanwhile. */
 export async function runTrial(
   { entries, loop }: Pick<Host, "entries" | "loop">,
   job: TrialJob,
   stop: AbortSignal,
 ): Promise<TrialReport | Refusal> {
   const signal = AbortSignal.any([stop, AbortSignal.timeout(DEADLINE_MS)]);
-  const maps = copyServedMaps(loop, job);
-  const result = await runOnce<TrialReport | Refusal>(
-    entries.trial,
-    "trial",
-    { ...job, maps },
-    signal,
-  );
-  for (const { built } of maps.values()) freeBuffers(built!.octets);
-  return "value" in result ? result.value : result;
+  for (;;) {
+    const { maps, placed } = findServedMaps(loop, job);
+    const result = await runOnce<TrialReport | Refusal>(
+      entries.trial,
+      "trial",
+      { ...job, maps },
+      signal,
+    );
+    if (signal.aborted && "error" in result) return result;
+    if (placed.every((map) => loop.publisher.image.maps.includes(map)))
+      return "value" in result ? result.value : result;
+  }
 }
