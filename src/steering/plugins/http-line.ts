@@ -1,17 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Sends the HTTP/1.1 requests of probes and of requests for load. An `HttpLine` is one connection
- * that carries requests without a body, one at a time.
- *
- * Node's agent decides whether a connection can be used again (RFC 9112 §9.3). Each connection has its own
- * agent, which cannot open another one, so it is known which connection a request uses.
+ * that carries requests without a body, one at a time. It writes them directly to the socket, and
+ * http-parser.ts reads the responses.
  *
  * Invariant
  *   own-response  A connection is reused only after the end of a response, and is closed if the server
  *       sends anything in between. So an old response cannot be mistaken for that of the next request.
  */
-import type { Agent, ClientRequest, IncomingMessage } from "node:http";
-import { loadHttpModule } from "../../base/system/http-client.ts";
 import type { ProbeTarget } from "../health/types.ts";
 import { buildProbeAuthority, type Connection } from "./connect.ts";
 import {
@@ -19,12 +15,17 @@ import {
   type ReusableProtocol,
   startPooledProbes,
 } from "./connection-pool.ts";
+import { hasResponseParser, type OnResponse, ResponseParser } from "./http-parser.ts";
 import type { ProbeRunner, ProbeTools, Settle } from "./probe.ts";
 
-const HEAD_SIZE_MAX = 256 * 1024;
+/** Idle time before TCP checks a kept connection. */
+const KEEP_ALIVE_MS = 1000;
 
-/** The error for a response with status 101. It is reported like a reset connection. */
-const SWITCHED = Object.assign(new Error("the server switched protocols"), { code: "ECONNRESET" });
+/**
+ * Parsers are shared, because only a few of thousands of connections are reading a response at any
+ * time.
+ */
+const spareParsers: ResponseParser[] = [];
 
 export interface HttpRequest {
   readonly target: ProbeTarget;
@@ -36,20 +37,6 @@ export interface HttpRequest {
   readonly onResponse: OnResponse;
 }
 
-export interface ResponseHead {
-  readonly status: number;
-  /** Names and values alternate. */
-  readonly headers: readonly string[];
-}
-
-export interface BodyReader {
-  data(chunk: Buffer): void;
-  end(): void;
-}
-
-/** Returns null if the body is of no interest. */
-export type OnResponse = (head: ResponseHead) => BodyReader | null;
-
 export function startHttpRequests(
   ask: ReusableProtocol<HttpLine>["ask"],
   tools: ProbeTools,
@@ -60,142 +47,135 @@ export function startHttpRequests(
 
 export class HttpLine {
   readonly #connection: Connection;
-  readonly #agent: Agent;
-  /** The last request is kept only until its response is complete. */
-  #exchange: Exchange | null = null;
+  /** The request that waits for its response. Null while the connection is idle. */
+  #request: HttpRequest | null = null;
+  /** Borrowed from `spareParsers`, from the first octet of a response to its end. */
+  #parser: ResponseParser | null = null;
+  #isClosed = false;
+  /** The socket has been set up for idle times, after its first response. */
+  #wasKept = false;
 
   constructor(connection: Connection) {
-    const { socket } = connection;
     this.#connection = connection;
-    this.#agent = new (loadHttpModule(false).Agent)({ keepAlive: true });
-    this.#agent.createConnection = () => socket;
-
-    // Data outside a response closes the connection (invariant own-response). This
-    // listener runs before the client's, so it sees the state before each chunk.
-    socket.on("data", () => {
-      if (this.#exchange === null || this.#exchange.isComplete()) this.close();
-    });
+    const onEnd = () => this.#onEnd();
+    connection.socket
+      .on("data", (chunk: Buffer) => this.#onData(chunk))
+      .on("error", (error) => this.#fail(error))
+      .on("end", onEnd)
+      .on("close", onEnd);
   }
 
   isOpen(): boolean {
-    // The agent lists the socket as free once a response has ended and allows another request.
-    return this.#connection.socket.writable && Object.keys(this.#agent.freeSockets).length > 0;
+    return !this.#isClosed && this.#request === null;
   }
 
   close(): void {
-    if (!this.#connection.socket.destroyed) this.#connection.drop();
+    if (!this.#isClosed) this.#connection.drop();
+    this.#isClosed = true;
   }
 
   send(request: HttpRequest): void {
-    const { target, settle } = request;
-    const { method, path } = target.probe;
-    const headers = {
-      host: buildProbeAuthority(target),
-      "user-agent": "azimuth-probe",
-      ...request.headers,
-    };
+    if (!hasResponseParser()) {
+      request.settle.abstained(`HTTP probes do not work with Node.js ${process.versions.node}`);
+      return;
+    }
 
-    try {
-      const clientRequest = loadHttpModule(false).request({
-        agent: this.#agent,
-        method,
-        path,
-        // A list is sent as it is, and with less work than an object.
-        headers: [...Object.entries(headers).flat(), "Connection", "keep-alive"],
-        maxHeaderSize: HEAD_SIZE_MAX,
-        // An endpoint that browsers and curl can use must not be down. RFC 9112 §2.2 allows bare line feeds, as
-        // health scripts write them. Strictness guards against smuggled messages, but no response is passed on.
-        insecureHTTPParser: true,
-      });
-      this.#exchange = new Exchange(request, clientRequest, () => (this.#exchange = null));
-    } catch (error) {
-      // Node throws if the path or a header has an illegal character, such as a line break.
-      settle.broken(error as NodeJS.ErrnoException);
+    const text = formatRequest(request);
+    if (typeof text !== "string") {
+      request.settle.broken(text);
+      return;
+    }
+
+    this.#request = request;
+    this.#connection.socket.write(text, "latin1");
+  }
+
+  #onData(chunk: Buffer): void {
+    const request = this.#request;
+    // Data that answers no request would be mistaken for the next response.
+    if (request === null) {
+      this.close();
+      return;
+    }
+
+    if (this.#parser === null) {
+      this.#parser = spareParsers.pop() ?? new ResponseParser();
+      this.#parser.begin(request.target.probe.method, request.onResponse);
+    }
+
+    const error = this.#parser.push(chunk);
+    const { phase, isPersistent } = this.#parser;
+    if (error !== null) this.#fail(error);
+    else if (phase === "switched") this.#fail(createError("ECONNRESET"));
+    else if (phase === "complete") this.#complete(isPersistent);
+  }
+
+  #complete(isPersistent: boolean): void {
+    const { socket } = this.#connection;
+    this.#endRequest();
+    if (this.#isClosed) return;
+
+    if (!isPersistent) {
+      this.#isClosed = true;
+      socket.destroySoon();
+    } else if (!this.#wasKept) {
+      this.#wasKept = true;
+      // An idle connection need not keep the thread alive. During an attempt, its deadline does.
+      socket.setKeepAlive(true, KEEP_ALIVE_MS).unref();
     }
   }
-}
 
-/** One request and its response. */
-class Exchange {
-  readonly #request: HttpRequest;
-  readonly #clientRequest: ClientRequest;
-  readonly #onEnd: () => void;
-  #response: IncomingMessage | null = null;
-  /** Receives the body. Null if the probe does not read it, or when it has ended. */
-  #body: BodyReader | null = null;
+  #onEnd(): void {
+    this.#isClosed = true;
+    this.#connection.socket.destroy();
+    // The end of the connection completes a body that has no length.
+    this.#parser?.finish();
 
-  constructor(request: HttpRequest, clientRequest: ClientRequest, onEnd: () => void) {
-    this.#request = request;
-    this.#clientRequest = clientRequest;
-    this.#onEnd = onEnd;
-
-    // Headers are limited by their size only, not by their number.
-    clientRequest.maxHeadersCount = 0;
-    clientRequest
-      .on("response", (response) => this.#takeHead(response))
-      .on("error", (error) => this.#fail(error))
-      // Without a listener, Node closes the connection after status 101 and reports nothing.
-      .on("upgrade", () => request.settle.broken(SWITCHED))
-      .end();
-  }
-
-  isComplete(): boolean {
-    return this.#response?.complete === true;
-  }
-
-  #takeHead(response: IncomingMessage): void {
-    const head = { status: response.statusCode!, headers: response.rawHeaders };
-
-    // Node assumes that a response without Content-Length ends with its connection, even if it
-    // answers HEAD and therefore has no body (RFC 9112 §6.3).
-    if (this.#clientRequest.method === "HEAD")
-      this.#clientRequest.shouldKeepAlive = response.httpVersion === "1.1" && !asksToClose(head);
-
-    this.#response = response;
-    this.#body = this.#request.onResponse(head);
-    response
-      .on("data", (chunk: Buffer) => this.#body?.data(chunk))
-      .on("end", () => this.#finish())
-      .on("error", (error) => this.#fail(error));
-  }
-
-  #finish(): void {
-    this.#body?.end();
-    this.#body = null;
-    this.#onEnd();
+    if (this.#parser?.phase === "complete") this.#endRequest();
+    else if (this.#request !== null) this.#fail(createError("ECONNRESET"));
   }
 
   #fail(error: NodeJS.ErrnoException): void {
-    // The error arrives before body data that preceded it in the same packet. That data may decide
-    // the probe, as with a Content-Length that is too small, so it is read first. Each read emits
-    // "data".
-    while (this.#response?.read());
-    if (this.isComplete()) this.#finish();
+    const request = this.#request;
+    const isAnswered = this.#parser !== null && this.#parser.phase !== "head";
+    this.#endRequest();
+    this.close();
 
     const isClosedByPeer = error.code === "ECONNRESET" || error.code === "EPIPE";
-    // A close before any response goes to `closed`, which retries if the connection was reused.
+    // A close before a complete head goes to `closed`, which retries if the connection was reused.
     // `broken` ends the attempt with the error.
-    if (isClosedByPeer && this.#response === null) this.#request.closed(error);
-    else this.#request.settle.broken(error);
+    if (isClosedByPeer && !isAnswered) request?.closed(error);
+    else request?.settle.broken(error);
+  }
+
+  #endRequest(): void {
+    if (this.#parser !== null) {
+      this.#parser.forget();
+      spareParsers.push(this.#parser);
+    }
+    this.#parser = null;
+    this.#request = null;
   }
 }
 
-/** The values of all headers with this lower-case name. */
-export function findHeaders({ headers }: ResponseHead, name: string): string[] {
-  const values: string[] = [];
-  for (let i = 0; i < headers.length; i += 2) {
-    const headerName = headers[i]!;
-    if (headerName.length !== name.length) continue;
-    if (headerName.toLowerCase() === name) values.push(headers[i + 1]!);
+/**
+ * Refuses a path or a header value with an illegal character, such as a line break. Header names
+ * were checked with the configuration.
+ */
+function formatRequest(request: HttpRequest): string | Error {
+  const { method, path } = request.target.probe;
+  if (/[^!-\xff]/.test(path)) return createError("ERR_UNESCAPED_CHARACTERS");
+
+  const host = buildProbeAuthority(request.target);
+  const headers: RequestHeaders = { host, "user-agent": "azimuth-probe", ...request.headers };
+  let text = `${method} ${path || "/"} HTTP/1.1\r\n`;
+  for (const name in headers) {
+    if (/[^\t -~\x80-\xff]/.test(headers[name]!)) return createError("ERR_INVALID_CHAR");
+    text += `${name}: ${headers[name]}\r\n`;
   }
-  return values;
+  return `${text}Connection: keep-alive\r\n\r\n`;
 }
 
-export function isCompressed(head: ResponseHead): boolean {
-  return !/^(identity)?$/i.test(findHeaders(head, "content-encoding").join());
-}
-
-/** Whether the response has `Connection: close` (RFC 9112 §9.3). */
-function asksToClose(head: ResponseHead): boolean {
-  return findHeaders(head, "connection").some((value) => /\bclose\b/i.test(value));
+function createError(code: string): NodeJS.ErrnoException {
+  return Object.assign(new Error(code), { code });
 }

@@ -5,14 +5,8 @@
  * server.
  */
 import type { LoadQuery, ProbeTarget } from "../../health/types.ts";
-import {
-  type BodyReader,
-  findHeaders,
-  type HttpLine,
-  isCompressed,
-  type ResponseHead,
-  startHttpRequests,
-} from "../http-line.ts";
+import { type HttpLine, startHttpRequests } from "../http-line.ts";
+import { type BodyReader, findHeaders, isCompressed, type ResponseHead } from "../http-parser.ts";
 import type { ProbeRunner, ProbeTools, Settle } from "../probe.ts";
 import { headerAgeMs, readFigures } from "./read.ts";
 

@@ -6,14 +6,8 @@
 
 import type { ProbeTarget } from "../../health/types.ts";
 import type { RequestHeaders } from "../connection-pool.ts";
-import {
-  type BodyReader,
-  findHeaders,
-  type HttpLine,
-  isCompressed,
-  type ResponseHead,
-  startHttpRequests,
-} from "../http-line.ts";
+import { type HttpLine, startHttpRequests } from "../http-line.ts";
+import { type BodyReader, findHeaders, isCompressed, type ResponseHead } from "../http-parser.ts";
 import type { ProbeRunner, ProbeTools, Settle } from "../probe.ts";
 import { findJsonCheckFailure } from "./json.ts";
 import { followRedirects } from "./redirect.ts";
