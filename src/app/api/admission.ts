@@ -4,6 +4,7 @@
  * request through the gate (gate.ts).
  */
 
+import type { IncomingMessage, ServerResponse } from "node:http";
 import type { TLSSocket } from "node:tls";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { Breach } from "../../base/common/assert.ts";
@@ -24,7 +25,7 @@ import { createGate, type GateRequest, type Refused } from "./gate.ts";
 import { createGrpcServer, type GrpcServer } from "./grpc/server.ts";
 import { isLoopbackAddress } from "./guard.ts";
 import { createPace, plainAddress } from "./pace.ts";
-import { send } from "./replies.ts";
+import { writeReply } from "./replies.ts";
 import { acceptTls } from "./secure.ts";
 
 /** Limits the log lines about refused requests of one network: ten, then one a minute. */
@@ -46,7 +47,7 @@ export function admitCallers(
   address: string,
   options: AppOptions,
   browsers: BrowserRequests,
-): void {
+): Admit {
   const admit = createAdmission(address, options);
   const { access = null } = options;
   // The port takes TLS, and on loopback plain HTTP too. Connections with HTTP/2 go to gRPC.
@@ -67,9 +68,7 @@ export function admitCallers(
   }
 
   app.addHook("onRequest", (request, reply, done) => {
-    const { headers, method } = request;
-    const tls = "encrypted" in request.raw.socket ? (request.raw.socket as TLSSocket) : null;
-    const sender = { headers, method, peer: peerOf(request), tls };
+    const sender = describeSender(request.raw);
     const admitted = admit(sender, configOf(request), request.params as Params);
     // A result with `role` is a caller. One without it is a refusal.
     if ("role" in admitted) {
@@ -78,18 +77,28 @@ export function admitCallers(
       return;
     }
 
-    const { why, reply: refusal } = admitted;
-    browsers.noteRefusal(request, why);
-    // The next data on this connection may be the body that was refused.
-    if (why === "body" || why === "rate") reply.header("connection", "close");
-    send(reply, refusal);
+    browsers.noteRefusal(request, admitted.why);
+    refuseSender(reply.hijack().raw, admitted);
   });
+  return admit;
+}
+
+export function describeSender(request: IncomingMessage): Parameters<Admit>[0] {
+  const { headers, method = "", socket } = request;
+  const tls = "encrypted" in socket ? (socket as TLSSocket) : null;
+  return { headers, method, peer: peerOf(request), tls };
+}
+
+export function refuseSender(response: ServerResponse, { why, reply }: Refused): void {
+  // The next data on this connection may be the body that was refused.
+  if (why === "body" || why === "rate") response.setHeader("connection", "close");
+  writeReply(response, reply);
 }
 
 export type Params = Readonly<Record<string, string>>;
 
 /** Returns the caller of a request if it may use the route, or else the refusal. */
-type Admit = (
+export type Admit = (
   sender: Pick<GateRequest, "headers" | "method" | "peer" | "tls"> & { readonly follower?: string },
   row: Partial<RouteRow>,
   params?: Params,
@@ -176,8 +185,8 @@ function openGrpc({ onBreach = throwLater, ...recorder }: AppOptions, admit: Adm
  * The address is missing if the connection has ended meanwhile. The reply is then not delivered
  * anyway.
  */
-export const peerOf = ({ ip }: FastifyRequest): string =>
-  plainAddress((ip as string | undefined) ?? "");
+export const peerOf = ({ socket }: IncomingMessage): string =>
+  plainAddress(socket.remoteAddress ?? "");
 
 export const configOf = ({ routeOptions }: FastifyRequest): Partial<RouteRow> =>
   routeOptions.config as Partial<RouteRow>;

@@ -30,16 +30,16 @@ import {
   PARAM_MAX,
   REQUEST_TIMEOUT_MS,
   TIMEOUT_POLL_MS,
-  throwLater,
 } from "./app-options.ts";
 import { watchBrowserRequests } from "./browser-requests.ts";
 import { boundConnections } from "./connections.ts";
 import { BODY_MAX } from "./gate.ts";
 import { openApiDocument } from "./openapi.ts";
 import { pageReply, pageRows } from "./page.ts";
-import { answerGarbage, errorToRefusal, send } from "./replies.ts";
+import { answerFailure, answerGarbage, errorToRefusal, send } from "./replies.ts";
 import { routes } from "./routes.ts";
 import { addRoute } from "./serve-route.ts";
+import { createShortWay } from "./short-way.ts";
 import { CALLBACK_PATH, OIDC_PATH, SIGN_IN_PATH, signInReply } from "./sign-in.ts";
 import { createOidcSignIn } from "./sign-in-oidc.ts";
 
@@ -84,7 +84,9 @@ export function createApp(options: AppOptions): FastifyInstance {
 
   app.decorateRequest("caller", null);
   const browsers = watchBrowserRequests(app, options.onBrowserRequest);
-  if (address !== null) admitCallers(app, address, options, browsers);
+  const admit = address === null ? null : admitCallers(app, address, options, browsers);
+  app.server.off("request", app.routing);
+  app.server.on("request", createShortWay(app, options, admit, app.routing));
   app.addHook("onRequest", beforeBody);
   // The option `forceCloseConnections` would apply only after `app.listen`.
   app.addHook("preClose", async () => app.server.closeAllConnections());
@@ -133,7 +135,7 @@ function addOidcSignIn(app: FastifyInstance, options: AppOptions): void {
   for (const path of [OIDC_PATH, CALLBACK_PATH]) {
     app.get(path, { config }, async (request, reply) => {
       const query = new URLSearchParams(/\?.*/.exec(request.url)?.[0]);
-      const visit = { query, headers: request.headers, peer: peerOf(request) };
+      const visit = { query, headers: request.headers, peer: peerOf(request.raw) };
       const { cookies, ...outcome } = await answer(path, visit);
       if (cookies !== undefined) reply.raw.setHeader("set-cookie", cookies);
       return send(reply, outcome);
@@ -186,16 +188,11 @@ function replyWithOpenApi(): Reply {
   return cachedOpenApi;
 }
 
-function handleErrors(app: FastifyInstance, { log, onBreach = throwLater }: AppOptions): void {
+function handleErrors(app: FastifyInstance, options: AppOptions): void {
   app.setErrorHandler((error, request, reply) => {
     const refusal = errorToRefusal(error, configOf(request));
     if (refusal !== null) return send(reply, refusal);
-    log.error({ err: error, path: request.url }, "API request failed");
-    send(
-      reply,
-      problemReply(500, "An internal error occurred. The reason is in the log of the server."),
-    );
-    if (error instanceof Breach) onBreach(error);
+    answerFailure(reply.hijack().raw, error, options);
   });
 }
 

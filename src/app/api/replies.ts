@@ -4,33 +4,42 @@
  * error is a problem document (H1 of app.ts).
  */
 
-import type { OutgoingHttpHeaders } from "node:http";
+import type { OutgoingHttpHeaders, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { FastifyReply } from "fastify";
+import { Breach } from "../../base/common/assert.ts";
 import { toPowerDnsError } from "../../features/powerdns/rows.ts";
 import { problemReply, type Reply, rawReply } from "../../runtime/http/problem.ts";
 import type { ReplyMemory } from "../../runtime/http/reply-memory.ts";
 import type { RouteRow } from "../../runtime/http/route.ts";
-import { jsonMaxOf } from "./app-options.ts";
+import { type AppOptions, jsonMaxOf, throwLater } from "./app-options.ts";
 import { bodyTooLarge, NO_BODY } from "./gate.ts";
 import { isExemptFromTimeout } from "./large-bodies.ts";
 import { endInTime, sendPieces } from "./pieces.ts";
 
 /**
  * Writes a reply directly, bypassing fastify, which would look for schemas and hooks although there
- * are none. `onBroken` gets the failure of a streamed reply that has begun.
+ * are none.
  */
-export function send(
-  reply: FastifyReply,
+export function send(reply: FastifyReply, outcome: Reply): FastifyReply {
+  // Fastify sets this header when it stops reading a body.
+  const isLast = reply.hasHeader("connection") && !reply.raw.headersSent;
+  if (isLast) reply.raw.setHeader("connection", "close");
+  writeReply(reply.hijack().raw, outcome);
+  return reply;
+}
+
+/** `onBroken` gets the failure of a streamed reply that has begun. */
+export function writeReply(
+  raw: ServerResponse,
   outcome: Reply,
   memory?: ReplyMemory,
   onBroken?: (error: unknown) => void,
-): FastifyReply {
-  const { raw } = reply.hijack();
-  if (raw.headersSent || raw.destroyed) return reply;
+): void {
+  if (raw.headersSent || raw.destroyed) return;
 
   // This changes only errors below the paths of PowerDNS. A reply with `pieces` is streamed.
-  const { status, media, body, headers, pieces } = toPowerDnsError(reply.request.url, outcome);
+  const { status, media, body, headers, pieces } = toPowerDnsError(raw.req.url!, outcome);
   const head: OutgoingHttpHeaders = {};
   const size = Buffer.byteLength(body);
   if (status !== 204) head["content-type"] = media;
@@ -38,13 +47,11 @@ export function send(
   head["cache-control"] = "no-store";
   head["x-content-type-options"] = "nosniff";
   if (headers !== undefined) Object.assign(head, headers);
-  // Fastify also sets this header when it stops reading a body.
-  if (reply.hasHeader("connection")) head["connection"] = "close";
 
   if (pieces !== undefined) {
     if (outcome.holds !== undefined) memory?.hold(outcome.holds);
     sendPieces(raw, status, head, pieces).catch(onBroken);
-    return reply;
+    return;
   }
 
   // The socket takes a copy of the text.
@@ -52,7 +59,18 @@ export function send(
   raw.writeHead(status, head);
   // For ASCII text both encodings give the same octets, and latin1 is quicker.
   endInTime(raw, body, size === body.length ? "latin1" : "utf8");
-  return reply;
+}
+
+/** Logs a failure of the server itself, and answers it with 500 (H3 of app.ts). */
+export function answerFailure(
+  response: ServerResponse,
+  error: unknown,
+  { log, onBreach = throwLater }: AppOptions,
+): void {
+  log.error({ err: error, path: response.req.url }, "API request failed");
+  const detail = "An internal error occurred. The reason is in the log of the server.";
+  writeReply(response, problemReply(500, detail));
+  if (error instanceof Breach) onBreach(error);
 }
 
 /**

@@ -3,6 +3,7 @@
  * Serves one route through fastify: it admits the body, queues the request and sends the reply.
  */
 
+import type { ServerResponse } from "node:http";
 import { Readable } from "node:stream";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { withRelativeLink } from "../../runtime/http/paging.ts";
@@ -15,71 +16,31 @@ import { callerOf, type Params, peerOf } from "./admission.ts";
 import { type AppOptions, jsonMaxOf, REQUEST_TIMEOUT_MS } from "./app-options.ts";
 import { type ApiRequest, carryOut, passOnOrCarryOut } from "./carry-out.ts";
 import { admitLargeBody, hasLargeBody, liftTimeLimit, takeTurn } from "./large-bodies.ts";
-import { send } from "./replies.ts";
+import { send, writeReply } from "./replies.ts";
 import { LARGE_BODY_SIZE } from "./request-budget.ts";
 
 /**
  * Registers one route. `onRequest` makes a large body wait for memory, the handler queues the
  * request, and `serve` runs it.
  */
-export function addRoute(
-  app: FastifyInstance,
-  row: RouteRow,
-  { address, ...recorder }: AppOptions,
-): void {
+export function addRoute(app: FastifyInstance, row: RouteRow, options: AppOptions): void {
   const { body, upload } = row;
-  // `refusal` is set if a large body was refused unread. The request still goes through `carryOut`,
-  // so that it is audited.
   const serve = (request: FastifyRequest, reply: FastifyReply, refusal?: Reply): void => {
-    const { headers } = request;
     const document = body === null ? {} : readJson(request.body);
     if (typeof document === "string") {
       send(reply, problemReply(400, document));
       return;
     }
 
-    const isGone = (): boolean => request.raw.socket.destroyed;
-    const memory = new ReplyMemory(row.id, isGone);
-
-    const apiRequest: ApiRequest = {
-      query: request.query as Readonly<Record<string, unknown>>,
-      params: request.params as Readonly<Record<string, string>>,
-      accept: headers.accept ?? "",
-      peer: address === null ? null : peerOf(request),
-      caller: callerOf(request),
-      user: headers[USER_HEADER]?.toString(),
-      ifMatch: headers["if-match"],
-      ifNoneMatch: headers["if-none-match"],
-      isGone,
-      memory,
+    serveRequest(row, options, reply.raw, {
+      query: request.query as ApiRequest["query"],
+      params: request.params as Params,
       body: document.body,
+      caller: callerOf(request),
+      onFailure: (error) => void reply.send(error),
       upload: upload === undefined ? undefined : openUpload(request, reply),
       refusal,
-    };
-
-    // A turn is the memory that was reserved for a large body. This takes over the duty to release
-    // it.
-    const endTurn = takeTurn(request.raw);
-    const onFailure = (error: unknown): void => {
-      endTurn();
-      reply.send(error);
-    };
-    const onBrokenReply = (err: unknown): void =>
-      recorder.log.error({ err, path: request.url }, "API request failed");
-    // A proxy may add a prefix to the path, so the link to the next page is then made relative.
-    const hasProxy = Boolean(recorder.access?.rules().publicOrigin);
-    const onReply = (outcome: Reply): void => {
-      endTurn();
-      send(reply, hasProxy ? withRelativeLink(outcome, row.path) : outcome, memory, onBrokenReply);
-    };
-
-    if (refusal === undefined)
-      passOnOrCarryOut(row, recorder, apiRequest, request.headers, onReply, onFailure);
-    else carryOut(row, recorder, apiRequest, onReply, onFailure);
-
-    // Most replies are complete by now, and too small to be counted.
-    if (!reply.raw.writableEnded || memory.octets > 0)
-      reply.raw.on("close", () => memory.release());
+    });
   };
 
   const bodyMax = body === null ? (row.bodyMax ?? 0) : jsonMaxOf(row);
@@ -107,14 +68,77 @@ export function addRoute(
     ...(body === null ? {} : { bodyLimit: jsonMaxOf(row) }),
     onRequest: bodyMax > LARGE_BODY_SIZE ? [onRequest] : [],
     // The handler returns no promise, because most routes are synchronous.
-    handler: (request, reply) => {
-      const isQueued = queueWork(row.id, () => {
-        // A change is made even if its client has not waited for the reply.
-        if (row.method !== "GET" || !request.raw.socket.destroyed) serve(request, reply);
-      });
-      if (!isQueued) send(reply, BUSY);
-    },
+    handler: (request, reply) => queueRequest(row, reply.raw, () => serve(request, reply)),
   });
+}
+
+export function queueRequest(row: RouteRow, response: ServerResponse, serve: () => void): void {
+  const isQueued = queueWork(row.id, () => {
+    // A change is made even if its client has not waited for the reply.
+    if (row.method !== "GET" || !response.req.socket.destroyed) serve();
+  });
+  if (!isQueued) writeReply(response, BUSY);
+}
+
+/**
+ * `refusal` is set if a large body was refused unread. The request still goes through `carryOut`, so
+ * that it is audited.
+ */
+interface RequestParts
+  extends Pick<ApiRequest, "query" | "params" | "body" | "caller" | "upload" | "refusal"> {
+  readonly onFailure: (error: unknown) => void;
+}
+
+/** Runs an admitted request, and sends its reply. */
+export function serveRequest(
+  row: RouteRow,
+  options: AppOptions,
+  response: ServerResponse,
+  parts: RequestParts,
+): void {
+  const request = response.req;
+  const { headers } = request;
+  const isGone = (): boolean => request.socket.destroyed;
+  const memory = new ReplyMemory(row.id, isGone);
+
+  const apiRequest: ApiRequest = {
+    query: parts.query,
+    params: parts.params,
+    accept: headers.accept ?? "",
+    peer: options.address === null ? null : peerOf(request),
+    caller: parts.caller,
+    user: headers[USER_HEADER]?.toString(),
+    ifMatch: headers["if-match"],
+    ifNoneMatch: headers["if-none-match"],
+    isGone,
+    memory,
+    body: parts.body,
+    upload: parts.upload,
+    refusal: parts.refusal,
+  };
+
+  // A turn is the memory that was reserved for a large body. This takes over the duty to release it.
+  const endTurn = takeTurn(request);
+  const onFailure = (error: unknown): void => {
+    endTurn();
+    parts.onFailure(error);
+  };
+  const onBrokenReply = (err: unknown): void =>
+    options.log.error({ err, path: request.url }, "API request failed");
+  // A proxy may add a prefix to the path, so the link to the next page is then made relative.
+  const hasProxy = Boolean(options.access?.rules().publicOrigin);
+  const onReply = (outcome: Reply): void => {
+    endTurn();
+    const reply = hasProxy ? withRelativeLink(outcome, row.path) : outcome;
+    writeReply(response, reply, memory, onBrokenReply);
+  };
+
+  if (parts.refusal === undefined)
+    passOnOrCarryOut(row, options, apiRequest, headers, onReply, onFailure);
+  else carryOut(row, options, apiRequest, onReply, onFailure);
+
+  // Most replies are complete by now, and too small to be counted.
+  if (!response.writableEnded || memory.octets > 0) response.on("close", () => memory.release());
 }
 
 /** Returns the body as a stream. A file may take longer to arrive than the usual limit. */

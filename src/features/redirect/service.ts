@@ -25,9 +25,6 @@ export interface SelectService extends Service {
 const ZONE_ID = /%.*/;
 
 export const service = defineService("redirect", ({ memory, explainer }): SelectService => {
-  const select = (name: string, client: string, type: string): SelectDocument | null =>
-    currentRoot(memory.control) === 0 ? null : explainer().select(name, client, type);
-
   const { buffer, byteOffset, byteLength } = memory.settings;
   const settings = new Uint8Array(buffer, byteOffset, byteLength);
   const located: Client = { family: 4, high: 0, low: 0, scopeBase: 0 };
@@ -46,11 +43,11 @@ export const service = defineService("redirect", ({ memory, explainer }): Select
   return {
     isPrivate,
     select(name, client, type, caller) {
-      if (caller === null) return select(name, client, type);
+      if (currentRoot(memory.control) === 0) return null;
+      if (caller === null) return explainer().select(name, client, type);
 
       const address = caller.replace(ZONE_ID, "");
-      const own = select(name, address, type);
-      return own === null || isForged(client, address) ? own : select(name, client, type);
+      return explainer().select(name, isForged(client, address) ? address : client, type, address);
     },
   };
 });

@@ -50,10 +50,10 @@ export interface Explainer {
   explain(query: ExplainQuery, options?: { ignoresAccess: true }): ExplainDocument | ExplainRefusal;
   /**
    * Returns the endpoints that a client gets at present. Returns null if no plan decides this, or
-   * if the client may not query the zone. The arguments must be valid. The type "" means A, or AAAA
-   * if A has no endpoint.
+   * if the client or the `caller` may not query the zone. The arguments must be valid. The type ""
+   * means A, or AAAA if A has no endpoint.
    */
-  select(name: string, client: string, type?: string): SelectDocument | null;
+  select(name: string, client: string, type?: string, caller?: string): SelectDocument | null;
 }
 
 /** The client address of a query that names none. */
@@ -140,37 +140,46 @@ function copyResolvers({ settings: shared }: Memory, { settings }: Kernel): void
 
 function createSelect(memory: Memory, core: CoreView | null, kernel: Kernel): Explainer["select"] {
   const selector = createSelector(kernel);
-  return (name, client, type = "") => {
+  const selectFor = (owner: string, type: string, client: string) => {
+    const address = addressFromText(client)!;
+    const first = selector(owner, type === "" ? "A" : type, address);
+    const hasNoEndpoint = first === null || first.endpoints.length === 0;
+    return hasNoEndpoint && type === "" ? (selector(owner, "AAAA", address) ?? first) : first;
+  };
+
+  return (name, client, type = "", caller) => {
     kernel.root = currentRoot(memory.control);
     kernel.admitsToZone = null;
-    const address = addressFromText(client)!;
-    const owner = `${name.replace(/\.$/, "")}.`;
+    kernel.hasCheckedAccess = false;
+    const owner = name.endsWith(".") ? name : `${name}.`;
+    const selection = selectFor(owner, type, client);
+    if (selection === null || core === null) return null;
 
-    const selectByType = (type: string) => selector(owner, type, address);
-    const first = selectByType(type === "" ? "A" : type);
-    const hasNoEndpoint = first === null || first.endpoints.length === 0;
-    const selection = hasNoEndpoint && type === "" ? (selectByType("AAAA") ?? first) : first;
-    if (selection === null) return null;
-    if (core === null) return null;
+    // `kernel.picked` describes the last selection.
+    const ttlSecs = readPlanTtl(kernel.plans, kernel.picked.row);
+    const needsAdmission = caller !== undefined && kernel.hasCheckedAccess;
+    if (needsAdmission && selectFor(owner, type, caller) === null) return null;
 
-    const { endpoints: index } = core.planned;
-    return {
-      name,
-      client,
-      /** `kernel.picked` describes the last selection. */
-      ttlSecs: readPlanTtl(kernel.plans, kernel.picked.row),
-      epoch: currentEpoch(memory.control),
-      endpoints: selection.endpoints.flatMap((id) => {
-        const indexed = index.endpoints[index.at.get(id) ?? -1];
-        if (indexed === undefined) return [];
-        const { v4, v6, target, host, records = [] } = indexed.endpoint;
-        const queriedRecords = records.find((row) => typeNumber(row.type) === typeNumber(type));
-        const data = queriedRecords === undefined ? {} : { records: queriedRecords.data };
-        const named = toShownEndpoint({ endpoint: id, pop: indexed.pop.id });
-        return [{ ...named, v4, v6, target, ...(host && { host }), ...data }];
-      }),
-    };
+    const endpoints = describeEndpoints(core, selection.endpoints, type);
+    return { name, client, ttlSecs, epoch: currentEpoch(memory.control), endpoints };
   };
+}
+
+function describeEndpoints(core: CoreView, ids: readonly string[], type: string) {
+  const { endpoints: index } = core.planned;
+  const described: SelectDocument["endpoints"][number][] = [];
+  for (const id of ids) {
+    const indexed = index.endpoints[index.at.get(id) ?? -1];
+    if (indexed === undefined) continue;
+
+    const { v4, v6, target, host, records } = indexed.endpoint;
+    const data = records?.find((row) => typeNumber(row.type) === typeNumber(type))?.data;
+    const shown = toShownEndpoint({ endpoint: id, pop: indexed.pop.id, v4, v6, target });
+    described.push(
+      host || data ? { ...shown, ...(host && { host }), ...(data && { records: data }) } : shown,
+    );
+  }
+  return described;
 }
 
 function explainAnswer(

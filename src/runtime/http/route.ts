@@ -97,6 +97,8 @@ export interface RouteRow {
    * (src/app/api/passed-on.ts).
    */
   readonly isPassedOn?: true;
+  /** A GET with a strict query and no parameters in its path, which takes src/app/api/short-way.ts. */
+  readonly isFrequent?: true;
   /** Set if the operator may open the route to anonymous callers, as one of this kind. */
   readonly openAs?: OpenKind;
   /** Suggests an alternative to a caller that lacks the role. */
@@ -130,7 +132,12 @@ export interface RouteRow {
   readonly canCreateOnly?: true;
   /** The replies specific to this route. Every route can also reply with 400 and 500. */
   readonly replies: readonly ReplyRow[];
-  readonly handle: (view: ControlView, request: RouteRequest) => Reply | Promise<Reply>;
+  /** `schema` replaces `query` by a faster form of it. */
+  readonly handle: (
+    view: ControlView,
+    request: RouteRequest,
+    schema?: z.ZodObject,
+  ) => Reply | Promise<Reply>;
 }
 
 /**
@@ -212,8 +219,8 @@ function createRouteMaker<S>(findService: (view: ControlView) => S, service: str
       body,
       tagOf:
         typeof tagOf === "function" ? (view, request) => tagOf(findService(view), request) : tagOf,
-      handle: (view, request) => {
-        const query = row.query.safeParse(request.query);
+      handle: (view, request, schema = row.query) => {
+        const query = schema.safeParse(request.query);
         if (!query.success)
           return refuseInvalid("A query parameter is not valid.", query.error, request.query);
 

@@ -41,6 +41,7 @@ const ADDRESS_SIZE_MAX = 16;
 
 /** Whether the client in the slot may query `k.found.zone`, which is private. */
 export function mayQuery(k: Kernel, slab: TableViews, slot: number): boolean {
+  k.hasCheckedAccess = true;
   const { u8, u32 } = k.table;
   const family = slab.u8[slot + PACKET_SLOT_FAMILY]!;
   const transport = slab.u8[slot + PACKET_SLOT_TRANSPORT]!;

@@ -399,6 +399,8 @@ export interface Kernel {
    * list. Null in threads that answer.
    */
   admitsToZone: ((zone: number) => boolean) | null;
+  /** Set when a query reaches a private zone. Only its reader clears it. */
+  hasCheckedAccess: boolean;
   /** Called when the first lookup or choice of a request is done; for samples only, else null. */
   mark: ((stage: number) => void) | null;
   readonly client: Client;
@@ -517,6 +519,7 @@ export function createKernel(memory: KernelMemory, options: KernelOptions): Kern
     trace: null,
     isToBeSigned: null,
     admitsToZone: options.admitsToZone ?? null,
+    hasCheckedAccess: false,
     mark: null,
     opt: createOpt(),
     client: { family: 4, high: 0, low: 0, scopeBase: 0 },

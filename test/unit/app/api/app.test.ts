@@ -31,6 +31,8 @@ const app = createApp({
     },
   }),
 });
+let hookedRequests = 0;
+app.addHook("onResponse", async () => void (hookedRequests += 1));
 let base = "";
 before(async () => {
   base = await app.listen({ host: "127.0.0.1", port: 0 });
@@ -61,6 +63,25 @@ test("a document is sent as JSON that must not be cached", async () => {
 test("HEAD is GET without the body", async () => {
   const got = await ask(base, "/readyz", { method: "HEAD" });
   assert.deepEqual([got.status, got.body], [200, ""]);
+});
+
+test("the short way of select skips fastify, and gives the same replies", async () => {
+  for (const [query, headers, status] of [
+    ["name=a..b&client=%3A%3A1&client=x&other=%zz", {}, 400],
+    ["name=a&client=192.0.2.1", { host: "evil.example" }, 421],
+    ["name=a&client=192.0.2.1&other=1", {}, 400],
+    ["name=a&client=192.0.2.1", {}, 200],
+  ] as const) {
+    const askSelect = async (others: Record<string, string>) => {
+      const before = hookedRequests;
+      const options = { headers: { ...headers, ...others } };
+      const got = await ask(base, `/api/v1/select?${query}`, options);
+      return [hookedRequests - before, got.status, got.body, { ...got.headers, date: "" }];
+    };
+    const [hooked, ...short] = await askSelect({});
+    assert.deepEqual([hooked, short[0]], [0, status]);
+    assert.deepEqual((await askSelect({ "content-length": "0" })).slice(1), short);
+  }
 });
 
 test("an unknown path is a 404 problem", async () => {
