@@ -36,6 +36,7 @@ endif()
 set(azimuth_sources
   native/src/stream/admission.cc native/src/udp/batch.cc native/src/udp/cpus.cc
   native/src/udp/pump.cc native/src/stream/proxy_header.cc native/src/udp/socket.cc
+  native/src/udp/slow_pipe.cc
   native/src/stream/stream_pump.cc native/src/stream/stream_serve.cc native/src/udp/triage.cc)
 set(kernel_sources
   native/src/kernel/access.cc

@@ -20,7 +20,7 @@ import type { Questions } from "../../src/runtime/threads/transfer/questions.ts"
 import { createQuestions } from "../../src/runtime/threads/transfer/questions.ts";
 import type { Readers } from "../../src/runtime/threads/transfer/readers.ts";
 import { createReaders } from "../../src/runtime/threads/transfer/readers.ts";
-import type { SlowHandler } from "../../src/runtime/threads/transfer/slow-jobs.ts";
+import type { SlowHandler, SlowJob } from "../../src/runtime/threads/transfer/slow-jobs.ts";
 import {
   createLocalBackend,
   createStoreLog,
@@ -95,11 +95,21 @@ export function createThread(data: TransferData): Thread {
   const work = createWork();
   const handlers = createHandlers(context, counters, state, work);
   const configured = Promise.withResolvers<void>();
-  const handle: SlowHandler = async (job) => {
+  const handleLater = async (job: SlowJob): Promise<void> => {
     await configured.promise;
     if (!state.isConfigured()) throw new Error("no configuration yet");
-    if (!job.isGone()) await handlers.handleRequest(job);
+    if (job.isGone()) return;
+
+    // The promise must not resolve before the last reply, which a callback may send.
+    const ended = Promise.withResolvers<void>();
+    const send: SlowJob["send"] = (octets, last) => {
+      if (last) ended.resolve();
+      return job.send(octets, last);
+    };
+    await (handlers.handleRequest({ ...job, send }) ?? ended.promise);
   };
+  const handle: SlowHandler = (job) =>
+    state.isConfigured() ? handlers.handleRequest(job) : handleLater(job);
   const readers = createReaders(handle, log);
   return { ...handlers, context, state, work, questions, readers, link, configured };
 }

@@ -27,7 +27,6 @@ import type {
   NativePumpOptions,
 } from "../../src/runtime/dataplane/native-addon.ts";
 import { type NativePump, openNativePump } from "../../src/runtime/dataplane/native-pump.ts";
-import { createDatagramPacker } from "../../src/runtime/dataplane/slow-datagrams.ts";
 import {
   createDatagramAsker,
   readSlowQuestion,
@@ -44,12 +43,6 @@ import type { Pump } from "./dgram.ts";
  * may be that late, but the shortest one of an idle thread is two seconds.
  */
 const IDLE_MS = { min: 100, max: 800 } as const;
-
-/**
- * For this long, turns that end only to hand over slow requests follow each other without the event
- * loop. It is `look_ns` of the pump.
- */
-const LOOK_MS = 4;
 
 /** Binds every address and serves until closed. Rejects without the addon or an address. */
 export async function startPump(reader: Reader, seed: number, slow: SlowLink): Promise<Pump> {
@@ -87,22 +80,19 @@ export async function startPump(reader: Reader, seed: number, slow: SlowLink): P
   };
   const answer = answerer.native ?? answerSlots;
   const handOver = createHandOver(reader, native.addon, pump, slab, slow);
+  slow.attach(pump);
 
   // Null until `close` is called.
   let onClosed: (() => void) | null = null;
   let idleMs: number = IDLE_MS.min;
   const turn = (): void => {
     const since = performance.now();
-    let received = 0;
-    let isOnlyHandOver = false;
-    do {
-      // Wait up to `idleMs` for datagrams, but not when closing. While slow replies are due, a
-      // message from another thread ends the turn early.
-      received += pump.run(answer, onClosed === null ? idleMs : 0, slow.repliesDue);
-      sent?.(pump.sentAgo());
-      countTurn(reader);
-      isOnlyHandOver = handOver() > 0 && slow.repliesDue === 0;
-    } while (isOnlyHandOver && performance.now() - since < LOOK_MS);
+    // Wait up to `idleMs` for datagrams, but not when closing. While slow replies are due, a
+    // message from another thread ends the turn early.
+    const received = pump.run(answer, onClosed === null ? idleMs : 0, slow.repliesDue);
+    sent?.(pump.sentAgo());
+    countTurn(reader);
+    handOver();
 
     // The turn has waited its full time, with no datagram and no slow reply due.
     const isQuiet = received + slow.repliesDue === 0 && performance.now() - since >= idleMs;
@@ -132,8 +122,9 @@ export async function startPump(reader: Reader, seed: number, slow: SlowLink): P
 }
 
 /**
- * Returns a function that passes the slow requests of the last turn to the transfer thread, and
- * returns their number. Each reply is sent from the socket at which its request arrived.
+ * Returns a function that passes on the slow requests that the pump's pipe has not taken, as while
+ * the transfer thread is being started. Each reply is sent from the socket at which its request
+ * arrived.
  */
 function createHandOver(
   { answerer }: Reader,
@@ -141,18 +132,14 @@ function createHandOver(
   pump: NativePump,
   slab: TableViews,
   slow: SlowLink,
-): () => number {
+): () => void {
   // The number of the socket at which each slow request arrived.
   const sockets = new Uint8Array(addon.slowMax);
-  const pack = createDatagramPacker(slab);
   return () => {
     const count = pump.takeSlow(sockets);
     for (let i = 0; i < count; i += 1) {
       const slotAt = addon.slowAt + i * UDP_SLOT_STRIDE;
       const socket = sockets[i]!;
-      if (slow.pass(pack(pump.keys[socket]!, slotAt))) continue;
-
-      // The transfer thread is being started, or too many requests are pending.
       const question = readSlowQuestion(slab, slotAt);
       const { client, family, port } = question;
       const send = (octets: Uint8Array): void => {
@@ -166,7 +153,6 @@ function createHandOver(
       const start = slotAt + PACKET_SLOT_SIZE;
       send(slab.u8.subarray(start, start + size));
     }
-    return count;
   };
 }
 

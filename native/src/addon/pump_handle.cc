@@ -121,7 +121,8 @@ Napi::Function PumpHandle::define(Napi::Env env) {
                          InstanceMethod<&PumpHandle::Add>("add"),
                          InstanceMethod<&PumpHandle::Adopt>("adopt"),
                          InstanceMethod<&PumpHandle::Descriptor>("descriptor"),
-                         InstanceMethod<&PumpHandle::Share>("share"),
+                         InstanceMethod<&PumpHandle::OpenPipe>("openPipe"),
+                         InstanceMethod<&PumpHandle::ClosePipe>("closePipe"),
                          InstanceMethod<&PumpHandle::Run>("run"),
                          InstanceMethod<&PumpHandle::KeepSlow>("keepSlow"),
                          InstanceMethod<&PumpHandle::TakeSlow>("takeSlow"),
@@ -171,6 +172,7 @@ Napi::Value PumpHandle::Add(const Napi::CallbackInfo& info) {
   const Address address = address_of(info[0], info[1], info[2]);
   uint16_t bound = 0;
   const OpenFailure failure = pump_->add(address, bound);
+  if (failure.error == 0) share();
   return outcome_of(info.Env(), failure, bound);
 }
 
@@ -178,6 +180,7 @@ Napi::Value PumpHandle::Adopt(const Napi::CallbackInfo& info) {
   uint16_t bound = 0;
   const int fd = info[0].As<Napi::Number>().Int32Value();
   const OpenFailure failure = pump_->adopt(fd, bound);
+  if (failure.error == 0) share();
   return outcome_of(info.Env(), failure, bound);
 }
 
@@ -186,14 +189,26 @@ Napi::Value PumpHandle::Descriptor(const Napi::CallbackInfo& info) {
   return Napi::Number::New(info.Env(), pump_->descriptor(socket));
 }
 
-Napi::Value PumpHandle::Share(const Napi::CallbackInfo& info) {
-  const Socket& socket = pump_->socket(info[0].As<Napi::Number>().Uint32Value());
+Napi::Value PumpHandle::OpenPipe(const Napi::CallbackInfo& info) {
+  auto& words = *reinterpret_cast<PipeWords*>(info[0].As<Napi::Int32Array>().Data());
+  const int descriptor = pump_->pipe().open(words, info[1].As<Napi::Number>().Uint32Value());
+  pipe_words_ = Napi::Persistent(info[0].As<Napi::Object>());
+  if (descriptor < 0) return info.Env().Null();
+
+  Napi::Array pipe = Napi::Array::New(info.Env(), 2);
+  pipe.Set(0u, Napi::Number::New(info.Env(), descriptor));
+  pipe.Set(1u, Napi::Number::New(info.Env(), pump_->pipe().capacity()));
+  return pipe;
+}
+
+void PumpHandle::share() {
+  const auto index = static_cast<uint32_t>(keys_.size());
   SharedSockets& shared = shared_sockets();
   const std::lock_guard lock(shared.mutex);
   shared.last_key += 1;
-  shared.by_key[shared.last_key] = &socket;
+  shared.by_key[shared.last_key] = &pump_->socket(index);
   keys_.push_back(shared.last_key);
-  return Napi::Number::New(info.Env(), shared.last_key);
+  pump_->set_key(index, shared.last_key);
 }
 
 void PumpHandle::unshare() {

@@ -32,8 +32,10 @@ class PumpHandle : public Napi::ObjectWrap<PumpHandle> {
   Napi::Value Adopt(const Napi::CallbackInfo& info);
   // descriptor(socket): the socket's file descriptor, to hand to a process that takes over.
   Napi::Value Descriptor(const Napi::CallbackInfo& info);
-  // share(socket): returns the key by which any thread may send from the socket while it is open.
-  Napi::Value Share(const Napi::CallbackInfo& info);
+  // openPipe(words: Int32Array, waitingMax): opens the pipe for slow requests (slow_pipe.hh).
+  // Returns its reading end and its capacity, or null.
+  Napi::Value OpenPipe(const Napi::CallbackInfo& info);
+  void ClosePipe(const Napi::CallbackInfo&) { pump_->pipe().close(); }
   // run(answer, waitMs, requests): runs one turn of the pump, and returns the number of received
   // requests. `answer` is a Kernel, or a function (count, root, first) whose exceptions propagate.
   // `requests` goes to Pump::expect.
@@ -48,9 +50,12 @@ class PumpHandle : public Napi::ObjectWrap<PumpHandle> {
   // sentAgo(): milliseconds since the responses of the last batch were sent.
   Napi::Value SentAgo(const Napi::CallbackInfo& info);
   void Close(const Napi::CallbackInfo&);
+  // Lets any thread send from the newest socket while it is open.
+  void share();
   void unshare();
 
   Napi::ObjectReference memories_[5];
+  Napi::ObjectReference pipe_words_;
   std::span<uint8_t> slab_;
   Pacer pacer_;
   std::optional<Pump> pump_;

@@ -49,6 +49,7 @@ void Pump::added(uint16_t& bound) noexcept {
 
 void Pump::close() noexcept {
   for (uint32_t i = 0; i < socket_count_; i += 1) sockets_[i].close();
+  pipe_.close();
   socket_count_ = 0;
   late_count_ = 0;
   is_late_ = false;
@@ -73,6 +74,7 @@ Turn Pump::run(const Answerer& answerer, uint32_t wait_ms) noexcept {
     // The number of the batch's first slot in the slab.
     const auto first = static_cast<uint32_t>(batch - batches_.data()) * batch_max;
     turn.received += batch->count();
+    const uint32_t slow_before = slow_count_;
     if (!answerer.answer(answerer.context, root, first, batch->count())) {
       turn.breach = true;
       break;
@@ -80,6 +82,7 @@ Turn Pump::run(const Answerer& answerer, uint32_t wait_ms) noexcept {
 
     const uint64_t now = batch->send(counters_);
     sent_ns_ = now;
+    pass_slow(slow_before);
     // A late pump samples in `drain` instead, since it answers only a part of what it reads.
     if (!is_late_) triage_.sample(*batch);
     if (const Observer& observer = settings_.observer; observer.sent != nullptr)
@@ -128,6 +131,22 @@ void Pump::keep_slow(uint32_t first, uint32_t count) noexcept {
     slot.verdict = static_cast<uint8_t>(Verdict::Drop);
     slot.size_out = 0;
   }
+}
+
+// Passes the kept requests from `first` on into the pipe, in order, until it refuses one.
+void Pump::pass_slow(uint32_t first) noexcept {
+  const auto slot_at = [&](uint32_t i) { return slab_.data() + slow_at + size_t{i} * slot_stride; };
+  uint32_t next = first;
+  for (; next < slow_count_; next += 1) {
+    auto& slot = *reinterpret_cast<PacketSlot*>(slot_at(next));
+    if (!pipe_.pass(slot, keys_[slow_sockets_[next]], due_ + first)) break;
+  }
+  if (next == first) return;
+
+  const uint32_t left = slow_count_ - next;
+  std::memmove(slot_at(first), slot_at(next), size_t{left} * slot_stride);
+  std::memmove(&slow_sockets_[first], slow_sockets_.data() + next, left);
+  slow_count_ = first + left;
 }
 
 uint32_t Pump::take_slow(std::span<uint8_t> sockets) noexcept {

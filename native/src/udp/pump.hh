@@ -35,8 +35,9 @@
 //       src/serving/table/publish.ts).
 //   U3  Nothing is allocated after the last `add`.
 //   U4  The pump never interprets a request. Only the kernel and the triage do.
-//   U5  Slow requests are copied out of their batch and answered later through `send`. At most
-//       slow_max are kept per turn, and the answerer must handle the rest.
+//   U5  Slow requests are copied out of their batch. When its answers have left, they go into the
+//       pipe to the transfer thread. The others end the turn, and are answered through `send`. At
+//       most slow_max are kept, and the answerer must handle the rest.
 //
 // Twin: workers/udp/dgram.ts, which does the same job with a quite different design.
 #pragma once
@@ -48,6 +49,7 @@
 
 #include "src/udp/batch.hh"
 #include "src/udp/publish.hh"
+#include "src/udp/slow_pipe.hh"
 #include "src/udp/socket.hh"
 #include "src/udp/triage.hh"
 
@@ -129,6 +131,10 @@ class Pump {
   // A socket that `descriptor` knows. Other threads may send from it until `close`.
   const Socket& socket(uint32_t index) const noexcept { return sockets_[index]; }
 
+  // Sets the key by which other threads know a socket.
+  void set_key(uint32_t index, uint32_t key) noexcept { keys_[index] = key; }
+  SlowPipe& pipe() noexcept { return pipe_; }
+
   // Serves for one turn (U1). Waits at most `wait_ms` for the first datagram, and warm_wait_ms for
   // each further one; 0 takes what has arrived and does not wait.
   Turn run(const Answerer& answerer, uint32_t wait_ms) noexcept;
@@ -158,6 +164,7 @@ class Pump {
   void close() noexcept;
 
  private:
+  void pass_slow(uint32_t first) noexcept;
   bool is_wanted() noexcept;
   bool has_backlog() const noexcept;
   bool is_gathering() const noexcept { return due_ + slow_count_ > few_slow; }
@@ -186,8 +193,10 @@ class Pump {
   PumpSettings settings_;
   Chance chance_;
   Triage triage_;
+  SlowPipe pipe_;
 
   std::array<Socket, sockets_max> sockets_;
+  std::array<uint32_t, sockets_max> keys_ = {};
   // One for each socket, then the event loop's.
   std::array<pollfd, sockets_max + 1> polled_;
   // Whether the last batch of a socket came full, so that there may be more.

@@ -51,7 +51,7 @@ const PAYLOAD_DEFAULT = 1232;
 export function composeQuery(query: QueryOptions): Uint8Array {
   const name = typeof query.name === "string" ? nameFromText(query.name) : query.name;
   const type = typeof query.type === "string" ? typeNumber(query.type) : query.type;
-  assert(name !== null, `not a name: ${String(query.name)}`);
+  assert(name !== null, typeof query.name === "string" ? `not a name: ${query.name}` : "");
   assert(type >= 0, `not a type: ${query.type}`);
 
   const options: EdnsOptionValue[] = [...(query.edns?.options ?? [])];

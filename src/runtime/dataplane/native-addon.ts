@@ -189,7 +189,8 @@ export interface NativePumpHandle {
   add(octets: Uint8Array, family: number, port: number): number | readonly [number, string];
   adopt(descriptor: number): number | readonly [number, string];
   descriptor(socket: number): number;
-  share(socket: number): number;
+  openPipe(words: Int32Array, waitingMax: number): readonly [number, number] | null;
+  closePipe(): void;
   finish(): void;
   run(answer: AnswerSlots | NativeKernelHandle, waitMs: number, repliesDue: number): number;
   keepSlow(first: number, count: number): void;

@@ -23,6 +23,7 @@ import type {
   NativePumpOptions,
 } from "./native-addon.ts";
 import { OVERLOAD_MEMORY_SIZE } from "./overload.ts";
+import { PIPE_WORDS } from "./slow.ts";
 
 /** The longest timeout that poll(2) accepts. */
 const WAIT_MS_MAX = 0x7fffffff;
@@ -43,8 +44,12 @@ export interface NativePump {
   readonly addresses: readonly BoundAddress[];
   /** The file descriptor of each address, for a process that takes over. */
   readonly descriptors: readonly number[];
-  /** The key of each socket, by which other threads send from it (slow-datagrams.ts). */
-  readonly keys: readonly number[];
+  /**
+   * Opens the pipe for slow requests (`SlowPipe` of slow.ts). Returns its reading end and its
+   * capacity, or null if the system has no descriptor for it.
+   */
+  openPipe(words: Int32Array, waitingMax: number): readonly [number, number] | null;
+  closePipe(): void;
   /**
    * Binds one more address between two turns, and returns its descriptor. Throws ENOBUFS if the
    * pump has no room for it.
@@ -136,15 +141,18 @@ export function openNativePump(
     throw error;
   }
 
-  const keys = addresses.map((_, i) => handle.share(i));
+  let socketCount = addresses.length;
   return {
     addresses,
     descriptors: addresses.map((_, i) => handle.descriptor(i)),
-    keys,
+    openPipe(words, waitingMax) {
+      assert(words.length === PIPE_WORDS.count, "a pipe has its words");
+      return handle.openPipe(words, waitingMax);
+    },
+    closePipe: () => handle.closePipe(),
     add(address) {
       bindAddress(handle, address);
-      keys.push(handle.share(keys.length));
-      return handle.descriptor(keys.length - 1);
+      return handle.descriptor(socketCount++);
     },
     run: (answer, waitMs, repliesDue = 0) => {
       const isAnswer = typeof answer === "function" || answer instanceof addon.Kernel;

@@ -30,13 +30,14 @@ import {
   PACKET_SLOT_VERDICT,
 } from "../../base/layout/gen/slab.ts";
 import type { TableViews } from "../../serving/table/reader.ts";
-import type {
-  SlowAsk,
-  SlowDatagram,
-  SlowOffer,
-  SlowReply,
-  SlowRequest,
-  SlowSecondaries,
+import type { NativePump } from "./native-pump.ts";
+import {
+  PIPE_WORDS,
+  type SlowAsk,
+  type SlowOffer,
+  type SlowReply,
+  type SlowRequest,
+  type SlowSecondaries,
 } from "./slow.ts";
 
 /** How long a request waits for a transfer thread that is being started. */
@@ -61,6 +62,8 @@ export interface SlowAsker {
   readonly lost: () => void;
 }
 
+type PipingPump = Pick<NativePump, "openPipe" | "closePipe">;
+
 export interface SlowLink {
   /** Number of pending requests. */
   readonly waiting: number;
@@ -72,11 +75,10 @@ export interface SlowLink {
   connect(port: MessagePort): void;
   /** Hands a request over. Returns its id, or 0 if the link is full or closed. */
   ask(question: SlowQuestion, asker: SlowAsker): number;
-  /**
-   * Hands over a request whose replies the transfer thread sends itself. Returns false if that is
-   * not possible now.
-   */
-  pass(datagram: SlowDatagram): boolean;
+  /** Lets a native pump pass its requests on by itself, whenever the transfer thread offers that. */
+  attach(pump: PipingPump): void;
+  /** Gives a pending request another asker. */
+  redirect(id: number, asker: SlowAsker): void;
   /** Cancels a request whose client has disconnected. */
   gone(id: number): void;
   /** Closes the channel; no further reply is delivered and no request is taken. */
@@ -97,17 +99,15 @@ export function createSlowLink(waitingMax: number, onNeeded: () => void = () => 
   let lastId = 0;
   let closed = false;
   let secondaries: SlowSecondaries["networks"] = [];
-  // The datagrams that were passed over the current port, and how many of them have ended (L3).
-  let datagrams: { passed: number; readonly ended: Int32Array } | null = null;
-  const countWaiting = (): number =>
-    askers.size + (datagrams ? (datagrams.passed - Atomics.load(datagrams.ended, 0)) | 0 : 0);
+  const pipe = createPipeEnd(waitingMax);
+  const countWaiting = (): number => askers.size + pipe.countWaiting();
 
   // The buffer is moved to the other thread, not copied.
   const handOver = ({ octets, ...rest }: SlowRequest): void =>
     currentPort?.postMessage({ octets, ...rest }, [octets.buffer as ArrayBuffer]);
   const post = (message: SlowAsk): void => currentPort?.postMessage(message);
   const failSentRequests = (): void => {
-    datagrams = null;
+    pipe.connect(null);
     const lost = [...askers].filter(([id]) => !held.has(id));
     for (const [id] of lost) askers.delete(id);
     for (const [, asker] of lost) asker.lost();
@@ -132,7 +132,7 @@ export function createSlowLink(waitingMax: number, onNeeded: () => void = () => 
       port.on("message", (message: SlowReply | SlowOffer | SlowSecondaries) => {
         if (currentPort !== port) return;
         if (message.kind === "reply") deliverReply(askers, message, post);
-        else if (message.kind === "offer") datagrams = { passed: 0, ended: message.ended };
+        else if (message.kind === "offer") pipe.connect(port);
         else secondaries = message.networks;
       });
       port.on("close", () => {
@@ -153,11 +153,9 @@ export function createSlowLink(waitingMax: number, onNeeded: () => void = () => 
       else handOver(request);
       return lastId;
     },
-    pass(datagram) {
-      if (datagrams === null || countWaiting() >= waitingMax) return false;
-      datagrams.passed = (datagrams.passed + 1) | 0;
-      currentPort?.postMessage(datagram);
-      return true;
+    attach: pipe.attach,
+    redirect(id, asker) {
+      if (askers.has(id)) askers.set(id, asker);
     },
     gone(id) {
       const isHeld = held.take(id) !== null;
@@ -170,9 +168,37 @@ export function createSlowLink(waitingMax: number, onNeeded: () => void = () => 
       currentPort?.removeAllListeners();
       currentPort?.close();
       currentPort = null;
-      datagrams = null;
+      pipe.connect(null);
       held.takeAll();
       askers.clear();
+    },
+  };
+}
+
+/** Keeps a pipe open while there is both a pump, and a port over which one was offered (L3). */
+function createPipeEnd(waitingMax: number) {
+  let pump: PipingPump | null = null;
+  let port: MessagePort | null = null;
+  let words = new Int32Array(new SharedArrayBuffer(4 * PIPE_WORDS.count));
+
+  const renew = (): void => {
+    pump?.closePipe();
+    words = new Int32Array(new SharedArrayBuffer(words.byteLength));
+    const pipe = port && pump?.openPipe(words, waitingMax);
+    if (!pipe) return;
+    const [descriptor, capacity] = pipe;
+    port?.postMessage({ kind: "pipe", descriptor, capacity, words } satisfies SlowAsk);
+  };
+
+  return {
+    countWaiting: () => (words[PIPE_WORDS.passed]! - Atomics.load(words, PIPE_WORDS.ended)) | 0,
+    attach(next: PipingPump): void {
+      pump = next;
+      renew();
+    },
+    connect(next: MessagePort | null): void {
+      port = next;
+      renew();
     },
   };
 }

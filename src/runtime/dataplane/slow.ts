@@ -12,8 +12,8 @@
  *   L1  A request ends with exactly one reply whose `last` is true, or with `gone`.
  *   L2  Only a few replies of a request are in transit at a time: the reader sends `written` when
  *       the octets of a reply have been passed to the socket. So a slow client fills no memory.
- *   L3  A `SlowDatagram` gets no message back. Its replies are sent from the reader's socket, and
- *       its end is counted once in `SlowOffer.ended`.
+ *   L3  A request from a `SlowPipe` gets no message back. Its replies are sent from the reader's
+ *       socket, and its end is counted once in the word `ended`.
  */
 import type { Prefix } from "../../steering/geo/prefix.ts";
 
@@ -35,15 +35,24 @@ export interface SlowRequest {
   readonly certificate?: Uint8Array | undefined;
 }
 
-/**
- * A request from a socket of the native pump: the key of that socket, and the packet slot in
- * Latin-1. A text is the cheapest message, since it needs no buffer.
- */
-export type SlowDatagram = readonly [key: number, slot: string];
+/** The pipe into which a native pump writes its requests (slow-datagrams.ts). */
+export interface SlowPipe {
+  readonly kind: "pipe";
+  /** The reading end. It belongs to the side that sets `isTaken` first. */
+  readonly descriptor: number;
+  /** The most octets in it. */
+  readonly capacity: number;
+  /** Shared memory, indexed by PIPE_WORDS. */
+  readonly words: Int32Array;
+}
+
+/** Twin: `PipeWords` of native/src/udp/slow_pipe.hh. */
+export const PIPE_WORDS = { passed: 0, ended: 1, isTaken: 2, count: 3 } as const;
 
 /** Reader → transfer thread. */
 export type SlowAsk =
   | SlowRequest
+  | SlowPipe
   /** A reply was written to the socket (L2). */
   | { readonly kind: "written"; readonly id: number }
   /** The client has disconnected, which cancels the request. */
@@ -61,11 +70,9 @@ export interface SlowReply {
   readonly last: boolean;
 }
 
-/** Transfer thread → reader, unasked: it has the addon, and so takes a `SlowDatagram` (L3). */
+/** Transfer thread → reader, unasked: it has the addon, and so takes a `SlowPipe` (L3). */
 export interface SlowOffer {
   readonly kind: "offer";
-  /** One word of shared memory. It wraps. */
-  readonly ended: Int32Array;
 }
 
 /** Transfer thread → reader, unasked: the networks that may transfer a zone. */

@@ -2,6 +2,12 @@
 /** Sends one DNS query to a server over UDP, from a new socket, and waits for the reply. */
 import { createSocket, type SocketOptions } from "node:dgram";
 import { isIP } from "node:net";
+import { clearDeadline, setDeadline } from "../../base/system/deadlines.ts";
+
+interface Server {
+  readonly host: string;
+  readonly port: number;
+}
 
 export interface AskOptions {
   /**
@@ -31,42 +37,51 @@ const SOCKETS: Readonly<Record<number, SocketOptions>> = {
  * or an address without a route, gives null at once. Never rejects.
  */
 export function askUdp(
-  { host, port }: { readonly host: string; readonly port: number },
+  server: Server,
   query: Uint8Array,
   waitMs: number,
-  { accepts = () => true, againMs = waitMs }: AskOptions = {},
+  options: AskOptions = {},
 ): Promise<Uint8Array | null> {
-  return new Promise((resolve) => {
-    const socket = createSocket(SOCKETS[isIP(host)]!);
-    let isOver = false;
-    const finish = (reply: Uint8Array | null): void => {
-      if (isOver) return;
-      isOver = true;
-      clearTimeout(timer);
-      socket.close();
-      resolve(reply);
-    };
+  return new Promise((resolve) => sendUdpQuery(server, query, waitMs, options, resolve));
+}
 
-    let isConnected = false;
-    const send = (): void => {
-      if (isConnected && !isOver) socket.send(query);
-    };
-    const sendAgain = (): void => {
-      timer = setTimeout(finish, waitMs - againMs, null);
-      send();
-    };
-    let timer =
-      againMs < waitMs ? setTimeout(sendAgain, againMs) : setTimeout(finish, waitMs, null);
+/** Works as `askUdp`, with a callback. */
+export function sendUdpQuery(
+  { host, port }: Server,
+  query: Uint8Array,
+  waitMs: number,
+  { accepts = () => true, againMs = waitMs }: AskOptions,
+  done: (reply: Uint8Array | null) => void,
+): void {
+  const socket = createSocket(SOCKETS[isIP(host)]!);
+  let isOver = false;
+  const finish = (reply: Uint8Array | null): void => {
+    if (isOver) return;
+    isOver = true;
+    clearDeadline(deadline);
+    socket.close();
+    done(reply);
+  };
+  const fail = (): void => finish(null);
 
-    socket.on("message", (reply) => {
-      if (!isOver && accepts(reply)) finish(reply);
-    });
-    socket.on("error", () => finish(null));
-    // A callback of `connect` would also be called after a failure, when `send` throws.
-    socket.on("connect", () => {
-      isConnected = true;
-      send();
-    });
-    socket.connect(port, host);
+  let isConnected = false;
+  const send = (): void => {
+    if (isConnected && !isOver) socket.send(query);
+  };
+  const sendAgain = (): void => {
+    deadline = setDeadline(waitMs - againMs, fail);
+    send();
+  };
+  let deadline = againMs < waitMs ? setDeadline(againMs, sendAgain) : setDeadline(waitMs, fail);
+
+  socket.on("message", (reply) => {
+    if (!isOver && accepts(reply)) finish(reply);
   });
+  socket.on("error", fail);
+  // A callback of `connect` would also be called after a failure, when `send` throws.
+  socket.on("connect", () => {
+    isConnected = true;
+    send();
+  });
+  socket.connect(port, host);
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Sends queries to an upstream resolver, and remembers whether it supports EDNS, and its server
- * cookie. A circuit breaker skips it after repeated failures. `firstAnswer` chooses among several
+ * cookie. A circuit breaker skips it after repeated failures. `askUpstreams` chooses among several
  * upstreams.
  *
  * Each query has its own port and id, and a client cookie if the upstream supports EDNS. Replies
@@ -15,6 +15,7 @@
  */
 import { randomBytes, randomInt } from "node:crypto";
 import { monotonicMs } from "../../base/system/clock.ts";
+import { clearDeadline, setDeadline } from "../../base/system/deadlines.ts";
 import { composeQuery } from "../../dns/protocol/compose.ts";
 import { EdnsOption, Rcode, rcodeText } from "../../dns/protocol/iana.ts";
 import {
@@ -38,7 +39,7 @@ import {
 import { findReplyMismatch, readTruncatedHead } from "../../serving/forward/reply.ts";
 import type { UpstreamStatus } from "../../state/documents/upstreams.ts";
 import { printServer, type ServerAddress } from "../../steering/resource/server-address.ts";
-import { askUdp } from "./ask-udp.ts";
+import { sendUdpQuery } from "./ask-udp.ts";
 import { exchange } from "./exchange.ts";
 
 const TIMEOUT_MS = 3000;
@@ -59,14 +60,16 @@ export interface UpstreamQuery extends Question {
   readonly subnet?: ClientSubnet | undefined;
 }
 
+/** Gets null if there is no answer. It may be called at once. */
+type OnAnswer = (answer: Message | null) => void;
+/** Gets an answer, or the reason why there is none. */
+type OnOutcome = (outcome: Message | string) => void;
+
 export interface Upstream {
   readonly breaker: Breaker;
   readonly status: () => UpstreamStatus;
-  /**
-   * Resolves to the answer, with unexpected RCODEs turned into SERVFAIL, or to null if there is
-   * none. Never rejects.
-   */
-  ask(query: UpstreamQuery): Promise<Message | null>;
+  /** Unexpected RCODEs are turned into SERVFAIL. */
+  ask(query: UpstreamQuery, done: OnAnswer): void;
   /**
    * Whether a received request carries this object's client cookie. If so, the upstream is this
    * server itself. The call records that, and `ask` then fails until a real answer arrives.
@@ -95,6 +98,35 @@ export function createUpstream(
   let isLoop = false;
   let error: string | null = null;
 
+  const noteOutcome = (received: Message | string): Message | null => {
+    // A real answer ends the loop: another server may have taken over the address.
+    isLoop &&= typeof received === "string" || received.rcode === Rcode.SERVFAIL;
+    const answer = isLoop ? "it is this server itself, so queries would loop" : received;
+
+    const wasClosed = breaker.state === "closed";
+    if (typeof answer !== "string") {
+      noteAnswer(breaker);
+      if (!wasClosed) log.info({ upstream }, "a resolver answers again");
+      if (isUseful(answer)) {
+        answered += 1;
+        return answer;
+      }
+      failed += 1;
+      error = `it returned ${rcodeText(answer.rcode)}`;
+      return { ...answer, rcode: Rcode.SERVFAIL, answers: [], authorities: [], additionals: [] };
+    }
+
+    noteFailure(breaker, now());
+    if (wasClosed && breaker.state === "open") {
+      log.warn({ upstream, reason: answer }, "a resolver is skipped after several failures");
+    }
+    failed += 1;
+    error = answer;
+    // A different program may be running there when it answers again.
+    ednsState.serverCookie = null;
+    return null;
+  };
+
   return {
     breaker,
     status: () => ({ upstream, state: breaker.state, answered, failed, error }),
@@ -104,35 +136,8 @@ export function createUpstream(
       isLoop = true;
       return true;
     },
-    async ask(query) {
-      const received = await askWithFallback(server, query, ednsState, now);
-      // A real answer ends the loop: another server may have taken over the address.
-      isLoop &&= typeof received === "string" || received.rcode === Rcode.SERVFAIL;
-      const answer = isLoop ? "it is this server itself, so queries would loop" : received;
-
-      const wasClosed = breaker.state === "closed";
-      if (typeof answer !== "string") {
-        noteAnswer(breaker);
-        if (!wasClosed) log.info({ upstream }, "a resolver answers again");
-        if (isUseful(answer)) {
-          answered += 1;
-          return answer;
-        }
-        failed += 1;
-        error = `it returned ${rcodeText(answer.rcode)}`;
-        return { ...answer, rcode: Rcode.SERVFAIL, answers: [], authorities: [], additionals: [] };
-      }
-
-      noteFailure(breaker, now());
-      if (wasClosed && breaker.state === "open") {
-        log.warn({ upstream, reason: answer }, "a resolver is skipped after several failures");
-      }
-      failed += 1;
-      error = answer;
-      // A different program may be running there when it answers again.
-      ednsState.serverCookie = null;
-      return null;
-    },
+    ask: (query, done) =>
+      askWithFallback(server, query, ednsState, now, (outcome) => done(noteOutcome(outcome))),
   };
 }
 
@@ -146,28 +151,32 @@ interface EdnsState {
 
 /**
  * Queries the server, and retries once with a new cookie, without EDNS or without the client subnet
- * if its RCODE calls for that. Returns the answer, or an error message.
+ * if its RCODE calls for that.
  */
-async function askWithFallback(
+function askWithFallback(
   server: ServerAddress,
   query: UpstreamQuery,
   ednsState: EdnsState,
   now: () => number,
-): Promise<Message | string> {
+  done: OnOutcome,
+): void {
   const isPlain = now() < ednsState.plainUntil;
-  let answer = await askOnce(server, query, isPlain ? null : ednsState);
-  if (typeof answer === "string") return answer;
-
-  // BADCOOKIE came with the new server cookie, which is stored by now.
-  if (answer.rcode === RCODE_BADCOOKIE) answer = await askOnce(server, query, ednsState);
-  else if (!isPlain && (answer.rcode === Rcode.FORMERR || answer.rcode === Rcode.NOTIMP)) {
-    answer = await askOnce(server, query, null);
+  const onPlainOutcome: OnOutcome = (outcome) => {
     // If the error repeats, the question caused it, not EDNS.
-    if (typeof answer !== "string" && isUseful(answer)) ednsState.plainUntil = now() + NO_EDNS_MS;
-  } else if (answer.rcode === Rcode.REFUSED && query.subnet !== undefined && !isPlain) {
-    answer = await askOnce(server, { ...query, subnet: undefined }, ednsState);
-  }
-  return answer;
+    if (typeof outcome !== "string" && isUseful(outcome)) ednsState.plainUntil = now() + NO_EDNS_MS;
+    done(outcome);
+  };
+
+  askOnce(server, query, isPlain ? null : ednsState, (outcome) => {
+    const rcode = typeof outcome === "string" ? null : outcome.rcode;
+    // BADCOOKIE came with the new server cookie, which is stored by now.
+    if (rcode === RCODE_BADCOOKIE) askOnce(server, query, ednsState, done);
+    else if (!isPlain && (rcode === Rcode.FORMERR || rcode === Rcode.NOTIMP))
+      askOnce(server, query, null, onPlainOutcome);
+    else if (!isPlain && rcode === Rcode.REFUSED && query.subnet !== undefined)
+      askOnce(server, { ...query, subnet: undefined }, ednsState, done);
+    else done(outcome);
+  });
 }
 
 function isUseful({ rcode }: Message): boolean {
@@ -178,11 +187,12 @@ function isUseful({ rcode }: Message): boolean {
  * Sends one query over UDP, and over TCP if the reply is truncated. Without `ednsState` the query
  * has no EDNS.
  */
-async function askOnce(
+function askOnce(
   server: ServerAddress,
   query: UpstreamQuery,
   ednsState: EdnsState | null,
-): Promise<Message | string> {
+  done: OnOutcome,
+): void {
   const id = randomInt(0x1_0000);
   const { name, type, class: cls, dnssecOk, cd, subnet } = query;
   const edns = ednsState ? { dnssecOk, options: [buildCookieOption(ednsState)] } : undefined;
@@ -215,13 +225,15 @@ async function askOnce(
     return isTruncated || accepts(reply);
   };
 
-  await askUdp(server, octets, TIMEOUT_MS, { accepts: acceptsDatagram, againMs: RESEND_MS });
-  if (!isTruncated) return answer ?? reason;
+  sendUdpQuery(server, octets, TIMEOUT_MS, { accepts: acceptsDatagram, againMs: RESEND_MS }, () => {
+    if (!isTruncated) return done(answer ?? reason);
 
-  const remote = { id: "", addresses: [server], key: null, source: null, tls: null };
-  const limits = { connectMs: TIMEOUT_MS, idleMs: TIMEOUT_MS, wholeMs: TIMEOUT_MS };
-  const failure = await exchange({ remote, key: null }, octets, limits, accepts);
-  return answer ?? failure?.reason ?? reason;
+    const remote = { id: "", addresses: [server], key: null, source: null, tls: null };
+    const limits = { connectMs: TIMEOUT_MS, idleMs: TIMEOUT_MS, wholeMs: TIMEOUT_MS };
+    void exchange({ remote, key: null }, octets, limits, accepts).then((failure) =>
+      done(answer ?? failure?.reason ?? reason),
+    );
+  });
 }
 
 /** The client subnet of an answer, with its scope; null if it has none. */
@@ -273,40 +285,49 @@ function startsWith(data: Uint8Array, start: Uint8Array): boolean {
  * giving up on the slow one. SERVFAIL is returned only if no upstream has a better answer, and null
  * if none answers.
  */
-export function firstAnswer(
+export function askUpstreams(
   upstreams: readonly Upstream[],
   query: UpstreamQuery,
-): Promise<Message | null> {
+  done: OnAnswer,
+): void {
   // `order` has the upstreams to try in turn. `trial` is one that had failed and is due for another
   // attempt; it is queried alongside the first.
   const { order, trial } = chooseUpstreams(upstreams, monotonicMs());
-  const untried = [...order];
+  let tried = 0;
   let running = 0;
   let isDone = false;
   let servfail: Message | null = null;
-  return new Promise((resolve) => {
-    const end = (answer: Message | null): void => {
-      isDone = true;
-      resolve(answer);
-    };
-    const askNext = (): void => {
-      const upstream = untried.shift();
-      if (isDone) return;
-      if (upstream !== undefined) void start(upstream);
-      else if (running === 0) end(servfail);
-    };
-    const start = async (upstream: Upstream): Promise<void> => {
-      running += 1;
-      const timer = untried.length === 0 ? undefined : setTimeout(askNext, HEDGE_MS);
-      const answer = await upstream.ask(query);
-      clearTimeout(timer);
+
+  const end: OnAnswer = (answer) => {
+    if (isDone) return;
+    isDone = true;
+    done(answer);
+  };
+  const askNext = (): void => {
+    if (isDone) return;
+    if (tried < order.length) start(order[tried++]!);
+    else if (running === 0) end(servfail);
+  };
+  const start = (upstream: Upstream): void => {
+    running += 1;
+    const hedge = tried < order.length ? setDeadline(HEDGE_MS, askNext) : null;
+    upstream.ask(query, (answer) => {
+      clearDeadline(hedge);
       running -= 1;
       if (answer?.rcode === Rcode.SERVFAIL) servfail = answer;
       else if (answer !== null) return end(answer);
       askNext();
-    };
+    });
+  };
 
-    if (trial !== null) void start(trial);
-    askNext();
-  });
+  if (trial !== null) start(trial);
+  askNext();
+}
+
+/** Works as `askUpstreams`, with a promise. */
+export function firstAnswer(
+  upstreams: readonly Upstream[],
+  query: UpstreamQuery,
+): Promise<Message | null> {
+  return new Promise((resolve) => askUpstreams(upstreams, query, resolve));
 }

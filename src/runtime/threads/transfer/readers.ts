@@ -40,12 +40,9 @@ export function createReaders(handle: SlowHandler, log: Log): Readers {
   let running = 0;
   let isFinishing = false;
 
-  const handleCounted: SlowHandler = (job) => {
-    if (isFinishing) return dropJob(job);
-    running += 1;
-    return handle(job).finally(() => {
-      running -= 1;
-    });
+  const handleOrDrop: SlowHandler = (job) => (isFinishing ? dropJob(job) : handle(job));
+  const countRunning = (delta: number): void => {
+    running += delta;
   };
 
   const onFailure = ({ octets }: SlowRequest, error: unknown): Uint8Array => {
@@ -64,7 +61,7 @@ export function createReaders(handle: SlowHandler, log: Log): Readers {
       ports.get(name)?.close();
       ports.set(name, port);
       port.on("close", () => ports.get(name) === port && ports.delete(name));
-      serveReader(port, handleCounted, onFailure, datagramEnd);
+      serveReader(port, handleOrDrop, onFailure, datagramEnd, countRunning);
       if (secondaries !== null) port.postMessage(secondaries);
     },
     wanted(changes) {

@@ -68,8 +68,8 @@ export interface Handlers {
   readonly transfer: Handler;
   readonly notify: Handler;
   readonly update: Handler;
-  /** All other requests, such as signed queries, which the kernel answers. */
-  readonly query: Handler;
+  /** All other requests, such as signed and forwarded queries. */
+  readonly query: (asked: Asked) => ReturnType<SlowHandler>;
 }
 
 export interface RequestHandlerOptions {
@@ -87,31 +87,34 @@ export interface RequestHandlerOptions {
 }
 
 export function createRequestHandler(options: RequestHandlerOptions): SlowHandler {
-  return async (job) => {
+  return (job) => {
     const { octets } = job.request;
     const now = options.nowSecs();
     const check = verifyRequest(octets, options.keyOf, now, tsigCrypto);
-    if (check.status === "malformed") {
-      options.onBadSignature(0);
-      await job.send(buildBareReply(octets, Rcode.FORMERR), true);
-      return;
-    }
-    if (check.status === "failed") {
-      const isUnknown = check.error === TsigError.BADKEY;
-      if (isUnknown && (await options.onUnknownKey?.(job, check.record.keyName))) return;
+    if (check.status === "failed") return refuseSignature(options, job, check, now);
+    if (check.status === "malformed") options.onBadSignature(0);
 
-      options.onBadSignature(check.error);
-      const reply = buildBareReply(octets.subarray(0, check.record.at), Rcode.NOTAUTH);
-      await job.send(signError(reply, check, now, tsigCrypto), true);
-      return;
-    }
-
-    const asked = parseRequest(options, job, check);
+    const asked = check.status === "malformed" ? null : parseRequest(options, job, check);
     // A request that cannot be parsed gets FORMERR, and an EDNS version above 0 gets BADVERS.
-    if (asked === null) await job.send(buildBareReply(octets, Rcode.FORMERR), true);
-    else if ((asked.message.edns?.version ?? 0) > 0) await asked.refuse(Rcode.BADVERS);
-    else await chooseHandler(options.handlers, asked.message)(asked);
+    if (asked === null) void job.send(buildBareReply(octets, Rcode.FORMERR), true);
+    else if ((asked.message.edns?.version ?? 0) > 0) void asked.refuse(Rcode.BADVERS);
+    else return chooseHandler(options.handlers, asked.message)(asked);
+    return null;
   };
+}
+
+async function refuseSignature(
+  options: RequestHandlerOptions,
+  job: SlowJob,
+  check: TsigCheck & { status: "failed" },
+  now: number,
+): Promise<void> {
+  const isUnknown = check.error === TsigError.BADKEY;
+  if (isUnknown && (await options.onUnknownKey?.(job, check.record.keyName))) return;
+
+  options.onBadSignature(check.error);
+  const reply = buildBareReply(job.request.octets.subarray(0, check.record.at), Rcode.NOTAUTH);
+  await job.send(signError(reply, check, now, tsigCrypto), true);
 }
 
 function parseRequest(
@@ -191,7 +194,7 @@ function stripSignature(
   return out;
 }
 
-function chooseHandler(handlers: Handlers, { opcode, questions }: Message): Handler {
+function chooseHandler(handlers: Handlers, { opcode, questions }: Message): Handlers["query"] {
   if (opcode === Opcode.NOTIFY) return handlers.notify;
   if (opcode === Opcode.UPDATE) return handlers.update;
   const type = questions[0]?.type;

@@ -11,12 +11,13 @@
  *       room for the next (slow.ts L2).
  */
 import type { MessagePort } from "node:worker_threads";
-import type {
-  SlowAsk,
-  SlowDatagram,
-  SlowOffer,
-  SlowReply,
-  SlowRequest,
+import {
+  PIPE_WORDS,
+  type SlowAsk,
+  type SlowOffer,
+  type SlowPipe,
+  type SlowReply,
+  type SlowRequest,
 } from "../../dataplane/slow.ts";
 import type { DatagramEnd } from "../../dataplane/slow-datagrams.ts";
 
@@ -36,7 +37,11 @@ export interface SlowJob {
   send(octets: Uint8Array, last: boolean): Promise<boolean>;
 }
 
-export type SlowHandler = (job: SlowJob) => Promise<void>;
+/**
+ * Returns null if it will send its last reply from a callback, whether or not the client is gone.
+ * That costs less than a promise.
+ */
+export type SlowHandler = (job: SlowJob) => Promise<void> | null;
 
 interface RunningJob {
   readonly job: SlowJob;
@@ -49,60 +54,71 @@ interface RunningJob {
   wake: (() => void) | null;
 }
 
+const [SENT, NOT_SENT] = [Promise.resolve(true), Promise.resolve(false)];
+
 /**
  * Serves one reader until its port closes. `onFailure` provides the final reply of a job that has
- * failed. `datagramEnd` is null without the addon.
+ * failed. `datagramEnd` is null without the addon. `count` gets the changes of the number of jobs
+ * that lack their last reply.
  */
 export function serveReader(
   port: MessagePort,
   handle: SlowHandler,
   onFailure: (request: SlowRequest, error: unknown) => Uint8Array,
   datagramEnd: DatagramEnd | null = null,
+  count: (delta: number) => void = () => {},
 ): void {
   const jobs = new Map<number, RunningJob>();
   let isClosed = false;
+  const isGone = (): boolean => isClosed;
 
-  const run = (job: SlowJob, isOver: () => boolean, onEnd: () => void): void => {
+  const run = (job: SlowJob, hasEnded: () => boolean): void => {
     const end = (error?: unknown): void => {
-      if (!isOver()) {
-        const failure = error ?? new Error("the handler ended without a final reply");
-        void job.send(onFailure(job.request, failure), true);
-      }
-      onEnd();
+      if (hasEnded()) return;
+      if (job.isGone()) return void dropJob(job);
+      const failure = error ?? new Error("the handler ended without a final reply");
+      void job.send(onFailure(job.request, failure), true);
     };
-    handle(job).then(() => end(), end);
+
+    count(1);
+    try {
+      handle(job)?.then(() => end(), end);
+    } catch (error) {
+      end(error);
+    }
   };
 
   const startJob = (request: SlowRequest): void => {
-    const running = createRunningJob(port, request);
+    const running = createRunningJob(port, request, () => {
+      jobs.delete(request.id);
+      count(-1);
+    });
     jobs.set(request.id, running);
-    run(
-      running.job,
-      () => running.ended || running.gone,
-      () => jobs.delete(request.id),
-    );
+    run(running.job, () => running.ended);
   };
 
-  const offer: SlowOffer = { kind: "offer", ended: new Int32Array(new SharedArrayBuffer(4)) };
-  if (datagramEnd !== null) port.postMessage(offer);
-  const isGone = (): boolean => isClosed;
-
-  const startDatagramJob = (datagram: SlowDatagram): void => {
-    const request = datagramEnd!.unpack(datagram);
+  const startDatagramJob = ({ words }: SlowPipe, key: number, request: SlowRequest): void => {
     let hasEnded = false;
-    const send: SlowJob["send"] = async (octets, last) => {
-      if (isClosed || hasEnded) return false;
-      if (octets.length > 0) datagramEnd!.send(datagram[0], request, octets);
+    const send: SlowJob["send"] = (octets, last) => {
+      if (hasEnded) return NOT_SENT;
+      if (octets.length > 0 && !isClosed) datagramEnd!.send(key, request, octets);
       hasEnded = last;
-      if (last) Atomics.add(offer.ended, 0, 1);
-      return true;
+      if (last) {
+        Atomics.add(words, PIPE_WORDS.ended, 1);
+        count(-1);
+      }
+      return isClosed ? NOT_SENT : SENT;
     };
-    run(
-      { request, isGone, send },
-      () => isClosed || hasEnded,
-      () => {},
-    );
+    run({ request, isGone, send }, () => hasEnded);
   };
+
+  const readPipe = (pipe: SlowPipe): void => {
+    // The pump may have closed it already.
+    if (Atomics.exchange(pipe.words, PIPE_WORDS.isTaken, 1) !== 0) return;
+    const socket = datagramEnd!.read(pipe, (key, request) => startDatagramJob(pipe, key, request));
+    port.once("close", () => socket.destroy());
+  };
+  if (datagramEnd !== null) port.postMessage({ kind: "offer" } satisfies SlowOffer);
 
   const markGone = (running: RunningJob | undefined): void => {
     if (running === undefined) return;
@@ -110,8 +126,8 @@ export function serveReader(
     running.wake?.();
   };
 
-  port.on("message", (message: SlowAsk | SlowDatagram) => {
-    if (!("kind" in message)) return startDatagramJob(message);
+  port.on("message", (message: SlowAsk) => {
+    if (message.kind === "pipe") return readPipe(message);
     if (message.kind === "request") return startJob(message);
     const running = jobs.get(message.id);
     if (message.kind === "gone") return markGone(running);
@@ -133,7 +149,7 @@ export async function dropJob(job: SlowJob): Promise<void> {
   await job.send(new Uint8Array(0), true);
 }
 
-function createRunningJob(port: MessagePort, request: SlowRequest): RunningJob {
+function createRunningJob(port: MessagePort, request: SlowRequest, onEnd: () => void): RunningJob {
   const maySend = (): boolean => running.gone || running.onTheWay < REPLIES_MAX;
   const running: RunningJob = {
     gone: false,
@@ -144,10 +160,12 @@ function createRunningJob(port: MessagePort, request: SlowRequest): RunningJob {
       request,
       isGone: () => running.gone,
       async send(octets, last) {
-        if (running.gone || running.ended) return false;
+        if (running.ended) return false;
+        running.ended = last;
+        if (last) onEnd();
+        if (running.gone) return false;
 
         const reply: SlowReply = { kind: "reply", id: request.id, octets, last };
-        running.ended = last;
         running.onTheWay += 1;
         port.postMessage(reply, octets.length > 0 ? [octets.buffer as ArrayBuffer] : []);
 

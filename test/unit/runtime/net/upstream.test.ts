@@ -8,7 +8,11 @@ import { composeMessage } from "../../../../src/dns/protocol/compose.ts";
 import { Class, EdnsOption, Type } from "../../../../src/dns/protocol/iana.ts";
 import type { Message } from "../../../../src/dns/protocol/message.ts";
 import { nameFromText } from "../../../../src/dns/protocol/names.ts";
-import { createUpstream } from "../../../../src/runtime/net/upstream.ts";
+import {
+  createUpstream,
+  type Upstream,
+  type UpstreamQuery,
+} from "../../../../src/runtime/net/upstream.ts";
 import { FAILURES_MAX } from "../../../../src/serving/forward/breaker.ts";
 import { parse } from "../../../support/daemon-client.ts";
 import { addressAnswer, startUpstream } from "../../../support/peers/upstreams.ts";
@@ -20,6 +24,8 @@ const QUERY = {
 };
 const GOOD = addressAnswer(1);
 const LOG = { info: () => {}, warn: () => {} };
+const ask = (upstream: Upstream, query: UpstreamQuery) =>
+  new Promise<Message | null>((resolve) => upstream.ask(query, resolve));
 const cookieIn = ({ edns }: Message): string => {
   const data = edns?.options.find(({ code }) => code === EdnsOption.COOKIE)?.data ?? [];
   return Buffer.from(data).toString("hex");
@@ -28,7 +34,7 @@ const cookieIn = ({ edns }: Message): string => {
 test("each query asks for recursion and has an id of its own; DO is passed on", async (t) => {
   const server = await startUpstream(t, GOOD);
   const upstream = createUpstream(server, () => 0, LOG);
-  for (let i = 0; i < 4; i += 1) assert.equal((await upstream.ask(QUERY))?.answers.length, 1);
+  for (let i = 0; i < 4; i += 1) assert.equal((await ask(upstream, QUERY))?.answers.length, 1);
   assert.ok(server.queries.every(({ rd, edns }) => rd && edns?.dnssecOk === true));
   assert.ok(new Set(server.queries.map(({ id }) => id)).size > 1);
   const address = `127.0.0.1:${server.port}`;
@@ -42,13 +48,13 @@ test("an upstream without EDNS is asked without it from then on, for an hour", a
   });
   let now = 0;
   const upstream = createUpstream(server, () => now, LOG);
-  for (let i = 0; i < 2; i += 1) assert.equal((await upstream.ask(QUERY))?.answers.length, 1);
+  for (let i = 0; i < 2; i += 1) assert.equal((await ask(upstream, QUERY))?.answers.length, 1);
   assert.deepEqual(
     server.queries.map(({ edns }) => edns !== null),
     [true, false, false],
   );
   now = 3_600_000;
-  await upstream.ask(QUERY);
+  await ask(upstream, QUERY);
   assert.notEqual(server.queries[3]!.edns, null);
 });
 
@@ -64,9 +70,9 @@ test("RFC 7873: the server cookie comes back; an answer with another cookie is i
     return { ...GOOD(query, count), edns: { ...query.edns!, options } };
   });
   const upstream = createUpstream(server, () => 0, LOG);
-  await upstream.ask(QUERY);
+  await ask(upstream, QUERY);
   isForged = true;
-  assert.equal((await upstream.ask(QUERY))?.answers.length, 1);
+  assert.equal((await ask(upstream, QUERY))?.answers.length, 1);
   const [first, second] = server.queries.map(cookieIn);
   assert.deepEqual([first!.length, second], [16, first + mine.toString("hex")]);
   assert.equal(server.queries.length, 3);
@@ -79,13 +85,13 @@ test("an error is an answer, whatever the question was; a closed port is a failu
     return query.questions[0]!.type === 128 ? { rcode: 1 } : GOOD(query, count);
   });
   const upstream = createUpstream(server, () => 0, LOG);
-  for (let i = 0; i < FAILURES_MAX; i += 1) assert.equal((await upstream.ask(odd))?.rcode, 2);
+  for (let i = 0; i < FAILURES_MAX; i += 1) assert.equal((await ask(upstream, odd))?.rcode, 2);
   assert.match(upstream.status().error!, /FORMERR/);
   assert.equal(upstream.breaker.state, "closed");
-  await upstream.ask(QUERY);
+  await ask(upstream, QUERY);
   assert.notEqual(server.queries.at(-1)!.edns, null, "it still knows EDNS");
   const closed = createUpstream({ host: "127.0.0.1", port: await freePort() }, () => 0, LOG);
-  assert.equal(await closed.ask(QUERY), null);
+  assert.equal(await ask(closed, QUERY), null);
   assert.equal(closed.breaker.failures, 1);
 });
 
@@ -95,9 +101,9 @@ test("an upstream that is this server itself is noticed at once", async (t) => {
   });
   const upstream = createUpstream(server, () => 0, LOG);
   const other = createUpstream(server, () => 0, LOG);
-  assert.equal(await upstream.ask(QUERY), null);
+  assert.equal(await ask(upstream, QUERY), null);
   assert.match(upstream.status().error!, /this server itself/);
-  assert.equal((await other.ask(QUERY))?.rcode, 0);
+  assert.equal((await ask(other, QUERY))?.rcode, 0);
 });
 
 test("a truncated reply is asked again over TCP, wherever it is cut", async (t) => {
@@ -126,7 +132,7 @@ test("a truncated reply is asked again over TCP, wherever it is cut", async (t) 
   const upstream = createUpstream({ host: "127.0.0.1", port }, () => 0, LOG);
   // Within the data of a record, within its head, and behind the question.
   for (size of [512, 503, 12 + QUERY.name.length + 4]) {
-    assert.equal((await upstream.ask(QUERY))?.answers.length, 100, `${size}`);
+    assert.equal((await ask(upstream, QUERY))?.answers.length, 100, `${size}`);
   }
   assert.equal(upstream.status().failed, 0);
 });

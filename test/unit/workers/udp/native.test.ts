@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
+import { globSync, statSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { MessageChannel } from "node:worker_threads";
 import { READER_TURNS } from "../../../../src/base/layout/gen/control.ts";
@@ -145,16 +146,17 @@ for (const kernel of ["ts", "native"] as const) {
   });
 }
 
-/** A pump on both families, with room for two slow requests, whose jobs wait for `finish`. */
-async function startWithJobs(t: TestContext) {
+/** A pump on both families, whose jobs wait for `finish`. */
+async function startWithJobs(t: TestContext, waitingMax = 2) {
   const { port1, port2 } = new MessageChannel();
-  const link = createSlowLink(2);
+  const link = createSlowLink(waitingMax);
   link.connect(port1);
   const offered = once(port1, "message");
   const jobs: { job: SlowJob; finish(): void }[] = [];
   const handle = (job: SlowJob) => new Promise<void>((finish) => jobs.push({ job, finish }));
   serveReader(port2, handle, ({ octets }) => respondTo(octets), createDatagramEnd(addon!));
   await offered;
+  const piped = once(port2, "message");
 
   const listen = [
     { host: "127.0.0.1", port: 0, family: 4 as const },
@@ -163,6 +165,7 @@ async function startWithJobs(t: TestContext) {
   const reader = newReader("native");
   const pump = await startPump({ ...reader, data: { ...reader.data, listen } }, 1, link);
   t.after(() => link.close());
+  await piped;
   return { pump, link, jobs, port2 };
 }
 
@@ -185,6 +188,32 @@ test("L3, K2: the transfer thread replies from the pump's sockets, within the li
   for (const [i, reply] of (await Promise.all(replies)).entries())
     assert.deepEqual(Uint8Array.from(reply!.octets), respondTo(notify(0xfffe + i)));
   assert.equal(link.waiting, 0);
+});
+
+test("a burst of all sizes arrives whole, and the pipe ends with the link", { skip }, async (t) => {
+  const listPipeEnds = () =>
+    globSync("/proc/self/fd/*")
+      .map((path) => statSync(path, { throwIfNoEntry: false }))
+      .flatMap((stats) => (stats?.isFIFO() ? [stats.ino] : []));
+  const before = listPipeEnds();
+  const countNewEnds = () => listPipeEnds().filter((inode) => !before.includes(inode)).length;
+  const { pump, link, jobs } = await startWithJobs(t, 100);
+  t.after(() => pump.close());
+  const client = createSocket("udp4");
+  t.after(() => client.close());
+
+  // The largest is too long for the pipe.
+  const sent = [0, 1, 2, 3, 4030, 500, 7].map((size, id) =>
+    notify(id, { options: [{ code: 65_001, data: new Uint8Array(size) }] }),
+  );
+  for (const octets of sent) client.send(octets, pump.addresses[0]!.port, "127.0.0.1");
+  await until("all have arrived", () => jobs.length === sent.length);
+  const received = jobs.map(({ job }) => job.request.octets).sort((a, b) => a[1]! - b[1]!);
+  assert.deepEqual(received, sent);
+  assert.equal(countNewEnds(), 2);
+
+  link.close();
+  await until("the pipe is closed", () => countNewEnds() === 0);
 });
 
 test("a late reply is not sent from the socket that has taken over a descriptor", {
