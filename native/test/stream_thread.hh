@@ -53,6 +53,7 @@ struct EchoThread : StreamHooks {
 
   PacketSlot& slot() { return *reinterpret_cast<PacketSlot*>(slab.data()); }
 
+  uint32_t pass_slow(uint32_t) noexcept override { return 0; }
   void follow() noexcept override { follows += 1; }
   void answer(uint32_t) noexcept override {
     slot().size_out = slot().size_in;

@@ -23,7 +23,7 @@ import type { TLSSocket } from "node:tls";
 import { resetSocket } from "../../src/base/common/reset.ts";
 import { COUNTER_TCP_MALFORMED } from "../../src/base/layout/gen/counters.ts";
 import { HEADER_SIZE, NAME_SIZE_MAX } from "../../src/base/layout/limits.ts";
-import type { SlowLink } from "../../src/runtime/dataplane/slow-link.ts";
+import type { SlowAsker, SlowLink } from "../../src/runtime/dataplane/slow-link.ts";
 import type { StreamPump } from "../../src/runtime/dataplane/stream/native-pump.ts";
 import type { StreamTime } from "../../src/runtime/dataplane/stream/time.ts";
 import type { TcpLimits } from "../../src/runtime/dataplane/threads.ts";
@@ -56,6 +56,8 @@ export interface StreamHandover {
   readonly unsent?: Uint8Array;
   /** The answerer holds a slow request of this stream, which came before `unread`. */
   readonly isSlow?: boolean;
+  /** The id of a slow request that the pump has passed on, and that lacks its reply; 0 for none. */
+  readonly awaited?: number;
   /** Octets that were read from the socket, but not processed. */
   readonly unread?: Uint8Array;
 }
@@ -181,7 +183,7 @@ function takeOver(
   context: DnsContext,
   connection: Connection,
   stream: Duplex,
-  { unsent, isSlow }: StreamHandover,
+  { unsent, isSlow, awaited }: StreamHandover,
   resume: () => void,
 ): void {
   // A client that has closed its side still gets the answers to the queries that were read.
@@ -189,19 +191,21 @@ function takeOver(
   // One listener for each slow request under way.
   stream.setMaxListeners(context.limits.inFlightMax + 10);
   if (unsent !== undefined) stream.write(unsent, resume);
+  if (awaited) handOver(context, connection, stream, resume, awaited);
   if (isSlow && !handOver(context, connection, stream, resume))
     stream.write(frameMessage(context.answerer.refuse()), resume);
 }
 
 /**
  * Passes the answerer's slow request to the transfer thread, and returns whether it was accepted.
- * `resume` is called as its replies are sent.
+ * `resume` is called as its replies are sent. With `awaited`, it takes over that request instead.
  */
 function handOver(
   { answerer, connections, slow, time }: DnsContext,
   connection: Connection,
   stream: Duplex,
   resume: () => void,
+  awaited = 0,
 ): boolean {
   const finishRequest = (): void => {
     connection.inFlight -= 1;
@@ -216,40 +220,40 @@ function handOver(
   const questionStart = question.octets.slice(HEADER_SIZE, HEADER_SIZE + NAME_SIZE_MAX);
 
   let hasBegun = false;
-  const id = slow.ask(
-    { ...question, oldTls, certificate: readClientCertificate(stream) },
-    {
-      /**
-       * `written` must be called when the reply has been passed on. An empty reply has nothing to
-       * send.
-       */
-      reply: (octets, last, written) => {
-        if (last) finishRequest();
-        else connection.transfer = questionStart;
-        hasBegun = true;
-        if (octets.length === 0) {
-          written();
-          resume();
-          return;
-        }
-        const since = time.begin();
-        stream.write(frameMessage(octets), () => {
-          connections.touch(connection);
-          written();
-          resume();
-        });
-        time.end(connection, since);
-      },
-      /** The transfer thread has ended, or did not start in time. */
-      lost: () => {
-        finishRequest();
-        // Half of a transfer must not look like a whole one.
-        if (hasBegun) return resetSocket(connection.socket, stream);
-        connections.retire(connection);
+  const asker: SlowAsker = {
+    /**
+     * `written` must be called when the reply has been passed on. An empty reply has nothing to
+     * send.
+     */
+    reply: (octets, last, written) => {
+      if (last) finishRequest();
+      else connection.transfer = questionStart;
+      hasBegun = true;
+      if (octets.length === 0) {
+        written();
         resume();
-      },
+        return;
+      }
+      const since = time.begin();
+      stream.write(frameMessage(octets), () => {
+        connections.touch(connection);
+        written();
+        resume();
+      });
+      time.end(connection, since);
     },
-  );
+    /** The transfer thread has ended, or did not start in time. */
+    lost: () => {
+      finishRequest();
+      // Half of a transfer must not look like a whole one.
+      if (hasBegun) return resetSocket(connection.socket, stream);
+      connections.retire(connection);
+      resume();
+    },
+  };
+  const id =
+    awaited || slow.ask({ ...question, oldTls, certificate: readClientCertificate(stream) }, asker);
+  if (awaited !== 0) slow.redirect(awaited, asker);
 
   // The id 0 means that too many requests are pending, or that the link is closed.
   if (id === 0) return false;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Connects the native pump (the addon's C++ loop for TCP, TLS and HTTPS) to the stream thread. When
- * the pump hands a connection over, for example for a slow request (one for the transfer thread),
+ * the pump hands a connection over, for example for a zone transfer,
  * this file continues it in JavaScript. The "kernel" is the code that answers a query.
  */
 import { Socket } from "node:net";
@@ -11,6 +11,7 @@ import {
   COUNTER_TLS_FAILED,
 } from "../../src/base/layout/gen/counters.ts";
 import { TRANSPORT_HTTPS } from "../../src/base/layout/gen/enums.ts";
+import { Opcode } from "../../src/dns/protocol/iana.ts";
 import { loadNative } from "../../src/runtime/dataplane/native.ts";
 import {
   hasRoomAsSecondary,
@@ -72,8 +73,22 @@ export function openPump(reader: Reader, parts: PumpParts): StreamPump | null {
     isSecondary: (client, family, inUse) =>
       hasRoomAsSecondary(parts.secondaries, client, family, inUse),
     makeRoom: () => parts.context().connections.makeRoom(),
+    passSlow: (connection) => passUpdate(parts.context(), connection),
     socketOf: (fd) => new Socket({ fd, allowHalfOpen: false, readable: true, writable: true }),
-    handOver(socket, index, session, client, family, port, ageMs, idleMs, unsent, unread, isSlow) {
+    handOver(
+      socket,
+      index,
+      session,
+      client,
+      family,
+      port,
+      ageMs,
+      idleMs,
+      unsent,
+      unread,
+      isSlow,
+      awaited,
+    ) {
       const context = parts.context();
       const role = STREAM_ROLES[index]!;
       const asker = { client, family, port, transport: transportOf(role) };
@@ -82,7 +97,7 @@ export function openPump(reader: Reader, parts: PumpParts): StreamPump | null {
       const history = { ageMs, idleMs, counted: !role.startsWith("proxy") };
       const connection = context.connections.adopt(socket, asker, history);
 
-      const handover = { unsent, unread, isSlow };
+      const handover = { unsent, unread, isSlow, awaited };
       // Plain TCP goes on as it is. Direct TLS and HTTPS go on in the pump's TLS session. A
       // connection from a load balancer starts again at its PROXY header.
       if (role === "tcp") serveFrames(context, connection, socket, handover);
@@ -95,6 +110,19 @@ export function openPump(reader: Reader, parts: PumpParts): StreamPump | null {
     },
   });
   return pump;
+}
+
+/** Passes the answerer's request on if it is an UPDATE, and returns its id; otherwise 0. */
+function passUpdate({ answerer, slow, pump }: DnsContext, connection: number): number {
+  const question = answerer.question();
+  // The opcode is in octet 2 of the header.
+  if (((question.octets[2]! >> 3) & 15) !== Opcode.UPDATE) return 0;
+
+  const id: number = slow.ask(question, {
+    reply: (octets) => pump!.reply(connection, id, octets),
+    lost: () => pump!.giveUp(connection, id),
+  });
+  return id;
 }
 
 /**

@@ -81,6 +81,8 @@ Napi::Function StreamHandle::define(Napi::Env env) {
                          InstanceMethod<&StreamHandle::Listen>("listen"),
                          InstanceMethod<&StreamHandle::Unlisten>("unlisten"),
                          InstanceMethod<&StreamHandle::Run>("run"),
+                         InstanceMethod<&StreamHandle::Reply>("reply"),
+                         InstanceMethod<&StreamHandle::GiveUp>("giveUp"),
                          InstanceMethod<&StreamHandle::Size>("size"),
                          InstanceMethod<&StreamHandle::Elsewhere>("elsewhere"),
                          InstanceMethod<&StreamHandle::Enter>("enter"),
@@ -263,6 +265,16 @@ Session* StreamHandle::open_session(Role role) noexcept {
   return sessions_->create(role == Role::Https);
 }
 
+uint32_t StreamHandle::pass_slow(uint32_t number) noexcept {
+  const Napi::HandleScope scope(Env());
+  const Napi::Value result = call("passSlow", {Napi::Number::New(Env(), number)});
+  // The hook may have set a timer.
+  pump_->end_turn();
+  uint32_t id = 0;
+  if (!result.IsEmpty()) napi_get_value_uint32(Env(), result, &id);
+  return id;
+}
+
 void StreamHandle::hand_over(const Handover& handover) noexcept {
   const Napi::Env env = Env();
   const Napi::HandleScope scope(env);
@@ -282,11 +294,12 @@ void StreamHandle::hand_over(const Handover& handover) noexcept {
     return;
   }
 
-  call("handOver", {socket, to_number(static_cast<uint8_t>(handover.role)), to_number(session),
-                    copy_of(env, handover.client.octets), to_number(handover.client.family),
-                    to_number(handover.client.port), to_ms(handover.age_ns),
-                    to_ms(handover.idle_ns), copy_of(env, handover.unsent),
-                    copy_of(env, handover.unread), Napi::Boolean::New(env, handover.is_slow)});
+  call("handOver",
+       {socket, to_number(static_cast<uint8_t>(handover.role)), to_number(session),
+        copy_of(env, handover.client.octets), to_number(handover.client.family),
+        to_number(handover.client.port), to_ms(handover.age_ns), to_ms(handover.idle_ns),
+        copy_of(env, handover.unsent), copy_of(env, handover.unread),
+        Napi::Boolean::New(env, handover.is_slow), to_number(handover.awaited)});
 }
 
 // Whether the event loop owns the descriptor. If so, it closes it when the thread ends.
@@ -322,6 +335,16 @@ void StreamHandle::Run(const Napi::CallbackInfo& info) {
   const auto wait_ms = static_cast<uint32_t>(uv_backend_timeout(loop_));
   uv_idle_start(watch_->idle, [](void*) {});
   pump_->run(uint32_of(info[0]), std::min(wait_ms, wait_ms_max));
+}
+
+// reply(connection, id, message)
+void StreamHandle::Reply(const Napi::CallbackInfo& info) {
+  pump_->reply(uint32_of(info[0]), uint32_of(info[1]), octets_of(info[2]));
+}
+
+// giveUp(connection, id)
+void StreamHandle::GiveUp(const Napi::CallbackInfo& info) {
+  pump_->give_up(uint32_of(info[0]), uint32_of(info[1]));
 }
 
 Napi::Value StreamHandle::Size(const Napi::CallbackInfo& info) {

@@ -33,6 +33,8 @@ class StreamHandle : public Napi::ObjectWrap<StreamHandle>, private StreamHooks 
   Napi::Value Listen(const Napi::CallbackInfo& info);
   void Unlisten(const Napi::CallbackInfo& info);
   void Run(const Napi::CallbackInfo& info);
+  void Reply(const Napi::CallbackInfo& info);
+  void GiveUp(const Napi::CallbackInfo& info);
   Napi::Value Size(const Napi::CallbackInfo& info);
   Napi::Value Elsewhere(const Napi::CallbackInfo& info);
   Napi::Value Enter(const Napi::CallbackInfo& info);
@@ -49,6 +51,7 @@ class StreamHandle : public Napi::ObjectWrap<StreamHandle>, private StreamHooks 
   bool is_secondary(const Address& client, uint32_t of_network) noexcept override;
   void make_room() noexcept override;
   Session* open_session(Role role) noexcept override;
+  uint32_t pass_slow(uint32_t number) noexcept override;
   void hand_over(const Handover& handover) noexcept override;
 
   Napi::Value call(const char* hook, std::initializer_list<napi_value> arguments) noexcept;

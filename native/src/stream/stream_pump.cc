@@ -258,6 +258,7 @@ uint32_t StreamPump::add(int fd, const Address& client, Role role, uint64_t now)
 
   connection.session = nullptr;
   connection.fd = fd;
+  connection.awaited = 0;
   connection.client = client;
   connection.partial_size = 0;
   connection.role = role;
@@ -293,7 +294,8 @@ bool StreamPump::end_or_hand_over(uint32_t number, bool is_in_use) noexcept {
   // A connection that still awaits its PROXY header or its first TLS octets has no answers to lose.
   const bool is_served = session != nullptr || connection.role == Role::Tcp;
   // Answers may wait in the socket (`unsent`), or in the HTTP/2 session (`held`).
-  if (is_served && (is_in_use || unsent > 0 || (session != nullptr && session->held() != 0))) {
+  const bool has_answers = unsent > 0 || (session != nullptr && session->held() != 0);
+  if (is_served && (is_in_use || has_answers || connection.awaited != 0)) {
     hand_over(number, {.unread = {connection.partial, connection.partial_size}});
     return false;
   }
@@ -346,6 +348,7 @@ void StreamPump::release(uint32_t number) noexcept {
   unlink(&Connection::used, number);
   unlink(&Connection::born, number);
   connections_[number].is_open = false;
+  connections_[number].awaited = 0;
   connections_[number].born.behind = free_;
   free_ = number;
   size_ -= 1;

@@ -11,6 +11,9 @@
 // is no query, and a close while answers are in flight. workers/stream takes those, and is also the
 // twin of this code.
 //
+// An UPDATE over plain TCP is the exception: it has one reply, so its connection stays. It is handed
+// over only if anything else happens to it before that reply.
+//
 // Invariants
 //   S1  Only sessions allocate, and no call blocks on one client.
 //   S2  A handover loses and repeats no octet. It carries all unsent and all unanswered octets.
@@ -77,6 +80,8 @@ struct Handover {
   Bytes unsent;  // Ready for the socket, so already encrypted.
   Bytes unread;  // Plain text.
   bool is_slow;  // The slot has a request for the slow path, which came before `unread`.
+  // The id of a slow request that was passed on and has no reply yet; 0 for none.
+  uint32_t awaited;
 };
 
 // The callbacks from the pump to its thread. A hook may call any method of the pump except `run`.
@@ -94,6 +99,9 @@ class StreamHooks {
   virtual void make_room() noexcept = 0;
   // A new session for Tls or Https, which the pump deletes; null if there is none.
   virtual Session* open_session(Role role) noexcept = 0;
+  // Passes on the slow request in the slot, if connection `number` can wait for its reply in the
+  // pump. Returns the id of the request, or 0 for a handover.
+  virtual uint32_t pass_slow(uint32_t number) noexcept = 0;
   // Passes ownership of the descriptor and the session to the thread.
   virtual void hand_over(const Handover& handover) noexcept = 0;
 
@@ -128,6 +136,11 @@ class StreamPump {
   // Lets a hook end the turn, because the thread has other work.
   void end_turn() noexcept { is_turn_over_ = true; }
 
+  // Sends the reply to a request of `pass_slow`, unless its connection has ended. It may be empty.
+  void reply(uint32_t number, uint32_t id, Bytes message) noexcept;
+  // Closes the connection of such a request, because no reply will come.
+  void give_up(uint32_t number, uint32_t id) noexcept;
+
   // Connections in this pump.
   uint32_t size() const noexcept { return size_; }
   // Connections of the other threads.
@@ -161,6 +174,8 @@ class StreamPump {
     Link born;  // In the ring by age. In a free connection, `behind` is the next free one.
     Session* session;
     int fd;
+    // As in Handover.
+    uint32_t awaited;
     Address client;
     uint16_t partial_size;
     // The role changes after a PROXY header.
@@ -203,7 +218,9 @@ class StreamPump {
   void answer_requests(const Connection& connection, Served& served, uint64_t now) noexcept;
   Bytes answer(const Connection& connection, Bytes message, uint32_t root, uint64_t now,
                Served& served) noexcept;
+  uint32_t gather(uint32_t gathered, Bytes message) noexcept;
   bool flush(const Connection& connection, uint32_t size, Served& served) noexcept;
+  void touch(uint32_t number, uint64_t now) noexcept;
   void conclude(uint32_t number, const Served& served) noexcept;
   void hand_over(uint32_t number, const Served& served) noexcept;
   bool end_or_hand_over(uint32_t number, bool is_in_use) noexcept;

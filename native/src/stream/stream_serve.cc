@@ -27,6 +27,8 @@ Transport transport_of(Role role) noexcept {
 // answered, and `unsent` the output that the socket did not take.
 void StreamPump::serve(uint32_t number) noexcept {
   Connection& connection = connections_[number];
+  if (connection.awaited != 0) return hand_over(number, {});
+
   const bool is_secure = after_header(connection.role) != Role::Tcp;
   // Plain text always begins at in_[partial_max], which leaves room in front for an incomplete
   // frame. Encrypted octets go to `wire_` first.
@@ -69,12 +71,44 @@ void StreamPump::serve(uint32_t number) noexcept {
   if (served.is_broken) return end(number, false);
   if (served.answers != 0) {
     add_durations(kernel_.counters, offsetof(Counters, answer_time), now - since, served.answers);
-    // Moves the connection to the end of the ring `used`, as the least idle.
-    unlink(&Connection::used, number);
-    link_last(&Connection::used, number, now);
+    touch(number, now);
   }
 
   conclude(number, served);
+}
+
+void StreamPump::reply(uint32_t number, uint32_t id, Bytes message) noexcept {
+  Connection& connection = connections_[number];
+  if (connection.awaited != id) return;
+  connection.awaited = 0;
+  if (message.empty()) return;
+
+  const uint64_t since = monotonic_ns();
+  Served served;
+  flush(connection, gather(0, message), served);
+  const uint64_t now = monotonic_ns();
+  charge(connection.client, since, now);
+  if (served.is_broken) return end(number, false);
+  touch(number, now);
+  conclude(number, served);
+}
+
+void StreamPump::give_up(uint32_t number, uint32_t id) noexcept {
+  if (connections_[number].awaited == id) end(number);
+}
+
+// Moves a connection to the end of the ring `used`, as the least idle.
+void StreamPump::touch(uint32_t number, uint64_t now) noexcept {
+  unlink(&Connection::used, number);
+  link_last(&Connection::used, number, now);
+}
+
+// Appends a frame to the `gathered` octets in `out_`, and returns their new number.
+uint32_t StreamPump::gather(uint32_t gathered, Bytes message) noexcept {
+  out_[gathered] = static_cast<uint8_t>(message.size() >> 8);
+  out_[gathered + 1] = static_cast<uint8_t>(message.size());
+  std::memcpy(&out_[gathered + 2], message.data(), message.size());
+  return gathered + 2 + static_cast<uint32_t>(message.size());
 }
 
 // Consumes the PROXY header. Returns whether the connection is still in the pump and has more
@@ -131,10 +165,7 @@ void StreamPump::answer_frames(const Connection& connection, Served& served,
     served.unread = served.unread.subspan(2 + length);
     if (reply.empty()) continue;
 
-    out_[gathered] = static_cast<uint8_t>(reply.size() >> 8);
-    out_[gathered + 1] = static_cast<uint8_t>(reply.size());
-    std::memcpy(&out_[gathered + 2], reply.data(), reply.size());
-    gathered += 2 + static_cast<uint32_t>(reply.size());
+    gathered = gather(gathered, reply);
     if (gathered < gathered_max) continue;
     is_full = !flush(connection, gathered, served);
     gathered = 0;
@@ -215,6 +246,11 @@ void StreamPump::conclude(uint32_t number, const Served& served) noexcept {
   const bool is_other_http =
       session != nullptr && (session->protocol() == Protocol::Http1 || session->has_request());
 
+  if (served.is_slow && session == nullptr && left.empty() && served.unsent.empty()) {
+    connection.partial_size = 0;
+    connection.awaited = hooks_.pass_slow(number);
+    if (connection.awaited != 0) return touch(number, monotonic_ns());
+  }
   if (served.is_slow || needs_buffer || is_malformed || is_other_http) {
     return hand_over(number, served);
   }
@@ -237,6 +273,7 @@ void StreamPump::hand_over(uint32_t number, const Served& served) noexcept {
       .unsent = served.unsent,
       .unread = served.unread,
       .is_slow = served.is_slow,
+      .awaited = connection.awaited,
   };
 
   unwatch(connection.fd);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Declares and opens the addon's stream pump: the C++ loop that accepts TCP, TLS and HTTPS
- * connections and answers their queries. It hands a connection over to JavaScript when that has a
- * slow request or needs a buffer. The arguments are checked here, not in C++.
+ * connections and answers their queries. It hands a connection over to JavaScript when that needs a
+ * buffer, as for a transfer. The arguments are checked here, not in C++.
  *
  * Other side: native/src/addon/stream_handle.cc. The pump is described in
  * native/src/stream/stream_pump.hh.
@@ -42,6 +42,10 @@ export interface StreamPump extends Admission {
    * outside the pump.
    */
   run(others: number): void;
+  /** Sends the reply to a request of `passSlow`, unless its connection has ended. */
+  reply(connection: number, id: number, message: Uint8Array): void;
+  /** Closes the connection of such a request, because no reply will come. */
+  giveUp(connection: number, id: number): void;
   /** The number of connections in the pump. */
   size(): number;
   /** The longest idle time among its connections. */
@@ -76,6 +80,11 @@ export interface StreamPumpHooks {
   /** Called when the server has one connection too many. */
   makeRoom(): void;
   /**
+   * Passes on the slow request in the slab, if its connection can wait for the reply in the pump.
+   * Returns the id of the request, or 0 for a handover.
+   */
+  passSlow(connection: number): number;
+  /**
    * Wraps a descriptor in a socket, as the first step of a handover. It must do nothing else,
    * because the pump closes the descriptor if it fails.
    */
@@ -93,6 +102,7 @@ export interface StreamPumpHooks {
     unsent: Uint8Array,
     unread: Uint8Array,
     isSlow: boolean,
+    awaited: number,
   ): void;
 }
 
