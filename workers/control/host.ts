@@ -187,6 +187,7 @@ function openLoop(host: WithSources) {
     },
     health: { node: data.node, post, onProbes: services.onProbes },
     onFiles: host.files.read,
+    onColumns: host.files.readColumns,
     onEdited: host.review.edited,
   });
   return { loop, saver, rules, voucher, firstTable };

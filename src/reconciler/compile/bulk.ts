@@ -138,12 +138,8 @@ const NO_FAULTS: ZoneResult["faults"] = [];
  * Decodes `PackedZones.endsLine`, which tells whether a file ends with a line break: no, yes, or
  * unknown.
  */
-const ENDS_LINE = [false, true, undefined];
+export const ENDS_LINE = [false, true, undefined];
 
-export function listFileStamps(
-  { file }: Zone,
-  { stamps, endsLine }: PackedZones,
-  i: number,
-): FileStamp[] {
+function listFileStamps({ file }: Zone, { stamps, endsLine }: PackedZones, i: number): FileStamp[] {
   return file === "" ? [] : [{ file, stamp: stamps[i]!, endsLine: ENDS_LINE[endsLine[i]!] }];
 }

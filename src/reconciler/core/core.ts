@@ -58,6 +58,7 @@ import { mustDelaySteering } from "./steering-waits.ts";
 import { onMapCompiled, requestMapCompilation } from "./wanted-maps.ts";
 import {
   compileZones,
+  onRowsKnown,
   onZoneCompiled,
   onZoneExpired,
   onZoneSigned,
@@ -115,6 +116,8 @@ export function step(
       return onZoneSigned(core, event);
     case "zones-known":
       return onZonesKnown(core, event);
+    case "rows-known":
+      return onRowsKnown(core, event);
     case "map-compiled":
       return onMapCompiled(core, event);
     case "files-changed":

@@ -11,7 +11,7 @@ import type { UnfitMap } from "../../serving/table/room.ts";
 import type { Latency } from "../../steering/geo/latency.ts";
 import type { Region } from "../../steering/geo/types.ts";
 import type { Restored, SteeringEvent } from "../../steering/planning/event.ts";
-import type { DesiredState } from "../../steering/resource/types.ts";
+import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 
 /** A new configuration, complete and checked. */
 export interface Configured extends Restored {
@@ -68,9 +68,17 @@ export interface ZonesKnown {
     /** The number of owner names in the served version. */
     readonly owners: number;
     readonly faults: readonly Fault[];
-    /** The first version of a zone that the table lacks. */
-    readonly built?: ReadyZone | undefined;
   }[];
+}
+
+/** The same in columns, for zones without faults. */
+export interface RowsKnown {
+  readonly kind: "rows-known";
+  readonly now: number;
+  readonly zones: readonly Zone[];
+  readonly owners: readonly number[];
+  /** Their first versions, if the table lacks them. */
+  readonly built?: readonly ReadyZone[] | undefined;
 }
 
 export interface MapCompiled {
@@ -156,6 +164,7 @@ export type ControlEvent =
   | ZoneCompiled
   | ZoneSigned
   | ZonesKnown
+  | RowsKnown
   | MapCompiled
   | FilesChanged
   | ZoneExpired

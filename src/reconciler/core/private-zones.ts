@@ -41,6 +41,9 @@ export function listAccess(
   const isPrivate = ({ transfer }: Zone): boolean => findQueryRules(transfer) !== undefined;
 
   // `put` may be from before a refusal, so its settings are looked up again.
-  const placed = [...put.map(({ zone }) => zone.apex), ...hold].flatMap(findZone);
+  const mayBePrivate = put
+    .map(({ zone }) => zone.apex)
+    .filter((apex) => core.zones.individual.has(apex));
+  const placed = [...mayBePrivate, ...hold].flatMap(findZone);
   return [...placed.filter(isPrivate), ...core.changedAccess.values().flatMap(findZone)];
 }

@@ -12,7 +12,7 @@ import { noteTableRefusal, publishFewer, schedulePublication } from "./publicati
 import { forgetShortages, retrySteering } from "./shortage.ts";
 import { noteSigned } from "./signed-zones.ts";
 import type { ControlCore, ZoneRecord } from "./state.ts";
-import { putZone } from "./zone-table.ts";
+import { publishRow, putZone } from "./zone-table.ts";
 
 /**
  * Commits or aborts the plans that were prepared for a publication. A running server has committed them already,
@@ -92,6 +92,7 @@ function keepShortageFaults(earlier: readonly Fault[], faults: readonly Fault[])
 function markZonesInForce(core: ControlCore, published: readonly ZoneRecord[]): void {
   for (const { zone, waiting: publishedVersion } of published) {
     noteSigned(core, zone.apex, publishedVersion);
+    if (publishRow(core.zones, zone.apex, publishedVersion!)) continue;
     // The zone may have been removed meanwhile.
     const record = core.zones.get(zone.apex);
     if (record === undefined) continue;

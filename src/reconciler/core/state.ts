@@ -98,6 +98,8 @@ export interface ZoneTable extends ZoneList {
   readonly unsettled: ZoneList;
   /** Zones whose record was replaced since the last call of `takeTouched`. */
   readonly touched: ZoneList;
+  /** All zones but those that have not changed since `finishRows`. */
+  readonly individual: ZoneList;
 }
 
 /** A publication that was requested, and whose result has not arrived. */

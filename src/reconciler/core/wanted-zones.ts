@@ -16,10 +16,17 @@ import { noteEffect } from "../../steering/planning/effect.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { ControlEffect } from "./effect.ts";
-import type { Configured, ZoneCompiled, ZoneExpired, ZoneSigned, ZonesKnown } from "./event.ts";
+import type {
+  Configured,
+  RowsKnown,
+  ZoneCompiled,
+  ZoneExpired,
+  ZoneSigned,
+  ZonesKnown,
+} from "./event.ts";
 import { schedulePublication } from "./publication.ts";
 import type { ControlCore, ZoneRecord } from "./state.ts";
-import { dropZone, isSameZone, putForwarded, putZone } from "./zone-table.ts";
+import { dropZone, finishRows, isSameZone, putForwarded, putZone } from "./zone-table.ts";
 
 /** By apex: the serials in a table that already serves at a start. */
 type SavedSerials = Configured["zonesInForce"];
@@ -195,13 +202,18 @@ export function onZonesKnown(
   core: ControlCore,
   { now, zones }: ZonesKnown,
 ): readonly ControlEffect[] {
-  for (const { apex, owners, faults, built } of zones) {
+  for (const { apex, owners, faults } of zones) {
     const old = core.zones.get(apex);
     if (old === undefined || !old.compiling) continue;
-    const record = { ...old, owners, faults, compiling: false, waiting: built ?? old.waiting };
+    const record = { ...old, owners, faults, compiling: false };
     // An expired zone keeps its phase (expired-has-no-data).
     putZone(core.zones, apex, old.expired ? record : { ...record, phase: "loaded", loadedAt: now });
   }
+  return schedulePublication(core);
+}
+
+export function onRowsKnown(core: ControlCore, event: RowsKnown): readonly ControlEffect[] {
+  finishRows(core.zones, event);
   return schedulePublication(core);
 }
 

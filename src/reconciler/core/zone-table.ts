@@ -14,10 +14,13 @@
 
 import type { Fault } from "../../base/common/faults.ts";
 import { sameValue } from "../../base/common/same-value.ts";
+import { SortedKeys } from "../../base/common/sorted-keys.ts";
 import type { ReadyZone } from "../../serving/table/packed-zone.ts";
+import { findQueryRules } from "../../steering/resource/query-rules.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
 import { sameNames } from "../../steering/resource/steered-names.ts";
 import type { Zone } from "../../steering/resource/types.ts";
+import type { RowsKnown } from "./event.ts";
 import {
   type ControlCore,
   lacksSavedVersion,
@@ -42,15 +45,16 @@ const INDEPENDENT = 128;
 const SIGNED = 256;
 const FAULTY = 512;
 const UNRECEIVED = 1024;
-const LIST_COUNT = 11;
+const INDIVIDUAL = 2048;
+const LIST_COUNT = 12;
 /** The remaining bits hold fields of `ZoneRecord`, and have no list. */
-const IN_FORCE = 2048;
-const HAS_PLACEHOLDER = 4096;
-const EXPIRED = 8192;
-const WITH_STEERING = 16_384;
-const HAS_FAULTS = 32_768;
+const IN_FORCE = 4096;
+const HAS_PLACEHOLDER = 8192;
+const EXPIRED = 16_384;
+const WITH_STEERING = 32_768;
+const HAS_FAULTS = 65_536;
 /** The bits from this one up hold the index of the phase in PHASES. */
-const PHASE_SHIFT = 16;
+const PHASE_SHIFT = 17;
 const PHASES: readonly ZonePhase[] = ["loading", "loaded", "stale", "failed", "expired"];
 
 /**
@@ -77,7 +81,10 @@ interface Block {
 }
 
 interface Columns {
-  /** The row number of each apex. */
+  /** The apexes of the first rows, as long as they were added in ascending order. They keep their rows. */
+  readonly firstApexes: string[];
+  readonly first: SortedKeys;
+  /** The row number of each other apex. */
   readonly rows: Map<string, number>;
   readonly blocks: Block[];
   /** The rows of dropped zones, which are used again. */
@@ -86,8 +93,6 @@ interface Columns {
   readonly faults: Map<number, readonly Fault[]>;
   /** The number of members of each list, in all blocks together. */
   readonly counts: Int32Array;
-  /** The row that was found last. */
-  lastRow: number;
 }
 
 type Table = ZoneTable & { readonly columns: Columns };
@@ -138,28 +143,27 @@ class List implements ZoneList {
   }
 }
 
-/**
- * Bulk work looks up each zone several times, in the order of the rows. So the last row and the
- * next are tried first: they are in the processor's cache, and the entries of a large map are not.
- */
-function findRow(columns: Columns, apex: string): number | undefined {
-  const { blocks, lastRow } = columns;
-  if (apexOfRow(blocks, lastRow) === apex) return lastRow;
-  const row = apexOfRow(blocks, lastRow + 1) === apex ? lastRow + 1 : columns.rows.get(apex);
-  if (row !== undefined) columns.lastRow = row;
-  return row;
+function findRow({ first, rows }: Columns, apex: string): number | undefined {
+  const row = first.rowOf(apex);
+  if (row >= 0) return row;
+  return rows.size === 0 ? undefined : rows.get(apex);
 }
 
-function apexOfRow(blocks: readonly Block[], row: number): string | undefined {
-  return blocks[row >> BLOCK_BITS]?.zones[indexInBlock(row)]?.apex;
+function* rowsWith(columns: Columns, bit: number): Generator<number> {
+  for (let row = findNextRow(columns, bit, 0); row >= 0; row = findNextRow(columns, bit, row + 1))
+    yield row;
 }
 
-function* rowsWith({ blocks }: Columns, bit: number): Generator<number> {
-  for (const [blockIndex, { bits, counts }] of blocks.entries()) {
-    if (counts[listIndexOfBit(bit)] === 0) continue;
-    for (let i = 0; i < bits.length; i += 1)
-      if (bits[i]! & bit) yield (blockIndex << BLOCK_BITS) + i;
+/** The first row from `from` on that has the bit, or -1. */
+function findNextRow({ blocks, counts }: Columns, bit: number, from: number): number {
+  const list = listIndexOfBit(bit);
+  if (counts[list] === 0) return -1;
+  for (let b = from >> BLOCK_BITS, i = indexInBlock(from); b < blocks.length; b += 1, i = 0) {
+    const block = blocks[b]!;
+    if (block.counts[list] === 0) continue;
+    for (; i < block.bits.length; i += 1) if (block.bits[i]! & bit) return (b << BLOCK_BITS) + i;
   }
+  return -1;
 }
 
 function recordAt({ blocks, faults }: Columns, row: number): ZoneRecord {
@@ -185,13 +189,15 @@ function recordAt({ blocks, faults }: Columns, row: number): ZoneRecord {
 
 export function createZoneTable(): ZoneTable {
   const counts = new Int32Array(LIST_COUNT);
+  const firstApexes: string[] = [];
   const columns: Columns = {
+    firstApexes,
+    first: new SortedKeys(firstApexes),
     rows: new Map(),
     blocks: [],
     freeRows: [],
     faults: new Map(),
     counts,
-    lastRow: 0,
   };
   return Object.assign(new List(columns, USED), {
     compiling: new List(columns, COMPILING),
@@ -204,6 +210,7 @@ export function createZoneTable(): ZoneTable {
     absent: new List(columns, ABSENT),
     unsettled: new List(columns, UNSETTLED),
     touched: new List(columns, TOUCHED),
+    individual: new List(columns, INDIVIDUAL),
   });
 }
 
@@ -220,15 +227,68 @@ export function putZone(table: ZoneTable, apex: string, record: ZoneRecord): voi
   setBits(columns, row, encodeFlags(record));
 
   if (record.faults.length > 0) columns.faults.set(row, record.faults);
-  if (record.waiting === null) return;
+  if (record.waiting !== null) putWaiting(block, i, record.waiting);
+}
+
+function putWaiting(block: Block, i: number, version: ReadyZone): void {
   block.waiting ??= new Array<ReadyZone | null>(1 << BLOCK_BITS).fill(null);
-  block.waiting[i] = record.waiting;
+  block.waiting[i] = version;
+}
+
+/**
+ * Ends the compilation of primary zones without faults. Rows with equal flags get equal new ones, so
+ * a record is made only where the flags differ from those of the row before.
+ */
+export function finishRows(table: ZoneTable, { now, zones, owners, built }: RowsKnown): void {
+  const { columns } = table as Table;
+  let [before, after] = [0, 0];
+  zones.forEach(({ apex }, n) => {
+    const row = findRow(columns, apex)!;
+    const block = columns.blocks[row >> BLOCK_BITS]!;
+    const i = indexInBlock(row);
+    if (block.bits[i] !== before) {
+      before = block.bits[i]!;
+      const old = recordAt(columns, row);
+      const waiting = built?.[n] ?? old.waiting;
+      after = encodeFlags({
+        ...old,
+        phase: "loaded",
+        faults: NO_FAULTS,
+        compiling: false,
+        waiting,
+      });
+    }
+
+    block.owners[i] = owners[n]!;
+    block.loadedAt[i] = now;
+    // The table gives a private zone another header than it has in its pack.
+    const isPublic = findQueryRules(block.zones[i]!.transfer) === undefined;
+    setBits(columns, row, isPublic ? after & ~(TOUCHED | INDIVIDUAL) : after);
+    if (built !== undefined) putWaiting(block, i, built[n]!);
+  });
+}
+
+/** Records that the version of `finishRows` is in force. False if the zone has changed since. */
+export function publishRow(table: ZoneTable, apex: string, version: ReadyZone): boolean {
+  const { columns } = table as Table;
+  const row = findRow(columns, apex);
+  if (row === undefined) return false;
+  const block = columns.blocks[row >> BLOCK_BITS]!;
+  const i = indexInBlock(row);
+  const bits = block.bits[i]!;
+  if ((bits & (INDIVIDUAL | WAITING)) !== WAITING) return false;
+
+  block.serials[i] = version.serial;
+  const ended = WAITING | INDEPENDENT | WITH_STEERING | ABSENT | UNSETTLED | HAS_PLACEHOLDER;
+  setBits(columns, row, (bits & ~ended) | IN_FORCE);
+  return true;
 }
 
 /**
  * Computes the flags of a record, and so its lists. AWAITED zones are still being compiled for new
  * steering. INDEPENDENT ones have a waiting version that is not tied to new steering. ABSENT ones
- * have neither data nor a placeholder in the served table. Every write sets TOUCHED.
+ * have neither data nor a placeholder in the served table. Every write sets TOUCHED and
+ * INDIVIDUAL.
  */
 function encodeFlags(record: ZoneRecord): number {
   const { phase, compiling, waiting, inForce, held: hasPlaceholder, expired, faults } = record;
@@ -239,6 +299,7 @@ function encodeFlags(record: ZoneRecord): number {
   return (
     USED |
     TOUCHED |
+    INDIVIDUAL |
     (compiling ? COMPILING : 0) |
     (waiting === null ? 0 : WAITING) |
     (isWithSteering ? WITH_STEERING : 0) |
@@ -266,9 +327,14 @@ function setBits(columns: Columns, row: number, bits: number): void {
   const before = block.bits[i]!;
   block.bits[i] = bits;
 
-  // `delta` is 1 if the row joins the list, -1 if it leaves, and otherwise 0.
-  for (let list = 0; list < LIST_COUNT; list += 1) {
-    const delta = ((bits >> list) & 1) - ((before >> list) & 1);
+  for (
+    let changed = (before ^ bits) & ((1 << LIST_COUNT) - 1);
+    changed !== 0;
+    changed &= changed - 1
+  ) {
+    const bit = changed & -changed;
+    const list = listIndexOfBit(bit);
+    const delta = bits & bit ? 1 : -1;
     block.counts[list]! += delta;
     columns.counts[list]! += delta;
   }
@@ -281,10 +347,13 @@ function setBits(columns: Columns, row: number, bits: number): void {
   else block.waiting![i] = null;
 }
 
-function addRow({ rows, blocks, freeRows }: Columns, apex: string): number {
-  // Without a free row, the rows 0 to `size - 1` are all taken, so `size` is the next.
-  const row = freeRows.pop() ?? rows.size;
-  rows.set(apex, row);
+function addRow({ firstApexes, rows, blocks, freeRows, counts }: Columns, apex: string): number {
+  // Without a free row, all rows up to the count of apexes are taken.
+  const row = freeRows.pop() ?? firstApexes.length + rows.size;
+  const areAllFirstAndUsed =
+    rows.size + freeRows.length === 0 && counts[listIndexOfBit(USED)] === row;
+  if (areAllFirstAndUsed && apex > (firstApexes.at(-1) ?? "")) firstApexes.push(apex);
+  else rows.set(apex, row);
 
   const size = 1 << BLOCK_BITS;
   blocks[row >> BLOCK_BITS] ??= {
@@ -310,11 +379,10 @@ export function* takeTouched(table: ZoneTable): Generator<ZoneRecord> {
 
 export function dropZone(table: ZoneTable, apex: string): void {
   const { columns } = table as Table;
-  const row = columns.rows.get(apex);
+  const row = findRow(columns, apex);
   if (row === undefined) return;
   setBits(columns, row, 0);
-  columns.rows.delete(apex);
-  columns.freeRows.push(row);
+  if (columns.rows.delete(apex)) columns.freeRows.push(row);
 }
 
 /**

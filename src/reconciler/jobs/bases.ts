@@ -92,6 +92,7 @@ export function createBases({ zones }: CoreView, stateFolder: string): Bases {
       return basis;
     },
     published(apexes) {
+      if (served.size + waiting.size === 0) return;
       for (const apex of apexes.filter(
         (candidate) => waiting.has(candidate) || served.has(candidate),
       )) {

@@ -8,12 +8,19 @@
  */
 
 import { zoneOfFile } from "../../state/config/folders.ts";
+import { apexOf } from "../../steering/resource/changes.ts";
+import type { Zone } from "../../steering/resource/types.ts";
+import { StampRows, type ZoneColumns } from "../compile/stamp-rows.ts";
 import type { FileStamp } from "../compile/stamps.ts";
 
 export interface FilesRead {
   /** Files of the last job for `id`; undefined before the first. */
   get(id: string): readonly FileStamp[] | undefined;
   set(id: string, files: readonly FileStamp[]): void;
+  /** Gives a row to each zone of the start. They are sorted by apex. */
+  reserve(zones: readonly Zone[]): void;
+  /** Like `set`, for zones that have a row, and have not been read yet. */
+  setColumns(columns: ZoneColumns): void;
   /** Forgets these zones or maps, and returns the files that were read for them. */
   forget(ids: readonly string[]): readonly FileStamp[];
   /** The ids of the zones or maps for which any of these files was read. */
@@ -24,8 +31,14 @@ export interface FilesRead {
 export function createFilesRead(): FilesRead {
   /** By id. A single file, as nearly all zones have, is stored without an array. */
   const files = new Map<string, FileStamp | readonly FileStamp[]>();
+  let rows = new StampRows();
+  let zonesOfRows: readonly Zone[] = [];
+  const readRow = (row: number): FileStamp | undefined => {
+    const stamped = rows.at(row);
+    return stamped && { file: zonesOfRows[row]!.file, ...stamped };
+  };
   const get = (id: string): readonly FileStamp[] | undefined => {
-    const stored = files.get(id);
+    const stored = readRow(rows.rowOf(id)) ?? files.get(id);
     return stored && toStampList(stored);
   };
 
@@ -51,13 +64,25 @@ export function createFilesRead(): FilesRead {
     get,
     set(id, list) {
       for (const { file } of get(id) ?? []) removeReader(file, id);
+      rows.clear(rows.rowOf(id));
       files.set(id, list.length === 1 ? list[0]! : list);
       for (const { file } of list) addReader(file, id);
+    },
+    reserve(zones) {
+      rows = new StampRows(zones.map(apexOf));
+      zonesOfRows = zones;
+    },
+    setColumns({ zones, stamps, endsLine }) {
+      zones.forEach(({ apex, file }, i) => {
+        rows.put(rows.rowOf(apex), stamps[i]!, endsLine[i]!);
+        addReader(file, apex);
+      });
     },
     forget(ids) {
       return ids.flatMap((id) => {
         const list = get(id) ?? [];
         for (const { file } of list) removeReader(file, id);
+        rows.clear(rows.rowOf(id));
         files.delete(id);
         return list;
       });
@@ -73,7 +98,10 @@ export function createFilesRead(): FilesRead {
       }
       return [...ids];
     },
-    all: () => files.values().map(toStampList),
+    *all() {
+      for (const row of rows.rows()) yield [readRow(row)!];
+      yield* files.values().map(toStampList);
+    },
   };
 }
 

@@ -2,36 +2,37 @@
 /**
  * Compiles the ordinary zones of a start without a table, and takes each pack as a whole. Such a
  * zone has no earlier version to compare with and nothing to sign, so it needs no work in the queue,
- * no draft and no event of its own. Only a zone with a finding, rows or signatures to make gets those.
+ * no draft and no event of its own, and stays a row. Only a zone with a finding, rows or signatures to make gets those.
  *
  * Invariant
  *   changes-win   A zone that the queue has taken up since its pack began ignores the result of that pack.
  */
+import { readShortDigest } from "../../serving/table/find-zone.ts";
 import { PackedZone } from "../../serving/table/packed-zone.ts";
 import { viewsOf } from "../../serving/table/reader.ts";
 import { generatesZonemd, hasOwnFile } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import {
   BULK_ZONES_MIN,
+  ENDS_LINE,
   isPackable,
-  listFileStamps,
   PACK_ZONES_MAX,
   type PackOptions,
 } from "../compile/bulk.ts";
-import type { PackedZones } from "../compile/pack-zones.ts";
+import { createEmptyPack, type PackedZones } from "../compile/pack-zones.ts";
 import { THREADS } from "../compile/pool.ts";
+import type { ZoneColumns } from "../compile/stamp-rows.ts";
 import { makeBuildOptions } from "./builds.ts";
-import type { LoopState, UnchangedZone } from "./loop-state.ts";
+import type { LoopState } from "./loop-state.ts";
 
 /** The queue compiles a declined zone again. If a pack has a larger share of them, it gets all the rest. */
 const DECLINED_SHARE_MAX = 1 / 16;
-const NO_FAULTS: UnchangedZone["faults"] = [];
 
 /** Passes each zone to one of the two callbacks, which may be called several times. */
 export function packFirstZones(
   loop: LoopState,
   zones: readonly Zone[],
-  onPacked: (zones: readonly UnchangedZone[]) => void,
+  onPacked: (columns: ZoneColumns, built: readonly PackedZone[]) => void,
   onOthers: (zones: readonly Zone[]) => void,
 ): void {
   if (loop.publisher.image.zoneCount > 0 || zones.length < BULK_ZONES_MIN)
@@ -54,9 +55,14 @@ export function packFirstZones(
       const packed = await loop.compilers.pack(pack, options);
       if (loop.isClosed) return;
 
-      const { built, declined } = splitPack(loop, pack, packed, options);
+      const { columns, built, declined } = splitPack(
+        loop,
+        pack,
+        packed ?? createEmptyPack(pack.length),
+        options,
+      );
       loop.last.compilations += built.length;
-      onPacked(built);
+      onPacked(columns, built);
       const isWasteful = declined.length > DECLINED_SHARE_MAX * pack.length;
       onOthers(isWasteful ? [...declined, ...take(plain.length)] : declined);
     }
@@ -74,25 +80,29 @@ function isOrdinary({ signing }: LoopState, zone: Zone, options: PackOptions): b
 function splitPack(
   loop: LoopState,
   zones: readonly Zone[],
-  packed: PackedZones | null,
+  packed: PackedZones,
   options: PackOptions,
 ) {
-  const built: UnchangedZone[] = [];
-  if (packed === null) return { built, declined: zones };
-
   const { at, more } = packed;
   const views = viewsOf(packed.octets);
-  const declined = zones.filter((zone, i) => {
-    const hasPlainResult = at[i] !== at[i + 1] && !more.has(i);
-    if (!hasPlainResult || !isUntouched(loop, zone) || !isOrdinary(loop, zone, options))
-      return true;
-
-    const files = listFileStamps(zone, packed, i);
-    const version = new PackedZone(views, at[i]!, at[i + 1]!);
-    built.push({ zone, files, basis: undefined, owners: 0, faults: NO_FAULTS, built: version });
-    return false;
+  const rows: number[] = [];
+  const declined: Zone[] = [];
+  zones.forEach((zone, i) => {
+    const isPlain =
+      at[i] !== at[i + 1] && !more.has(i) && ENDS_LINE[packed.endsLine[i]!] !== undefined;
+    if (isPlain && isUntouched(loop, zone) && isOrdinary(loop, zone, options)) rows.push(i);
+    else declined.push(zone);
   });
-  return { built, declined };
+
+  const built = rows.map((i) => new PackedZone(views, at[i]!, at[i + 1]!));
+  const columns: ZoneColumns = {
+    zones: rows.map((i) => zones[i]!),
+    stamps: rows.map((i) => packed.stamps[i]!),
+    endsLine: rows.map((i) => ENDS_LINE[packed.endsLine[i]!]!),
+    digests: rows.map((i) => readShortDigest(views, at[i]!)),
+    owners: built.map(({ ownerCount }) => ownerCount),
+  };
+  return { columns, built, declined };
 }
 
 /** Whether the zone has the same settings, and no other job has begun or ended (changes-win). */

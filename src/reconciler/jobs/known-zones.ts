@@ -27,6 +27,7 @@ import {
 } from "../../serving/table/table-image.ts";
 import {
   appendKnownZones,
+  type KnownColumns,
   type KnownZone,
   readKnownZones,
   writeKnownZones,
@@ -37,6 +38,7 @@ import { apexOf } from "../../steering/resource/changes.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { MANY_ZONES } from "../compile/batches.ts";
+import type { ZoneColumns } from "../compile/stamp-rows.ts";
 import { type FileStamp, readFileStamps, sizeOfStamp } from "../compile/stamps.ts";
 import { steeringKey } from "../compile/steering-diff.ts";
 import { SOURCE_SIZE_MIN } from "../compile/zone-source.ts";
@@ -75,6 +77,8 @@ export function createKnownZones(
   let publicationsAtLastSave = 0;
   /** How many more rows may be appended to the file. If negative, the next save rewrites it. */
   let appendableRows = -1;
+  /** The zones of the start that are only rows. A later row of a changed zone makes up for its old one (K1). */
+  const columns: ZoneColumns[] = [];
   let programId: string | null = null;
   const getProgramId = (): string => (programId ??= identifyProgram(compilerEntry));
 
@@ -108,6 +112,10 @@ export function createKnownZones(
       isSearching = true;
       searchSlice();
     },
+    keep(added) {
+      columns.push(added);
+      appendableRows = -1;
+    },
     async save(loop) {
       const { core, last } = loop;
       // The file would lose the rows that are not read yet.
@@ -130,8 +138,14 @@ export function createKnownZones(
       // Draining the generator empties the list of touched zones.
       touched.forEach(() => {});
       try {
-        await writeKnownZones(stateFolder, getProgramId(), listRows(core.zones.values()));
         appendableRows = Math.max(APPENDED_MAX, core.zones.size / 2);
+        const rows = listRows(core.zones.individual.values());
+        await writeKnownZones(
+          stateFolder,
+          getProgramId(),
+          rows,
+          columns.values().map(describeColumns),
+        );
       } catch (error) {
         appendableRows = -1;
         log.warn({ reason: reasonOf(error) }, "the next start will compile all zones");
@@ -173,7 +187,17 @@ function findUnchanged(search: Search, rows: readonly KnownZone[]): readonly Unc
     if (row.settings !== serializeSettings(zone, basis, row)) return [];
 
     const files = row.files.map((stamp) => replacePath(stamp, "", zone.file));
-    return [{ at: zoneIndex, zone, files, basis, owners: row.owners, faults: row.faults }];
+    return [
+      {
+        at: zoneIndex,
+        zone,
+        files,
+        basis,
+        digest: row.digest,
+        owners: row.owners,
+        faults: row.faults,
+      },
+    ];
   };
 
   try {
@@ -242,6 +266,13 @@ function* listKnownZoneRows(
     const settings = serializeSettings(zone, basis, { files, faults });
     yield { apex, digest, settings, files: storedFiles, owners, faults };
   }
+}
+
+const ONE_FILE = { files: [{ file: "", stamp: "" }], faults: [] };
+
+function describeColumns({ zones, ...columns }: ZoneColumns): KnownColumns {
+  const settings = zones.map((zone) => serializeSettings(zone, undefined, ONE_FILE));
+  return { apexes: zones.map(apexOf), settings, ...columns };
 }
 
 /** Replaces the path `from` in a stamp. The saved rows have "" for the zone's own file. */

@@ -7,13 +7,13 @@
 import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import { type Failover, type FailoverOptions } from "../../runtime/failover/link.ts";
 import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
-import type { ReadyZone } from "../../serving/table/packed-zone.ts";
 import type { KnownZone } from "../../state/files/known-zones.ts";
 import { type ForcedState } from "../../steering/health/verdict.ts";
 import { type PlaceOf } from "../../steering/resource/place.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { listFollowedStates } from "../../steering/rules/orders.ts";
 import { type Compilers } from "../compile/compilers.ts";
+import type { ZoneColumns } from "../compile/stamp-rows.ts";
 import { type Adviser } from "./advice.ts";
 import { type Builds } from "./builds.ts";
 import { type Edits } from "./edits.ts";
@@ -56,11 +56,9 @@ export interface LoopState extends RowParts, Pick<LoopOptions, "known" | "transi
   isClosed: boolean;
 }
 
-export type UnchangedZone = Pick<KnownZone, "files" | "owners" | "faults"> & {
+export type UnchangedZone = Pick<KnownZone, "files" | "digest" | "owners" | "faults"> & {
   readonly zone: Zone;
   readonly basis: ZoneBasis | undefined;
-  /** The version to publish, if the table does not have it (first-packs.ts). */
-  readonly built?: ReadyZone;
 };
 
 export interface UnchangedZones {
@@ -73,6 +71,8 @@ export interface UnchangedZones {
     onKnown: (known: readonly UnchangedZone[]) => void,
     onOthers: (others: readonly Zone[]) => void,
   ): void;
+  /** Keeps these rows for the next start. */
+  keep(columns: ZoneColumns): void;
 }
 
 export function findFollowedStates({ core, revision }: LoopState): readonly ForcedState[] {

@@ -11,6 +11,7 @@ import type { Tracer } from "../../runtime/telemetry/tracer.ts";
 import type { ReadyZone } from "../../serving/table/packed-zone.ts";
 import { type FileBounds } from "../../state/config/file-bounds.ts";
 import type { Compilers } from "../compile/compilers.ts";
+import type { ZoneColumns } from "../compile/stamp-rows.ts";
 import type { FileStamp } from "../compile/stamps.ts";
 import type { ZoneInForce } from "../compile/zone-source.ts";
 import type { ControlEvent } from "../core/event.ts";
@@ -42,6 +43,8 @@ export interface Surroundings {
    * or map has read.
    */
   readonly onFiles: (files: readonly FileStamp[], before: readonly FileStamp[]) => void;
+  /** The same for the zones of a start that are only rows. */
+  readonly onColumns?: (columns: ZoneColumns) => void;
   /** Called when the changed files of a served zone were compiled. */
   readonly onEdited?: (zone: EditedZone) => void;
 }

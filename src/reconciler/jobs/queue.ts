@@ -178,7 +178,8 @@ export function createQueue(): Queue {
     hasGarbage: false,
   };
   const { works } = state;
-  const withWork = (apexes: Iterable<string>) => [...apexes].filter((apex) => works.has(apex));
+  const withWork = (apexes: Iterable<string>) =>
+    works.size === 0 ? [] : [...apexes].filter((apex) => works.has(apex));
 
   return {
     works,

@@ -26,6 +26,7 @@ import { diffZones } from "../../steering/resource/changes.ts";
 import { hasOwnFile } from "../../steering/resource/roles.ts";
 import { isSavedZonePath } from "../../steering/resource/saved-path.ts";
 import type { Zone } from "../../steering/resource/types.ts";
+import type { ZoneColumns } from "../compile/stamp-rows.ts";
 import { type FileStamp } from "../compile/stamps.ts";
 import type { Loop } from "../jobs/loop.ts";
 import { type Configuration, reloadAfterShortage } from "./configuration.ts";
@@ -60,6 +61,8 @@ export interface ChangedFiles {
    * or map had read `before`.
    */
   read(files: readonly FileStamp[], before: readonly FileStamp[]): void;
+  /** The same for zones of the start. */
+  readColumns(columns: ZoneColumns): void;
   close(): void;
 }
 
@@ -107,6 +110,11 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
   const watchAll = (): void => {
     const { loaded, readAt } = options.configuration().state;
     const watchedBefore = new Set(watchedConfiguration?.files);
+    // Without events, each file needs a real stamp from the beginning.
+    const members = watchedConfiguration === null && options.active ? loaded.zoneFiles : undefined;
+    const named = members
+      ? loaded.state.zones.filter((zone) => !zone.isFromFolder)
+      : loaded.state.zones;
     watchedConfiguration = loaded;
     maybeUnusedCount = 0;
 
@@ -115,10 +123,10 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
     // reads itself; AWAITED for zone files, whose stamps a job will report; and the stamps that
     // jobs have reported already.
     const configurationFiles = loaded.files.map((file) => ({ file, stamp: "" }));
-    const list = [...configurationFiles, ...listAwaitedFiles(loaded.state.zones)];
+    const list = [...configurationFiles, ...listAwaitedFiles(named)];
     for (const files of zones.all()) list.push(...files.filter(isWatched));
     for (const files of maps.all()) list.push(...files);
-    watcher.setFiles(list, loaded.folders);
+    watcher.setFiles(list, loaded.folders, members);
 
     // The configuration file and the folders that were not watched so far may have changed since
     // the configuration was read.
@@ -187,6 +195,7 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
       maybeUnusedCount += before.length === 0 ? 0 : countGone(before, files);
       timer ??= setTimeout(watchNewFiles, GROUP_MS);
     },
+    readColumns: watcher.addColumns,
     close() {
       if (timer !== null) clearTimeout(timer);
       clearInterval(retry);

@@ -5,6 +5,7 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { readFileStamps } from "../compile/stamps.ts";
+import type { WatchedFiles } from "./watched-files.ts";
 
 export const SLICE_FILES = 4096;
 
@@ -16,13 +17,10 @@ export interface Swept {
 }
 
 /** `files` may change meanwhile. Files with the stamp `skipped` are not examined. */
-export async function sweepFileStamps(
-  files: ReadonlyMap<string, { readonly stamp: string }>,
-  skipped: string,
-): Promise<Swept> {
+export async function sweepFileStamps(files: WatchedFiles, skipped: string): Promise<Swept> {
   const suspects: string[] = [];
   let tookMs = 0;
-  const entries = files.entries();
+  const entries = files.stamps();
 
   for (let isDone = false; !isDone; ) {
     const startedAt = performance.now();
@@ -30,10 +28,10 @@ export async function sweepFileStamps(
     for (let count = 0; count < SLICE_FILES && !isDone; count += 1) {
       const { value } = entries.next();
       if (value === undefined) isDone = true;
-      else if (value[1].stamp === skipped) suspects.push(value[0]);
+      else if (value[1] === skipped) suspects.push(value[0]);
       else {
         names.push(value[0]);
-        known.push(value[1].stamp);
+        known.push(value[1]);
       }
     }
 

@@ -6,9 +6,10 @@
 
 import { closeSync, fstatSync, readSync } from "node:fs";
 import { openRegular } from "../../base/system/file.ts";
-import type { FileStamp } from "../compile/stamps.ts";
+import type { Stamped } from "../compile/stamp-rows.ts";
 import type { FolderEvents, Members } from "./folder-events.ts";
 import type { CheckTimers } from "./watch-timers.ts";
+import type { WatchedFiles } from "./watched-files.ts";
 
 /**
  * `members` are the files that may have been added to or removed from folders; null if any may
@@ -19,11 +20,8 @@ export type OnChange = (files: readonly string[], members: Members) => void;
 /** The stamp of a file that a job is about to read (W7). No real stamp equals it. */
 export const AWAITED = "awaited";
 
-/**
- * A file as it was last reported: its stamp, and whether it ended with a newline. For most files
- * this is the object that their job has passed.
- */
-export type Known = Pick<FileStamp, "stamp" | "endsLine">;
+/** A file as it was last reported: its stamp, and whether it ended with a newline. */
+export type Known = Stamped;
 
 export const AWAITED_FILE: Known = { stamp: AWAITED, endsLine: true };
 
@@ -44,8 +42,7 @@ export interface WatchState {
   /** Whether the server writes this path itself, among the received zones (W11). */
   readonly isOwn: (path: string) => boolean;
   readonly timers: CheckTimers;
-  /** The watched files and folders, as they were last reported. */
-  readonly files: Map<string, Known>;
+  readonly files: WatchedFiles;
   /** The changed files that are held back until they are complete (W2, W3). */
   readonly pending: Map<string, Pending>;
   /**

@@ -43,6 +43,7 @@ import { dirname, sep } from "node:path";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { createFolderWatch } from "../../base/system/folder-watch.ts";
 import { CLOCK_LAG_MS } from "../../base/system/writers.ts";
+import { StampRows, type ZoneColumns } from "../compile/stamp-rows.ts";
 import { type FileStamp, inodeOf } from "../compile/stamps.ts";
 import { createFolderEvents } from "./folder-events.ts";
 import { checkLateStamps, checkOnRequest, checkOnTimer } from "./watch-checks.ts";
@@ -56,18 +57,26 @@ import {
   type WatchState,
 } from "./watch-state.ts";
 import { createTimers } from "./watch-timers.ts";
+import { WatchedFiles } from "./watched-files.ts";
 
 export interface Watcher {
   /**
    * Replaces the set of watched files. `folders` are watched for added and removed members. A new
    * file that comes with a stamp has been read, and counts as changed if its stamp differs by now.
-   * Only files that were read are reported at once (W5).
+   * Only files that were read are reported at once (W5). The first call may pass the sorted `members`
+   * of the folders, which are then AWAITED.
    */
-  setFiles(files: readonly FileStamp[], folders: readonly string[]): void;
+  setFiles(
+    files: readonly FileStamp[],
+    folders: readonly string[],
+    members?: readonly string[],
+  ): void;
   /**
    * Like `setFiles`, but keeps the other files. Its cost depends only on the files that are added.
    */
   addFiles(files: readonly FileStamp[]): void;
+  /** The same for the files of these zones. */
+  addColumns(columns: ZoneColumns): void;
   /**
    * Reports those of these watched files or folders that have changed since `readAt`, a UNIX time
    * in milliseconds (W9).
@@ -105,7 +114,7 @@ export function createWatcher(
     active,
     isOwn,
     timers,
-    files: new Map(),
+    files: new WatchedFiles(),
     pending: new Map(),
     awaitingStamp: new Set(),
     written: new Map(),
@@ -140,9 +149,10 @@ export function createWatcher(
   };
 
   return {
-    setFiles(list, folders) {
+    setFiles(list, folders, members) {
       if (state.files.size > 0)
         retain(state, new Set([...list.map((stamp) => stamp.file), ...folders]));
+      if (members) state.files.members = new StampRows(members, AWAITED);
       state.unrelated.clear();
       state.folderNames = new Set(folders);
       for (const file of folders) {
@@ -154,6 +164,7 @@ export function createWatcher(
       places.add(folders);
     },
     addFiles,
+    addColumns: (columns) => addFiles(stampAwaitedMembers(state, columns)),
     recheck: (files, readAt) => recheck(state, files, readAt),
     check: () => void checkOnRequest(state),
     isChecking: () => state.requests > 0,
@@ -163,6 +174,20 @@ export function createWatcher(
       places.close();
     },
   };
+}
+
+/** Gives the awaited members their stamps (W7). Returns the other files, and those that a check waits for. */
+function stampAwaitedMembers(
+  { files: { members }, awaitingStamp }: WatchState,
+  { zones, stamps, endsLine }: ZoneColumns,
+): readonly FileStamp[] {
+  const others: FileStamp[] = [];
+  zones.forEach(({ file }, i) => {
+    const row = awaitingStamp.size === 0 ? members.rowOf(file) : -1;
+    if (members.stampAt(row) === AWAITED) members.put(row, stamps[i]!, endsLine[i]!);
+    else others.push({ file, stamp: stamps[i]!, endsLine: endsLine[i] });
+  });
+  return others;
 }
 
 /**

@@ -48,7 +48,8 @@ export function placeZones(draft: Draft): void {
   // A packed zone is copied as it is, unless it is private: its header has no room for a list of
   // clients. Then it is unpacked and placed like any other.
   const isCopied = (zone: ReadyZone): zone is PackedZone =>
-    zone instanceof PackedZone && wantedAccess(draft, apexAt(zone.pack, zone.at)).length === 0;
+    zone instanceof PackedZone &&
+    (!change.access?.size || wantedAccess(draft, apexAt(zone.pack, zone.at)).length === 0);
   const others: ReadyZone[] = [];
   for (const zone of change.put ?? []) {
     if (isCopied(zone)) putPacked(draft, zone);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Records from which files each zone of the saved table was compiled, so that a start compiles only
- * the zones that have changed since. The file `zones.known` has a header line, and then one row of
- * JSON for each zone.
+ * the zones that have changed since. The file `zones.known` has a header line, and then lines of
+ * JSON: the columns of up to some thousand zones, or the row of one.
  *
  * Invariants
  *   K1  A row is valid if the table has the zone's digest, its files have the recorded stamps, and
@@ -20,7 +20,7 @@ import { replaceFile } from "./write-file.ts";
 
 export const KNOWN_ZONES_NAME = "zones.known";
 
-const FORMAT = 2;
+const FORMAT = 3;
 /** The bytes that are read at once: a few thousand rows. */
 const READ_SIZE = 256 * 1024;
 /** A row can be large: a zone may have 4,096 files, and a thousand warnings. */
@@ -51,16 +51,30 @@ export interface KnownZone {
   readonly faults: readonly Fault[];
 }
 
+/** Zones that have one file and no faults. Each column has an entry for each. */
+export interface KnownColumns {
+  readonly apexes: readonly string[];
+  readonly digests: readonly number[];
+  readonly settings: readonly string[];
+  readonly stamps: readonly string[];
+  readonly endsLine: readonly boolean[];
+  readonly owners: readonly number[];
+}
+
 /** Writes the rows without blocking the thread. Rejects with errors of the file system. */
 export async function writeKnownZones(
   stateFolder: string,
   program: string,
   zones: Iterable<KnownZone>,
+  columns: Iterable<KnownColumns> = [],
 ): Promise<void> {
   // The file is only a cache, so it is not synced. Whatever a power failure damages is ignored when
   // it is read (K2).
   await replaceFile(join(stateFolder, KNOWN_ZONES_NAME), 0o600, async (handle) => {
-    let lines = [JSON.stringify({ format: FORMAT, program })];
+    await handle.appendFile(`${JSON.stringify({ format: FORMAT, program })}\n`);
+    for (const line of columns) await handle.appendFile(`${JSON.stringify(line)}\n`);
+
+    let lines: string[] = [];
     for (const zone of zones) {
       lines.push(formatRow(zone));
       if (lines.length < SLICE_ROWS) continue;
@@ -101,9 +115,27 @@ function formatRow({ apex, digest, settings, owners, faults, files }: KnownZone)
   return JSON.stringify(row);
 }
 
-/** Throws if the line is not a valid row. */
-function parseRow(line: string): KnownZone {
-  const [apex, digest, settings, owners, faults, ...stamps]: Row = JSON.parse(line);
+/** Throws if the line is damaged. */
+function parseLine(line: string): KnownZone | KnownZone[] {
+  const parsed: Row | KnownColumns = JSON.parse(line);
+  if (Array.isArray(parsed)) return decodeRow(parsed);
+
+  const { apexes, digests, settings, owners, stamps, endsLine } = parsed;
+  return apexes.map((apex, i) =>
+    decodeRow([
+      apex,
+      digests[i]!,
+      settings[i]!,
+      owners[i]!,
+      NO_FAULTS,
+      ["", stamps[i]!, endsLine[i]!],
+    ]),
+  );
+}
+
+const NO_FAULTS: readonly Fault[] = [];
+
+function decodeRow([apex, digest, settings, owners, faults, ...stamps]: Row): KnownZone {
   const files = stamps.map(([file, stamp, ends]) => ({ file, stamp, endsLine: ends ?? undefined }));
 
   const isValid =
@@ -128,7 +160,7 @@ export function* readKnownZones(
     for (const lines of readLines(join(stateFolder, KNOWN_ZONES_NAME))) {
       if (isFirst && lines.shift() !== JSON.stringify({ format: FORMAT, program })) return;
       isFirst = false;
-      yield lines.map(parseRow);
+      yield lines.flatMap(parseLine);
     }
   } catch {
     // The file is only a cache, so reading ends at the first damage (K2).

@@ -10,6 +10,7 @@
 
 import { append } from "../../../base/common/append.ts";
 import { type Fault, fault, type Place } from "../../../base/common/faults.ts";
+import { findRow } from "../../../base/common/sorted-list.ts";
 import { isSubdomain, lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
 import { listSchemaKeys } from "../issues.ts";
 import { type Path, type PlaceOf, valueAt } from "../place.ts";
@@ -158,21 +159,22 @@ export function decodeZones(
     last: null,
   };
   const { faults, steers, rowKeys } = decoding;
-  const folderZones = indexFolderZones(options.foundZones, faults);
+  const folderZones = sortFolderZones(options.foundZones, faults);
 
   const zones: Zone[] = [];
   for (const [written, fields] of rows) {
     const row = claimApex(written, fields, decoding);
     if (row === null) continue;
 
-    const inFolder = folderZones.get(row.apex);
+    const inFolder = findRow(folderZones, row.apex, ({ apex }) => apex);
     // Null unless the zone is forwarded.
     const forwarded = decodeForward(row.apex, fields, row.path, inFolder?.file, options);
     zones.push(forwarded ?? decodeZone(row, inFolder, decoding));
   }
 
-  const all = [...zones, ...buildFolderOnlyZones(folderZones, rowKeys, defaultDnssec, options)];
-  return { zones: all.sort((a, b) => compareByCodeUnits(a.apex, b.apex)), steers, faults };
+  const folderOnly = buildFolderOnlyZones(folderZones, rowKeys, defaultDnssec, options);
+  const all = zones.length === 0 ? folderOnly : zones.concat(folderOnly).sort(compareApexes);
+  return { zones: all, steers, faults };
 }
 
 /**
@@ -250,22 +252,20 @@ const NO_NAMES: Zone["steered"] = [];
  * Builds the zones that have a file in a folder and no row. All their settings are the defaults.
  */
 function buildFolderOnlyZones(
-  folderZones: ReadonlyMap<string, FoundZone>,
+  folderZones: readonly FoundZone[],
   rows: ReadonlyMap<string, string>,
   { dnssec }: Dnssec,
   { defaults, lists, transfer: context }: ZoneOptions,
 ): Zone[] {
-  if (folderZones.keys().every((apex) => rows.has(apex))) return [];
+  const unnamed = rows.size === 0 ? folderZones : folderZones.filter(({ apex }) => !rows.has(apex));
+  if (unnamed.length === 0) return [];
 
   const transfer = decodeTransfer({}, defaults, lists, ["zoneDefaults"], context);
   const strict = defaults.strict ?? false;
-  const zones: Zone[] = [];
-  folderZones.forEach(({ file }, apex) => {
-    if (rows.has(apex)) return;
+  return unnamed.map(({ apex, file }) => {
     const zone: Zone = { apex, file, steered: NO_NAMES, transfer, strict, isFromFolder: true };
-    zones.push(dnssec === undefined ? zone : { ...zone, dnssec });
+    return dnssec === undefined ? zone : { ...zone, dnssec };
   });
-  return zones;
 }
 
 /**
@@ -283,26 +283,29 @@ function apexOfText(text: string): string | null {
   return name && nameToText(lowerName(name));
 }
 
-function indexFolderZones(list: readonly FoundZone[], faults: Fault[]): Map<string, FoundZone> {
-  const byApex = new Map<string, FoundZone>();
-  for (const zone of list) {
-    const apex = apexOfText(zone.apex);
-    if (apex === null) {
-      const detail = `${zone.file}: ${JSON.stringify(zone.apex)} is not a domain name`;
-      faults.push(fault("CONFIG_NAME", zone.place, detail));
-      continue;
-    }
+const compareApexes = (a: { apex: string }, b: { apex: string }): number =>
+  compareByCodeUnits(a.apex, b.apex);
 
-    const earlier = byApex.get(apex);
-    // A folder and a glob may both lead to one file.
-    if (earlier?.file === zone.file) continue;
-    if (earlier !== undefined) {
-      faults.push(twoFilesFault(apex, earlier.file, zone.file, zone.place));
-      continue;
-    }
-    byApex.set(apex, zone);
+/** Gives each zone its canonical apex, and returns each apex once, in order. */
+function sortFolderZones(list: readonly FoundZone[], faults: Fault[]): readonly FoundZone[] {
+  const zones: FoundZone[] = [];
+  for (const { apex: text, file, place } of list) {
+    const apex = apexOfText(text);
+    if (apex !== null) zones.push({ apex, file, place });
+    else
+      faults.push(
+        fault("CONFIG_NAME", place, `${file}: ${JSON.stringify(text)} is not a domain name`),
+      );
   }
-  return byApex;
+
+  let kept: FoundZone | undefined;
+  return zones.sort(compareApexes).filter((zone) => {
+    if (kept?.apex !== zone.apex) kept = zone;
+    // A folder and a glob may both lead to one file.
+    else if (kept.file !== zone.file)
+      faults.push(twoFilesFault(zone.apex, kept.file, zone.file, zone.place));
+    return kept === zone;
+  });
 }
 
 /** The map and the regions of an alias are checked later, in check-policies.ts. */

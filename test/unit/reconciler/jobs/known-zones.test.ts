@@ -107,6 +107,28 @@ test("changes-win: at a first start only zones with a finding or a change get a 
   assert.equal(loop.filesRead.zones.get("z7.")![0]!.file, file);
 });
 
+test("an unchanged zone of a folder is a row, from the first start through the next", async (t) => {
+  const { folder, write } = createFolder(t);
+  for (let i = 0; i < BULK_ZONES_MIN; i += 1) write(`z/z${i}.example`, zoneText(1));
+  const { zones } = desiredState(folder, "zoneFolders: [z]\n");
+  const first = await startOn(t, folder, zones);
+  assert.equal(first.loop.core.zones.individual.size, 0);
+
+  write("z/z3.example", zoneText(2));
+  first.loop.feed({ kind: "files-changed", now: 0, zones: ["z3.example."], maps: [] });
+  await until("it is served", () => first.loop.core.zones.get("z3.example.")!.serial === 2);
+  assert.deepEqual([...first.loop.core.zones.individual.keys()], ["z3.example."]);
+  await first.known.save(first.loop);
+  const lines = readFileSync(join(folder, KNOWN_ZONES_NAME), "utf8").trimEnd().split("\n");
+  assert.equal(lines.length, 3, "the header, the pack and the edited zone");
+
+  write("z/z4.example", zoneText(2));
+  const second = await startOn(t, folder, zones, first.memory);
+  assert.deepEqual([...second.loop.core.zones.individual.keys()], ["z4.example."]);
+  await second.known.save(second.loop);
+  assert.deepEqual((await startOn(t, folder, zones, first.memory)).compiled, []);
+});
+
 test("a start on a saved table compiles the zones that have changed, and no others", async (t) => {
   const { folder, write } = createFolder(t);
   for (let i = 0; i < COUNT; i += 1) write(`z${i}.zone`, zoneText(1, `www A 192.0.2.${i}`));

@@ -38,7 +38,7 @@ test("rows are read as written; those of another program, and damaged ones, are 
   for (const [broken, count] of [
     ["", 0],
     [text.slice(0, -10), zones.length - 1],
-    [text.replace('"format":2', '"format":1'), 0],
+    [text.replace('"format":3', '"format":2'), 0],
     [text.replace('"[]",0,', '"[]",null,'), 0],
     [text.replace("\n", "\nnull\n"), 0],
     [`${text}\0\0\0`, zones.length],

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Keeps the stamps of the zone files of a start in columns. A zone that has one file, no finding and
+ * nothing in the store is only a row of these. It gets an object when it is read again.
+ */
+import { SortedKeys } from "../../base/common/sorted-keys.ts";
+import type { Zone } from "../../steering/resource/types.ts";
+import type { FileStamp } from "./stamps.ts";
+
+/** Such zones, of one pack or of a part of the saved table. Each column has an entry for each zone. */
+export interface ZoneColumns {
+  readonly zones: readonly Zone[];
+  readonly stamps: readonly string[];
+  readonly endsLine: readonly boolean[];
+  /** 53 bits of the digest of the zone's header. */
+  readonly digests: readonly number[];
+  readonly owners: readonly number[];
+}
+
+export type Stamped = Pick<FileStamp, "stamp" | "endsLine">;
+
+export class StampRows extends SortedKeys {
+  /** The number of rows that have a stamp. */
+  size: number;
+  readonly #stamps: (string | undefined)[];
+  readonly #endsLine: Uint8Array;
+
+  /** All rows begin with the stamp `first`, or with none. */
+  constructor(keys: readonly string[] = [], first?: string) {
+    super(keys);
+    this.size = first === undefined ? 0 : keys.length;
+    this.#stamps = new Array<string | undefined>(keys.length).fill(first);
+    this.#endsLine = new Uint8Array(keys.length).fill(1);
+  }
+
+  /** Here and below, `row` may be the -1 of `rowOf`. */
+  stampAt(row: number): string | undefined {
+    return row < 0 ? undefined : this.#stamps[row];
+  }
+
+  at(row: number): Stamped | undefined {
+    const stamp = this.stampAt(row);
+    return stamp === undefined ? undefined : { stamp, endsLine: this.#endsLine[row] === 1 };
+  }
+
+  put(row: number, stamp: string, endsLine: boolean): void {
+    if (this.#stamps[row] === undefined) this.size += 1;
+    this.#stamps[row] = stamp;
+    this.#endsLine[row] = Number(endsLine);
+  }
+
+  clear(row: number): void {
+    if (this.stampAt(row) === undefined) return;
+    this.size -= 1;
+    this.#stamps[row] = undefined;
+  }
+
+  /** The rows that have a stamp. They may change meanwhile. */
+  *rows(): Generator<number> {
+    for (let row = 0; row < this.keys.length; row += 1)
+      if (this.#stamps[row] !== undefined) yield row;
+  }
+}
