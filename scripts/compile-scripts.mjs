@@ -3,9 +3,10 @@
  * Turns the modules that the bundler makes into scripts, which workers/loader.ts runs. A script is one function:
  *
  *   import{a as b}from"./x.js";f(import("./y.js"));export{f};
- *   (function(__host,require){const{a:b}=__host.load("x.js");f(__host.import("./y.js"));return{f};})
+ *   (function(__host,require){const{a:b}=__host.load("x.js");f(__host.import("./y.js"));return{__proto__:null,f};})
  *
  * The bundler's own format for that, CommonJS, cannot be split, and calls a getter at each use of an import.
+ * Without a prototype V8 makes the exports a dictionary at once, and not a new shape for each of thousands.
  * Here an import is a constant, so no module may assign to an export after it has run.
  */
 import { basename } from "node:path";
@@ -39,7 +40,7 @@ export function moduleToScript(text, imports, mayAwait) {
     .replace(EXPORTS, (_, names, value) =>
       names === undefined
         ? `return{default:${value}};`
-        : `return${names.replace(/([\w$]+)\s+as\s+([\w$]+)/g, "$2:$1")};`,
+        : `return{__proto__:null,${names.slice(1).replace(/([\w$]+)\s+as\s+([\w$]+)/g, "$2:$1")};`,
     );
   return `(${mayAwait ? "async " : ""}function(${HOST},require){"use strict";${body}\n})`;
 }

@@ -86,7 +86,7 @@ const COMPUTED_IMPORT = /await import\((?=\w)/g;
 
 /** Modules that many import and few use, with their importers. Fastify's are for servers and plug-ins that the API lacks. */
 const DEFERRED = [
-  [/^(?:yaml|node:(?:child_process|crypto|dgram|tls))$/, /\.ts$/],
+  [/^(?:yaml|maxmind|@msgpack\/msgpack|node:(?:child_process|crypto|dgram|tls))$/, /\.ts$/],
   [/^node:child_process$/, /node_modules.commander/],
   [/^(?:semver|node:http2|node:https)$/, /node_modules.fastify.lib/],
 ];

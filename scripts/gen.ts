@@ -21,6 +21,7 @@ const check = process.argv.includes("--check");
 const generators = [
   "probes",
   "policies",
+  "node-defaults",
   "features",
   "config",
   "faults",

@@ -20,7 +20,7 @@ const ID_LABELS = ["policy", "branch", "pool", "endpoint"];
 const HIDDEN_LABELS = [...ZONE_LABELS, ...ID_LABELS, "probe", "address"];
 
 /** Random, because a plain hash of a name can be guessed. */
-const PSEUDONYM_KEY = randomBytes(16);
+let pseudonymKey: Buffer | undefined;
 
 /** Neighbouring samples have the same endpoint or pool, so few pseudonyms need to be kept. */
 const CACHED_MAX = 100;
@@ -79,5 +79,6 @@ function withPseudonyms(sample: Sample, pseudonyms: LRUCache<string, string>): S
 }
 
 function makePseudonym(name: string): string {
-  return `private-${createHmac("sha256", PSEUDONYM_KEY).update(name).digest("hex").slice(0, 12)}`;
+  pseudonymKey ??= randomBytes(16);
+  return `private-${createHmac("sha256", pseudonymKey).update(name).digest("hex").slice(0, 12)}`;
 }

@@ -10,8 +10,9 @@
  * RFC 9457 §3, §4.2.1.
  */
 
-/** An `import` would evaluate every export, and one of them loads a whole HTTP client. */
-const { STATUS_CODES } = process.getBuiltinModule("node:http");
+/** A starting server needs no HTTP. An `import` would also evaluate every export, and load a whole client. */
+const titleOf = (status: number): string =>
+  process.getBuiltinModule("node:http").STATUS_CODES[status] ?? "Error";
 
 export const JSON_MEDIA = "application/json; charset=utf-8";
 export const PROBLEM_MEDIA = "application/problem+json; charset=utf-8";
@@ -110,7 +111,7 @@ export function streamedReply(pieces: Iterable<string>, media: string, status = 
 export function rawReply(status: number, detail: string): string {
   const { media, body } = problemReply(status, detail);
   const head = [
-    `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? "Error"}`,
+    `HTTP/1.1 ${status} ${titleOf(status)}`,
     `Content-Type: ${media}`,
     `Content-Length: ${new TextEncoder().encode(body).length}`,
     "Connection: close",
@@ -126,7 +127,7 @@ export function problemReply(
   errors?: readonly FieldError[],
   tags?: readonly string[],
 ): Reply {
-  const title = STATUS_CODES[status] ?? "Error";
+  const title = titleOf(status);
   const problem: Problem = {
     type: "about:blank",
     title,

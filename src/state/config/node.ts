@@ -18,6 +18,7 @@ import {
   printServer,
   type ServerAddress,
 } from "../../steering/resource/server-address.ts";
+import { makeNodeDefaults } from "./gen/node-defaults.ts";
 import { type ListenAddress, listenText, parseDnsListen } from "./listen.ts";
 import { type AnycastConfig, decodeAnycast } from "./node/anycast.ts";
 import { type ApiAccess, decodeApi, decodeApiAccess } from "./node/api.ts";
@@ -152,9 +153,9 @@ export function decodeNode(
   resolvePath: (path: string) => string,
   placeOf: PlaceOf,
 ): { node: NodeConfig | null; faults: readonly Fault[] } {
-  const shape = checkWithSchema(nodeFields, raw ?? {}, ["node"], placeOf);
-  const fields = shape.value;
-  if (fields === null) return { node: null, faults: shape.faults };
+  const shape = checkWithSchema(pickWrittenFields(raw ?? {}), raw ?? {}, ["node"], placeOf);
+  if (shape.value === null) return { node: null, faults: shape.faults };
+  const fields = { ...makeNodeDefaults(), ...shape.value };
 
   const faults: Fault[] = [];
   // All DNS listeners share this set, so an address cannot be in two of their lists.
@@ -372,4 +373,15 @@ function decodeListen(
     }
   });
   return addresses;
+}
+
+/**
+ * Returns the schema of the options that are written. Building that of all others, only for their
+ * defaults, would delay each start. An unknown key needs them all, for its suggestion.
+ */
+function pickWrittenFields(raw: unknown): typeof nodeFields {
+  const keys = Object.keys(raw as object);
+  if (!keys.every((key) => Object.hasOwn(nodeFields.shape, key))) return nodeFields;
+  const mask = Object.fromEntries(keys.map((key) => [key, true]));
+  return nodeFields.pick(mask as never) as typeof nodeFields;
 }

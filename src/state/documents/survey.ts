@@ -6,6 +6,7 @@
  * know.
  */
 import * as z from "zod";
+import { deferLooseObject } from "../../base/common/deferred-object.ts";
 import type { Plain } from "../../base/common/plain.ts";
 
 export type SurveyQuestion =
@@ -115,15 +116,13 @@ export function rankSumsByPrefix(sums: Sums, prefix: string): (readonly [string,
   return rows.sort((a, b) => b[1] - a[1]);
 }
 
-export const coverageShape = z
-  .looseObject({
-    counted: z.int().nonnegative().describe("Servers and followers whose figures are included."),
-    missing: z
-      .array(z.looseObject({ name: z.string(), reason: z.string() }))
-      .describe("The first twenty that are not included."),
-    missingCount: z.int().nonnegative(),
-  })
-  .describe("Only with `scope=cluster`, in a cluster.");
+export const coverageShape = deferLooseObject(() => ({
+  counted: z.int().nonnegative().describe("Servers and followers whose figures are included."),
+  missing: z
+    .array(z.looseObject({ name: z.string(), reason: z.string() }))
+    .describe("The first twenty that are not included."),
+  missingCount: z.int().nonnegative(),
+})).describe("Only with `scope=cluster`, in a cluster.");
 
 export type Coverage = Plain<z.infer<typeof coverageShape>>;
 

@@ -185,7 +185,6 @@ export function decodePolicy(id: string, fields: PolicyFields, context: RowConte
 
 const SHORT_KEYS = ["pool", "pools", "shares"] as const;
 const MATCH_KEYS = ["match", ...SHORT_KEYS];
-const POLICY_KEYS = listSchemaKeys(policyFields);
 
 /**
  * Returns the rows sorted by location. `pool`, `pools` and `shares` are short forms of the row
@@ -199,7 +198,11 @@ function decodeMatch(id: string, fields: PolicyFields, context: RowContext): Geo
   // `Default`, or a mistyped key such as `Pool`, has a fault of its own, and is not also reported
   // as missing.
   const hasDefault = rows.some((row) => row.location.toLowerCase() === "default");
-  const isMistyped = hasMistypedKey(valueAt(context.raw, path), MATCH_KEYS, POLICY_KEYS);
+  const isMistyped = hasMistypedKey(
+    valueAt(context.raw, path),
+    MATCH_KEYS,
+    listSchemaKeys(policyFields),
+  );
   // The first two short forms that are written. At most one is allowed.
   const [key, secondKey] = SHORT_KEYS.filter((shortKey) => fields[shortKey] !== undefined);
   const { overflow = [] } = fields;

@@ -71,13 +71,12 @@ const TRANSFER_KEYS = [
 
 /** The keys that give a zone its data. */
 const SOURCE_KEYS = ["file", "primaries", "forward"];
-const ZONE_KEYS = listSchemaKeys(zoneFields);
 
 /**
  * Reports a zone without a file, unless a misspelt key explains that; such a key has its own fault.
  */
 function missingFileFaults(apex: string, row: unknown, place: Place): readonly Fault[] {
-  if (hasMistypedKey(row, SOURCE_KEYS, ZONE_KEYS)) return [];
+  if (hasMistypedKey(row, SOURCE_KEYS, listSchemaKeys(zoneFields))) return [];
   const detail = `${apex} has no file, neither here nor in a zone folder`;
   return [fault("CONFIG_ZONE_NO_FILE", place, detail)];
 }

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import test from "node:test";
+import { makeNodeDefaults } from "../../../../src/state/config/gen/node-defaults.ts";
 import { rateLimitFields } from "../../../../src/state/config/node/schema-limits.ts";
 import { decodeNode } from "../../../../src/state/config/node.ts";
+import { nodeFields } from "../../../../src/state/config/schema.ts";
 import { placeNowhere } from "../../../../src/steering/resource/place.ts";
 import { expectMarked, loadText } from "../../../support/marked-config.ts";
 
@@ -19,6 +21,15 @@ test("unset options get their defaults from the machine", () => {
   assert.equal(node?.workers, 4);
   assert.equal(node?.stateFolder, "/base/./state");
   assert.deepEqual(node?.api, { family: 4, address: "127.0.0.1", port: 8443, every: false });
+});
+
+test("options that are left out get the defaults of their schemas, which do not run", (t) => {
+  assert.deepEqual(makeNodeDefaults(), nodeFields.parse({}));
+  const run = t.mock.method(nodeFields.shape.cluster._zod, "run");
+  assert.equal(decode({ name: "ns1" }).node?.cluster, null);
+  assert.equal(run.mock.callCount(), 0);
+  decode({ cluster: {} });
+  assert.equal(run.mock.callCount(), 1);
 });
 
 test("options that are set win", () => {
