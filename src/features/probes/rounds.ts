@@ -275,9 +275,15 @@ async function runRound(state: State, target: ProbeTarget): Promise<void> {
   queueResult(state, mark, result, controls, failedWithControls);
 }
 
+/** The last copy of each probe with a shorter timeout. Most of its targets get the same one. */
+const limitedProbes = new WeakMap<ProbeTarget["probe"], ProbeTarget["probe"]>();
+
 function limitAttempt(target: ProbeTarget, timeoutMs: number): ProbeTarget {
-  if (timeoutMs === target.probe.timeoutMs) return target;
-  return { ...target, probe: { ...target.probe, timeoutMs } };
+  const { probe } = target;
+  if (timeoutMs === probe.timeoutMs) return target;
+  if (limitedProbes.get(probe)?.timeoutMs !== timeoutMs)
+    limitedProbes.set(probe, { ...probe, timeoutMs });
+  return { ...target, probe: limitedProbes.get(probe)! };
 }
 
 /** Queues the last result of a round for the next post, as a reading (R5) or as an outcome. */

@@ -23,6 +23,8 @@ import type { ProbeTools, Settle } from "./probe.ts";
 export interface Connection {
   readonly socket: Socket;
   readonly certificate: CertificateDates | null;
+  /** Sets the receiver of its data. A chunk is valid only during the call. */
+  readonly read: (onData: (chunk: Buffer) => void) => void;
   /** Closes it at once. A connection without TLS is reset. */
   readonly drop: () => void;
 }
@@ -30,7 +32,7 @@ export interface Connection {
 /**
  * Calls `ready` with the connection, or ends the attempt through `settle` if it cannot be made.
  * `protocol` is offered by ALPN (RFC 7301), if given. Returns a function that aborts the
- * connection.
+ * connection. With `readsDirectly`, a connection without TLS has no readable stream.
  */
 export function openConnection(
   target: ProbeTarget,
@@ -38,6 +40,7 @@ export function openConnection(
   tools: ProbeTools,
   settle: Settle,
   ready: (connection: Connection) => void,
+  readsDirectly = false,
 ): () => void {
   const { address, port, family, probe } = target;
   // Only a request for load can have a client certificate.
@@ -49,14 +52,16 @@ export function openConnection(
     return () => {};
   }
 
-  const raw = connect({ host: address, port, family, noDelay: true });
+  const reader = readsDirectly && context === null ? createDirectReader() : null;
+  const raw = connect({ host: address, port, family, noDelay: true, onread: reader?.onread });
   // The listener is never removed, so that later errors of a kept or dropped connection are
   // ignored.
   raw.on("error", settle.broken);
   if (context === null) {
     // Thousands of probes per second would otherwise leave as many sockets in TIME_WAIT.
     const drop = () => resetSocket(raw);
-    raw.once("connect", () => ready({ socket: raw, certificate: null, drop }));
+    const read = reader?.read ?? readStream(raw);
+    raw.once("connect", () => ready({ socket: raw, certificate: null, read, drop }));
     return drop;
   }
 
@@ -79,10 +84,31 @@ export function openConnection(
     // Records the dates for the result, even if the certificate is refused below.
     settle.shown(certificate);
     const refusal = probe.verify ? explainCertificateRefusal(socket, name) : null;
-    if (refusal === null) ready({ socket, certificate, drop });
+    if (refusal === null) ready({ socket, certificate, read: readStream(socket), drop });
     else settle.failed(refusal);
   });
   return drop;
+}
+
+const readStream =
+  (socket: Socket): Connection["read"] =>
+  (onData) =>
+    void socket.on("data", onData);
+
+/** All direct readers of a thread share it, so a response needs no memory of its own. */
+let sharedBuffer: Buffer | undefined;
+
+function createDirectReader() {
+  sharedBuffer ??= Buffer.alloc(64 * 1024);
+  let receive: (chunk: Buffer) => void = () => {};
+  const callback = (size: number): boolean => {
+    receive(sharedBuffer!.subarray(0, size));
+    return true;
+  };
+  const read: Connection["read"] = (onData) => {
+    receive = onData;
+  };
+  return { onread: { buffer: sharedBuffer, callback }, read };
 }
 
 /** The name that the certificate must match: `sni`, the host without its port, or the address. */

@@ -41,6 +41,8 @@ export interface ReusedConnection {
 export interface ReusableProtocol<L extends ReusedConnection> {
   /** Its name in ALPN (RFC 7301). */
   readonly alpn: string;
+  /** It reads only by `Connection.read`, and needs no stream. */
+  readonly readsDirectly?: true;
   /**
    * Prepares a connection for requests, and returns its *line*: the object that sends them. A
    * string explains why the server's protocol is wrong.
@@ -114,21 +116,28 @@ export function startPooledProbes<L extends ReusedConnection>(
       const openNewConnection = () => {
         current?.close();
         current = null;
-        abortConnecting = openConnection(target, protocol.alpn, tools, settle, (connection) => {
-          const line = protocol.begin(target, connection);
-          if (typeof line === "string") {
-            settle.failed(line);
-            return;
-          }
-          current = {
-            line,
-            connection,
-            origin,
-            isOpen: () => line.isOpen(),
-            close: () => line.close(),
-          };
-          sendRequest(false);
-        });
+        abortConnecting = openConnection(
+          target,
+          protocol.alpn,
+          tools,
+          settle,
+          (connection) => {
+            const line = protocol.begin(target, connection);
+            if (typeof line === "string") {
+              settle.failed(line);
+              return;
+            }
+            current = {
+              line,
+              connection,
+              origin,
+              isOpen: () => line.isOpen(),
+              close: () => line.close(),
+            };
+            sendRequest(false);
+          },
+          protocol.readsDirectly,
+        );
       };
 
       if (current?.origin === origin) sendRequest(true);

@@ -42,7 +42,7 @@ export function startHttpRequests(
   tools: ProbeTools,
 ): ProbeRunner {
   const begin = (_: ProbeTarget, connection: Connection) => new HttpLine(connection);
-  return startPooledProbes({ alpn: "http/1.1", begin, ask }, tools);
+  return startPooledProbes({ alpn: "http/1.1", readsDirectly: true, begin, ask }, tools);
 }
 
 export class HttpLine {
@@ -54,12 +54,18 @@ export class HttpLine {
   #isClosed = false;
   /** The socket has been set up for idle times, after its first response. */
   #wasKept = false;
+  /** The text of the last request. Address and port of a connection never change. */
+  #formatted: {
+    probe: ProbeTarget["probe"];
+    headers: RequestHeaders;
+    text: string | Error;
+  } | null = null;
 
   constructor(connection: Connection) {
     this.#connection = connection;
     const onEnd = () => this.#onEnd();
+    connection.read((chunk) => this.#onData(chunk));
     connection.socket
-      .on("data", (chunk: Buffer) => this.#onData(chunk))
       .on("error", (error) => this.#fail(error))
       .on("end", onEnd)
       .on("close", onEnd);
@@ -80,7 +86,14 @@ export class HttpLine {
       return;
     }
 
-    const text = formatRequest(request);
+    const {
+      headers,
+      target: { probe },
+    } = request;
+    if (this.#formatted?.probe !== probe || this.#formatted.headers !== headers)
+      this.#formatted = { probe, headers, text: formatRequest(request) };
+
+    const { text } = this.#formatted;
     if (typeof text !== "string") {
       request.settle.broken(text);
       return;

@@ -21,6 +21,7 @@ export interface ResponseHead {
 }
 
 export interface BodyReader {
+  /** The chunk is a copy, which it may keep. */
   data(chunk: Buffer): void;
   end(): void;
 }

@@ -4,6 +4,7 @@
  * It also checks the body if a text or a JSON field is expected in it.
  */
 
+import { remembered } from "../../../base/common/remembered.ts";
 import type { ProbeTarget } from "../../health/types.ts";
 import type { RequestHeaders } from "../connection-pool.ts";
 import { type HttpLine, startHttpRequests } from "../http-line.ts";
@@ -23,6 +24,10 @@ const HEADERS = { "cache-control": "no-cache" };
 /** A compressed body could not be searched (RFC 9110 §12.5.3). */
 const BODY_HEADERS = { ...HEADERS, "accept-encoding": "identity" };
 
+/** A line formats its request again only if it gets another object. */
+const addHeaders = remembered((own: RequestHeaders) => ({ ...HEADERS, ...own }));
+const addBodyHeaders = remembered((own: RequestHeaders) => ({ ...BODY_HEADERS, ...own }));
+
 export function startHttpProbes(tools: ProbeTools): ProbeRunner {
   const start = () => startHttpRequests(sendProbeRequest, tools);
   return followRedirects(start(), start());
@@ -37,7 +42,7 @@ function sendProbeRequest(
 ): void {
   const { expect, json }: HttpSettings = target.probe;
   const checksBody = expect !== "" || json !== undefined;
-  const headers = { ...(checksBody ? BODY_HEADERS : HEADERS), ...probeHeaders };
+  const headers = (checksBody ? addBodyHeaders : addHeaders)(probeHeaders);
   const onResponse = (head: ResponseHead) => judgeHead(target.probe, head, line, settle);
   line.send({ target, headers, settle, closed, onResponse });
 }
