@@ -73,7 +73,7 @@ set(common_headers <algorithm> <array> <atomic> <bit> <memory> <optional> <span>
 if(EXISTS "${NODE_API_HEADERS}/node_api.h" AND EXISTS "${NODE_ADDON_API}/napi.h")
   set(handle_sources
     native/src/addon/addon.cc native/src/addon/notice.cc native/src/addon/spawn.cc
-    native/src/addon/kernel_handle.cc native/src/addon/pump_handle.cc
+    native/src/addon/kernel_handle.cc native/src/addon/pump_handle.cc native/src/addon/query_sockets.cc
     native/src/addon/image_handle.cc native/src/addon/bpf.cc native/src/addon/xdp_program.cc
     native/src/addon/ecdsa.cc native/src/stream/http2.cc native/src/addon/icmp.cc
     native/src/addon/writers.cc native/src/addon/xdp_link.cc

@@ -147,7 +147,7 @@ test("an addon with another layout is refused and logged once, and the TypeScrip
       waitForRuns() {}, trimMemory() {}, packShard() {}, sendNotice() {}, sendDatagram() {}, stampFiles() {},
       readRecords() {}, verifyImage() {},
       createMemoryFile() {}, detachLink() {}, emptyLink() {},
-      ZoneCompiler: class {}, IcmpSocket: class {}, startProgram() {}, signEcdsa() {} };`,
+      ZoneCompiler: class {}, IcmpSocket: class {}, QuerySockets: class {}, startProgram() {}, signEcdsa() {} };`,
   );
   withEnv(t, "AZIMUTH_NATIVE", site.path("other.cjs"));
   const running = await startProcess(site);

@@ -23,6 +23,7 @@
 #include "src/addon/kernel_handle.hh"
 #include "src/addon/notice.hh"
 #include "src/addon/pump_handle.hh"
+#include "src/addon/query_sockets.hh"
 #include "src/addon/sessions_handle.hh"
 #include "src/addon/spawn.hh"
 #include "src/addon/stream_handle.hh"
@@ -164,6 +165,7 @@ static Napi::Object init_azimuth(Napi::Env env, Napi::Object exports) {
   exports.Set("Sessions", SessionsHandle::define(env));
   exports.Set("Kernel", KernelHandle::define(env));
   exports.Set("IcmpSocket", define_icmp_socket(env));
+  exports.Set("QuerySockets", define_query_sockets(env));
   exports.Set("Xdp", XdpHandle::define(env));
   exports.Set("ZoneCompiler", define_zone_compiler(env));
   return exports;

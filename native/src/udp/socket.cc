@@ -61,6 +61,14 @@ bool is_wildcard(const Address& address) noexcept {
 
 }  // namespace
 
+int open_connected(const Address& to) noexcept {
+  const SocketAddress address(to);
+  const int fd = socket(address.any.sa_family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  if (fd < 0 || connect(fd, &address.any, address.size) == 0) return fd;
+  ::close(fd);
+  return -1;
+}
+
 OpenFailure Socket::open(const Address& address, const SocketOptions& options) noexcept {
   family_ = address.family;
   // The socket is blocking. A read that must not block passes MSG_DONTWAIT.

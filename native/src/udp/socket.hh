@@ -32,6 +32,9 @@ struct OpenFailure {
 // The memory of about two full batches of requests. Less than that is not a backlog.
 constexpr uint32_t behind_octets_min = 128 * 1024;
 
+// Opens a non-blocking socket that is connected to `to`. Returns its descriptor, or -1.
+int open_connected(const Address& to) noexcept;
+
 // Owns a descriptor. Open once; closed with the object.
 class Socket {
  public:

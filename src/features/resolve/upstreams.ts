@@ -6,6 +6,8 @@
 
 import { createFilter } from "../../base/common/sorted-list.ts";
 import { monotonicMs } from "../../base/system/clock.ts";
+import { loadNative } from "../../runtime/dataplane/native.ts";
+import { createSocketOpener } from "../../runtime/dataplane/query-sockets.ts";
 import type { TransferWanted, WantedZone } from "../../runtime/dataplane/transfer-wanted.ts";
 import { createUpstream, type Upstream } from "../../runtime/net/upstream.ts";
 import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
@@ -33,6 +35,8 @@ export function createUpstreams(
   let byAddress = new Map<string, Upstream>();
   let byZone = new WeakMap<Forwarding, readonly Upstream[]>();
   let isReporting = false;
+  const { addon } = loadNative();
+  const open = addon === null ? undefined : createSocketOpener(addon);
   const filterForwarded = createFilter<WantedZone>(apexOf, ({ forward }) => forward !== undefined);
 
   const applyConfig = (): void => {
@@ -48,7 +52,7 @@ export function createUpstreams(
     byAddress = new Map(
       servers.map((server) => {
         const address = printServer(server);
-        return [address, byAddress.get(address) ?? createUpstream(server, monotonicMs, log)];
+        return [address, byAddress.get(address) ?? createUpstream(server, monotonicMs, log, open)];
       }),
     );
     byZone = new WeakMap();

@@ -59,6 +59,15 @@ export interface NativeAddon extends StreamClasses<NativeKernelHandle> {
   readonly sendNotice: (path: string, text: string, descriptors: Int32Array) => number;
   /** The descriptor of an empty file in memory, or a negative errno. */
   readonly createMemoryFile: () => number;
+  /** For src/runtime/dataplane/query-sockets.ts; described in native/src/addon/query_sockets.cc. */
+  readonly QuerySockets: new (
+    buffer: Uint8Array,
+    onDatagram: (descriptor: number, size: number) => void,
+  ) => {
+    open(address: Uint8Array, port: number): number;
+    send(descriptor: number, query: Uint8Array): boolean;
+    close(descriptor: number): void;
+  };
   /** For src/runtime/dataplane/icmp.ts. */
   readonly IcmpSocket: new () => NativeIcmpHandle;
   /** The twin of src/serving/table/open/open-image.ts. `fault` is 0 for a sound table. */

@@ -82,7 +82,7 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
   const { layoutFingerprint, cpuAt, pinThread, slabSize, slowAt, slowMax, Pump, Kernel } = exported;
   const { layMemory, packShard, sendNotice, startProgram, trimMemory, waitForRuns, Xdp } = exported;
   const { Sessions, StreamPump, signEcdsa, stampFiles, verifyImage, ZoneCompiler } = exported;
-  const { createMemoryFile, detachLink, emptyLink, IcmpSocket, readRecords } = exported;
+  const { createMemoryFile, detachLink, emptyLink, IcmpSocket, QuerySockets, readRecords } = exported;
   const { sendDatagram } = exported;
 
   if (
@@ -97,6 +97,7 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
     typeof Sessions !== "function" ||
     typeof StreamPump !== "function" ||
     typeof IcmpSocket !== "function" ||
+    typeof QuerySockets !== "function" ||
     typeof Kernel !== "function" ||
     typeof layMemory !== "function" ||
     typeof packShard !== "function" ||
@@ -132,6 +133,7 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
       Sessions,
       StreamPump,
       IcmpSocket,
+      QuerySockets,
       Kernel,
       layMemory,
       packShard,

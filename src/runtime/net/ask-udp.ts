@@ -9,6 +9,15 @@ interface Server {
   readonly port: number;
 }
 
+/** Gets null after an error of the network. */
+export type OnDatagram = (datagram: Uint8Array | null) => void;
+
+/** Opens a connected socket with a random port. It never calls `onDatagram` before it returns. */
+export type OpenSocket = (
+  server: Server,
+  onDatagram: OnDatagram,
+) => { send(query: Uint8Array): void; close(): void };
+
 export interface AskOptions {
   /**
    * Decides whether a datagram is the answer; others are ignored. By default the first one is
@@ -17,6 +26,7 @@ export interface AskOptions {
   readonly accepts?: (reply: Uint8Array) => boolean;
   /** The query is sent once more after that time, since datagrams get lost. */
   readonly againMs?: number;
+  readonly open?: OpenSocket | undefined;
 }
 
 /** The default lookup takes a turn for `bind` and one for `connect`, even for an address. */
@@ -47,41 +57,54 @@ export function askUdp(
 
 /** Works as `askUdp`, with a callback. */
 export function sendUdpQuery(
-  { host, port }: Server,
+  server: Server,
   query: Uint8Array,
   waitMs: number,
-  { accepts = () => true, againMs = waitMs }: AskOptions,
+  { accepts = () => true, againMs = waitMs, open = openDgramSocket }: AskOptions,
   done: (reply: Uint8Array | null) => void,
 ): void {
-  const socket = createSocket(SOCKETS[isIP(host)]!);
   let isOver = false;
-  const finish = (reply: Uint8Array | null): void => {
-    if (isOver) return;
+  const receive: OnDatagram = (reply) => {
+    if (isOver || (reply !== null && !accepts(reply))) return;
     isOver = true;
     clearDeadline(deadline);
     socket.close();
     done(reply);
   };
-  const fail = (): void => finish(null);
-
-  let isConnected = false;
-  const send = (): void => {
-    if (isConnected && !isOver) socket.send(query);
-  };
+  const fail = (): void => receive(null);
   const sendAgain = (): void => {
     deadline = setDeadline(waitMs - againMs, fail);
-    send();
+    socket.send(query);
   };
-  let deadline = againMs < waitMs ? setDeadline(againMs, sendAgain) : setDeadline(waitMs, fail);
 
-  socket.on("message", (reply) => {
-    if (!isOver && accepts(reply)) finish(reply);
-  });
-  socket.on("error", fail);
+  const socket = open(server, receive);
+  let deadline = againMs < waitMs ? setDeadline(againMs, sendAgain) : setDeadline(waitMs, fail);
+  socket.send(query);
+}
+
+export const openDgramSocket: OpenSocket = ({ host, port }, onDatagram) => {
+  const socket = createSocket(SOCKETS[isIP(host)]!);
+  let state: "connecting" | "connected" | "closed" = "connecting";
+  let waiting: Uint8Array | null = null;
+
+  socket.on("message", onDatagram);
+  socket.on("error", () => queueMicrotask(() => onDatagram(null)));
   // A callback of `connect` would also be called after a failure, when `send` throws.
   socket.on("connect", () => {
-    isConnected = true;
-    send();
+    if (state === "closed") return;
+    state = "connected";
+    if (waiting !== null) socket.send(waiting);
   });
   socket.connect(port, host);
-}
+
+  return {
+    send(query) {
+      if (state === "connected") socket.send(query);
+      else waiting = query;
+    },
+    close() {
+      state = "closed";
+      socket.close();
+    },
+  };
+};

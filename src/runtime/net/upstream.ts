@@ -39,7 +39,7 @@ import {
 import { findReplyMismatch, readTruncatedHead } from "../../serving/forward/reply.ts";
 import type { UpstreamStatus } from "../../state/documents/upstreams.ts";
 import { printServer, type ServerAddress } from "../../steering/resource/server-address.ts";
-import { sendUdpQuery } from "./ask-udp.ts";
+import { type OpenSocket, sendUdpQuery } from "./ask-udp.ts";
 import { exchange } from "./exchange.ts";
 
 const TIMEOUT_MS = 3000;
@@ -85,8 +85,10 @@ export function createUpstream(
   server: ServerAddress,
   now: () => number,
   log: Record<"info" | "warn", (fields: Record<string, string>, text: string) => void>,
+  open?: OpenSocket,
 ): Upstream {
   const breaker = createBreaker();
+  const peer = { server, open };
   const upstream = printServer(server);
   let [answered, failed] = [0, 0];
   const ednsState: EdnsState = {
@@ -137,8 +139,13 @@ export function createUpstream(
       return true;
     },
     ask: (query, done) =>
-      askWithFallback(server, query, ednsState, now, (outcome) => done(noteOutcome(outcome))),
+      askWithFallback(peer, query, ednsState, now, (outcome) => done(noteOutcome(outcome))),
   };
+}
+
+interface Peer {
+  readonly server: ServerAddress;
+  readonly open: OpenSocket | undefined;
 }
 
 interface EdnsState {
@@ -154,7 +161,7 @@ interface EdnsState {
  * if its RCODE calls for that.
  */
 function askWithFallback(
-  server: ServerAddress,
+  peer: Peer,
   query: UpstreamQuery,
   ednsState: EdnsState,
   now: () => number,
@@ -167,14 +174,14 @@ function askWithFallback(
     done(outcome);
   };
 
-  askOnce(server, query, isPlain ? null : ednsState, (outcome) => {
+  askOnce(peer, query, isPlain ? null : ednsState, (outcome) => {
     const rcode = typeof outcome === "string" ? null : outcome.rcode;
     // BADCOOKIE came with the new server cookie, which is stored by now.
-    if (rcode === RCODE_BADCOOKIE) askOnce(server, query, ednsState, done);
+    if (rcode === RCODE_BADCOOKIE) askOnce(peer, query, ednsState, done);
     else if (!isPlain && (rcode === Rcode.FORMERR || rcode === Rcode.NOTIMP))
-      askOnce(server, query, null, onPlainOutcome);
+      askOnce(peer, query, null, onPlainOutcome);
     else if (!isPlain && rcode === Rcode.REFUSED && query.subnet !== undefined)
-      askOnce(server, { ...query, subnet: undefined }, ednsState, done);
+      askOnce(peer, { ...query, subnet: undefined }, ednsState, done);
     else done(outcome);
   });
 }
@@ -188,7 +195,7 @@ function isUseful({ rcode }: Message): boolean {
  * has no EDNS.
  */
 function askOnce(
-  server: ServerAddress,
+  { server, open }: Peer,
   query: UpstreamQuery,
   ednsState: EdnsState | null,
   done: OnOutcome,
@@ -225,7 +232,8 @@ function askOnce(
     return isTruncated || accepts(reply);
   };
 
-  sendUdpQuery(server, octets, TIMEOUT_MS, { accepts: acceptsDatagram, againMs: RESEND_MS }, () => {
+  const options = { accepts: acceptsDatagram, againMs: RESEND_MS, open };
+  sendUdpQuery(server, octets, TIMEOUT_MS, options, () => {
     if (!isTruncated) return done(answer ?? reason);
 
     const remote = { id: "", addresses: [server], key: null, source: null, tls: null };

@@ -100,7 +100,7 @@ test("a missing addon gives a reason, not an exception", (t) => {
       sendNotice() {}, sendDatagram() {}, stampFiles() {},
       readRecords() {}, verifyImage() {},
       createMemoryFile() {}, detachLink() {}, emptyLink() {},
-      ZoneCompiler: class {}, IcmpSocket: class {}, startProgram() {}, signEcdsa() {} };`;
+      ZoneCompiler: class {}, IcmpSocket: class {}, QuerySockets: class {}, startProgram() {}, signEcdsa() {} };`;
   assert.match(
     reasonOf("older.cjs", fake(1)),
     /^\/older\.cjs was built for another version of the program: run npm run build:native$/,
