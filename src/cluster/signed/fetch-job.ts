@@ -5,7 +5,7 @@
  * pieces; its head has the words and the invariants F1 to F4.
  */
 
-import { fault } from "../../base/common/faults.ts";
+import { fault, hasError } from "../../base/common/faults.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { canBeServed } from "../../reconciler/core/signed-zones.ts";
 import type { Loop } from "../../reconciler/jobs/loop.ts";
@@ -48,6 +48,8 @@ export interface Job {
   readonly offer: Offer;
   /** The run id of the server that made the offer. */
   readonly life: string;
+  /** The revision that its sender had loaded when it made the offer. */
+  readonly revision: number;
   /** The zone's stamp before this offer, and before the offers that it has replaced. */
   readonly since: Stamp;
   /** Null until the download has started. */
@@ -158,7 +160,11 @@ function tryToFinish(state: FetchState, job: Job): boolean {
   if (built !== null) {
     // The version of the store whose rows the zone includes.
     const version = status.basis?.version ?? 0;
-    state.marks.set(apex, { life: job.life, sequence, revision: state.page.revision, version });
+    // A renewal by another sender, which may be behind, leaves the records as they were.
+    const before = state.marks.get(apex);
+    const least = before?.life === job.life ? 0 : (before ?? state.floor).revision;
+    const revision = Math.max(job.revision, least);
+    state.marks.set(apex, { life: job.life, sequence, revision, version });
   }
   state.loop.received.put(apex, built, status);
   setStatus(state, apex, status);
@@ -192,7 +198,7 @@ function assembleZone(state: FetchState, job: Job, outline: Outline) {
 }
 
 /** Returns why an offer must wait (F3); "" if it need not. */
-function findObstacle(state: FetchState, { offer, life }: Job, { basis }: OfferStatus): string {
+function findObstacle(state: FetchState, { offer, life }: Job, status: OfferStatus): string {
   const { apex, outline, sequence } = offer;
   if (!isWanted(state, apex))
     return "this server does not expect a signed copy of the zone, or the zone has expired";
@@ -202,14 +208,16 @@ function findObstacle(state: FetchState, { offer, life }: Job, { basis }: OfferS
   const facts = decodeFacts(outline.facts);
   // The revisions of the latest page say nothing about an offer from another source, which gets 0.
   const isOfCurrentSource = life === state.page.life;
+  // A zone with an error has stayed behind the revision of its sender.
+  const isSettled = isOfCurrentSource && !hasError(status.faults) && !status.signingFault;
   const offered = {
     ...facts,
     life,
     sequence,
     serial: outline.zone.serial,
-    version: basis?.version ?? 0,
+    version: status.basis?.version ?? 0,
     revision: isOfCurrentSource ? state.page.revision : 0,
-    settled: isOfCurrentSource ? state.stamp.revision : 0,
+    settled: isSettled ? state.stamp.revision : 0,
   };
 
   // `isOlder` compares the offer with the last accepted one, and with the version that is served.

@@ -161,7 +161,8 @@ function takePage(
     // The new job inherits `since` from the one that it replaces: the queued offer behind a running
     // download, or else the current job.
     const since = (isBegun ? current.next : current)?.since ?? state.stamp;
-    const job = { offer, life, since, download: null, next: null, obstacle: "", isGone: false };
+    const origin = { offer, life, revision, since };
+    const job = { ...origin, download: null, next: null, obstacle: "", isGone: false };
     if (isBegun) current.next = job;
     else state.jobs.set(offer.apex, job);
   }

@@ -6,7 +6,7 @@
  * pace. A run is identified by `life`, and its offers are numbered by `sequence`. A *renewal* is a
  * signed version with the same records and fresher signatures; each one raises `serialOffset`.
  */
-import { serialAdd, serialNewer } from "../../dns/zone/serial.ts";
+import { serialNewer } from "../../dns/zone/serial.ts";
 import type { Cursor } from "./messages.ts";
 
 /**
@@ -36,11 +36,13 @@ export interface Offered extends Mark, VersionInputs {
 }
 
 /**
- * An offer from another run is older in four cases:
+ * An offer from another run is older in five cases:
  *   1. It has older rows of the store.
  *   2. It has an older revision, and is no renewal.
  *   3. It has an earlier step of the key rollover than both the served zone and the store.
- *   4. It has a lower serial, and none of its inputs is known to be newer.
+ *   4. It may be of an older revision, and its zone has a lower serial before signing. The served serial
+ *      proves nothing here, since renewals raise it also for old records.
+ *   5. It has a lower serial, and none of its inputs is known to be newer.
  *
  * `inForce` is null if no signed version is served, or if it cannot be trusted. `rowStep` is the
  * step of the zone's keys in the store, which restarts if the zone is deleted and created again.
@@ -60,6 +62,8 @@ export function isOlder(
 
   if (inForce === null) return false;
   if (offer.step < Math.min(inForce.step, rowStep)) return true;
+  if (offer.settled < mark.revision && serialNewer(sourceSerial(inForce), sourceSerial(offer)))
+    return true;
 
   // A newer revision or newer rows may lower the serial, by a zone file or a primary. Rows count as
   // newer only if the mark's version is known. A higher `serialOffset` shows a later renewal.
@@ -75,6 +79,8 @@ export function isOlder(
  * revision still makes those.
  */
 function renews(offer: VersionInputs, inForce: VersionInputs): boolean {
-  const gain = offer.serialOffset - inForce.serialOffset;
-  return gain > 0 && offer.serial === serialAdd(inForce.serial, gain);
+  return offer.serialOffset > inForce.serialOffset && sourceSerial(offer) === sourceSerial(inForce);
 }
+
+const sourceSerial = ({ serial, serialOffset }: VersionInputs): number =>
+  (serial - serialOffset) >>> 0;

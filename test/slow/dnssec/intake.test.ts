@@ -167,6 +167,26 @@ test("a lagging signer or a replayed page does not roll a zone back", async (t) 
   await until(() => edge.digest() === late.digest());
 });
 
+test("old records with fresh signatures wait while their signer is still loading the revision", async (t) => {
+  const { signer, edge, same, until, other } = await createPair(t);
+  const restored = other(signOrder(KEY, START + 4 * DAY));
+  await restored.configure();
+  await Promise.all([signer.configure(), edge.configure()]);
+  await signer.edit(zoneText(2, "b A 192.0.2.11"));
+  await same();
+  const served = edge.digest();
+  assert.ok(restored.header()!.serial > edge.header()!.serial);
+
+  restored.revision = 2;
+  edge.connect(restored.answer);
+  const isRefused = () => /older than the one here/.test(edge.intake!.trouble());
+  await until(() => isRefused() || edge.digest() !== served, 10_000);
+  assert.equal(edge.digest(), served);
+
+  await restored.edit(zoneText(2, "b A 192.0.2.11"));
+  await until(() => edge.digest() === restored.digest());
+});
+
 test("a piece that a relay has changed is not served, and neither is a zone of other keys", async (t) => {
   const { signer, edge, same, until } = await createPair(t);
   const before = edge.digest();

@@ -36,6 +36,17 @@ const cases: readonly (readonly [string, object, boolean])[] = [
   ["later rows of a signer that is late with a renewal", { version: 21, serial: 99 }, false],
   ["a lower serial by a later revision", { revision: 6, settled: 6, serial: 1 }, false],
   ["a lower serial while that revision is still compiled", { revision: 6, serial: 1 }, true],
+  [
+    "old records with fresh signatures, of a signer that still loads the revision",
+    { settled: 3, serial: 130, serialOffset: 39 },
+    true,
+  ],
+  ["the same with later rows", { settled: 3, version: 21, serial: 130, serialOffset: 39 }, true],
+  [
+    "a lower serial of the file, by a signer that has settled",
+    { serial: 101, serialOffset: 39 },
+    false,
+  ],
 ];
 
 for (const [name, fields, isRefused] of cases) {
