@@ -27,20 +27,22 @@ export function overlayForced(
 ): readonly EndpointVerdict[] {
   if (table.size === 0) return judged;
 
-  const isNamed = findNamed(index, table);
-  return judged.map((verdict, i) => {
-    const endpoint = index.endpoints[i]!;
-    const forced = isNamed[i] ? findForcedState(table, endpoint) : null;
-    if (forced === null) return verdict;
-
+  const verdicts = [...judged];
+  for (const i of findNamed(index, table)) {
+    const [verdict, endpoint] = [judged[i]!, index.endpoints[i]!];
+    const forced = findForcedState(table, endpoint)!;
     // `phase` is why a discovery source drains the endpoint.
     const { phase } = endpoint.endpoint;
-    if (phase !== undefined && forced.state === "draining")
-      return applySourcePhase(verdict, forced, phase);
-    const leaving =
-      clock === null ? null : findRunningDrain(table, endpoint, forced, verdict, clock);
-    return forceVerdict(verdict, forced, leaving);
-  });
+    verdicts[i] =
+      phase !== undefined && forced.state === "draining"
+        ? applySourcePhase(verdict, forced, phase)
+        : forceVerdict(
+            verdict,
+            forced,
+            clock && findRunningDrain(table, endpoint, forced, verdict, clock),
+          );
+  }
+  return verdicts;
 }
 
 /** The time of the core, and the offset that converts it to UNIX time. Milliseconds. */
@@ -145,35 +147,35 @@ export function forceVerdicts(
 ): readonly EndpointVerdict[] {
   const { now } = clock;
   const table = buildForcedTable(desired, forcedStates, drains);
-  const verdicts = overlayForced(endpoints, judged, table, clock);
+  if (table.size + returns.size === 0) return judged;
 
-  for (const id of returns.keys()) if (!endpoints.at.has(id)) returns.delete(id);
-  if (table.size + returns.size === 0) return verdicts;
-  return verdicts.map((verdict, i) => {
-    const { id } = endpoints.endpoints[i]!;
-    const { forced } = verdict;
-    if (forced !== null) {
-      if (forced.state === "up") returns.delete(id);
-      else returns.set(id, { at: null, leaving: verdict.leaving ?? asFinishedDrain(forced) });
-      return verdict;
-    }
+  const verdicts = [...overlayForced(endpoints, judged, table, clock)];
+  for (const i of findNamed(endpoints, table)) {
+    const [{ id }, { forced, leaving }] = [endpoints.endpoints[i]!, verdicts[i]!];
+    if (forced!.state === "up") returns.delete(id);
+    else returns.set(id, { at: null, leaving: leaving ?? asFinishedDrain(forced!) });
+  }
 
-    const returned = returns.get(id);
-    if (returned === undefined) return verdict;
-    const { at, leaving } = returned;
+  for (const [id, { at, leaving }] of returns) {
+    const i = endpoints.at.get(id);
+    if (i === undefined) returns.delete(id);
+    if (i === undefined || verdicts[i]!.forced !== null) continue;
+
     // `at` is null at the first call after the forced state has ended, and is set then. After an
     // unfinished gradual drain it is dated back, so that the slow start begins at the weight that
     // was left.
     const returnTime = at ?? now - stayedMs(leaving, now);
     if (at === null) returns.set(id, { at: returnTime, leaving });
 
-    return {
+    const verdict = verdicts[i]!;
+    verdicts[i] = {
       ...verdict,
       ...(leaving === undefined ? {} : { returnMs: leaving.ms }),
       recoveredAt: Math.max(verdict.recoveredAt ?? returnTime, returnTime),
       returnedAt: Math.max(verdict.returnedAt ?? returnTime, returnTime),
     };
-  });
+  }
+  return verdicts;
 }
 
 /** A finished gradual drain. It is kept because clients return at the same pace. */
@@ -191,19 +193,17 @@ function stayedMs(leaving: Leaving | undefined, now: number): number {
 
 const lastNamed = new WeakMap<
   EndpointIndex,
-  { readonly subjects: string; readonly isNamed: readonly boolean[] }
+  { readonly subjects: string; readonly named: readonly number[] }
 >();
 
-/**
- * By endpoint: whether the table has a state for it. It is cached, because every tick needs it
- * while anything is drained.
- */
-function findNamed(index: EndpointIndex, table: ForcedTable): readonly boolean[] {
+/** The endpoints for which the table has a state. Cached, because every tick needs them. */
+function findNamed(index: EndpointIndex, table: ForcedTable): readonly number[] {
   const subjects = Array.from(table, ([subject, { source }]) => `${subject} ${source}`).join();
   const last = lastNamed.get(index);
-  if (last?.subjects === subjects) return last.isNamed;
+  if (last?.subjects === subjects) return last.named;
 
-  const isNamed = index.endpoints.map((endpoint) => findForcedState(table, endpoint) !== null);
-  lastNamed.set(index, { subjects, isNamed });
-  return isNamed;
+  const { endpoints } = index;
+  const named = [...endpoints.keys()].filter((i) => findForcedState(table, endpoints[i]!) !== null);
+  lastNamed.set(index, { subjects, named });
+  return named;
 }

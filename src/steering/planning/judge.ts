@@ -5,6 +5,7 @@
  */
 
 import { remembered } from "../../base/common/remembered.ts";
+import { sameValue } from "../../base/common/same-value.ts";
 import {
   agreeOnTracks,
   findActiveSpeakers,
@@ -148,7 +149,9 @@ function judgeConfiguration(
     lingerUntilReplaced(configuration, forceVerdicts(configuration, core.forced, clock)),
   );
   if (configuration === core) mergeMachineMarks(core, after);
-  configuration.verdicts = markNewcomers(configuration.endpoints, core.newcomers, after);
+  const marked = markNewcomers(configuration.endpoints, core.newcomers, after);
+  // An unchanged list stays the same object, which ends most ticks early.
+  if (!sameValue(marked, before)) configuration.verdicts = marked;
   return noteTransitions(configuration, before, core.loadTable);
 }
 

@@ -18,7 +18,7 @@ import type { MachineMarks } from "../health/types.ts";
 import type { EndpointVerdict } from "../health/verdict.ts";
 import { findResource } from "../resource/changes.ts";
 import type { DesiredState, Endpoint, Pool } from "../resource/types.ts";
-import type { EndpointIndex } from "../rules/endpoints.ts";
+import type { EndpointIndex, IndexedEndpoint } from "../rules/endpoints.ts";
 import type { SteeringCore } from "./state.ts";
 
 type Pools = Pick<DesiredState, "pools">;
@@ -68,11 +68,15 @@ export function markNewcomers(
   if (newcomers.size === 0) return verdicts;
 
   return verdicts.map((verdict, i) => {
-    const machine = describeMachine(endpoints[i]!.pool, endpoints[i]!.endpoint);
+    const machine = findMachine(endpoints[i]!);
     if (isInService(verdict)) newcomers.delete(machine);
     return newcomers.has(machine) ? { ...verdict, isNew: true } : verdict;
   });
 }
+
+const findMachine = remembered(({ pool, endpoint }: IndexedEndpoint) =>
+  describeMachine(pool, endpoint),
+);
 
 const isInService = ({ status }: EndpointVerdict): boolean =>
   status === "up" || status === "degraded";
