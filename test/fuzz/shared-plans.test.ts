@@ -378,6 +378,33 @@ test("a merged line counts the queries of its policies, and moves only their reg
   assert.equal(own.rows[region], own.plans[region]);
 });
 
+test("one policy that learns does not bring all others into load sharing", (t) => {
+  const sections = createSections(270, 250);
+  for (const i of range(270))
+    sections.policies[`n${i}`] = { match: { default: [{ pool0: 1 + i, pool1: 9 }] } };
+  sections.policies.n0 = { pool: "pool0", learn: "on" };
+  const { core } = start(t, sections);
+
+  const ids = core.planned.balance.structures.map(({ policy }) => policy.id);
+  assert.deepEqual(ids, ["n0"]);
+});
+
+test("ticks during and after a drain keep the list of verdicts", (t) => {
+  const { core, wait, feed } = start(t, createSections(3, 3));
+  const origin = { source: "verb", author: "", reason: "", since: null, until: null };
+  for (const states of [
+    [{ scope: "endpoint", id: "pool0/e0", state: "draining", ...origin }],
+    [],
+  ]) {
+    const before = core.verdicts;
+    feed({ kind: "forced", now: 0, unixMs: 0, states, why: null });
+    const { verdicts } = core;
+    assert.notEqual(verdicts, before);
+    wait(0);
+    assert.equal(core.verdicts, verdicts);
+  }
+});
+
 test("policies that all differ share few rows, and get new ones when the spare rows run out", (t) => {
   const sections = createSections(270, 250);
   for (const i of range(250))

@@ -49,7 +49,7 @@ export function updateBalance(
   });
   if (core.loads.size === 0 && !concerned.includes(true)) return null;
 
-  const merging = mergeLines(records, concerned, before?.rows.merging);
+  const merging = mergeLines(records, concerned, next.endpoints, before?.rows.merging);
   const input = collectBalanceInput(core, next, records, merging);
   return balanceClients(input, before, now, findEarlierBalance(core, now), findSharedBalance(core));
 }

@@ -47,6 +47,8 @@ export interface IndexedPool {
   readonly minUpRatio: number;
   /** When its endpoints leave and return; null: at once. */
   readonly delay: DelayRule | null;
+  /** Its endpoints are asked for their load. */
+  readonly hasLoad: boolean;
 }
 
 /** The default of a pool's `targetRatio`. */
@@ -106,7 +108,8 @@ function buildIndex(state: Pick<DesiredState, "pools" | "pops">): EndpointIndex 
       const isStandby = (index: number): boolean => !hasWeight(index);
       const service = groupByPop(poolEndpoints.filter(hasWeight), endpoints);
       const standby = groupByPop(poolEndpoints.filter(isStandby), endpoints);
-      return [id, { service, standby, targetRatio, minUpRatio, delay: buildDelayRule(pool) }];
+      const [delay, hasLoad] = [buildDelayRule(pool), Boolean(pool.load)];
+      return [id, { service, standby, targetRatio, minUpRatio, delay, hasLoad }];
     }),
   );
 

@@ -7,7 +7,7 @@
  * regions whose branch plans are of the same "kinds", which is usually once for the whole map.
  */
 
-import { getOrCompute, remembered } from "../../base/common/remembered.ts";
+import { getOrCompute } from "../../base/common/remembered.ts";
 import { chooseBranches, listForkDependencies } from "./forks.ts";
 import type { Group } from "./groups.ts";
 import type { Line, PolicyStructure } from "./lines.ts";
@@ -62,10 +62,10 @@ function listKinds(
 ): Uint16Array | null {
   return getOrCompute(kindsByVector, vector, () => {
     const numbers = new Map<string, number>();
-    const numberOf = remembered((plan: RegionPlan) => {
+    const numberOf = (plan: RegionPlan): number => {
       const kind = getOrCompute(kindByPlan, plan, () => describeKind(plan, groups, strengths));
       return getOrCompute(numbers, kind, () => numbers.size);
-    });
+    };
     const byPlan = vector.plans.map(numberOf);
     if (numbers.size <= 1 && vector.fork === undefined) return null;
     return vector.planOf.map((plan, position) =>

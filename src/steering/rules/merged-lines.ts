@@ -14,6 +14,7 @@ import {
   isLargeConfiguration,
 } from "../resource/equal-policies.ts";
 import type { Policy } from "../resource/types.ts";
+import type { EndpointIndex } from "./endpoints.ts";
 import { isSelfContained, type PolicyStructure } from "./lines.ts";
 import { listPlans, planAt, type RegionPlans } from "./plan-vectors.ts";
 import type { RegionPlan } from "./region-plan.ts";
@@ -27,11 +28,15 @@ export interface BalancedPolicy {
 export interface Merging {
   /** The structures of all policies, merged or not. */
   readonly sources: readonly PolicyStructure[];
+  readonly roles: readonly Role[];
   /** By the id of the stand-in. */
   readonly lines: ReadonlyMap<string, MergedLine>;
-  /** By merged policy: the stand-in of each of its lines, or "" for a line without clients of its own. */
+  /** By policy that is not single: the stand-in of each of its lines, or "" if it has none. */
   readonly ids: ReadonlyMap<string, readonly string[]>;
 }
+
+/** A policy is left out if neither load nor scores can affect it. */
+type Role = "single" | "merged" | "left out";
 
 interface MergedLine {
   readonly structure: PolicyStructure;
@@ -55,11 +60,12 @@ export const SHARED_ROWS_MAX = 10_000;
 
 /**
  * Returns null if the configuration is not large. `concerned` says for each policy whether load or
- * scores affect it. `before` is the previous result, and is returned if nothing has changed.
+ * scores affect it now. `before` is the previous result, and is returned if nothing has changed.
  */
 export function mergeLines(
   policies: readonly Pick<BalancedPolicy, "structure">[],
   concerned: readonly boolean[],
+  { pools }: EndpointIndex,
   before?: Merging | null,
 ): Merging | null {
   const countRegions = ({ structure }: (typeof policies)[number]) => structure.regions.length;
@@ -71,19 +77,26 @@ export function mergeLines(
       policies.filter((_, i) => concerned[i]),
       countRegions,
     ) <= SHARED_ROWS_MAX;
-  // A policy is not merged if its plans depend on its id or on other policies, or if it is one of
-  // the few whose estimate the cluster shares.
-  const isMerged = sources.map((source, i) => isSelfContained(source) && !(areFew && concerned[i]));
+  // Reports may pause, and what was learned about a policy must outlast that.
+  const mayReport = remembered((lines: PolicyStructure["lines"]) =>
+    lines.some(({ own }) => own.some(({ pool }) => pools.get(pool)!.hasLoad)),
+  );
+  const roles = sources.map((source, i): Role => {
+    if (!concerned[i] && !mayReport(source.lines)) return "left out";
+    // A policy is not merged if its plans depend on its id or on other policies, or if it is one of
+    // the few whose estimate the cluster shares.
+    return isSelfContained(source) && !(areFew && concerned[i]) ? "merged" : "single";
+  });
   const isAsBefore = (source: PolicyStructure, i: number): boolean =>
-    source === before?.sources[i] && before.ids.has(source.policy.id) === isMerged[i];
+    source === before?.sources[i] && roles[i] === before.roles[i];
   if (before?.sources.length === sources.length && sources.every(isAsBefore)) return before;
 
   const ids = new Map<string, readonly string[]>();
   const members = new Map<string, Member[]>();
   sources.forEach((structure, source) => {
-    if (!isMerged[source]) return;
+    if (roles[source] === "single") return;
 
-    const names = nameLines(structure);
+    const names = roles[source] === "merged" ? nameLines(structure) : structure.lines.map(() => "");
     ids.set(structure.policy.id, names);
     for (const [line, id] of names.entries())
       if (id !== "") getOrCompute(members, id, () => []).push({ source, line });
@@ -92,7 +105,7 @@ export function mergeLines(
   // In a fixed order, so that one more policy leaves the numbers of rows as they are.
   const sorted = [...members.keys()].sort();
   const lines = new Map(sorted.map((id) => [id, mergeLine(id, members.get(id)!, sources)]));
-  return { sources, lines, ids };
+  return { sources, roles, lines, ids };
 }
 
 /** A hash of the policy's options other than TTLs. Two seeds make it 64 bits long. */
