@@ -5,8 +5,8 @@
  *
  * Policies with the same options and the same plan for a region differ only in their hash seeds. A
  * single client may get another endpoint, but each endpoint gets the same fraction of all clients.
- * So the clients of a region are evaluated only once for each distinct plan. Plans with shares are
- * seldom equal. Where no client of such a plan can move, fewer clients are asked instead.
+ * So the clients of a region are evaluated only once for each distinct plan. Where none of them can
+ * move, only a few are asked.
  */
 
 import { getOrCompute } from "../../base/common/remembered.ts";
@@ -61,6 +61,8 @@ export function createSampleAsker<T>(trials: readonly Trial[]): SampleAsker<T> {
   const byClients = new Map<Clients, ByOptions>();
   const numberPlans = createPlanNumberer();
   const isSameGroup = createGroupComparer(trials);
+  const hasSameGroups = ({ entries }: RegionPlan) =>
+    entries.every(({ group }) => isSameGroup(group));
 
   return (question, ask) => {
     const options = describeQuestion(trials, question);
@@ -83,18 +85,16 @@ export function createSampleAsker<T>(trials: readonly Trial[]): SampleAsker<T> {
       const isSamePolicy = isAskedAlike(trials, question);
       for (const { regions, clients, few, byPlans: cellResults } of cells) {
         const numbers = regions.map((region, i) => numbersByTrial[i]!.byRegion[region]);
+        const stays =
+          isSamePolicy &&
+          regions[0]! >= 0 &&
+          numbers[0] === numbers[1] &&
+          hasSameGroups(planAt(plansByTrial[0]!, regions[0]!));
+        const asked = stays ? few : clients;
         const hasShares = (region: number, i: number) =>
           region >= 0 && outlineAt(plansByTrial[i]!, region).branches;
-        if (!regions.some(hasShares)) {
-          results.push(getOrCompute(cellResults, numbers.join(), () => ask(clients)));
-          continue;
-        }
-
-        const hasSamePlan = isSamePolicy && regions[0]! >= 0 && numbers[0] === numbers[1];
-        const stays =
-          hasSamePlan &&
-          planAt(plansByTrial[0]!, regions[0]!).entries.every(({ group }) => isSameGroup(group));
-        withShares.push(stays ? few : clients);
+        if (regions.some(hasShares)) withShares.push(asked);
+        else results.push(getOrCompute(cellResults, `${numbers} ${stays}`, () => ask(asked)));
       }
       return [...results, ask(withShares.flat())];
     });
