@@ -80,7 +80,7 @@ export function createBpfMemory(
       const code = getSystemErrorName(map);
       const remedy =
         code === "ENOMEM"
-          ? "lower node.limits.tableMiB"
+          ? "lower node.limits.tableMiB or xdpPlanMiB"
           : "allow the system call bpf, as docs/xdp.md shows";
       return `cannot create a BPF map of ${pages * WASM_PAGE_SIZE} bytes: ${code}; ${remedy}`;
     }
