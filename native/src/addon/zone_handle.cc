@@ -113,9 +113,10 @@ std::span<T> span_of(Napi::Value array, size_t words = 1) noexcept {
   return {static_cast<T*>(data), length / words};
 }
 
-// A large zone gets room for one record or placeholder for each so many octets of its wire form.
-// LARGE_GROWTH of src/reconciler/compile/native-zones.ts follows from it.
+// A large zone gets room for one record or placeholder for each so many octets of its wire form or
+// its text. GROWTH of src/reconciler/compile/native-zones.ts follows from them.
 constexpr size_t wire_size_per_record = 16;
+constexpr size_t text_size_per_record = 12;
 
 // It is looked up once, when the addon is loaded.
 [[maybe_unused]] const bool has_host_sha256 =
@@ -167,7 +168,7 @@ class ZoneCompiler : public Napi::ObjectWrap<ZoneCompiler> {
     size_t size = 0;
     char* const to = reinterpret_cast<char*>(memory_->text.data());
     napi_get_value_string_latin1(info.Env(), info[1], to, memory_->text.size(), &size);
-    compile(info, Octets(memory_->text).first(size));
+    if (size <= small::text_size_max) compile(info, Octets(memory_->text).first(size));
   }
 
   // compileWire(apex, wire, octets, place): the same for records in wire form.
@@ -175,26 +176,37 @@ class ZoneCompiler : public Napi::ObjectWrap<ZoneCompiler> {
     compile(info, span_of<const uint8_t>(info[1]), small::compile_wire);
   }
 
-  // compileLarge(apex, wire, octets, place): like compileWire, for a zone of any size that fits
-  // into the rest of `octets`. A declined zone may leave any octets there.
+  // compileLarge(apex, input, octets, place, isText): like compileWire or compileText, for a zone
+  // of any size that fits into the rest of `octets`. A declined zone may leave any octets there.
+  // The facts of a text follow the zone, and place[1] becomes their size.
   void compile_large(const Napi::CallbackInfo& info) {
-    const Octets wire = span_of<const uint8_t>(info[1]);
-    uint32_t& at = span_of<uint32_t>(info[3])[0];
-    const size_t count_max = wire.size() / wire_size_per_record;
+    const Octets input = span_of<const uint8_t>(info[1]);
+    const std::span<uint32_t> place = span_of<uint32_t>(info[3]);
+    const std::span<uint8_t> out = span_of<uint8_t>(info[2]).subspan(place[0]);
+    const bool is_text = info[4].As<Napi::Boolean>().Value();
+    const size_t count_max = input.size() / (is_text ? text_size_per_record : wire_size_per_record);
     const Block<small::Record> records(count_max);
     const Block<small::DraftNode> nodes(count_max);
-    const Block<small::Draft> block(1);
-    if (records.items.empty() || nodes.items.empty() || block.items.empty()) return;
+    const Block<uint8_t> pool((is_text ? out.size() : 0) + small::pool_spare);
+    const Block<small::Checkpoint> checkpoints(input.size() / small::checkpoint_distance);
+    if (records.items.empty() || nodes.items.empty() || pool.items.empty()) return;
 
-    small::Draft& draft = *new (block.items.data()) small::Draft;
+    small::Draft draft = {};
     draft.records = records.items;
     draft.node_room = nodes.items;
-    draft.out = span_of<uint8_t>(info[2]).subspan(at);
+    draft.pool = pool.items;
+    draft.checkpoints = checkpoints.items;
+    draft.out = out;
     prefer_huge_pages(draft.records);
     prefer_huge_pages(draft.node_room);
+    prefer_huge_pages(draft.pool);
     prefer_huge_pages(draft.out);
-    const Octets zone = small::compile_wire(draft, ShortText(info[0]).octets(), wire, at).octets;
-    at += static_cast<uint32_t>(zone.size());
+    const auto run = is_text ? small::compile : small::compile_wire;
+    const size_t size = run(draft, ShortText(info[0]).octets(), input, place[0]).octets.size();
+    if (size == 0) return;
+
+    place[0] += static_cast<uint32_t>(size);
+    place[1] = is_text ? static_cast<uint32_t>(write_text_facts(draft, out.subspan(size))) : 0;
   }
 
   // compileFile(apex, file, octets, place): the same for a file. Returns its stamp, or

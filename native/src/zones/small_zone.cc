@@ -4,6 +4,8 @@
 // and verifies their output.
 #include "src/zones/small_zone.hh"
 
+#include <bit>
+
 #include "src/image/image_part.hh"
 
 namespace azimuth::small {
@@ -44,6 +46,32 @@ Compiled compile(Draft& draft, Octets apex, Octets text, Ref base) noexcept {
 
 Compiled compile_wire(Draft& draft, Octets apex, Octets wire, Ref base) noexcept {
   return scan_wire(draft, apex, wire) ? compile_scanned(draft, base) : Compiled();
+}
+
+size_t write_text_facts(const Draft& draft, std::span<uint8_t> to) noexcept {
+  size_t size = 0;
+  const auto put = [&](Octets octets) {
+    if (size + octets.size() <= to.size()) std::ranges::copy(octets, to.subspan(size).begin());
+    size += octets.size();
+  };
+  const auto put_word = [&](size_t number) {
+    put(std::bit_cast<std::array<uint8_t, 4>>(static_cast<uint32_t>(number)));
+  };
+
+  size_t record_count = 0;
+  for (const DraftNode& node : draft.nodes) record_count += node.records.size();
+  put_word(record_count);
+  put_word(draft.checkpoint_count);
+  for (const Checkpoint& checkpoint : draft.checkpoints.first(draft.checkpoint_count)) {
+    for (const uint32_t word : {checkpoint.at, checkpoint.ttl_default, checkpoint.ttl_last})
+      put_word(word);
+    put(checkpoint.origin);
+    put(checkpoint.owner);
+  }
+  for (const DraftNode& node : draft.nodes) {
+    if (node.is_server) put(node.owner);
+  }
+  return size <= to.size() ? size : 0;
 }
 
 }  // namespace azimuth::small

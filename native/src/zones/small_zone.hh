@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The fast compiler for zones with common record types. It compiles a small text, or the wire form
-// of a secondary of any size, to table segments. It declines any other zone, which the TypeScript
-// compiler then takes.
+// The fast compiler for zones with common record types. It compiles a text, or the wire form of a
+// secondary, to table segments. It declines any other zone, which the TypeScript compiler then
+// takes.
 //
 //   scan ──► gather_nodes ──► has_no_finding ──► build ──► verify         read small_zone.cc first
 //
@@ -30,8 +30,13 @@ namespace azimuth::small {
 
 using Octets = std::span<const uint8_t>;
 
-// QUICK_SIZE_MAX of src/reconciler/compile/zone-job.ts.
+// The longest text of a small zone, and the longest entry of any: QUICK_SIZE_MAX of
+// src/reconciler/compile/zone-job.ts.
 constexpr size_t text_size_max = 64 * 1024;
+// The pool's limit is checked only after a record is written, which is shorter than this.
+constexpr size_t pool_spare = 2 * text_size_max;
+// The octets of a text between two checkpoints: PIECE_SIZE of src/dns/zone/chunks.ts.
+constexpr size_t checkpoint_distance = 8 * 1024;
 // The most octets that a small zone may take, in the table and in the reference while it is read.
 constexpr size_t zone_size_max = 256 * 1024;
 // An upper bound for a record's overhead beyond owner and RDATA, even with its own node and RRset.
@@ -102,6 +107,17 @@ struct DraftNode {
   std::span<const Record> records;  // By type, then by canonical RDATA.
 };
 
+// The scanner's state before the entry at `at`, as in src/dns/zone/checkpoints.ts.
+struct Checkpoint {
+  uint32_t at;
+  // `no_ttl` if there is none.
+  uint32_t ttl_default;
+  uint32_t ttl_last;
+  Octets origin;
+  Octets owner;
+};
+constexpr uint32_t no_ttl = UINT32_MAX;
+
 // The working memory of one compilation, reused from zone to zone.
 struct Draft {
   Octets apex;
@@ -113,9 +129,11 @@ struct Draft {
   size_t pool_size;
   size_t record_count;
   std::span<DraftNode> nodes;  // By mixed hash, as in the table.
-  // Names and RDATA. The limit is checked only after a record is written, so there is spare room
-  // for one record, which is less than twice the largest text.
-  std::array<uint8_t, zone_size_max + 2 * text_size_max> pool;
+  // Names and RDATA of a text. It has `pool_spare` octets more than `out`.
+  std::span<uint8_t> pool;
+  // They are taken as long as there is room.
+  std::span<Checkpoint> checkpoints;
+  size_t checkpoint_count;
   std::span<Record> records;
   // The storage of `nodes`, as long as `records`.
   std::span<DraftNode> node_room;
@@ -126,12 +144,14 @@ struct Draft {
 // A draft with the memory for a small zone.
 struct SmallDraft : Draft {
   SmallDraft() noexcept {
+    pool = own_pool;
     records = own_records;
     node_room = own_nodes;
     out = own_out;
   }
   SmallDraft(const SmallDraft&) = delete;
 
+  std::array<uint8_t, zone_size_max + pool_spare> own_pool;
   std::array<Record, records_max> own_records;
   std::array<DraftNode, records_max> own_nodes;
   alignas(segment_align) std::array<uint8_t, zone_size_max> own_out;
@@ -149,6 +169,9 @@ struct Compiled {
 Compiled compile(Draft& draft, Octets apex, Octets text, Ref base) noexcept;
 // The same for records in the wire form of src/dns/zone/wire-zone.ts, without differences.
 Compiled compile_wire(Draft& draft, Octets apex, Octets wire, Ref base) noexcept;
+// Writes what an edit of the compiled text needs, and returns its size; 0 if it does not fit.
+// `readTextFacts` of src/reconciler/compile/native-zones.ts has the format.
+size_t write_text_facts(const Draft& draft, std::span<uint8_t> to) noexcept;
 
 // ---- The steps; each returns false to decline.
 

@@ -4,6 +4,7 @@
 // tokens, and reads its entries into records. Twin of src/dns/protocol/tokens.ts, and of scan.ts,
 // record.ts and directives.ts in src/dns/zone.
 #include <cstring>
+#include <utility>
 
 #include "src/mix.hh"
 #include "src/zones/small_zone_text.hh"
@@ -108,6 +109,7 @@ struct Scanner {
   Octets owner = {};
   uint32_t owner_hash = 0;
   std::optional<uint32_t> ttl_default = {};
+  uint32_t ttl_last = no_ttl;
 };
 
 // Adds `size` and a record's overhead to the zone's size bound; false if it gets too large (Z3).
@@ -127,7 +129,7 @@ bool add_record(Draft& draft, Record record) noexcept {
 
 // Converts the name at the end of the pool to lower case.
 void lower_last(Draft& draft, Octets name) noexcept {
-  for (uint8_t& octet : std::span(draft.pool).subspan(draft.pool_size - name.size(), name.size())) {
+  for (uint8_t& octet : draft.pool.subspan(draft.pool_size - name.size(), name.size())) {
     octet = lowered(octet);
   }
 }
@@ -138,7 +140,7 @@ uint32_t hash_owner(const Draft& draft, Octets owner) noexcept {
 
 // Adds a placeholder record for each ancestor of an owner below the apex. Those that it shares
 // with the `previous` owner exist already.
-bool add_ancestors(Draft& draft, Octets owner, Octets previous = {}) noexcept {
+bool add_ancestors(Draft& draft, Octets owner, Octets previous) noexcept {
   if (owner.size() == draft.apex.size()) return true;
   for (Octets ancestor = parent_of(owner); ancestor.size() > draft.apex.size();
        ancestor = parent_of(ancestor)) {
@@ -158,9 +160,8 @@ bool read_owner(Scanner& scanner, Octets token) noexcept {
   if (owner.empty() || !is_in_zone(draft, owner)) return false;
   lower_last(draft, owner);
 
-  scanner.owner = owner;
   scanner.owner_hash = hash_owner(draft, owner);
-  return add_ancestors(draft, owner);
+  return add_ancestors(draft, owner, std::exchange(scanner.owner, owner));
 }
 
 // Reads the rest of a record after the owner: TTL and class in either order, type and RDATA.
@@ -172,6 +173,7 @@ bool read_record(Scanner& scanner) noexcept {
     if (is_digit(token[0]) && !ttl) {
       ttl = period_of(token);
       if (!ttl) return false;
+      scanner.ttl_last = *ttl;
     } else if (!has_class && is_word(token, "in")) {
       has_class = true;
     } else {
@@ -219,7 +221,7 @@ bool begins_with(Octets text, std::string_view start) noexcept {
 // Whether this may be a plain zone file. The other formats that src/dns/zone/encoding.ts detects
 // begin with a token that is declined anyway.
 bool is_master_text(Octets text) noexcept {
-  if (text.empty() || text.size() > text_size_max) return false;
+  if (text.empty()) return false;
   return std::memchr(text.data(), 0, text.size()) == nullptr && !begins_with(text, ";BIND LOG");
 }
 
@@ -227,6 +229,7 @@ bool begin_zone(Draft& draft, Octets apex) noexcept {
   static constexpr std::array<uint8_t, 1> root = {0};
   draft.pool_size = 0;
   draft.record_count = 0;
+  draft.checkpoint_count = 0;
   draft.size_bound = zone_room;
 
   draft.apex = read_name(draft, apex, root);
@@ -239,17 +242,33 @@ bool begin_zone(Draft& draft, Octets apex) noexcept {
   return true;
 }
 
+// Takes a checkpoint if the last one is far enough behind. The start of a text needs none.
+void note_checkpoint(const Scanner& scanner, size_t at) noexcept {
+  Draft& draft = scanner.draft;
+  const size_t count = draft.checkpoint_count;
+  if (count == draft.checkpoints.size() || scanner.owner.empty()) return;
+  if (at < (count == 0 ? 0 : draft.checkpoints[count - 1].at) + checkpoint_distance) return;
+
+  draft.checkpoints[count] = {static_cast<uint32_t>(at), scanner.ttl_default.value_or(no_ttl),
+                              scanner.ttl_last, scanner.origin, scanner.owner};
+  draft.checkpoint_count += 1;
+}
+
 }  // namespace
 
 bool scan(Draft& draft, Octets apex, Octets text) noexcept {
   if (!is_master_text(text) || !begin_zone(draft, apex)) return false;
 
   constexpr std::string_view byte_order_mark = "\xef\xbb\xbf";
-  if (begins_with(text, byte_order_mark)) text = text.subspan(byte_order_mark.size());
-
-  Scanner scanner = {.draft = draft, .tokens = Tokens(text), .origin = draft.apex};
-  while (!scanner.tokens.is_at_end()) {
+  Scanner scanner = {.draft = draft, .tokens = Tokens({}), .origin = draft.apex};
+  for (size_t at = begins_with(text, byte_order_mark) ? byte_order_mark.size() : 0;
+       at < text.size(); at += scanner.tokens.position()) {
+    note_checkpoint(scanner, at);
+    // An entry sees only so much of the text, which bounds what it adds to the pool (Z3).
+    const size_t size = std::min(text.size() - at, text_size_max);
+    scanner.tokens = Tokens(text.subspan(at, size));
     if (!read_entry(scanner) || !scanner.tokens.end_entry()) return false;
+    if (scanner.tokens.position() > size && at + size < text.size()) return false;
   }
   return true;
 }

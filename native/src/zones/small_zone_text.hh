@@ -21,6 +21,8 @@ class Tokens {
   explicit Tokens(Octets text) noexcept : text_(text) {}
 
   bool is_at_end() const noexcept { return at_ >= text_.size(); }
+  // After the last entry it is beyond the text, unless that ends with a newline.
+  size_t position() const noexcept { return at_; }
   // The next octet. The text must not be at its end.
   uint8_t peek() const noexcept { return text_[at_]; }
   // Skips blanks, comments and parentheses; false at the end of the entry.
@@ -79,7 +81,7 @@ inline bool put_number(Draft& draft, std::optional<uint32_t> value, uint32_t wid
 }
 
 inline void put_all(Draft& draft, Octets octets) noexcept {
-  std::ranges::copy(octets, std::span(draft.pool).subspan(draft.pool_size, octets.size()).begin());
+  std::ranges::copy(octets, draft.pool.subspan(draft.pool_size, octets.size()).begin());
   draft.pool_size += octets.size();
 }
 

@@ -6,9 +6,11 @@
  * Its twin in C++ is native/src/addon/zone_handle.hh.
  */
 import { SEGMENT_ALIGN } from "../../base/layout/limits.ts";
+import { nameSize } from "../../dns/protocol/names.ts";
 import type { NativeAddon } from "../../runtime/dataplane/native-addon.ts";
 import { currentAddon } from "../../runtime/dataplane/native-sources.ts";
 import { reserve, type Writer } from "../../serving/table/build/writer.ts";
+import type { TextFacts } from "./zone-source.ts";
 
 /**
  * Each method appends a zone in the format of `PackedZones.octets`, or leaves the writer unchanged.
@@ -26,11 +28,19 @@ export interface NativeZones {
    * Returns a pack with this zone alone, which may have any size. Null if it is declined, or may
    * take more than `sizeMax`.
    */
-  packWire(apex: string, wire: Uint8Array, sizeMax: number): Uint8Array | null;
+  packLarge(apex: string, input: Uint8Array, form: Form, sizeMax: number): LargePack | null;
 }
 
-/** The addon's bound for the size of a zone is at most this multiple of its wire form, plus HEAD_ROOM. */
-const LARGE_GROWTH = 7;
+export type Form = "text" | "wire";
+
+interface LargePack {
+  readonly octets: Uint8Array;
+  /** Null for the wire form. */
+  readonly facts: TextFacts | null;
+}
+
+/** The addon's bound for the size of a zone may be this multiple of its input, plus HEAD_ROOM. */
+const GROWTH = { wire: 7, text: 10 };
 const HEAD_ROOM = 8192;
 /** Offsets in a pack have 32 bits. */
 const PACK_SIZE_MAX = 2 ** 31;
@@ -48,7 +58,7 @@ export function loadNativeZones(): NativeZones | null {
 export function createNativeZones({ ZoneCompiler }: NativeAddon): NativeZones {
   const compiler = new ZoneCompiler();
   const { zoneSizeMax } = ZoneCompiler;
-  // Shared with the addon: the write offset, and whether the file ends with a line end.
+  // Shared with the addon: the write offset, and a second result of some methods.
   const cursor = new Uint32Array(2);
   const begin = (w: Writer): void => {
     reserve(w, zoneSizeMax);
@@ -73,13 +83,17 @@ export function createNativeZones({ ZoneCompiler }: NativeAddon): NativeZones {
       compiler.compileText(apex, text, w.octets, cursor);
       return end(w);
     },
-    packWire(apex, wire, sizeMax) {
+    packLarge(apex, input, form, sizeMax) {
       // Only the pages that are written take memory.
-      const size = Math.min(sizeMax, PACK_SIZE_MAX, HEAD_ROOM + LARGE_GROWTH * wire.length);
+      const size = Math.min(sizeMax, PACK_SIZE_MAX, HEAD_ROOM + GROWTH[form] * input.length);
       const octets = new Uint8Array(size - (size % SEGMENT_ALIGN));
-      cursor[0] = SEGMENT_ALIGN;
-      compiler.compileLarge(apex, wire, octets, cursor);
-      return cursor[0] === SEGMENT_ALIGN ? null : octets.subarray(0, cursor[0]);
+      cursor.set([SEGMENT_ALIGN, 0]);
+      compiler.compileLarge(apex, input, octets, cursor, form === "text");
+
+      const [end = 0, factsSize = 0] = cursor;
+      if (end === SEGMENT_ALIGN || (form === "text" && factsSize === 0)) return null;
+      const facts = form === "text" ? readTextFacts(octets.subarray(end, end + factsSize)) : null;
+      return { octets: octets.subarray(0, end), facts };
     },
     putWire(w, apex, wire) {
       begin(w);
@@ -87,4 +101,30 @@ export function createNativeZones({ ZoneCompiler }: NativeAddon): NativeZones {
       return end(w);
     },
   };
+}
+
+const NO_TTL = 2 ** 32 - 1;
+const CLASS_IN = 1;
+
+/**
+ * The format has the number of records and that of checkpoints, as words. Each checkpoint has three
+ * words and two names. The names of the servers fill the rest.
+ */
+function readTextFacts(octets: Uint8Array): TextFacts {
+  const view = new DataView(octets.buffer, octets.byteOffset, octets.length);
+  let offset = 0;
+  const readWord = (): number => view.getUint32((offset += 4) - 4, true);
+  const readTtl = (ttl = readWord()): number | null => (ttl === NO_TTL ? null : ttl);
+  const readName = () => octets.slice(offset, (offset += nameSize(octets, offset, octets.length)));
+
+  const recordCount = readWord();
+  const checkpoints = Array.from({ length: readWord() }, () => {
+    const [at, ttlDefault, ttlLast] = [readWord(), readTtl(), readTtl()];
+    const [origin, owner] = [readName(), readName()];
+    return { at, context: { origin, ttlDefault, ttlLast, owner, class: CLASS_IN } };
+  });
+
+  const servers: Uint8Array[] = [];
+  while (offset < octets.length) servers.push(readName());
+  return { recordCount, checkpoints, servers };
 }

@@ -18,9 +18,7 @@
 
 import { sha256 } from "../../base/system/digest.ts";
 import { type Checkpoint, type EqualOctets, type ZoneText } from "../../dns/zone/checkpoints.ts";
-import { listAddressedServers, readEdit } from "../../dns/zone/edit.ts";
-import type { ZoneIndex } from "../../dns/zone/owner-index.ts";
-import type { ZoneValue } from "../../dns/zone/value.ts";
+import { readEdit } from "../../dns/zone/edit.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import type { Children } from "../../serving/table/edit/edit-tree.ts";
 import { editZone } from "../../serving/table/edit/edit-zone.ts";
@@ -46,41 +44,44 @@ export interface ZoneSource {
   readonly children: Children;
 }
 
-export interface CompiledZone {
-  readonly file: string;
-  readonly text: Uint8Array;
+/** What the scan of a text has found, beside its records. */
+export interface TextFacts {
+  readonly recordCount: number;
   /** Positions in the text from which it can be scanned again. */
   readonly checkpoints: readonly Checkpoint[];
-  readonly zone: ZoneValue;
-  readonly index: ZoneIndex;
+  /** The name servers inside the zone. All have an address. */
+  readonly servers: readonly Uint8Array[];
+}
+
+export interface CompiledZone {
+  readonly apex: Uint8Array;
+  readonly file: string;
+  readonly text: Uint8Array;
   readonly steered: SteeredNames;
   readonly built: BuiltZone;
 }
 
 /**
  * Makes the source of a zone that was compiled without a fault. Returns null if the zone is too
- * small, too large or otherwise unsuitable.
+ * small or too large, or if `findFacts` gives null.
  */
-export function createZoneSource(compiled: CompiledZone): ZoneSource | null {
-  const { text, zone, steered, built } = compiled;
+export function createZoneSource(
+  { apex, file, text, steered, built }: CompiledZone,
+  findFacts: () => TextFacts | null,
+): ZoneSource | null {
   const size = text.length + steeredSize(steered);
   if (size < SOURCE_SIZE_MIN || text.length === 0 || text.length > SOURCE_SIZE_MAX) return null;
-  // Includes cannot be edited.
-  if (zone.files.length > 1) return null;
+  const facts = findFacts();
+  if (facts === null) return null;
 
-  // These are the name servers inside the zone; null if one of them has no address.
-  const servers = listAddressedServers(zone, compiled.index);
-  if (servers === null) return null;
-
-  const { file, checkpoints } = compiled;
   // A short text is copied, since it may share its buffer with others.
   const octets = text.length < SOURCE_SIZE_MIN ? new Uint8Array(text) : text;
   return {
-    text: { apex: zone.apex.slice(), file, octets, checkpoints },
-    recordCount: zone.recordCount,
+    text: { apex: apex.slice(), file, octets, checkpoints: facts.checkpoints },
+    recordCount: facts.recordCount,
     digests: built.shards.digests.slice(),
     steered,
-    fixed: new Set(servers.map(apexKey)),
+    fixed: new Set(facts.servers.map(apexKey)),
     children: { counts: null },
   };
 }

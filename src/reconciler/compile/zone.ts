@@ -16,21 +16,23 @@ import { type Fault, fault } from "../../base/common/faults.ts";
 import { estimateBuild } from "../../base/system/budget/estimates.ts";
 import { requireRoom } from "../../base/system/budget/room.ts";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
+import { listAddressedServers } from "../../dns/zone/edit.ts";
+import { createScanner } from "../../dns/zone/scan.ts";
 import { failsStrictCheck, refusesStrict } from "../../dns/zone/strict.ts";
 import { measureScanned } from "../../dns/zone/volume.ts";
 import { estimateShardOctets } from "../../serving/table/build/build-shard.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import { hideOutsideZoneText } from "../../state/config/file-bounds.ts";
+import { buildWithAddon } from "./addon-build.ts";
 import { isFault } from "./job-faults.ts";
 import type { WorkLink } from "./shared-work.ts";
 import type { FileStamp } from "./stamps.ts";
-import { buildFromWire } from "./wire-build.ts";
 import { fitAndBuild } from "./zone-build.ts";
-import { findChanges } from "./zone-changes.ts";
+import { type Changes, findChanges } from "./zone-changes.ts";
 import { type StoreFacts, scanWithChanges } from "./zone-contents.ts";
-import type { ZoneJob } from "./zone-job.ts";
-import { openReading } from "./zone-reading.ts";
-import { createZoneSource, type ZoneSource } from "./zone-source.ts";
+import { QUICK_SIZE_MAX, type ZoneJob } from "./zone-job.ts";
+import { openReading, type Reading } from "./zone-reading.ts";
+import { createZoneSource, type TextFacts, type ZoneSource } from "./zone-source.ts";
 
 /** Zones for one thread, one after the other; results go out through the port in the same order. */
 export interface ZoneBatch {
@@ -110,9 +112,8 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
   if (isFault(reading)) return failWith([reading]);
   if (reading.isSlow) onSlow();
 
-  const direct = reading.version ? buildFromWire(job, reading.version.wire) : null;
-  // The number of records is needed only of zone files.
-  if (direct !== null) return { ...failWith([]), built: direct };
+  const direct = tryAddon(reading, changes);
+  if (direct !== null) return { ...failWith([]), ...direct };
 
   const scanned = scanWithChanges(reading, changes, link, onSlow);
   if (isFault(scanned)) return failWith([scanned]);
@@ -133,10 +134,41 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
   const isAsReceived = isAsWritten && reading.version !== undefined;
   const needsWholeCheck = faults.length > 0 || strict || job.verifiesZonemd;
   const keepsSource = isAsWritten && !isAsReceived && !needsWholeCheck;
-  const compiled = { file: job.file, text: reading.text, checkpoints, zone, index, built };
-  const source = keepsSource ? createZoneSource({ ...compiled, steered: job.steered }) : null;
+  const findFacts = (): TextFacts | null => {
+    // Includes cannot be edited.
+    const servers = zone.files.length > 1 ? null : listAddressedServers(zone, index);
+    return servers && { recordCount: zone.recordCount, checkpoints, servers };
+  };
+  const source = keepsSource ? makeSource(reading, built, findFacts) : null;
 
   return { apex: job.apex, built, faults, files, recordCount, source, isAsReceived, ...storeFacts };
+}
+
+/** Null if the addon declines the zone, or is not asked. */
+function tryAddon(reading: Reading, changes: Changes) {
+  const { job, apex, version, text } = reading;
+  if (version !== undefined) {
+    const built = buildWithAddon(job, version.wire, "wire")?.built;
+    return built ? { built } : null;
+  }
+
+  // Most short texts go to the addon in a pack.
+  if (text.length <= QUICK_SIZE_MAX || changes.needsDigest) return null;
+  const { built, facts } = buildWithAddon(job, text, "text") ?? {};
+  if (!built || !facts) return null;
+
+  const start = { at: 0, context: createScanner({ apex, file: job.file }).context() };
+  const findFacts = () => ({ ...facts, checkpoints: [start, ...facts.checkpoints] });
+  const source = job.strict ? null : makeSource(reading, built, findFacts);
+  return { built, recordCount: facts.recordCount, source };
+}
+
+function makeSource(
+  { job: { file, steered }, apex, text }: Reading,
+  built: BuiltZone,
+  findFacts: () => TextFacts | null,
+): ZoneSource | null {
+  return createZoneSource({ apex, file, text, steered, built }, findFacts);
 }
 
 /**

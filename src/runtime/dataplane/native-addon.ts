@@ -137,7 +137,13 @@ export interface NativeIcmpHandle {
 interface NativeZoneCompiler {
   compileText(apex: string, text: string, octets: Uint8Array, place: Uint32Array): void;
   compileWire(apex: string, wire: Uint8Array, octets: Uint8Array, place: Uint32Array): void;
-  compileLarge(apex: string, wire: Uint8Array, octets: Uint8Array, place: Uint32Array): void;
+  compileLarge(
+    apex: string,
+    input: Uint8Array,
+    octets: Uint8Array,
+    place: Uint32Array,
+    isText: boolean,
+  ): void;
   compileFile(
     apex: string,
     file: string,

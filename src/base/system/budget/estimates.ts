@@ -43,6 +43,9 @@ export const estimateRebuild = ({ records, octets }: Volume): number =>
 /** The most that the addon takes to build a secondary zone from its wire form. */
 export const estimateWireBuild = (wireOctets: number): number => 12 * wireOctets;
 
+/** The same from a text. */
+export const estimateTextBuild = (textOctets: number): number => 24 * textOctets;
+
 /** An incoming transfer of a whole zone, with its build. */
 export const estimateTransfer = (zone: Volume): number =>
   estimateBuild(zone) + 50 * zone.records + 3 * zone.octets;

@@ -1,34 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Builds an ordinary secondary zone of any size with the addon, straight from its wire form. That
- * takes one thread a fraction of the time that the steps of zone.ts take two.
+ * Builds an ordinary zone of any size with the addon, from its text or from the wire form of a
+ * secondary. That takes one thread a fraction of the time that the steps of zone.ts take two.
  *
  * Invariant
  *   same-result  The result equals that of those steps, which then have no finding (Z1 of
  *                native/src/zones/small_zone.hh).
  */
 import { SEGMENT_ALIGN } from "../../base/layout/limits.ts";
-import { estimateWireBuild } from "../../base/system/budget/estimates.ts";
+import { estimateTextBuild, estimateWireBuild } from "../../base/system/budget/estimates.ts";
 import { explainShortage } from "../../base/system/budget/room.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import { DIGEST_SIZE, equalDigests } from "../../serving/table/digest.ts";
 import { builtZoneFromTable } from "../../serving/table/kept-zone.ts";
 import { segmentLength, viewsOf } from "../../serving/table/reader.ts";
 import { readZoneHeader } from "../../serving/table/table-image.ts";
-import { loadNativeZones } from "./native-zones.ts";
+import { type Form, loadNativeZones } from "./native-zones.ts";
 import type { ZoneJob } from "./zone-job.ts";
+import type { TextFacts } from "./zone-source.ts";
+
+interface AddonBuild {
+  readonly built: BuiltZone;
+  /** Null for the wire form. The checkpoint at the start of the text is left out. */
+  readonly facts: TextFacts | null;
+}
 
 /** Returns null if the zone needs the steps of zone.ts. */
-export function buildFromWire(job: ZoneJob, wire: Uint8Array): BuiltZone | null {
+export function buildWithAddon(job: ZoneJob, input: Uint8Array, form: Form): AddonBuild | null {
   const { apex, steered, aliases, verifiesZonemd, tableOctets, nowSecs, known } = job;
   const isPlain = steered.length === 0 && !aliases && !verifiesZonemd && nowSecs === undefined;
   if (!isPlain || tableOctets === undefined) return null;
   // The addon cannot be stopped, so the most that it may need has to be free.
-  if (explainShortage(estimateWireBuild(wire.length)) !== null) return null;
+  const estimate = form === "text" ? estimateTextBuild : estimateWireBuild;
+  if (explainShortage(estimate(input.length)) !== null) return null;
 
-  const pack = loadNativeZones()?.packWire(apex, wire, tableOctets) ?? null;
-  if (pack === null) return null;
+  const packed = loadNativeZones()?.packLarge(apex, input, form, tableOctets) ?? null;
+  if (packed === null) return null;
 
+  const { octets: pack, facts } = packed;
   const views = viewsOf(pack);
   const header = readZoneHeader(views, SEGMENT_ALIGN);
   const { shardRefs, shardDigests: digests } = header;
@@ -46,5 +55,5 @@ export function buildFromWire(job: ZoneJob, wire: Uint8Array): BuiltZone | null 
 
   const parts = [pack.subarray(start, start + at.at(-1)!)];
   const zone = builtZoneFromTable({ views, header, policies: [] });
-  return { ...zone, shards: { parts, at, digests, verified: true } };
+  return { built: { ...zone, shards: { parts, at, digests, verified: true } }, facts };
 }

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** same-result of src/reconciler/compile/wire-build.ts: the addon builds a large secondary zone as the reference does. */
+/** same-result of src/reconciler/compile/addon-build.ts: the addon builds a large zone as the reference does. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nameHash } from "../../src/base/common/hash.ts";
 import { nameFromText } from "../../src/dns/protocol/names.ts";
-import { buildFromWire } from "../../src/reconciler/compile/wire-build.ts";
+import { createScanner } from "../../src/dns/zone/scan.ts";
+import { buildWithAddon } from "../../src/reconciler/compile/addon-build.ts";
 import { compileZone } from "../../src/reconciler/compile/zone.ts";
 import { type BuiltZone, shardOctets } from "../../src/serving/table/build/build-zone.ts";
 import { nativeForTests } from "../support/native.ts";
@@ -43,6 +44,8 @@ function describe({ shards, denial, ...fields }: BuiltZone) {
   return { ...fields, digests: [...shards.digests], octets, denial: denial.segments };
 }
 
+const buildFromWire = (job, wire) => buildWithAddon(job, wire, "wire")?.built ?? null;
+
 /** Without the size of a table, the reference builds the zone. */
 function buildBoth(more: string, known: Uint8Array | null = null) {
   const received = versionOfText([...LINES, more].join("\n"));
@@ -65,4 +68,42 @@ test("a large zone with a finding is left to the reference", { skip }, () => {
     const { direct, faults } = buildBoth(line);
     assert.deepEqual([direct, faults.length], [null, 1], line);
   }
+});
+
+const FILE_JOB = { ...JOB, isSecondary: false };
+const TEXT = [
+  ...LINES,
+  ...Array.from({ length: 3000 }, (_, i) =>
+    i % 100 === 0
+      ? `$ORIGIN Part${i}.example.org.\r\n$TTL ${i}\n\n; remark`
+      : `t${i} ${i % 7 === 0 ? i : ""} TXT ( "a"\n "b" )\n IN A 192.0.2.4`,
+  ),
+].join("\n");
+
+test("a large text has the same shards, and the same facts for its edits", { skip }, () => {
+  const octets = Buffer.from(TEXT);
+  const { built, facts } = buildWithAddon({ ...FILE_JOB, tableOctets: TABLE_SIZE }, octets, "text");
+  const reference = compileZone({ ...FILE_JOB, octets });
+  assert.deepEqual([reference.faults, describe(built)], [[], describe(reference.built)]);
+
+  const { source, recordCount } = compileZone({ ...FILE_JOB, octets, tableOctets: TABLE_SIZE });
+  assert.equal(source.text.checkpoints.length, facts.checkpoints.length + 1);
+  assert.ok(facts.checkpoints.length > octets.length / 9000);
+  assert.deepEqual({ ...source, text: null }, { ...reference.source, text: null });
+  assert.equal(recordCount, reference.recordCount);
+
+  const scanner = createScanner({ apex: nameFromText(JOB.apex), file: "zone" });
+  let from = 0;
+  for (const { at, context } of source.text.checkpoints) {
+    scanner.push(octets.subarray(from, at));
+    assert.deepEqual({ at, context }, { at: scanner.position(), context: scanner.context() });
+    from = at;
+  }
+});
+
+test("a large text is declined for a finding, a directive or a very long entry", { skip }, () => {
+  const job = { ...FILE_JOB, tableOctets: TABLE_SIZE };
+  const long = " ".repeat(2 ** 16 - "x A 192.0.2.1".length);
+  for (const line of ["x CNAME a\nx TXT a", "$GENERATE 1-2 g$ TXT a", `x${long} A 192.0.2.17\n`])
+    assert.equal(buildWithAddon(job, Buffer.from(`${TEXT}\n${line}`), "text"), null);
 });
