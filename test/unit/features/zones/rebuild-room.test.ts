@@ -34,6 +34,8 @@ test("a zone with 2 MB of rows", async (t) => {
     ledger.setMeasurement({ limit: 512 * MIB, available, resident: 0 });
   };
   ledger.share();
+  // Later tests in this process find the same ledger.
+  t.after(() => ledger.setMeasurement({ limit: 2 ** 40, available: 2 ** 40, resident: 0 }));
 
   await t.test("is read in pages of limited size", () => {
     const page = { after: "", limit: 1000, sizeMax: 120_000 };

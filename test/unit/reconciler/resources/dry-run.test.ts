@@ -25,5 +25,6 @@ test("a trial is repeated if the map that it reads has left the table", async (t
   const [{ ref, size }] = image.maps;
   loop.publisher.image = { ...image, maps: [] };
   image.views.u8.fill(0, ref, ref + size);
-  assert.equal((await report).cases[0].moved.toFixed(2), "1.00");
+  const { error, cases } = await report;
+  assert.deepEqual([error, cases?.[0].moved.toFixed(2)], [undefined, "1.00"]);
 });
