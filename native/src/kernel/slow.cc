@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Refuses a request that the kernel leaves to the transfer thread (the verdict Slow), when no such
-// thread can take it. NOTIFY and UPDATE get NOTIMP, and queries get REFUSED. Twin of
-// src/serving/answer/slow.ts.
+// thread can take it. NOTIFY and UPDATE get NOTIMP, transfers and requests with TSIG get REFUSED,
+// and other queries SERVFAIL. Twin of src/serving/answer/slow.ts.
 #include "src/kernel/kernel.hh"
 
 namespace azimuth {
@@ -13,12 +13,14 @@ void refuse_slow(Kernel& k, PacketSlot& slot) noexcept {
   uint8_t* message = reinterpret_cast<uint8_t*>(&slot) + sizeof(PacketSlot);
   const std::span<const uint8_t> request = {message, slot.size_in};
 
-  parse(request, lane.name, lane.question);
+  const bool has_tsig = parse(request, lane.name, lane.question) == Verdict::Slow;
   const bool has_other_opcode = (message[2] & mask_opcode) != 0;
   if (has_other_opcode) parse_foreign(request, lane.question);
 
   begin(k.out, message, lane.question.end);
-  k.out.rcode = has_other_opcode ? rcode_notimp : rcode_refused;
+  const uint32_t type = lane.question.type;
+  const bool is_refused = has_tsig || type == type_axfr || type == type_ixfr;
+  k.out.rcode = has_other_opcode ? rcode_notimp : is_refused ? rcode_refused : rcode_servfail;
   if (lane.question.edns != 0) {
     k.name = &lane.name;
     k.question = &lane.question;
@@ -31,7 +33,8 @@ void refuse_slow(Kernel& k, PacketSlot& slot) noexcept {
   }
 
   slot.size_out = finish(k.out, lane.question);
-  k.count(has_other_opcode ? offsetof(Counters, notimp) : offsetof(Counters, refused));
+  if (has_other_opcode) k.count(offsetof(Counters, notimp));
+  else k.count(is_refused ? offsetof(Counters, refused) : offsetof(Counters, servfail));
   k.count(offsetof(Counters, octets_out), slot.size_out);
 }
 

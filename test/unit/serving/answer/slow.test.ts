@@ -5,6 +5,7 @@ import { VERDICT_SLOW } from "../../../../src/base/layout/gen/enums.ts";
 import * as slot from "../../../../src/base/layout/gen/slab.ts";
 import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
 import { isMessage, readMessage } from "../../../../src/dns/protocol/message.ts";
+import { putQuestion } from "../../../../src/runtime/dataplane/slow-link.ts";
 import { refuseSlow } from "../../../../src/serving/answer/slow.ts";
 import { askOctets, createWorld } from "../../../support/world.ts";
 
@@ -50,4 +51,11 @@ test("a request signed with TSIG is refused", () => {
   query[11] = 1;
   const tsig = [0, 0, 250, 0, 255, 0, 0, 0, 0, 0, 0];
   assert.equal(refused(Uint8Array.from([...query, ...tsig]), false).rcode, 5);
+});
+
+test("a forwarded query that cannot be passed on gets SERVFAIL", () => {
+  const query = composeQuery({ name: "a.t.", type: "A" });
+  putQuestion(world.slab, { octets: query, client: new Uint8Array(16), family: 4 }, 512, 0);
+  refuseSlow(world.kernel, world.slab, 0);
+  assert.equal(world.slab.u8[slot.PACKET_SLOT_SIZE + 3] & 15, 2);
 });
