@@ -58,6 +58,7 @@ export async function runTransfer(
       }
     });
     post({ kind: "ready" });
+    void thread.configured.promise.then(() => post({ kind: "configured" }));
   });
 
   readers.close();

@@ -146,6 +146,10 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
       readVoucher(node.stateFolder) !== options.accessDigest;
     const controlIsUp = Promise.withResolvers<unknown>();
     if (isTableInDoubt) links.empty();
+    // The previous server goes on forwarding. Queries that this one took from it would have to wait.
+    const zones = lastGood?.state.zones ?? [];
+    const awaitsForwarder = isTakingOver && zones.some(({ forward }) => forward !== undefined);
+    const mayAnswer = awaitsForwarder ? transfer.configured : controlIsUp.promise;
 
     // The first threads are starting or up. `others` resolves with the addresses of the stream
     // (TCP) listeners when all the remaining ones are up.
@@ -155,7 +159,7 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
       loading,
       threads,
       isTakingOver,
-      isTableInDoubt ? controlIsUp.promise : null,
+      isTableInDoubt || awaitsForwarder ? mayAnswer : null,
     );
     // The transfer thread and XDP read the table too, so each gets the number of a reader.
     const transferReader = readers.reserve("transfer");
@@ -170,8 +174,8 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
 
     // The transfer and control threads start side by side. `need` asks for the transfer thread, and
     // `begin` lets it start, but no transfer begins before TCP listens.
-    if (needsTransfer(lastGood?.state.zones ?? [])) transfer.need();
-    transfer.begin(transferReader, others);
+    if (needsTransfer(zones)) transfer.need();
+    transfer.begin(transferReader, awaitsForwarder ? undefined : others);
     const data = { ...buildControlData(options, server), transferReader, xdpReader };
     const controlStarted = control.start(data, lastGood, early?.spare("control"));
     if (isTableInDoubt) controlIsUp.resolve(controlStarted);

@@ -234,5 +234,7 @@ export type TransferCommand =
 /** Transfer → main: the reports of the transfer thread. */
 export type TransferMessage =
   | { readonly kind: "ready" }
+  /** It has its zones, so requests no longer wait. */
+  | { readonly kind: "configured" }
   /** The answer to `stop` with `finishMs` if zones are forwarded: it writes no more, and only forwards. */
   | { readonly kind: "left" };

@@ -52,7 +52,7 @@ export interface StartedReaders {
  * the ports are known. `isTakingOver` is true in an upgrade, where the previous server answers
  * meanwhile. The order is: publish the saved table, start stream-0 and udp-0, and then verify the
  * table while the other threads start. With `mayAnswer`, no thread starts before that resolves
- * and the table has all acknowledged changes.
+ * and, except in an upgrade, the table has all acknowledged changes.
  */
 export async function startReaders(
   options: DaemonOptions,
@@ -82,13 +82,15 @@ export async function startReaders(
 
   // The thread that has read the saved table becomes udp-0.
   const startFirst = (): Promise<void> => start("stream-0", firstStream);
-  const isCurrent = mayAnswer?.then(() => awaitAcknowledgedChanges(options, threads));
+  const isCurrent = isTakingOver
+    ? mayAnswer
+    : mayAnswer?.then(() => awaitAcknowledgedChanges(options, threads));
   const firstThreadsUp = (isCurrent?.then(startFirst) ?? startFirst())
     .finally(reserved?.releaseTcp)
     .then(supervised.throwIfStopping)
     .then(() => start("udp-0", loading.reader))
     .finally(reserved?.releaseUdp);
-  const hasNothingToServe = (savedTable.header === null || mayAnswer !== null) && !isTakingOver;
+  const hasNothingToServe = mayAnswer !== null || (savedTable.header === null && !isTakingOver);
   // Once queries are answered, the helper threads of V8 and libuv get a lower priority.
   if (!hasNothingToServe) await firstThreadsUp.then(lowerEnginePriority);
 

@@ -43,6 +43,8 @@ export interface TransferThread {
    * the thread has not been needed so far.
    */
   started(): Promise<unknown>;
+  /** Resolves when the thread has its zones. */
+  readonly configured: Promise<void>;
   need(): void;
   /** Call it when the reader of that name is ready for messages. */
   readerIsUp(name: string): void;
@@ -61,6 +63,7 @@ export function createTransferThread(
   let thread: SupervisedThread | null = null;
   let isUp = false;
   let isNeeded = false;
+  const configured = Promise.withResolvers<void>();
   let whenListening: Promise<unknown> = Promise.resolve();
   const channels = createChannels(supervised, () => (isUp ? (thread?.worker ?? null) : null));
 
@@ -95,6 +98,7 @@ export function createTransferThread(
       const create = (): Worker => {
         const worker = createWorker(entry, data);
         worker.on("message", ({ kind }: TransferMessage) => {
+          if (kind === "configured") configured.resolve();
           if (kind !== "ready") return;
           isUp = true;
           if (thread !== null) supervised.running(thread);
@@ -114,6 +118,7 @@ export function createTransferThread(
       if (isNeeded || hasJournals(node.stateFolder)) start();
     },
     started: () => started,
+    configured: configured.promise,
     need() {
       isNeeded = true;
       // In an upgrade the new process gets the state folder, and starts its own transfer thread.
