@@ -82,7 +82,8 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
   const { layoutFingerprint, cpuAt, pinThread, slabSize, slowAt, slowMax, Pump, Kernel } = exported;
   const { layMemory, packShard, sendNotice, startProgram, trimMemory, waitForRuns, Xdp } = exported;
   const { Sessions, StreamPump, signEcdsa, stampFiles, verifyImage, ZoneCompiler } = exported;
-  const { createMemoryFile, detachLink, emptyLink, IcmpSocket, QuerySockets, readRecords } = exported;
+  const { createMemoryFile, detachLink, emptyLink, IcmpSocket, QuerySockets, readRecords } =
+    exported;
   const { sendDatagram } = exported;
 
   if (
