@@ -7,7 +7,7 @@
  * Invariants
  *   M1  The threads that answer start first, from the saved table if there is one, before any zone
  *       is read and before that table is verified. The control thread starts only when it is
- *       verified.
+ *       verified. In an upgrade with forwarded zones they start last, once queries can be forwarded.
  *   M2  A thread that ends unexpectedly is started again, at once the first time, and then after
  *       longer and longer pauses. The others go on. A dead reader is marked offline, so that it
  *       keeps no memory from being reused (publish.ts P4).

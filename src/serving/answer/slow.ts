@@ -5,8 +5,9 @@
  * §3).
  *
  * NOTIFY and UPDATE get NOTIMP without the question, because their format defines its meaning.
- * Transfers and requests with TSIG get REFUSED, and other queries, such as forwarded ones, SERVFAIL. OPT is as in other answers, with cookie and NSID
- * (RFC 6891 §6.1.1, RFC 7873 §5.2), and the transfer thread copies it from here.
+ * Transfers and requests with TSIG get REFUSED, and other queries, such as forwarded ones, SERVFAIL.
+ * OPT is as in other answers, with cookie and NSID (RFC 6891 §6.1.1, RFC 7873 §5.2), and the transfer
+ * thread copies it from here.
  *
  * Twin: native/src/kernel/slow.cc.
  */
