@@ -3,10 +3,12 @@
  * Brings each desired state into force by passing it to the loop and the services. Before the first
  * one, it resumes the steering of the saved table. host.ts explains the words.
  */
-import { ZONE_SERIAL } from "../../src/base/layout/gen/table.ts";
+
+import { ZONE_OWNER_COUNT, ZONE_SERIAL } from "../../src/base/layout/gen/table.ts";
 import { nowMs } from "../../src/base/system/clock.ts";
 import { nameFromText } from "../../src/dns/protocol/names.ts";
 import { service as probeService } from "../../src/features/probes/service.ts";
+import type { ServedZone } from "../../src/reconciler/core/event.ts";
 import { removeFormerCopies } from "../../src/reconciler/desired/former-copies.ts";
 import { findOtherAccess } from "../../src/reconciler/jobs/publish.ts";
 import type { ConfigurationOptions } from "../../src/reconciler/reload/config-state.ts";
@@ -65,7 +67,7 @@ export function createApply(
       state,
       ends: listPlannedEnds(state, Date.now(), nowMs()),
       tableInForce: root !== 0,
-      zonesInForce: { get: (apex: string) => findServedSerial(image, apex) },
+      zonesInForce: { get: (apex: string) => findServedZone(image, apex) },
       apexesInForce: {
         size: image.zoneCount,
         has: (apex) => findHeaderRef(image, nameFromText(apex)!) !== 0,
@@ -92,13 +94,17 @@ export function createApply(
   };
 }
 
-/** The serial of a zone that has data in the table. */
-function findServedSerial(image: TableImage, apex: string): number | undefined {
+/** Finds a zone that has data in the table. */
+function findServedZone(image: TableImage, apex: string): ServedZone | undefined {
   const name = image.zoneCount === 0 ? null : nameFromText(apex);
   // A reference to the zone's header in the table; 0 if the zone is not there.
   const zone = name === null ? 0 : findHeaderRef(image, name);
   const { views } = image;
-  return zone !== 0 && hasData(views, zone) ? headerWord(views, zone, ZONE_SERIAL) : undefined;
+  if (zone === 0 || !hasData(views, zone)) return undefined;
+  return {
+    serial: headerWord(views, zone, ZONE_SERIAL),
+    owners: headerWord(views, zone, ZONE_OWNER_COUNT),
+  };
 }
 
 /**

@@ -13,6 +13,11 @@ import type { Region } from "../../steering/geo/types.ts";
 import type { Restored, SteeringEvent } from "../../steering/planning/event.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 
+export interface ServedZone {
+  readonly serial: number;
+  readonly owners: number;
+}
+
 /** A new configuration, complete and checked. */
 export interface Configured extends Restored {
   readonly kind: "configured";
@@ -20,10 +25,8 @@ export interface Configured extends Restored {
   readonly state: DesiredState;
   /** A usable table is already in force, after a restart of the thread or from the saved table. */
   readonly tableInForce: boolean;
-  /**
-   * Serials of the zones in that table, by apex. Such a zone is served even if its file has errors.
-   */
-  readonly zonesInForce?: Pick<ReadonlyMap<string, number>, "get">;
+  /** The zones in that table, by apex. Such a zone is served even if its file has errors. */
+  readonly zonesInForce?: Pick<ReadonlyMap<string, ServedZone>, "get">;
   /** All zones in that table, with its placeholders. */
   readonly apexesInForce?: Pick<ReadonlySet<string>, "size" | "has">;
   /** Finds the zones of `state` whose `allowQuery` differs from that in the table. */

@@ -28,8 +28,8 @@ import { schedulePublication } from "./publication.ts";
 import type { ControlCore, ZoneRecord } from "./state.ts";
 import { dropZone, finishRows, isSameZone, putForwarded, putZone } from "./zone-table.ts";
 
-/** By apex: the serials in a table that already serves at a start. */
-type SavedSerials = Configured["zonesInForce"];
+/** By apex: the zones in a table that already serves at a start. */
+type SavedZones = Configured["zonesInForce"];
 
 /**
  * Drops removed zones, and requests the compilation of those in `put` that are new or have other
@@ -38,7 +38,7 @@ type SavedSerials = Configured["zonesInForce"];
 export function applyZoneListChanges(
   core: ControlCore,
   { removed, put }: ListChanges<Zone>,
-  savedSerials: SavedSerials,
+  savedZones: SavedZones,
   bringsNewSteering = false,
 ): ControlEffect[] {
   for (const apex of removed) {
@@ -65,7 +65,7 @@ export function applyZoneListChanges(
     return !isForwarded;
   });
   const mustTie = (old?: ZoneRecord): boolean => bringsNewSteering || hadSteeredNames(old);
-  return compileZones(core, toCompile, savedSerials, mustTie);
+  return compileZones(core, toCompile, savedZones, mustTie);
 }
 
 /**
@@ -89,27 +89,27 @@ export function tieCompilingZonesToSteering({ zones }: ControlCore): void {
 export function compileZones(
   core: ControlCore,
   zones: readonly Zone[],
-  savedSerials?: SavedSerials,
+  savedZones?: SavedZones,
   mustTie: (old?: ZoneRecord) => boolean = () => false,
 ): ControlEffect[] {
   if (zones.length === 0) return [];
 
   for (const zone of zones) {
     const old = core.zones.get(zone.apex);
-    const savedSerial = old === undefined ? savedSerials?.get(zone.apex) : undefined;
+    const saved = old === undefined ? savedZones?.get(zone.apex) : undefined;
     // An expired secondary stays expired when it is compiled again (expired-has-no-data).
     const expired = old?.expired === true && isSecondary(zone);
     const startsAfresh = old === undefined || old.expired !== expired;
     putZone(core.zones, zone.apex, {
       zone,
       phase: startsAfresh ? "loading" : old.phase,
-      serial: old?.serial ?? savedSerial ?? 0,
-      owners: old?.owners ?? 0,
+      serial: old?.serial ?? saved?.serial ?? 0,
+      owners: old?.owners ?? saved?.owners ?? 0,
       faults: old?.faults ?? [],
       waiting: old?.waiting ?? null,
       compiling: true,
       isWithSteering: old?.isWithSteering === true || mustTie(old),
-      inForce: old?.inForce ?? savedSerial !== undefined,
+      inForce: old?.inForce ?? saved !== undefined,
       held: old?.held ?? false,
       expired,
       loadedAt: old?.loadedAt ?? null,

@@ -200,7 +200,9 @@ test("after a restart a slow zone holds up the rest only if names have moved or 
   const publishes = (text: string, hasData = true): boolean => {
     const core = createCore();
     step(core, { kind: "wanted", now: 0, state: rules, ends: new Map(), change: "structure" });
-    const zonesInForce = new Map(hasData ? apexesInForce.values().map((apex) => [apex, 1]) : []);
+    const zonesInForce = new Map(
+      hasData ? apexesInForce.values().map((apex) => [apex, { serial: 1, owners: 1 }]) : [],
+    );
     const table = { tableInForce: true, policiesInForce: ["nearest"], zonesInForce, apexesInForce };
     const events = [
       { ...configured(desiredState(folder, text)), ...table },
@@ -227,8 +229,8 @@ test("a start with other steering waits for a slow zone, and unchanged zones tak
   const rules = { ...desiredState(folder), zones: [] };
   step(core, { kind: "wanted", now: 0, state: rules, ends: new Map(), change: "structure" });
   const zonesInForce = new Map([
-    ["example.org.", 1],
-    ["plain.example.", 1],
+    ["example.org.", { serial: 1, owners: 1 }],
+    ["plain.example.", { serial: 1, owners: 1 }],
   ]);
   const table = { tableInForce: true, policiesInForce: ["nearest"], zonesInForce };
   step(core, {

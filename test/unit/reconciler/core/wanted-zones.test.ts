@@ -40,10 +40,10 @@ test("a faulty zone is failed, or stale if an older version serves; the others a
   assert.equal(cold.zones.get("plain.example.")!.phase, "failed");
 
   const saved = createCore();
-  const zonesInForce = new Map([["plain.example.", 7]]);
+  const zonesInForce = new Map([["plain.example.", { serial: 7, owners: 3 }]]);
   drive(saved, configured(desiredState(folder), 0, { zonesInForce }));
-  const { phase, serial } = saved.zones.get("plain.example.")!;
-  assert.deepEqual({ phase, serial }, { phase: "stale", serial: 7 });
+  const { phase, serial, owners } = saved.zones.get("plain.example.")!;
+  assert.deepEqual({ phase, serial, owners }, { phase: "stale", serial: 7, owners: 3 });
 
   write("plain.example.zone", zoneText(8));
   drive(cold, { kind: "files-changed", now: 1, zones: ["plain.example."], maps: [] });

@@ -59,7 +59,7 @@ function beginOn(
   });
   t.after(() => loop.close());
   const tableInForce = currentRoot(memory.control) !== 0;
-  const zonesInForce = { get: () => (tableInForce ? 1 : undefined) };
+  const zonesInForce = { get: () => (tableInForce ? { serial: 1, owners: 1 } : undefined) };
   const state = { ...NOTHING_DESIRED, zones };
   loop.feed({ kind: "configured", now: 0, state, tableInForce, zonesInForce });
   return { known, loop, memory, compiled };
