@@ -117,6 +117,7 @@ test("answers come from the saved table before any zone is scanned, or if it is 
     });
     assert.equal(zone.state, "stale");
     assert.equal(zone.serial, 8);
+    assert.ok(zone.owners > 0);
     assert.deepEqual(await ask(server.v4, "a.example.net."), ["192.0.2.20"]);
   });
 });
