@@ -3,7 +3,6 @@
  * Brings each desired state into force by passing it to the loop and the services. Before the first
  * one, it resumes the steering of the saved table. host.ts explains the words.
  */
-
 import { ZONE_OWNER_COUNT, ZONE_SERIAL } from "../../src/base/layout/gen/table.ts";
 import { nowMs } from "../../src/base/system/clock.ts";
 import { nameFromText } from "../../src/dns/protocol/names.ts";

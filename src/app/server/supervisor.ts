@@ -149,7 +149,7 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
     // The previous server goes on forwarding. Queries that this one took from it would have to wait.
     const zones = lastGood?.state.zones ?? [];
     const awaitsForwarder = isTakingOver && zones.some(({ forward }) => forward !== undefined);
-    const mayAnswer = awaitsForwarder ? transfer.configured : controlIsUp.promise;
+    const mendedTable = isTableInDoubt ? controlIsUp.promise : null;
 
     // The first threads are starting or up. `others` resolves with the addresses of the stream
     // (TCP) listeners when all the remaining ones are up.
@@ -159,7 +159,7 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
       loading,
       threads,
       isTakingOver,
-      isTableInDoubt || awaitsForwarder ? mayAnswer : null,
+      awaitsForwarder ? transfer.configured : mendedTable,
     );
     // The transfer thread and XDP read the table too, so each gets the number of a reader.
     const transferReader = readers.reserve("transfer");
