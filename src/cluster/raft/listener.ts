@@ -5,6 +5,7 @@
  */
 
 import { createServer, type SecureContext, type TLSSocket } from "node:tls";
+import { createCloser } from "../../base/system/close-server.ts";
 import { receiveFrames, sendFrame } from "../../runtime/net/frames.ts";
 import { checkMemberIdentity } from "../../runtime/net/tls-files.ts";
 import { refuseAddress } from "../../runtime/threads/claim.ts";
@@ -94,6 +95,7 @@ export async function listenToPeers(
   });
   server.maxConnections = CALLERS_MAX;
   server.on("tlsClientError", () => {});
+  const closeServer = createCloser(server);
 
   server.on("secureConnection", (socket) => {
     socket.on("error", () => {});
@@ -127,12 +129,10 @@ export async function listenToPeers(
     dismissStrangers() {
       for (const [caller, socket] of callers) if (!isKnown(caller)) dismiss(socket, options);
     },
-    close: () =>
-      new Promise((resolve) => {
-        stopPolling();
-        server.close(() => resolve());
-        for (const socket of sockets.keys()) socket.destroy();
-      }),
+    close() {
+      stopPolling();
+      return closeServer();
+    },
   };
 }
 

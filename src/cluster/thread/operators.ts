@@ -10,8 +10,9 @@
 
 import { once } from "node:events";
 import { chmodSync, rmSync } from "node:fs";
-import { createServer, type Socket } from "node:net";
+import { createServer } from "node:net";
 import { explainShortage } from "../../base/system/budget/room.ts";
+import { createCloser } from "../../base/system/close-server.ts";
 import { receiveFrames, sendFrame } from "../../runtime/net/frames.ts";
 import { CHANGE_SIZE_MAX } from "../../state/revision/changes.ts";
 import type { ClusterQuestion } from "../../state/revision/documents.ts";
@@ -41,11 +42,8 @@ export async function listenToOperators(
   answer: (question: unknown) => Promise<unknown>,
   lacksPort = (): boolean => false,
 ): Promise<() => Promise<void>> {
-  const sockets = new Set<Socket>();
   const server = createServer((socket) => {
-    sockets.add(socket);
     socket.on("error", () => {});
-    socket.on("close", () => sockets.delete(socket));
 
     let queueTail: Promise<void> = Promise.resolve();
     const isAdmitted = (size: number): boolean => {
@@ -76,6 +74,7 @@ export async function listenToOperators(
     receiveFrames(socket, 2 * CHANGE_SIZE_MAX, onQuestion, isAdmitted);
   });
 
+  const closeServer = createCloser(server);
   let retry: NodeJS.Timeout | undefined;
   const listen = async (): Promise<void> => {
     try {
@@ -94,10 +93,8 @@ export async function listenToOperators(
   };
 
   await listen();
-  return () =>
-    new Promise((resolve) => {
-      clearTimeout(retry);
-      server.close(() => resolve());
-      for (const socket of sockets) socket.destroy();
-    });
+  return () => {
+    clearTimeout(retry);
+    return closeServer();
+  };
 }

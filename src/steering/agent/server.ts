@@ -14,6 +14,7 @@ import type { IncomingMessage, RequestListener, Server, ServerResponse } from "n
 import type { Server as TlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { explainListenFailure } from "../../base/common/reason.ts";
+import { createCloser } from "../../base/system/close-server.ts";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { markTrustAnchors } from "../../base/system/tls-peer.ts";
 import type { AgentOptions } from "./options.ts";
@@ -112,6 +113,7 @@ export async function openAgentServer(
       : https().createServer({ ...limits, ...readTlsOptions(options) }, pages);
   server.keepAliveTimeout = IDLE_MS;
   server.maxConnections = CONNECTIONS_MAX;
+  const close = createCloser(server);
 
   await new Promise<void>((resolve, reject) => {
     const { host, port } = listen;
@@ -132,11 +134,7 @@ export async function openAgentServer(
       (server as TlsServer).setSecureContext(readTlsOptions(options));
       stamp = next;
     },
-    close: () =>
-      new Promise((resolve) => {
-        server.close(() => resolve());
-        server.closeAllConnections();
-      }),
+    close,
   };
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, connect as connectTcp } from "node:net";
 import { type TestContext, test } from "node:test";
 import { type ConnectionOptions, connect, createSecureContext, createServer } from "node:tls";
 import { PROTOCOL } from "../../../../src/cluster/protocol.ts";
@@ -59,7 +59,7 @@ async function openServer(t: TestContext) {
     const { certificate, key } = servers.get(name)!;
     return { cert: certificate, key };
   };
-  return { ask, identityOf, authority };
+  return { ask, identityOf, authority, peers, port };
 }
 
 test("C1: a peer is accepted only with a certificate for its name from the CA", {
@@ -74,6 +74,21 @@ test("C1: a peer is accepted only with a certificate for its name from the CA", 
   const foreign = identityOf(newAuthority(["ns2"]), "ns2");
   assert.equal(await ask("ns2", foreign), "refused", "of another authority");
   assert.equal(await ask("ns2", { ...ns2, servername: "" }), "refused", "without a server name");
+});
+
+test("a server that stops does not wait for a peer that is in its handshake", {
+  skip: skipTls,
+}, async (t) => {
+  const { ask, identityOf, authority, peers, port } = await openServer(t);
+  const ns2 = identityOf(authority, "ns2");
+  const socket = connectTcp(port, "127.0.0.1");
+  await once(socket, "connect");
+  // Connections are accepted in order, so after this reply the server has the first one.
+  await ask("ns2", ns2);
+
+  const closed = peers.close();
+  assert.equal(await ask("ns2", { ...ns2, socket }), "refused");
+  await closed;
 });
 
 test("a peer that has connected is called back at once, regardless of the retry delay", {
