@@ -15,6 +15,7 @@ import {
   launcherEnv,
   type Site,
   until,
+  untilPasses,
   zoneText,
 } from "../support/daemon.ts";
 import type { FloodReport } from "../support/kernel/far-end.ts";
@@ -202,13 +203,12 @@ for (const mode of isLong ? ["native", "generic"] : ["native"]) {
         assert.equal(answer, await ask(host, 5300, query), JSON.stringify(query));
       }
     }
-    const answers = await until("all are counted", async () => {
+    // The total and the count of the interface are written one after the other.
+    await untilPasses("all are counted", async () => {
       const { xdp } = await server.status();
-      return xdp!.answers >= 2 * KNOWN ? xdp : null;
+      for (const { answers, passed } of [xdp!, xdp!.interfaces[0]!])
+        assert.deepEqual([answers, passed["zone"]], [2 * KNOWN, 2]);
     });
-    for (const { answers: count, passed } of [answers, answers.interfaces[0]!]) {
-      assert.deepEqual([count, passed["zone"]], [2 * KNOWN, 2]);
-    }
     const queries = (await server.status()).threads.map((thread) => thread.queries);
     assert.equal(
       queries.reduce((sum, count) => sum + count, 0),

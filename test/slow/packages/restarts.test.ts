@@ -152,7 +152,7 @@ async function waitForXdp(guest: Guest): Promise<string> {
   });
 
   // A server may also have links that have lost their interface.
-  const files = `$(grep -l '^ifindex:\\s[1-9]' /proc/${await readMainPid(guest)}/fdinfo/*)`;
+  const files = `$(grep -sl '^ifindex:\\s[1-9]' /proc/${await readMainPid(guest)}/fdinfo/*)`;
   const ids = await guest.run(`grep -hE '^(link|prog)_id' ${files}`);
   assert.match(ids, /^link_id:\s+\d+\nprog_id:\s+\d+$/);
   return ids;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The thread as its readers see it: what is signed, what is refused, what happens at its end. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
+import { on, once } from "node:events";
 import { test } from "node:test";
 import { TRANSPORT_UDP } from "../../../../src/base/layout/gen/enums.ts";
 import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
@@ -63,9 +63,9 @@ test("in an upgrade the thread forwards queries until its readers end", async (t
     allow: [{ prefix: "127.0.0.0/8", key: null, tls: false }],
   };
   await thread.want({ zones: [wantedZone("corp.example.", {}, { forward })] });
-  const left = once(thread.worker, "message");
+  const messages = on(thread.worker, "message");
   thread.worker.postMessage({ kind: "stop", finishMs: 5000 });
-  assert.deepEqual(await left, [{ kind: "left" }]);
+  for await (const [{ kind }] of messages) if (kind === "left") break;
   const query = composeQuery({ name: "www.corp.example.", type: "A", id: 5, rd: true });
   assert.equal(parse((await thread.ask(query))[0]!).answers[0]!.rdata[3], 7);
   const ended = once(thread.worker, "exit");
