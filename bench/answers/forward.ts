@@ -5,14 +5,13 @@
  *
  *   node bench/answers/forward.ts [rounds]        saved in bench/results
  *
- * BENCH_BEFORE names a built checkout of another version, which is measured too.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../../test/support/ports.ts";
-import { type Figures, mediansByRow, printRows } from "../peers/figures.ts";
+import { type Figures, mediansByRow, printRatios, printRows } from "../peers/figures.ts";
 import { hasCommand, inFolder, interleave, logLine, storeResults } from "../support/kit.ts";
-import { compileProgram, type Server, startAzimuth, startProcess } from "../support/server.ts";
+import { compilePrograms, type Server, startAzimuth, startProcess } from "../support/server.ts";
 import { queryOctets, writeQueries } from "../support/zones.ts";
 import { type Run, runDnsperf } from "./served.ts";
 
@@ -64,10 +63,8 @@ async function startUnbound(folder: string, zones: string): Promise<Server> {
 
 async function startSides(folder: string, port: number, servers: Record<string, Server>) {
   const resources = `zones:\n  ${APEX}: { forward: ["127.0.0.1:${port}"] }\n`;
-  const before = process.env["BENCH_BEFORE"];
-  for (const side of before === undefined ? ["azimuth-native"] : ["azimuth-native", "before"]) {
+  for (const [side, program] of Object.entries(compilePrograms(folder))) {
     const own = join(folder, side);
-    const program = compileProgram(join(own, "program"), side === "before" ? before : undefined);
     servers[side] = await startAzimuth({ folder: own, program, resources, probe: `first.${APEX}` });
   }
   const to = `forward-zone:\n  name: ${APEX}\n  forward-addr: 127.0.0.1@${port}\n`;
@@ -127,4 +124,5 @@ if (!hasCommand("dnsperf") || !hasCommand("unbound")) {
 const runs = await inFolder(measure);
 const rows = mediansByRow(runs);
 printRows("Forwarded queries", LABELS, rows);
+printRatios(runs, LABELS);
 storeResults("forward", `node bench/answers/forward.ts ${ROUNDS}`, { rate: RATE, rows, runs });

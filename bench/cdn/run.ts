@@ -44,7 +44,7 @@ const { values } = parseArgs({
   options: {
     rounds: { type: "string", default: "200" },
     seconds: { type: "string", default: "0.05" },
-    servers: { type: "string", default: `bare,${OURS},gdnsd,knot` },
+    servers: { type: "string", default: `bare,${OURS},before,gdnsd,knot` },
     // Seconds before the load. Azimuth gives the memory of its start back within this time.
     settle: { type: "string", default: "70" },
     print: { type: "boolean", default: false },

@@ -15,6 +15,7 @@ import {
   KNOT_UPDATE_ACL,
   UPDATE_SECRET,
 } from "../../test/support/zones/dynamic-zone.ts";
+import { printRatios } from "../peers/figures.ts";
 import {
   inFolder,
   interleave,
@@ -24,7 +25,7 @@ import {
   storeResults,
   tableText,
 } from "../support/kit.ts";
-import { compileProgram, type Server, startAzimuth, startProcess } from "../support/server.ts";
+import { compilePrograms, type Server, startAzimuth, startProcess } from "../support/server.ts";
 
 const [rounds = "15", ...sizes] = process.argv.slice(2);
 const ROUNDS = Number(rounds);
@@ -33,10 +34,7 @@ const APEX = "large.example.";
 const PROBE = `ns1.${APEX}`;
 const WAIT_MS = 300_000;
 
-interface Timed {
-  readonly repliedMs: number;
-  readonly servedMs: number;
-}
+type Timed = Readonly<Record<"repliedMs" | "servedMs", number>>;
 
 function writeZone(folder: string, names: number): void {
   const rows = Array.from({ length: names }, (_, i) => {
@@ -89,23 +87,19 @@ zone "${APEX}" { type primary; file "zone"; notify no; allow-update { key k1; };
   },
 };
 
-async function startAll(folder: string, program: string, names: number) {
+async function startAll(folder: string, programs: Record<string, string>, names: number) {
   const servers: Record<string, Server> = {};
-  const own = join(folder, "azimuth");
-  writeZone(own, names);
   const resources = `keys: { k1: { algorithm: hmac-sha256, secret: ${UPDATE_SECRET} } }
 zones: { ${APEX}: { file: zone, allowUpdate: [{ key: k1 }] } }
 `;
-  servers["azimuth"] = await startAzimuth({
-    folder: own,
-    program,
-    resources,
-    probe: PROBE,
-    waitMs: WAIT_MS,
-  });
-  // At a first start TCP comes a moment after UDP.
-  const zone = zoneOf(servers["azimuth"]);
-  for (let i = 0; i < 500 && (await zone.update()) === null; i += 1) await pause(20);
+  for (const [name, program] of Object.entries(programs)) {
+    writeZone(join(folder, name), names);
+    const options = { program, resources, probe: PROBE, waitMs: WAIT_MS };
+    servers[name] = await startAzimuth({ folder: join(folder, name), ...options });
+    // At a first start TCP comes a moment after UDP.
+    const zone = zoneOf(servers[name]);
+    for (let i = 0; i < 500 && (await zone.update()) === null; i += 1) await pause(20);
+  }
   for (const [name, configure] of Object.entries(OTHERS)) {
     const daemon = findDaemon(name);
     if (daemon === null) {
@@ -140,15 +134,16 @@ function updates(server: Server): () => Promise<Timed> {
 }
 
 const rows = await inFolder(async (folder) => {
-  const program = compileProgram(join(folder, "program"));
+  const programs = compilePrograms(folder);
   const found: { names: number; server: string; first: Timed; rest: readonly Timed[] }[] = [];
   for (const names of SIZES) {
     const place = join(folder, String(names));
     mkdirSync(place);
-    const servers = await startAll(place, program, names);
+    const servers = await startAll(place, programs, names);
     try {
       const sides = Object.entries(servers).map(([name, server]) => [name, updates(server)]);
       const got = await interleave<Timed>(Object.fromEntries(sides), ROUNDS + 1);
+      printRatios(got, { repliedMs: "until the reply", servedMs: `until served, ${names} names` });
       for (const [server, [first, ...rest]] of Object.entries(got)) {
         found.push({ names, server, first: first!, rest });
       }

@@ -8,7 +8,9 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { STEERED } from "../answers/served.ts";
+import { printRatios } from "../peers/figures.ts";
 import { inFolder, interleave, logLine, median, storeResults } from "../support/kit.ts";
+import { compilePrograms } from "../support/server.ts";
 import { hasH2load, runH2load } from "./h2load.ts";
 import { cpuMsOfAll, findK6, runStep } from "./k6.ts";
 import {
@@ -103,10 +105,13 @@ function combineRounds<T extends object>(all: readonly T[]): T {
 
 async function measure(folder: string): Promise<readonly WayResult[]> {
   const k6 = findK6();
-  const target = await startTarget(folder, cpu);
+  const programs = compilePrograms(folder);
+  const own = join(folder, "azimuth");
+  const target = await startTarget(own, programs.azimuth, cpu);
+  const older = programs.before && (await startTarget(join(folder, "older"), programs.before, cpu));
   const results: WayResult[] = [];
   const onBare = async <T>(transport: Transport, use: (bare: Target) => Promise<T>): Promise<T> => {
-    const bare = await startBare(transport, folder, cpu);
+    const bare = await startBare(transport, own, cpu);
     try {
       return await use(bare);
     } finally {
@@ -130,7 +135,9 @@ async function measure(folder: string): Promise<readonly WayResult[]> {
         logLine(`http: ${transport} by h2load`);
         const ours = () => askByH2load(target, transport, folder);
         const bare = () => onBare(transport, (one) => askByH2load(one, transport, folder));
-        const got = await interleave({ ours, bare }, rounds);
+        const before = older && { before: () => askByH2load(older, transport, folder) };
+        const got = await interleave({ ours, bare, ...before }, rounds);
+        printRatios(got);
         tops.push({
           transport,
           ours: combineRounds(got["ours"]!),
@@ -141,6 +148,7 @@ async function measure(folder: string): Promise<readonly WayResult[]> {
     }
   } finally {
     await target.stop();
+    if (older) await older.stop();
   }
   return results;
 }

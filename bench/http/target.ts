@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The servers that are asked: Azimuth, and for each way one that does nothing but answer. */
 import { spawn } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { makeSelfSigned } from "../../src/runtime/net/self-signed.ts";
 import { freePort } from "../../test/support/ports.ts";
 import { RESOURCES, STEERED } from "../answers/served.ts";
-import { compileProgram, pinned, startAzimuth } from "../support/server.ts";
+import { pinned, startAzimuth } from "../support/server.ts";
 import { steeredQueries, writeZone } from "../support/zones.ts";
 import type { Way } from "./result.ts";
 
@@ -20,7 +20,12 @@ export interface Target {
   readonly stop: () => Promise<void>;
 }
 
-export async function startTarget(folder: string, cpu: number | undefined): Promise<Target> {
+export async function startTarget(
+  folder: string,
+  program: string,
+  cpu: number | undefined,
+): Promise<Target> {
+  mkdirSync(folder);
   const [api, doh] = [await freePort(), await freePort()];
   const { certificate, key } = makeSelfSigned(["127.0.0.1"]);
   writeFileSync(join(folder, "doh.crt"), certificate);
@@ -28,7 +33,7 @@ export async function startTarget(folder: string, cpu: number | undefined): Prom
   writeZone(join(folder, "bench.zone"), 1000);
   const server = await startAzimuth({
     folder,
-    program: compileProgram(join(folder, "program")),
+    program,
     api: `127.0.0.1:${api}`,
     resources: RESOURCES,
     probe: STEERED,

@@ -3,15 +3,16 @@
  * `node bench/large-cdn/run.ts`: what the control plane costs with hundreds of POPs and thousands of policies.
  *
  *   --forms equal,varied  --sizes tenth,full,tenfold  --rounds 3  --changes 5
- *   --sides azimuth,gdnsd,base  --base FOLDER   `base` is another checkout
+ *   --sides azimuth,before,gdnsd
  *   --loads  machines report their load      --only PATTERN  of the requests, `failover` and `dry run`
  *   --follower  a voter takes the requests, and its follower the queries. Processor time and memory are the voter's
  *   --profile FOLDER  for V8's profiles      --print  saves no results
  *
  * A figure that fails in any round is a dash. The log has the reason.
  */
-import { join, resolve } from "node:path";
+import { resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { printRatios } from "../peers/figures.ts";
 import {
   environment,
   inFolder,
@@ -23,7 +24,7 @@ import {
   type Table,
   tableText,
 } from "../support/kit.ts";
-import { compileProgram } from "../support/server.ts";
+import { compilePrograms } from "../support/server.ts";
 import { type Figures, measureRound, type Options } from "./measure.ts";
 import { SIZES } from "./site.ts";
 
@@ -31,8 +32,7 @@ const { values } = parseArgs({
   options: {
     forms: { type: "string", default: "equal,varied" },
     sizes: { type: "string", default: "tenth,full" },
-    sides: { type: "string", default: "azimuth,gdnsd" },
-    base: { type: "string", default: "." },
+    sides: { type: "string", default: "azimuth,before,gdnsd" },
     rounds: { type: "string", default: "3" },
     changes: { type: "string", default: "5" },
     only: { type: "string", default: "" },
@@ -59,7 +59,11 @@ async function compareSides(
   }
 
   const results = await interleave(sides, Number(values.rounds));
-  const columns = Object.values(results);
+  printRatios(results);
+
+  // The table is for the manual, which shows one version.
+  const { before: _, ...shown } = results;
+  const columns = Object.values(shown);
   const rows = [...new Set(columns.flat().flatMap(Object.keys))].map((label) => [
     label,
     ...columns.map((rounds) =>
@@ -68,18 +72,15 @@ async function compareSides(
         : "–",
     ),
   ]);
-  const table: Table = { title, head: ["", ...Object.keys(results)], rows };
+  const table: Table = { title, head: ["", ...Object.keys(shown)], rows };
   process.stdout.write(`${tableText(table)}\n`);
   return { table, rounds: results };
 }
 
 await inFolder(async (folder) => {
   const facts = environment();
-  const programs = new Map<string, string | null>();
-  for (const side of values.sides.split(",")) {
-    const tree = side === "base" ? resolve(values.base) : undefined;
-    programs.set(side, side === "gdnsd" ? null : compileProgram(join(folder, side), tree));
-  }
+  const all = Object.entries({ ...compilePrograms(folder), gdnsd: null });
+  const programs = new Map(all.filter(([side]) => values.sides.split(",").includes(side)));
 
   const cases: Awaited<ReturnType<typeof compareSides>>[] = [];
   for (const form of values.forms.split(",") as Options["form"][]) {

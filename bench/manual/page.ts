@@ -82,6 +82,7 @@ function blocksOf(results: Results): Readonly<Record<string, string>> {
     "signed-steering": signedSteeringTable(results) ?? notMeasured("signed-steering"),
     signing: signingTable(results) ?? notMeasured("signing"),
     store: ownTables(results, "store"),
+    tiny: ownTables(results, "tiny"),
     memory: ownTables(results, "memory"),
     "large-cdn": ownTables(results, "large-cdn"),
     operations: ownTables(results, "operations"),

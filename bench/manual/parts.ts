@@ -110,6 +110,7 @@ export const PARTS = {
     smoke: "--smoke",
     seconds: 90,
   },
+  tiny: { command: "operations/tiny.ts", full: "100 5", smoke: "100 1", seconds: 50 },
   memory: {
     command: "memory/memory.ts --store",
     full: "--limit 256",

@@ -127,6 +127,10 @@ export async function runSuite(suite: Suite): Promise<number> {
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.on(signal, () => process.exit(128 + constants.signals[signal]));
   }
+  const programs = mkdtempSync(join(tmpdir(), "azimuth-programs-"));
+  process.env["BENCH_PROGRAMS"] = programs;
+  process.on("exit", () => rmSync(programs, { recursive: true, force: true }));
+
   const names = wanted.filter((name) => !values.prepare || "prepares" in PARTS[name]);
   const deadline = performance.now() + Number(values.minutes) * 60_000 - GRACE_MS;
   const failed: PartName[] = [];

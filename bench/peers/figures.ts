@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The result of a benchmark beside other servers: a row for each figure, with the median of each server. */
+import { compareRounds, intervalText } from "../compare/ratio.ts";
 import { median, round, tableText } from "../support/kit.ts";
 
 /** The figures of one server in one round, by the key of their row. */
@@ -31,4 +32,26 @@ export function printRows(
     ...servers.map((server) => rows[key]?.[server] ?? "–"),
   ]);
   process.stdout.write(`${tableText({ title, head: ["", ...servers], rows: lines })}\n`);
+}
+
+/** Prints the figures of the first server divided by those of each other one, with the 95 % interval. */
+export function printRatios(
+  rounds: Readonly<Record<string, readonly Figures[]>>,
+  labels: Readonly<Record<string, string>> = {},
+): void {
+  const [first = "", ...others] = Object.keys(rounds);
+  if (others.length === 0) return;
+
+  const valuesOf = (server: string, key: string) =>
+    rounds[server]!.flatMap((one) => one[key] ?? []);
+  const rows = [...new Set(rounds[first]!.flatMap(Object.keys))].map((key) => {
+    const base = valuesOf(first, key);
+    const cells = others.map((name) => {
+      const head = valuesOf(name, key);
+      if (head.length !== base.length) return "–";
+      return intervalText(compareRounds({ name, unit: "", base, head }));
+    });
+    return [labels[key] ?? key, ...cells];
+  });
+  process.stdout.write(`${tableText({ title: `${first} ÷`, head: ["", ...others], rows })}\n`);
 }

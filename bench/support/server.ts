@@ -5,8 +5,8 @@
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { createSocket, type Socket } from "node:dgram";
-import { cpSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { cpSync, existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { freePort } from "../../test/support/ports.ts";
 import { cpuMsOf, hasCommand, ROOT, rssMiBOf } from "./kit.ts";
 import { queryOctets } from "./zones.ts";
@@ -78,8 +78,16 @@ export async function startBare(probe: string, cpu?: number): Promise<Server> {
  * stripping types at each start takes longer than many a thing that is measured here.
  */
 export function compileProgram(folder: string, tree = ROOT): string {
-  const args = [join(tree, "scripts/compile.mjs"), join(folder, "dist")];
-  execFileSync(process.execPath, args, { stdio: ["ignore", "inherit", "inherit"] });
+  const dist = join(folder, "dist");
+  // The parts of one run (manual/runner.ts) share what they compile.
+  const shared = process.env["BENCH_PROGRAMS"];
+  const compiled = shared ? join(shared, encodeURIComponent(tree)) : dist;
+  if (!shared || !existsSync(compiled)) {
+    const args = [join(tree, "scripts/compile.mjs"), compiled];
+    execFileSync(process.execPath, args, { stdio: ["ignore", "inherit", "inherit"] });
+  }
+  if (shared) cpSync(compiled, dist, { recursive: true });
+
   cpSync(join(tree, "bin"), join(folder, "bin"), { recursive: true });
   cpSync(join(tree, "package.json"), join(folder, "package.json"));
   symlinkSync(join(tree, "node_modules"), join(folder, "node_modules"));
@@ -87,6 +95,15 @@ export function compileProgram(folder: string, tree = ROOT): string {
   mkdirSync(join(folder, "native/build"), { recursive: true });
   symlinkSync(join(tree, "native/build/azimuth.node"), join(folder, "native/build/azimuth.node"));
   return join(folder, "bin/azimuth.mjs");
+}
+
+/** The folder of another built checkout, which is then measured too, under the name `before`. */
+export const BEFORE = process.env["BENCH_BEFORE"] && resolve(process.env["BENCH_BEFORE"]);
+
+/** The launchers of this checkout and, if there is one, of `BEFORE`. */
+export function compilePrograms(folder: string): { azimuth: string; before?: string } {
+  const azimuth = compileProgram(join(folder, "program"));
+  return BEFORE ? { azimuth, before: compileProgram(join(folder, "before"), BEFORE) } : { azimuth };
 }
 
 /** Starts any server; resolves with its first answer to `probe`. */

@@ -21,6 +21,7 @@ import {
 } from "../../test/support/peers/primaries.ts";
 import { startSecondary } from "../../test/support/peers/secondaries.ts";
 import { freePort } from "../../test/support/ports.ts";
+import { printRatios } from "../peers/figures.ts";
 import {
   inFolder,
   interleave,
@@ -30,7 +31,7 @@ import {
   storeResults,
   tableText,
 } from "../support/kit.ts";
-import { compileProgram, openAsker } from "../support/server.ts";
+import { compilePrograms, openAsker } from "../support/server.ts";
 
 const RECORDS = Number(process.argv[2] ?? 1_000_000);
 const ROUNDS = Number(process.argv[3] ?? 3);
@@ -104,8 +105,9 @@ const timed = (start: Start, primaryPort: number, name: string) => (): Promise<n
   });
 
 await inFolder(async (folder) => {
-  const program = compileProgram(join(folder, "program"));
-  const starts: Record<string, Start> = { azimuth: startAzimuth(program) };
+  const starts: Record<string, Start> = {};
+  for (const [name, program] of Object.entries(compilePrograms(folder)))
+    starts[name] = startAzimuth(program);
   for (const kind of PRIMARY_KINDS) {
     const why = missing(kind);
     if (why === false) starts[kind] = peer(kind);
@@ -145,6 +147,9 @@ await inFolder(async (folder) => {
       ]),
     };
     process.stdout.write(`${tableText(table)}\n`);
+    printRatios(
+      Object.fromEntries(rows.map(({ name }) => [name, got[name]!.map((ms) => ({ ms }))])),
+    );
     const figures = { records: RECORDS, rounds: ROUNDS, rows, raw: got };
     storeResults("axfr-in", `node bench/transfers/axfr-in.ts ${RECORDS} ${ROUNDS}`, {
       "axfr-in": figures,

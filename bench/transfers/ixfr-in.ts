@@ -7,7 +7,6 @@
  * The name comes and goes in turn, in a signed zone with its signatures and the link before it. The
  * figure is the processor time of all threads from the NOTIFY until the change is saved and has been
  * passed on by IXFR to one more secondary. Knot keeps changes in its journal, and writes no zone file.
- * BENCH_BEFORE names a checkout whose program is measured too.
  */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -31,7 +30,7 @@ import {
 import { type StepPrimary, startStepPrimary } from "../../test/support/zones/step-primary.ts";
 import { printRows } from "../peers/figures.ts";
 import { cpuMsByThread, inFolder, logLine, median, round, storeResults } from "../support/kit.ts";
-import { compileProgram, type Server, startAzimuth } from "../support/server.ts";
+import { compilePrograms, type Server, startAzimuth } from "../support/server.ts";
 
 const RECORDS = Number(process.argv[2] ?? 200_000);
 const CHANGES = Number(process.argv[3] ?? 15);
@@ -145,9 +144,7 @@ async function measure(folder: string, programs: ReadonlyMap<string, string>, si
 }
 
 await inFolder(async (folder) => {
-  const programs = new Map([["azimuth-native", compileProgram(join(folder, "program"))]]);
-  const before = process.env["BENCH_BEFORE"];
-  if (before !== undefined) programs.set("before", compileProgram(join(folder, "before"), before));
+  const programs = new Map(Object.entries(compilePrograms(folder)));
   const raw: Record<string, Record<string, number[]>> = {};
   const rows: Record<string, Record<string, number>> = {};
   for (const signing of KINDS) {

@@ -13,13 +13,13 @@ import { setTimeout as pause } from "node:timers/promises";
 import { createNet, tcpConnectsOf } from "../../test/support/netns.ts";
 import { nsdServer } from "../../test/support/peers/peer-configs.ts";
 import { findDaemon, stopDaemon } from "../../test/support/peers/peers.ts";
-import { type Figures, mediansByRow, printRows } from "../peers/figures.ts";
+import { type Figures, mediansByRow, printRatios, printRows } from "../peers/figures.ts";
 import { spentMs } from "../support/idle.ts";
 import { inFolder, logLine, round, storeResults } from "../support/kit.ts";
-import { compileProgram, openAsker } from "../support/server.ts";
+import { BEFORE, compileProgram, openAsker } from "../support/server.ts";
 
 const ZONES = Number(process.argv[2] ?? 100_000);
-const SERVERS = (process.argv[3] ?? "azimuth,knot").split(",");
+const SERVERS = (process.argv[3] ?? (BEFORE ? "azimuth,before,knot" : "azimuth,knot")).split(",");
 const ROUNDS = Number(process.argv[4] ?? 3);
 /** Set in the process that runs in the namespace of the secondary: the namespace and address of NSD. */
 const PRIMARY = "BENCH_PRIMARY";
@@ -40,17 +40,22 @@ function written(folder: string, name: string, text: string): string {
   return join(folder, name);
 }
 
-/** Each writes its configuration, and gives its command line. */
-const SECONDARIES: Record<string, (folder: string, primary: string) => readonly string[]> = {
-  azimuth(folder, primary) {
-    const text = `node: { listen: ["127.0.0.1:${PORT}"], workers: 1, api: "off", state: ./state }
+/** Writes its configuration, and gives its command line. */
+type Secondary = (folder: string, primary: string) => readonly string[];
+
+function configureAzimuth(folder: string, primary: string, tree?: string): readonly string[] {
+  const text = `node: { listen: ["127.0.0.1:${PORT}"], workers: 1, api: "off", state: ./state }
 remotes:
   nsd: { addresses: ["${primary}:${PORT}"] }
 zones:
 ${forEachZone((apex) => `  ${apex}: { primaries: [nsd] }\n`)}`;
-    const program = compileProgram(join(folder, "program"));
-    return [process.execPath, program, "serve", written(folder, "azimuth.yaml", text)];
-  },
+  const program = compileProgram(join(folder, "program"), tree);
+  return [process.execPath, program, "serve", written(folder, "azimuth.yaml", text)];
+}
+
+const SECONDARIES: Record<string, Secondary> = {
+  azimuth: configureAzimuth,
+  before: (folder, primary) => configureAzimuth(folder, primary, BEFORE),
   // Knot reuses connections only with remote-pool-limit.
   knot(folder, primary) {
     const text = `server:
@@ -139,6 +144,7 @@ ${forEachZone((apex) => `zone:\n  name: ${apex}\n  include-pattern: all\n`)}`;
     labels,
     rows,
   );
+  printRatios(rounds, labels);
   const command = `node bench/transfers/many-secondaries.ts ${ZONES} ${SERVERS} ${ROUNDS}`;
   storeResults("many-secondaries", command, { zones: ZONES, rows, rounds });
 }

@@ -5,7 +5,6 @@
  *   node bench/xdp/run.ts                       five rounds, stored in bench/results/
  *   node bench/xdp/run.ts --rounds 1 --print    whether it works; not stored
  *   node bench/xdp/run.ts --sides bare-xdp,azimuth-xdp
- *   node bench/xdp/run.ts --base FOLDER         also the program of another checkout, with its addon
  *   node bench/xdp/run.ts --card                frames are no socket buffers before (putBetween of net.ts)
  *
  * The cost is the processor time of the server's process and of the thread that receives for its
@@ -17,7 +16,7 @@
  */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { prepareCdn, servingCdn } from "../cdn/servers.ts";
@@ -31,7 +30,7 @@ import { bindTo, endAll, type Running, startServer, treeOf } from "../peers/proc
 import { whyNot } from "../peers/servers/all.ts";
 import { QUICK } from "../peers/workloads.ts";
 import { interleave, logLine, median, round, storeResults, tableText } from "../support/kit.ts";
-import { compileProgram } from "../support/server.ts";
+import { compilePrograms } from "../support/server.ts";
 import { type BenchNet, compileBare, openNet, whyNoNet } from "./net.ts";
 import { allSides, type XdpSide } from "./sides.ts";
 
@@ -48,7 +47,6 @@ const { values } = parseArgs({
     seconds: { type: "string", default: "0.2" },
     workloads: { type: "string", default: "W1,W2,cdn" },
     sides: { type: "string" },
-    base: { type: "string" },
     print: { type: "boolean", default: false },
     card: { type: "boolean", default: false },
   },
@@ -305,13 +303,11 @@ async function main(): Promise<void> {
   });
   process.once("SIGTERM", () => process.exit(143));
   const wanted = values.sides?.split(",");
-  const sides = allSides(compileProgram(join(folder, "program"))).filter(
-    ({ name }) => wanted?.includes(name) ?? true,
-  );
-  if (values.base !== undefined) {
-    const ofBase = allSides(compileProgram(join(folder, "base"), resolve(values.base)));
-    const side = ofBase.find(({ name }) => name === "azimuth-xdp")!;
-    sides.push({ ...side, name: "base-xdp", doc: "the other checkout, mode native" });
+  const { azimuth, before } = compilePrograms(folder);
+  const sides = allSides(azimuth).filter(({ name }) => wanted?.includes(name) ?? true);
+  if (before !== undefined) {
+    const side = allSides(before).find(({ name }) => name === "azimuth-xdp")!;
+    sides.push({ ...side, name: "before", doc: "the other checkout, mode native" });
   }
   const object = compileBare(folder);
   const versions = Object.fromEntries(

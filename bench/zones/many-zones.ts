@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { until } from "../peers/ask.ts";
-import { type Figures, mediansByRow, printRows } from "../peers/figures.ts";
+import { type Figures, mediansByRow, printRatios, printRows } from "../peers/figures.ts";
 import type { PeerServer, Prepared } from "../peers/kinds.ts";
 import { type Begun, configureZones, requestReload, startAnswering } from "../peers/life.ts";
 import { savedTable } from "../peers/measure.ts";
@@ -160,6 +160,7 @@ async function measure(server: PeerServer, folder: string, found: Found): Promis
 function report(rounds: Readonly<Record<string, readonly Figures[]>>): void {
   const rows = mediansByRow(rounds);
   printRows(`${ZONES} zones, medians of ${ROUNDS} interleaved rounds`, LABELS, rows);
+  printRatios(rounds, LABELS);
   const command = `node bench/zones/many-zones.ts ${ZONES} ${ROUNDS} --servers ${values.servers}`;
   storeResults("many-zones", command, { zones: ZONES, rows, rounds });
 }

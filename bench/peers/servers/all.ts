@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { accessSync, constants, existsSync } from "node:fs";
 import { join } from "node:path";
 import { logLine, ROOT } from "../../support/kit.ts";
-import { compileProgram } from "../../support/server.ts";
+import { BEFORE, compileProgram } from "../../support/server.ts";
 import type { PeerServer } from "../kinds.ts";
 import { searchPath } from "../process.ts";
 import { azimuths } from "./azimuth.ts";
@@ -40,9 +40,8 @@ export function chooseServers(folder: string, names: readonly string[]): Chosen 
   const hasOurs = names.some((name) => name.startsWith("azimuth-"));
   const launcher = hasOurs ? compileAzimuth(join(folder, "program")) : "";
   const wanted = allServers(launcher).filter(({ name }) => names.includes(name));
-  const before = process.env["BENCH_BEFORE"];
-  if (before && names.includes("before")) {
-    const [native] = azimuths(compileProgram(join(folder, "before"), before));
+  if (BEFORE && names.includes("before")) {
+    const [native] = azimuths(compileProgram(join(folder, "before"), BEFORE));
     wanted.push({ ...native!, name: "before", doc: "azimuth-native of another checkout" });
   }
   const leftOut: Record<string, string> = {};
