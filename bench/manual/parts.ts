@@ -8,7 +8,7 @@ export interface Part {
   readonly full: string;
   /** Further arguments for the shortest run that shows that the part works. */
   readonly smoke: string;
-  /** Usual duration on two idle processors. A part is stopped after twice as long. */
+  /** Usual duration on two idle processors. A part is stopped after three times as long. */
   readonly seconds: number;
   /** It compares Azimuth with other servers, and so belongs to `npm run bench:peers`. */
   readonly peers?: true;

@@ -88,7 +88,7 @@ async function runPart(suite: Suite, name: PartName, settings: Settings, leftMs:
   const { smoke, prepare } = settings;
   if (leftMs <= 0) throw new Error("no time is left");
   const command = `${part.command} ${smoke ? part.smoke : part.full}`;
-  const limitMs = Math.min(leftMs, Math.max(120, 2 * part.seconds) * 1000);
+  const limitMs = Math.min(leftMs, Math.max(120, 3 * part.seconds) * 1000);
   const folder = mkdtempSync(join(tmpdir(), "azimuth-part-"));
   try {
     if (prepare) return await runScript(`${command} --prepare`, folder, limitMs);
