@@ -48,7 +48,7 @@ set(kernel_sources
   native/src/kernel/limit.cc native/src/kernel/locate.cc native/src/kernel/lookup.cc
   native/src/kernel/options.cc native/src/kernel/parse.cc native/src/kernel/pick.cc
   native/src/kernel/records.cc native/src/kernel/reflect.cc native/src/kernel/respond.cc
-  native/src/kernel/settings.cc native/src/kernel/sha1.cc native/src/kernel/slow.cc
+  native/src/kernel/settings.cc native/src/kernel/sha1.cc
   native/src/kernel/throttle.cc native/src/kernel/transfer.cc native/src/kernel/variants.cc
   native/src/kernel/writer.cc)
 set(image_sources

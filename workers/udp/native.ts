@@ -18,8 +18,7 @@
  *       find out which processors the process may use.
  */
 import { getSystemErrorName } from "node:util";
-import { VERDICT_SLOW } from "../../src/base/layout/gen/enums.ts";
-import { PACKET_SLOT_SIZE, PACKET_SLOT_VERDICT } from "../../src/base/layout/gen/slab.ts";
+import { PACKET_SLOT_SIZE } from "../../src/base/layout/gen/slab.ts";
 import { loadNative } from "../../src/runtime/dataplane/native.ts";
 import type {
   AnswerSlots,
@@ -70,13 +69,8 @@ export async function startPump(reader: Reader, seed: number, slow: SlowLink): P
     sent?.(pump.sentAgo());
     answerer.root = root;
     answerer.answerBatch(slab, first * UDP_SLOT_STRIDE, UDP_SLOT_STRIDE, count);
-    // Set the slow requests aside for `handOver`. One that is still marked as slow did not fit
-    // there, and is refused.
+    // Set the slow requests aside for `handOver`.
     pump.keepSlow(first, count);
-    for (let i = first; i < first + count; i += 1) {
-      const slotAt = i * UDP_SLOT_STRIDE;
-      if (slab.u8[slotAt + PACKET_SLOT_VERDICT] === VERDICT_SLOW) answerer.refuseSlow(slab, slotAt);
-    }
   };
   const answer = answerer.native ?? answerSlots;
   const handOver = createHandOver(reader, native.addon, pump, slab, slow);

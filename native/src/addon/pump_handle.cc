@@ -56,13 +56,12 @@ struct KernelCall {
   std::span<uint8_t> slab;
 };
 
-// Answers a batch natively. Requests for the slow path are queued, or refused if there is no room.
+// Answers a batch natively. Requests for the slow path are queued.
 bool answer_in_kernel(void* context, uint32_t root, uint32_t first, uint32_t count) noexcept {
   const auto& call = *static_cast<KernelCall*>(context);
   const size_t at = size_t{first} * slot_stride;
   answer_batch(call.kernel, root, call.slab, at, slot_stride, count);
   call.pump.keep_slow(first, count);
-  refuse_slow_batch(call.kernel, call.slab, at, slot_stride, count);
   return true;
 }
 

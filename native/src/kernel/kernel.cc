@@ -106,13 +106,4 @@ void answer_batch(Kernel& k, Ref root, std::span<uint8_t> slab, size_t first, si
   answer_group(k, filled);
 }
 
-void refuse_slow_batch(Kernel& k, std::span<uint8_t> slab, size_t first, size_t stride,
-                       uint32_t count) noexcept {
-  for (uint32_t i = 0; i < count; i += 1) {
-    PacketSlot* slot = slot_at(slab, first + i * stride);
-    if (slot == nullptr || slot->verdict != static_cast<uint8_t>(Verdict::Slow)) continue;
-    if (slot->size_out == 0) refuse_slow(k, *slot);
-  }
-}
-
 }  // namespace azimuth

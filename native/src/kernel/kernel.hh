@@ -389,13 +389,6 @@ inline void mark_stage(Kernel& k, Stage stage) noexcept {
 void answer_batch(Kernel& k, Ref root, std::span<uint8_t> slab, size_t first, size_t stride,
                   uint32_t count) noexcept;
 
-// kernel.cc: refuses the slots whose verdict is Slow, when no transfer thread takes them.
-void refuse_slow_batch(Kernel& k, std::span<uint8_t> slab, size_t first, size_t stride,
-                       uint32_t count) noexcept;
-
-// slow.cc: the same for one slot.
-void refuse_slow(Kernel& k, PacketSlot& slot) noexcept;
-
 // settings.cc: renews the copy if it is old. Between batches only.
 void observe_settings(std::span<int32_t> shared, Settings& copy) noexcept;
 inline void observe_settings(Kernel& k) noexcept {

@@ -36,8 +36,8 @@
 //   U3  Nothing is allocated after the last `add`.
 //   U4  The pump never interprets a request. Only the kernel and the triage do.
 //   U5  Slow requests are copied out of their batch. When its answers have left, they go into the
-//       pipe to the transfer thread. The others end the turn, and are answered through `send`. At
-//       most slow_max are kept, and the answerer must handle the rest.
+//       pipe to the transfer thread. The others end the turn, and are answered through `send`. A
+//       turn ends before they exceed slow_max, so all fit if `take_slow` follows each turn.
 //
 // Twin: workers/udp/dgram.ts, which does the same job with a quite different design.
 #pragma once
@@ -139,8 +139,8 @@ class Pump {
   // each further one; 0 takes what has arrived and does not wait.
   Turn run(const Answerer& answerer, uint32_t wait_ms) noexcept;
 
-  // For the answerer: copies out the slots whose verdict is Slow, as far as there is room (U5), and
-  // sets their verdict to Drop. The answerer must answer those that remain Slow.
+  // For the answerer: copies out the slots whose verdict is Slow (U5), and sets their verdict to
+  // Drop.
   void keep_slow(uint32_t first, uint32_t count) noexcept;
 
   // Call between turns. Returns the number of slow requests at slow_at, and writes the index of

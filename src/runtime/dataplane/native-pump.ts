@@ -65,9 +65,8 @@ export interface NativePump {
    */
   run(answer: AnswerSlots | NativeKernelHandle, waitMs: number, repliesDue?: number): number;
   /**
-   * Called from a JavaScript `answer`: copies the slots with the verdict SLOW aside, as far as
-   * there is room, and changes their verdict to DROP. A native kernel does this itself, and refuses
-   * those that do not fit.
+   * Called from a JavaScript `answer`: copies the slots with the verdict SLOW aside, and changes
+   * their verdict to DROP. A native kernel does this itself.
    */
   keepSlow(first: number, count: number): void;
   /**

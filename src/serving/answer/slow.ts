@@ -8,8 +8,6 @@
  * Transfers and requests with TSIG get REFUSED, and other queries, such as forwarded ones, SERVFAIL.
  * OPT is as in other answers, with cookie and NSID (RFC 6891 §6.1.1, RFC 7873 §5.2), and the transfer
  * thread copies it from here.
- *
- * Twin: native/src/kernel/slow.cc.
  */
 import {
   COUNTER_NOTIMP,

@@ -146,6 +146,26 @@ for (const kernel of ["ts", "native"] as const) {
   });
 }
 
+for (const kernel of ["ts", "native"] as const) {
+  test(`kernel ${kernel}: slow requests are all refused, also more than a turn keeps`, {
+    skip,
+  }, async (t) => {
+    const pump = await startPump(newReader(kernel), 1, createSlowLink(0));
+    t.after(() => pump.close());
+    const client = createSocket({ type: "udp4", recvBufferSize: 4 << 20 });
+    t.after(() => client.close());
+    const rcodes: number[] = [];
+    client.on("message", (octets) => rcodes.push(parse(octets).rcode));
+    client.connect(pump.addresses[0]!.port, "127.0.0.1");
+    await once(client, "connect");
+
+    const count = addon!.slowMax + BATCH_MAX;
+    for (let id = 0; id < count; id += 1) client.send(notify(id));
+    await until("all are answered", () => rcodes.length === count);
+    assert.deepEqual(new Set(rcodes), new Set([Rcode.NOTIMP]));
+  });
+}
+
 /** A pump on both families, whose jobs wait for `finish`. */
 async function startWithJobs(t: TestContext, waitingMax = 2) {
   const { port1, port2 } = new MessageChannel();
