@@ -3,8 +3,7 @@
  * What a forwarded query costs, with a warm and a cold cache, beside unbound as a forwarder. Both ask the
  * same upstream, another unbound with a wildcard. A cold query has a name that nobody has asked for.
  *
- *   node bench/answers/forward.ts [rounds]        saved in bench/results
- *
+ *   node bench/answers/forward.ts [rounds] [queries per second]        saved in bench/results
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -18,7 +17,7 @@ import { type Run, runDnsperf } from "./served.ts";
 const ROUNDS = Number(process.argv[2] ?? 3);
 const RUN_SECS = 1;
 /** Both can answer that many without a cache, so that latency is not that of a queue. */
-const RATE = 1000;
+const RATE = Number(process.argv[3] ?? 1000);
 const WARM_NAMES = 1000;
 const WARM_RUNS_MAX = 10;
 const APEX = "bench.example.";
@@ -125,4 +124,4 @@ const runs = await inFolder(measure);
 const rows = mediansByRow(runs);
 printRows("Forwarded queries", LABELS, rows);
 printRatios(runs, LABELS);
-storeResults("forward", `node bench/answers/forward.ts ${ROUNDS}`, { rate: RATE, rows, runs });
+storeResults("forward", `node bench/answers/forward.ts ${ROUNDS} ${RATE}`, { rate: RATE, rows, runs });

@@ -4,7 +4,7 @@
  * per second, with 101 policies and all threads on one processor, beside gdnsd. Also the memory of an
  * idle server with one zone.
  *
- *   node bench/answers/one-processor.ts [rounds] [seconds of each load]        saved in bench/results
+ *   node bench/answers/one-processor.ts [rounds] [seconds of each load] [queries per second]        saved in bench/results
  */
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -22,7 +22,7 @@ import { pinned } from "../support/server.ts";
 
 const ROUNDS = Number(process.argv[2] ?? 2);
 const SECS = Number(process.argv[3] ?? 3);
-const RATE = 100_000;
+const RATE = Number(process.argv[4] ?? 100_000);
 /** Beside the one that is asked. */
 const MORE_POLICIES = Array.from({ length: 100 }, (_, i) => `more-${i}`);
 /** Between the first seconds and the steady part: under this load the work of a start takes so long. */
@@ -138,7 +138,7 @@ await inFolder(async (folder) => {
   const rows = mediansByRow(rounds);
   printRows("All threads on one processor", LABELS, rows);
   printRatios(rounds, LABELS);
-  storeResults("one-processor", `node bench/answers/one-processor.ts ${ROUNDS} ${SECS}`, {
+  storeResults("one-processor", `node bench/answers/one-processor.ts ${ROUNDS} ${SECS} ${RATE}`, {
     rows,
     rounds,
   });

@@ -48,7 +48,7 @@ export function printRatios(
     const base = valuesOf(first, key);
     const cells = others.map((name) => {
       const head = valuesOf(name, key);
-      if (head.length !== base.length) return "–";
+      if (head.length !== base.length || head.includes(0)) return "–";
       return intervalText(compareRounds({ name, unit: "", base, head }));
     });
     return [labels[key] ?? key, ...cells];
