@@ -17,6 +17,7 @@ import { skipPowerDns, startPowerDns } from "../../test/support/migration/powerd
 import { KEY, replace, SERVER } from "../../test/support/migration/powerdns-client.ts";
 import { freePort } from "../../test/support/ports.ts";
 import {
+  environment,
   inFolder,
   interleave,
   logLine,
@@ -160,6 +161,8 @@ const PARTS: Readonly<Record<string, (folder: string, program: string) => Promis
 const unknown = positionals.find((name) => !Object.hasOwn(PARTS, name));
 if (unknown !== undefined)
   throw new Error(`${unknown} is none of ${Object.keys(PARTS).join(", ")}`);
+// The writers raise the load of the machine, so it is noted before.
+const facts = environment();
 const tables: Table[] = [];
 await inFolder(async (folder) => {
   const program = compileProgram(join(folder, "program"));
@@ -168,7 +171,5 @@ await inFolder(async (folder) => {
     process.stdout.write(`${tableText(tables.at(-1)!)}\n`);
   }
 });
-if (values.store)
-  storeResults("changes", `node bench/changes/changes.ts ${process.argv.slice(2).join(" ")}`, {
-    tables,
-  });
+const command = `node bench/changes/changes.ts ${process.argv.slice(2).join(" ")}`;
+if (values.store) storeResults("changes", command, { tables }, facts);
