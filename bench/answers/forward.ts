@@ -124,4 +124,5 @@ const runs = await inFolder(measure);
 const rows = mediansByRow(runs);
 printRows("Forwarded queries", LABELS, rows);
 printRatios(runs, LABELS);
-storeResults("forward", `node bench/answers/forward.ts ${ROUNDS} ${RATE}`, { rate: RATE, rows, runs });
+const command = `node bench/answers/forward.ts ${ROUNDS} ${RATE}`;
+storeResults("forward", command, { rate: RATE, rows, runs });

@@ -180,6 +180,7 @@ test("the console takes only types and pure basics from the server", () => {
 
 test("the agent imports no server code", () => {
   const helpers = [
+    "src/base/system/close-server.ts",
     "src/base/system/file-stamp.ts",
     "src/base/system/http-client.ts",
     "src/base/system/tls-peer.ts",

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+/** Stops a server that listens on a socket. */
 import type { Server, Socket } from "node:net";
 
 /**
