@@ -45,8 +45,6 @@ const ENTRIES = [
   "workers/launcher.ts",
   "workers/store.ts",
   "workers/verifier.ts",
-  "workers/trial.ts",
-  "workers/impact.ts",
 ];
 
 /** Entries keep the paths that they have in released packages. */

@@ -281,8 +281,7 @@ function listTransferBuffers({ built, source }: ZoneResult): ArrayBuffer[] {
 /** Compiles a map. */
 export function map(job: MapJob): MapResult {
   if (isOtherProgram) throw new Error(PROGRAM_UPDATED);
-  // `keeps` saves the last good version of the map's lists, as a server must.
-  const result = compileMap({ ...job, keeps: true });
+  const result = compileMap(job);
   if ((result.built?.octets.length ?? 0) >= COLLECT_SIZE_MIN) collectGarbage();
   return markTransferred(result, result.built === null ? [] : [result.built.octets.buffer]);
 }

@@ -5,7 +5,6 @@ import { test } from "node:test";
 import { createImpactJob } from "../../src/reconciler/impact/job.ts";
 import { predictImpact } from "../../src/reconciler/impact/predict.ts";
 import { listAdvice } from "../../src/reconciler/jobs/advice.ts";
-import { createComparer } from "../../src/reconciler/what-if/compare.ts";
 import { tryConfig } from "../../src/reconciler/what-if/trial.ts";
 import { listPolicyOffers } from "../../src/serving/sign/offers.ts";
 import { decideForced } from "../../src/steering/planning/forced-order.ts";
@@ -174,6 +173,7 @@ test("the impact on many policies lists the largest moves, and sums up the other
     return predictImpact(
       createImpactJob(core, change, {
         server: "",
+        maps: [core.mapFacts, core.mapFacts],
         now: 0,
         traffic: { byRegion, ofPolicy: () => 1 },
       }),
@@ -187,77 +187,4 @@ test("the impact on many policies lists the largest moves, and sums up the other
   });
   assert.equal(many.moves[0].policy, "n99");
   assert.equal(many.moreMoves.moves, 100 * single.moves.length - 40);
-});
-
-test("what-if asks the clients of a region once for each plan, and finds the same parts", (t) => {
-  const sections = createSections(24, REGIONS);
-  sections.policies = mapping("n", 24, (i) => ({
-    ttlSecs: 30 + i,
-    match: {
-      [`net/r${i % REGIONS}`]: "pool1",
-      default: i === 5 ? [{ pool0: 1, pool1: 1 }] : "pool0",
-    },
-  }));
-  const before = start(t, sections);
-  sections.pools.pool0.endpoints.e2.weight = 0;
-  sections.policies.n7 = { pool: "pool1" };
-  const after = start(t, sections);
-
-  let queries = 0;
-  const counted = { ...after, select: (...args) => ++queries && after.select(...args) };
-  const clients = range(1200).map((i) => ({
-    address: Uint8Array.of(10, i % REGIONS, i / REGIONS, 1),
-    part: 1 / 1200,
-  }));
-  const common = { types: ["A"], maps: [before.networks("n0")], clients };
-  const [alone, shared] = [false, true].map((isShared) => {
-    queries = 0;
-    const compare = createComparer([before, counted], new Map(), isShared);
-    return before.names.map((name) =>
-      compare({ ...common, names: [name, name], owners: [name.owner] }),
-    );
-  });
-
-  assert.ok(queries < 6 * clients.length, `${queries} queries`);
-  const listParts = ({ moved, pops }) => [moved, ...pops.flatMap((pop) => [pop.before, pop.after])];
-  const [expected, found] = [alone, shared].map((cases) => cases.flatMap(listParts));
-  assert.equal(found.length, expected.length);
-  // Other seeds give a hundred clients of a region other endpoints.
-  for (const [i, part] of expected.entries()) assert.ok(Math.abs(part - found[i]) < 0.04);
-});
-
-test("what-if asks few clients of a policy with shares where none can move, and finds every move", (t) => {
-  const sections = createSections(3, REGIONS);
-  sections.policies = mapping("n", 3, () => ({ match: { default: [{ pool0: 3, pool1: 1 }] } }));
-  const before = start(t, sections);
-  sections.pools.pool0.endpoints.e2.weight = 90;
-  sections.policies.n1 = { ...sections.policies.n1, answers: 2 };
-  sections.policies.n2 = { match: { default: [{ pool0: 3, pool1: 2 }] } };
-  const after = start(t, sections);
-
-  let queries = 0;
-  const counted = { ...after, select: (...args) => ++queries && after.select(...args) };
-  const clients = range(2400).map((i) => ({
-    address: Uint8Array.of(10, i % REGIONS, i / REGIONS, 1),
-    part: 1 / 2400,
-  }));
-  const common = { types: ["A"], maps: [before.networks("n0")], clients };
-  const [alone, shared] = [false, true].map((isShared) => {
-    const compare = createComparer([before, counted], new Map(), isShared);
-    return before.names.map((name) => {
-      queries = 0;
-      const { moved } = compare({ ...common, names: [name, name], owners: [name.owner] });
-      return { moved: moved.toFixed(6), queries };
-    });
-  });
-  assert.deepEqual(
-    shared.map(({ moved }) => moved),
-    alone.map(({ moved }) => moved),
-  );
-  assert.ok(alone.every(({ moved }) => moved > 0));
-  // One query for each client finds its region.
-  assert.ok(
-    shared[0].queries - clients.length < alone[0].queries / 2,
-    `${shared[0].queries} queries`,
-  );
 });

@@ -29,8 +29,6 @@ const port = parentPort!;
 const compiler = locateEntry("compiler");
 const strategy = locateEntry("strategy/index");
 const database = locateEntry("databases/index");
-const trial = locateEntry("trial");
-const impact = locateEntry("impact");
 const discovery = locateEntry("discovery/index");
 
 const queuedCommands: ControlCommand[] = [];
@@ -45,7 +43,7 @@ if (needsCompilerPool(data)) beginPool(compiler, control);
 const { runControl } = await import("./run.ts");
 await runControl(
   data,
-  { compiler, strategy, database, trial, impact, discovery },
+  { compiler, strategy, database, discovery },
   (report) => port.postMessage(report),
   (handler) => {
     handle = handler;

@@ -20,7 +20,7 @@ import {
 } from "../../steering/planning/forced-order.ts";
 import { type ForcedRefusal } from "../../steering/planning/forced-subjects.ts";
 import { previewForced } from "../../steering/planning/preview.ts";
-import { type Preview } from "../../steering/planning/preview-sides.ts";
+import { type Preview } from "../../steering/planning/preview-moves.ts";
 import { servingConfiguration } from "../../steering/planning/state.ts";
 import {
   describeOtherStates,

@@ -31,7 +31,7 @@ import {
 import type { Build } from "./batches.ts";
 import { buildPacks, type PackOptions, runPack } from "./bulk.ts";
 import type { MapJob, MapResult } from "./map.ts";
-import { type MapState, runMap } from "./map-runs.ts";
+import { type MapState, runMap, tryMap } from "./map-runs.ts";
 import type { PackedZones } from "./pack-zones.ts";
 import { createPools } from "./pool.ts";
 import type { RowEdit, RowsJob } from "./row-edit.ts";
@@ -46,6 +46,8 @@ export interface Compilers {
   interrupt(apex: string, afterMs: number): void;
   /** Compiles a map. The result is null if a later job for the same map has replaced this one. */
   map(job: MapJob): Promise<MapResult | null>;
+  /** Compiles a map for a dry run. */
+  tryMap(job: MapJob, signal: AbortSignal): Promise<MapResult>;
   /**
    * Aborts the jobs of all maps that are not in `wanted`, since they would delay the wanted ones.
    */
@@ -90,6 +92,7 @@ export function createCompilers(entry: URL, jobMs = JOB_MS): Compilers {
       if (run?.interruptAfterMs.set(apex, afterMs)) setDeadlineTimer(run);
     },
     map: (job) => runMap(state, job),
+    tryMap: (job, signal) => tryMap(state, job, signal),
     retainMaps(wanted) {
       for (const [id, abort] of state.maps)
         if (!wanted.has(id) && state.maps.delete(id)) abort.abort();

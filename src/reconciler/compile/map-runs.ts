@@ -28,6 +28,7 @@ export async function runMap(
   job: MapJob,
 ): Promise<MapResult | null> {
   const { id } = job.map;
+  const kept = { ...job, keeps: true };
   maps.get(id)?.abort();
   const abort = new AbortController();
   maps.set(id, abort);
@@ -37,13 +38,13 @@ export async function runMap(
   const timer = setTimeout(() => abort.abort(), 3 * jobMs);
   const compile = (pool: Piscina, { signal }: RunningWork): Promise<MapResult> => {
     growPool(pool);
-    return pool.run(job, { name: "map", signal });
+    return pool.run(kept, { name: "map", signal });
   };
 
   // A small map is compiled here (small-at-once). Any other is urgent, since all changes of
   // steering wait for it.
   const compiling = isQuickMap(job.map)
-    ? compileMapHere(job)
+    ? compileMapHere(kept)
     : pools.run({ ...describeMap(job), isUrgent: true, signal: abort.signal }, compile);
   const result = await compiling.catch((error: Error) => {
     const [faults, files] = [[compilerFault(id, error)], stampMapFiles(job)];
@@ -55,6 +56,20 @@ export async function runMap(
   if (!isStillWanted) return null;
   maps.delete(id);
   return result;
+}
+
+/** Compiles a map that is not going to be served, so it replaces no job and saves no list. */
+export async function tryMap(
+  { pools }: MapState,
+  job: MapJob,
+  signal: AbortSignal,
+): Promise<MapResult> {
+  if (isQuickMap(job.map)) return compileMapHere(job);
+
+  return pools.run({ ...describeMap(job), isUrgent: false, signal }, (pool, running) => {
+    growPool(pool);
+    return pool.run(job, { name: "map", signal: running.signal });
+  });
 }
 
 function describeMap(job: MapJob): Task {
@@ -73,5 +88,5 @@ function stampMapFiles({ map }: MapJob): FileStamp[] {
 
 async function compileMapHere(job: MapJob): Promise<MapResult> {
   const { compileMap } = await import("./map.ts");
-  return compileMap({ ...job, keeps: true });
+  return compileMap(job);
 }

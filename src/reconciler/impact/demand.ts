@@ -1,35 +1,50 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Estimates the load that the clients of each region cause, so that a prediction can move this load
- * with them. A "site" is the part of a pool at one POP, and reports only its total load. The
- * "spread" of a region gives the fraction (`part`) of its clients that goes to each site. A "scene"
- * has the spreads of all regions in one version of the steering.
+ * Estimates the load that the clients of each region cause, so that a prediction can move this load with them. A site
+ * reports only its total.
  *
- * "Load sharing" is the planner's balancing of sites by their reported load, for which it estimates
- * the load of regions. Such an estimate is used here: it allows for the lag of reports behind
- * answers, and in a cluster it includes the queries of all servers. The load that estimates do not
- * explain is divided among a site's other regions, in proportion to their queries. These are, for
- * example, the regions of policies that share by weight.
+ * Load sharing has an estimate for many regions, which allows for the lag of reports behind answers, and in a cluster
+ * includes the queries of all servers. The load that these estimates do not explain is divided among a site's other
+ * regions, in proportion to their queries. These are, for example, the regions of policies that share by weight.
  */
 
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import type { Region } from "../../steering/geo/types.ts";
+import type { Scene } from "../../steering/planning/moves/scene.ts";
+import {
+  addToKeyedSum,
+  type Choice,
+  type SiteKey,
+  type Spread,
+  toSiteKey,
+} from "../../steering/planning/moves/spread.ts";
+import type { PlannedWith } from "../../steering/planning/state.ts";
 import { computeSiteLoads } from "../../steering/rules/sites.ts";
 import type { ImpactJob } from "./job.ts";
-import type { Scene } from "./scene.ts";
-import {
-  type Amount,
-  addToKeyedSum,
-  type Outlet,
-  type PoolAtPopKey,
-  type Spread,
-  toPoolAtPopKey,
-} from "./spread.ts";
 
-/**
- * The clients of one policy, by region: queries per second (`rate`), load, and `weight`. The weight
- * is the rate plus a tiny amount for the region's addresses, so it is never 0.
- */
+/** The size of a set of clients, in three measures. */
+export interface Amount {
+  /** Queries per second. */
+  rate: number;
+  /** The rate plus a tiny amount for the size of the regions, so that regions without queries can be ranked too. */
+  weight: number;
+  /** In the unit of the reports; NaN if it is not known. */
+  load: number;
+}
+
+export function addAmount<K>(
+  sums: Map<K, Amount>,
+  key: K,
+  amount: Readonly<Amount>,
+  part: number,
+): void {
+  const sum = getOrCompute(sums, key, () => ({ rate: 0, weight: 0, load: 0 }));
+  sum.rate += part * amount.rate;
+  sum.weight += part * amount.weight;
+  sum.load += part * amount.load;
+}
+
+/** The clients of one policy, by region. */
 export type Clients = Readonly<Record<keyof Amount, Float64Array>>;
 
 /**
@@ -42,16 +57,16 @@ const ADDRESS_WEIGHT = 1e-13;
  * Returns the "cost" of each site: the load that a client causes there, relative to other sites.
  * Load sharing keeps its logarithm, as `trim`.
  */
-export function computeSiteCosts({ trims }: ImpactJob): ReadonlyMap<PoolAtPopKey, number> {
-  return new Map(trims.map(({ pool, pop, trim }) => [toPoolAtPopKey(pool, pop), Math.exp(trim)]));
+export function computeSiteCosts({ trims }: ImpactJob): ReadonlyMap<SiteKey, number> {
+  return new Map(trims.map(({ pool, pop, trim }) => [toSiteKey(pool, pop), Math.exp(trim)]));
 }
 
 /**
  * Returns `findClients`, which gives the rate, weight and load of each region of a policy, and
  * `background`, the load of sites to which no client is steered. Background load does not move.
  */
-export function estimateLoads(job: ImpactJob, scene: Scene) {
-  const reportedLoads = collectReportedLoads(job, scene);
+export function estimateLoads(job: ImpactJob, scene: Scene, planned: PlannedWith) {
+  const reportedLoads = collectReportedLoads(job, planned);
   const costs = computeSiteCosts(job);
   // The policies that have clients before the change, each of which is the `from` of a handover.
   // Without load reports there is nothing to divide, so none is summed.
@@ -92,6 +107,9 @@ export function estimateLoads(job: ImpactJob, scene: Scene) {
   };
   return {
     findClients,
+    /** Whether the clients of a policy add to any figure of the report. */
+    isMeasured: (policy: string) =>
+      reportedLoads.size > 0 || job.rates.has(policy) || job.asked.has(policy),
     /** `explained` has an entry for every site that clients are steered to. */
     background: new Map([...reportedLoads].filter(([site]) => !explained.has(site))),
   };
@@ -112,8 +130,8 @@ const findSilentClients = remembered(
 /**
  * Returns the clients of a policy. Their load is the estimate of load sharing, or NaN without one.
  */
-function countClients(job: ImpactJob, { policies }: Scene, policy: string): Clients {
-  const { regions } = policies.get(policy)!.structure;
+function countClients(job: ImpactJob, scene: Scene, policy: string): Clients {
+  const { regions } = scene.find(policy).structure;
   const silent = findSilentClients(regions);
   // A list of another length does not fit these regions, and is ignored.
   const [rates, estimatedLoads] = [job.rates, job.asked].map((lists) => {
@@ -130,10 +148,7 @@ function countClients(job: ImpactJob, { policies }: Scene, policy: string): Clie
 /**
  * Returns the load of each site that reports one. There are none without load sharing (`balance`).
  */
-function collectReportedLoads(
-  job: ImpactJob,
-  { planned }: Scene,
-): ReadonlyMap<PoolAtPopKey, number> {
+function collectReportedLoads(job: ImpactJob, planned: PlannedWith): ReadonlyMap<SiteKey, number> {
   if (planned.balance === null) return new Map();
 
   const { sites } = planned.balance.rows;
@@ -149,7 +164,7 @@ function collectReportedLoads(
 
   return new Map(
     sites.sites.flatMap(({ pool, pop }, i) =>
-      Number.isNaN(load[i]) ? [] : [[toPoolAtPopKey(pool, pop.id), load[i]!] as const],
+      Number.isNaN(load[i]) ? [] : [[toSiteKey(pool, pop.id), load[i]!] as const],
     ),
   );
 }
@@ -160,25 +175,21 @@ function collectReportedLoads(
  */
 function sumBySite(job: ImpactJob, scene: Scene, policies: Iterable<string>) {
   const createSum = () => ({ load: 0, weight: 0 });
-  // An outlet is a set of endpoints that many regions share. The clients are summed by outlet
-  // first, and then each outlet is divided among its sites.
-  const byOutlet = new Map<Outlet, ReturnType<typeof createSum>>();
+  // Many regions share a choice of endpoints, so the clients are summed by choice first.
+  const byChoice = new Map<Choice, ReturnType<typeof createSum>>();
   for (const policy of policies) {
     const { load, weight } = countClients(job, scene, policy);
     scene.listOutcomes(policy).forEach(({ spread }, region) => {
-      for (const { outlet, part } of spread.outlets) {
-        const sum = getOrCompute(byOutlet, outlet, createSum);
+      for (const { choice, part } of spread.choices) {
+        const sum = getOrCompute(byChoice, choice, createSum);
         if (load[region]) sum.load += part * load[region];
         else sum.weight += part * weight[region]!;
       }
     });
   }
 
-  const [explained, openWeights] = [
-    new Map<PoolAtPopKey, number>(),
-    new Map<PoolAtPopKey, number>(),
-  ];
-  for (const [{ sites }, { load, weight }] of byOutlet) {
+  const [explained, openWeights] = [new Map<SiteKey, number>(), new Map<SiteKey, number>()];
+  for (const [{ sites }, { load, weight }] of byChoice) {
     for (const [site, part] of sites) {
       addToKeyedSum(explained, site, part * load);
       addToKeyedSum(openWeights, site, part * weight);

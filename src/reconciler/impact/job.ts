@@ -1,16 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Builds and runs the job that predicts how a change would move traffic. The job is a copy of
- * everything that the prediction needs from the control core. It runs in a separate thread, because
- * it plans every region twice and may have to compile a map. A "site" is the part of a pool at one
- * POP. "Load sharing" (`balance`) moves clients between sites by their reported load, and estimates
- * the load of each region for that.
- */
+/** Collects from the control core what is needed to predict how a change would move traffic. */
 
 import { isHidden } from "../../base/common/alias-id.ts";
 import { getOrCompute } from "../../base/common/remembered.ts";
-import { runOnce } from "../../runtime/threads/run-once.ts";
-import type { Impact } from "../../state/documents/documents.ts";
+import type { Pair } from "../../steering/planning/moves/compare.ts";
 import { listNewcomers } from "../../steering/planning/newcomers.ts";
 import type { MapFacts } from "../../steering/planning/state.ts";
 import type { Traffic } from "../../steering/planning/traffic.ts";
@@ -22,26 +15,15 @@ import {
   describeConfigChange,
   describeForcedChange,
 } from "./change.ts";
+import type { Circumstances } from "./plan-version.ts";
 
-export interface ImpactJob extends DescribedChange {
+export interface ImpactJob
+  extends DescribedChange,
+    Required<Omit<Circumstances, "maps" | "demand" | "facts">> {
   /** The name of the server that predicts. */
   readonly server: string;
-  /** The maps in force. */
-  readonly maps: ReadonlyMap<string, MapFacts>;
-  /**
-   * The planner's inputs, as they are now: load reports, the scores of strategies, measured
-   * latencies, and what other servers have found about health.
-   */
-  readonly facts: Pick<CoreView, "loads" | "scores" | "measured" | "vantages" | "following">;
-  /** By endpoint id: the last load report, for endpoints that have none in `facts.loads`. */
-  readonly lastLoads: CoreView["loadTable"]["lastFacts"];
-  /** The ids of the endpoints whose agents ask for no new clients. */
-  readonly drains: readonly string[];
-  /**
-   * The endpoints of either version that were added and have never been up
-   * (src/steering/planning/newcomers.ts).
-   */
-  readonly newcomers: readonly string[];
+  readonly maps: Pair<ReadonlyMap<string, MapFacts>>;
+  readonly facts: Required<Circumstances["facts"]>;
   /** By policy and region: queries per second. Policies without queries are left out. */
   readonly rates: ReadonlyMap<string, Float64Array>;
   /**
@@ -60,9 +42,10 @@ interface ServerSnapshot {
   readonly server: string;
   readonly traffic: Traffic;
   readonly now: number;
+  readonly maps: ImpactJob["maps"];
 }
 
-/** Copies the input of a prediction from the core. Returns null before the first plans are made. */
+/** Returns null before the first plans are made. The job refers to the core, so it must run at once. */
 export function createImpactJob(
   core: CoreView,
   change: Change,
@@ -70,7 +53,7 @@ export function createImpactJob(
 ): ImpactJob | null {
   if (core.policies.size === 0 && core.desired.policies.length > 0) return null;
 
-  const { server, traffic, now } = snapshot;
+  const { server, traffic, now, maps } = snapshot;
   const { loads, scores, measured, vantages, following } = core;
   const { balance, strengths } = core.planned;
   const rates = [...core.policies.keys()].flatMap((id) => {
@@ -89,7 +72,9 @@ export function createImpactJob(
   return {
     ...described,
     server,
-    maps: collectMapsInForce(core),
+    now,
+    maps,
+    earlier: core,
     facts: { loads, scores, measured, vantages, following },
     lastLoads: core.loadTable.lastFacts,
     drains: [...core.drains],
@@ -104,22 +89,6 @@ export function createImpactJob(
 }
 
 const UNDER_WAY_NOTE = "Slow starts and gradual drains that are under way count as finished.";
-
-/**
- * Takes the regions from the plans, because `core.maps` may already belong to a configuration that
- * is not served yet.
- */
-function collectMapsInForce({ policies, maps }: CoreView): ImpactJob["maps"] {
-  const factsByMap = new Map<string, MapFacts>();
-  for (const { structure } of policies.values()) {
-    const { map, client } = structure.policy;
-    if (factsByMap.has(map)) continue;
-    // A policy with `client: site` has one more region at the end, which is not part of the map.
-    const regions = client === "site" ? structure.regions.slice(0, -1) : structure.regions;
-    factsByMap.set(map, { regions, latencies: maps.get(map)?.latencies ?? new Map() });
-  }
-  return factsByMap;
-}
 
 /**
  * Returns the load that load sharing attributes to each policy and region. The copy of a policy
@@ -183,27 +152,4 @@ function listEstimateMembers(
     const rate = traffic.ofPolicy(policy.id) || Number.EPSILON;
     return { policy, weigh: (region: number) => (lineOf[region] === line ? rate : 0) };
   });
-}
-
-/**
- * The result of a prediction, for the reply to a dry run. If `impact` is missing, a warning may
- * give the reason.
- */
-export interface Predicted {
-  readonly impact?: Impact;
-  readonly warnings: readonly string[];
-}
-
-/** The time limit of a prediction. It is long because a city database compiles slowly. */
-const DEADLINE_MS = 100_000;
-
-export async function runImpactJob(
-  entry: URL,
-  job: ImpactJob,
-  stop: AbortSignal,
-): Promise<Predicted> {
-  const signal = AbortSignal.any([stop, AbortSignal.timeout(DEADLINE_MS)]);
-  const result = await runOnce<Impact>(entry, "impact", job, signal);
-  if ("value" in result) return { impact: result.value, warnings: [] };
-  return { warnings: [`the effect on traffic is not known: ${result.error}`] };
 }

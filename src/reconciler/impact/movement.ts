@@ -1,15 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Finds how the clients of one region move between sites in a change. A site, or "place", is the
- * part of a pool at one POP. An `Outcome` says where a region's clients go, and its `spread` has
- * the fraction for each site.
- */
+/** Describes how the clients of one region move between sites, which the report calls places. */
 
 import { remembered } from "../../base/common/remembered.ts";
 import type { Impact } from "../../state/documents/documents.ts";
+import type { Outcome } from "../../steering/planning/moves/scene.ts";
+import { NOWHERE, type Spread, splitSiteKey } from "../../steering/planning/moves/spread.ts";
 import { listServiceLosses } from "../../steering/planning/served.ts";
-import type { Outcome } from "./scene.ts";
-import { NOWHERE, type Spread, splitPoolAtPopKey } from "./spread.ts";
 
 type Move = Impact["moves"][number];
 
@@ -38,52 +34,28 @@ const BY_LOAD_MIN = 0.01;
 /** The values of `Move.left`, indexed by `serviceLevels` of src/steering/planning/served.ts. */
 const LEFT_BY_SERVICE = ["none", "down", "draining"] as const;
 
-/**
- * Caches the last result for each old outcome. Millions of regions share few outcomes, and most of
- * these turn into just one new outcome.
- */
-const lastMovements = new WeakMap<
-  Outcome,
-  { readonly after: Outcome | null; readonly movement: Movement | null }
->();
+/** What moves the clients, if the plans without load sharing send them to the same sites before and after. */
+export type Cause = "load" | "scores" | null;
 
-/**
- * Returns how the clients of a region move, or null if nothing changes. `after` is null if the name
- * is no longer steered.
- */
-export function findClientMovement(before: Outcome, after: Outcome | null): Movement | null {
-  const last = lastMovements.get(before);
-  if (last?.after === after) return last.movement;
-
-  const movement = compareOutcomes(before, after);
-  lastMovements.set(before, { after, movement });
-  return movement;
+/** Returns null if the report has nothing to say. Millions of regions share few outcomes, so it is cached. */
+export function findMovement(before: Outcome, after: Outcome, cause: Cause): Movement | null {
+  const known = findKnownMovements(before)(after);
+  if (!known.has(cause)) known.set(cause, compareOutcomes(before, after, cause));
+  return known.get(cause)!;
 }
 
-/**
- * The same plan serves as well as before. But it may name a whole pool, whose POPs have other
- * weights now.
- */
-function isUnchanged(before: Outcome, after: Outcome): boolean {
-  if (before.plan !== after.plan || before.branches.length !== after.branches.length) return false;
-  if (before.branches.length === 0) return hasSameSites(before.spread)(after.spread);
-  return before.branches.every((branch, i) => isUnchanged(branch, after.branches[i]!));
-}
-
-const hasSameSites = remembered((a: Spread) =>
-  remembered((b: Spread) => listSurplusSites(a, b).length === 0),
+const findKnownMovements = remembered((_: Outcome) =>
+  remembered((__: Outcome) => new Map<Cause, Movement | null>()),
 );
 
-function compareOutcomes(before: Outcome, after: Outcome | null): Movement | null {
-  const [old, next] = [before.spread, after?.spread ?? NOWHERE];
-  if (after !== null && isUnchanged(before, after)) return null;
+export const hasSameSites = (a: Outcome, b: Outcome): boolean =>
+  a === b || listSurplusSites(a.spread, b.spread).length === 0;
+
+function compareOutcomes(before: Outcome, after: Outcome, cause: Cause): Movement | null {
+  const [old, next] = [before.spread, after.spread];
 
   // The first way in which the service gets worse, if any. Level 0 means that no endpoint is left.
-  const [loss] =
-    after === null
-      ? [{ level: 0, family: null }]
-      : listServiceLosses(before.findServed(), after.findServed());
-
+  const [loss] = listServiceLosses(before.findServed(), after.findServed());
   const [losingSites, gainingSites] = [listSurplusSites(old, next), listSurplusSites(next, old)];
   // The fraction of clients that moves. The two sums differ if one side has no sites at all.
   const part = Math.max(
@@ -92,13 +64,7 @@ function compareOutcomes(before: Outcome, after: Outcome | null): Movement | nul
     ),
   );
 
-  // `calm` is the spread before load or scores (such as latencies) move any client. If it is the
-  // same before and after, only they cause the move.
-  const isByBalance =
-    part > 0 &&
-    after !== null &&
-    listSurplusSites(before.calm, after.calm).length === 0 &&
-    old !== NOWHERE;
+  const isByBalance = part > 0 && cause !== null && old !== NOWHERE;
   if (loss === undefined && part < (isByBalance ? BY_LOAD_MIN : PART_MIN)) return null;
 
   // If the service gets worse but no client moves, all sites are listed on both sides.
@@ -109,15 +75,14 @@ function compareOutcomes(before: Outcome, after: Outcome | null): Movement | nul
   const listPlaces = (sites: typeof from) =>
     sites
       .slice(0, PLACES_MAX)
-      .map(([site, sitePart]) => ({ ...splitPoolAtPopKey(site), part: roundPart(sitePart) }));
+      .map(([site, sitePart]) => ({ ...splitSiteKey(site), part: roundPart(sitePart) }));
   return {
     from: listPlaces(from),
     to: listPlaces(to),
     morePlaces: Math.max(0, from.length - PLACES_MAX) + Math.max(0, to.length - PLACES_MAX),
     left: loss === undefined ? null : LEFT_BY_SERVICE[loss.level]!,
     family: loss?.family ?? null,
-    /** Without scores on either side, load is the only cause. */
-    isByLoad: isByBalance && !before.isScored && !after.isScored,
+    isByLoad: isByBalance && cause === "load",
     part: roundPart(part),
   };
 }

@@ -6,8 +6,8 @@
  */
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import type { Impact } from "../../state/documents/documents.ts";
+import type { Amount } from "./demand.ts";
 import type { Movement } from "./movement.ts";
-import type { Amount } from "./spread.ts";
 
 /** The limits of the report: its moves, and the regions named for each. */
 const MOVES_MAX = 40;
@@ -43,7 +43,7 @@ export class Moves {
   /** By movement, as JSON: the moves since the last `endPolicy`. */
   readonly #currentPolicyMoves = new Map<string, Movers>();
 
-  add(policy: string, region: string, movement: Movement, clients: Readonly<Amount>): void {
+  add(policy: string, region: string, movement: Movement, clients: Omit<Amount, "load">): void {
     // If the service gets worse, all clients of the region are affected, also those that do not
     // move.
     const affectedPart = movement.left === null ? movement.part : 1;

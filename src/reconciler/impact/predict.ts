@@ -1,60 +1,71 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Predicts the impact of a change on traffic. It plans the steering before and after the change
- * (two "scenes"), and follows the clients of each region from their old endpoints to their new
- * ones. A "handover" says which policy the clients of an old policy get. "Demand" is the load of
- * each region, as estimated by load sharing, which balances POPs by their reported load.
+ * Predicts the impact of a change on traffic. It plans the steering before and after the change, and follows the clients
+ * of each region from their old endpoints to their new ones. Both versions begin with the plans in force, so only what
+ * the change touches is planned and compared.
  */
 
 import { resolveProbeChoice } from "../../base/common/probe.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import type { Impact } from "../../state/documents/documents.ts";
+import { Comparer, listAllRegions, type Pair } from "../../steering/planning/moves/compare.ts";
+import {
+  createScenes,
+  type Scene,
+  selectBalancedPlans,
+  selectUnbalancedPlans,
+} from "../../steering/planning/moves/scene.ts";
+import type { Choice } from "../../steering/planning/moves/spread.ts";
+import type { PlanSet } from "../../steering/planning/state.ts";
 import { roundRate } from "../../steering/planning/traffic.ts";
-import type { DesiredState } from "../../steering/resource/types.ts";
-import { compileMap } from "../compile/map.ts";
+import { isScored } from "../../steering/rules/preferences.ts";
 import type { Handover } from "./change.ts";
-import { type Clients, estimateLoads } from "./demand.ts";
+import { type Amount, addAmount, type Clients, estimateLoads } from "./demand.ts";
 import type { ImpactJob } from "./job.ts";
-import { findClientMovement } from "./movement.ts";
+import { type Cause, findMovement, hasSameSites } from "./movement.ts";
 import { Moves } from "./moves.ts";
+import { planVersion } from "./plan-version.ts";
 import { reportReceivers } from "./receivers.ts";
-import { planScene, type Scene } from "./scene.ts";
-import { type Amount, addAmount, NOWHERE } from "./spread.ts";
 import { collectPolicyRegions, findSuccessors, transferDemand } from "./successors.ts";
 
-const NO_HANDOVERS: readonly Handover[] = [];
-
 export function predictImpact(job: ImpactJob): Impact {
-  const { versions, server } = job;
-  const [old, next] = versions;
-  const oldMaps = prepareMaps(job.maps, old.state, old.state);
-  const newMaps = prepareMaps(oldMaps, old.state, next.state);
+  const sets = planVersions(job);
+  const [before, after, ...unbalanced] = createScenes([
+    selectBalancedPlans(sets[0]),
+    selectBalancedPlans(sets[1]),
+    selectUnbalancedPlans(sets[0]),
+    selectUnbalancedPlans(sets[1]),
+  ]);
+  const comparer = new Comparer([before, after]);
+  const isBalanced = sets.some(({ planned }) => planned.balance !== null);
+  const { findClients, isMeasured, background } = estimateLoads(job, before, sets[0].planned);
 
-  const oldRegions = collectPolicyRegions(old.state, oldMaps);
-  const demandBefore = transferDemand(job, NO_HANDOVERS, oldRegions, old.state, oldMaps);
-  const before = planScene(job, old, oldMaps, demandBefore);
-  const demandAfter = transferDemand(job, job.handovers, oldRegions, next.state, newMaps);
-  const after = planScene(job, next, newMaps, demandAfter, before);
-
-  // `background` is the load of sites to which no client is steered.
-  const { findClients, background } = estimateLoads(job, before);
-  const totals: ClientTotals = { moves: new Moves(), rate: 0, isByFamily: false };
+  const totals: ClientTotals = {
+    moves: new Moves(),
+    received: [new Map(), new Map()],
+    rate: 0,
+    isByFamily: false,
+  };
   for (const [policy, handovers] of Map.groupBy(job.handovers, ({ from }) => from)) {
+    if (!isMeasured(policy) && handovers.every((handover) => isUnaffected(comparer, handover)))
+      continue;
+
     const clients = findClients(policy);
-    for (const handover of handovers) followClients(totals, handover, clients, [before, after]);
+    for (const handover of handovers)
+      followClients(totals, handover, clients, comparer, isBalanced ? unbalanced : null);
     totals.moves.endPolicy();
   }
 
-  const totalRate = totals.rate;
-  const formatRate = (rate: number): number | null => (totalRate === 0 ? null : roundRate(rate));
+  const formatRate = (rate: number): number | null => (totals.rate === 0 ? null : roundRate(rate));
   return {
-    server,
-    queriesPerSecond: formatRate(totalRate),
+    server: job.server,
+    queriesPerSecond: formatRate(totals.rate),
     ...totals.moves.report(formatRate),
     ...reportReceivers({
       job,
-      scenes: [before, after],
-      hasQueries: totalRate > 0,
+      planned: [sets[0].planned, sets[1].planned],
+      received: totals.received,
+      hasQueries: totals.rate > 0,
       background,
       formatRate,
     }),
@@ -62,72 +73,92 @@ export function predictImpact(job: ImpactJob): Impact {
   };
 }
 
-/**
- * Returns the maps that the policies of `next` use. It takes an unchanged map from `known`, the
- * maps of `old`, and compiles the others.
- */
-function prepareMaps(known: ImpactJob["maps"], old: DesiredState, next: DesiredState) {
-  const listPopLocations = ({ pops }: DesiredState) =>
-    pops.map(({ id, latitude, longitude, country }) => [id, latitude, longitude, country]);
-  const hasSamePops = sameValue(listPopLocations(old), listPopLocations(next));
+function planVersions(job: ImpactJob): Pair<PlanSet> {
+  const oldRegions = collectPolicyRegions(job.versions[0].state, job.maps[0]);
+  const plan = (side: 0 | 1, handovers: readonly Handover[], earlier: PlanSet): PlanSet => {
+    const [version, maps] = [job.versions[side], job.maps[side]];
+    const demand = transferDemand(job, handovers, oldRegions, version.state, maps);
+    return planVersion(version, { ...job, maps, demand, earlier });
+  };
 
-  const used = next.maps.filter(({ id }) => next.policies.some(({ map }) => map === id));
-  return new Map(
-    used.map((map) => {
-      const isSame = hasSamePops && old.maps.some((oldMap) => sameValue(oldMap, map));
-      if (isSame && known.has(map.id)) return [map.id, known.get(map.id)!];
+  const before = plan(0, [], job.earlier);
+  return [before, plan(1, job.handovers, before)];
+}
 
-      const { built, regions, latencies } = compileMap({ map, pops: next.pops });
-      if (built === null) throw new Error(`the map ${map.id} cannot be built`);
+function isUnaffected(comparer: Comparer, { from, to }: Handover): boolean {
+  if (from !== to) return false;
 
-      const keyed = latencies.map(
-        ({ region, pop, ms }) => [`${regions[region]!.name} ${pop}`, ms] as const,
-      );
-      return [map.id, { regions, latencies: new Map(keyed) }];
-    }),
-  );
+  const [old, next] = comparer.scenes.map((scene) => scene.find(from).structure.regions);
+  return old === next && comparer.listChanges(from).length === 0;
 }
 
 /** The totals over the clients that were followed so far. */
 interface ClientTotals {
   readonly moves: Moves;
+  readonly received: Pair<Map<Choice, Amount>>;
   rate: number;
   /** Some plan sends IPv4 and IPv6 clients to different sites. */
   isByFamily: boolean;
 }
 
-/**
- * Adds the clients of a handover to the moves, and to `received` of the outlets (sets of endpoints)
- * that they reach in both scenes. It allocates nothing for a region that does not move.
- */
+/** `unbalanced` are the scenes without load sharing, or null if there is none. */
 function followClients(
   totals: ClientTotals,
   { from, to, part }: Handover,
-  clients: Clients,
-  [before, after]: readonly [Scene, Scene],
+  { rate, weight, load }: Clients,
+  comparer: Comparer,
+  unbalanced: Pair<Scene> | null,
 ): void {
-  const { regions } = before.policies.get(from)!.structure;
-  const newStructure = after.policies.get(to ?? "")?.structure;
-  const successors = findSuccessors(regions)(newStructure?.regions ?? regions);
-  const newOutcomes = newStructure && after.listOutcomes(newStructure.policy.id);
-  const amount: Amount = { rate: 0, weight: 0, load: 0 };
+  const { regions } = comparer.scenes[0].find(from).structure;
+  const newRegions = to === null ? regions : comparer.scenes[1].find(to).structure.regions;
+  const successors = findSuccessors(regions)(newRegions);
+  const findCause =
+    unbalanced === null || to === null
+      ? null
+      : createCauseFinder(comparer.scenes, unbalanced, [from, to], successors);
 
-  before.listOutcomes(from).forEach((old, region) => {
-    const next = newOutcomes?.[successors[region]!] ?? null;
-    const spread = next?.spread ?? NOWHERE;
-    amount.rate = part * clients.rate[region]!;
-    amount.weight = part * clients.weight[region]!;
-    amount.load = part * clients.load[region]!;
+  for (const cohort of comparer.follow([from, to], [listAllRegions(regions), successors])) {
+    const { before, after, clients } = cohort;
+    const sum: Amount = { rate: 0, weight: 0, load: 0 };
+    const usual = before === after ? null : findMovement(before, after, null);
+    for (const region of clients) {
+      sum.rate += part * rate[region]!;
+      sum.weight += part * weight[region]!;
+      sum.load += part * load[region]!;
 
-    // Each scene has its own outlets, so the two loops fill different sums.
-    for (const share of old.spread.outlets) addAmount(share.outlet.received, amount, share.part);
-    for (const share of spread.outlets) addAmount(share.outlet.received, amount, share.part);
-    totals.rate += amount.rate;
-    totals.isByFamily ||= old.spread.isByFamily || spread.isByFamily;
+      const cause = usual && findCause?.(region);
+      const movement = cause ? findMovement(before, after, cause) : usual;
+      if (movement === null) continue;
+      const amount = { rate: part * rate[region]!, weight: part * weight[region]! };
+      totals.moves.add(from, regions[region]!.name, movement, amount);
+    }
 
-    const movement = findClientMovement(old, next);
-    if (movement !== null) totals.moves.add(from, regions[region]!.name, movement, amount);
+    for (const share of before.spread.choices)
+      addAmount(totals.received[0], share.choice, sum, share.part);
+    for (const share of after.spread.choices)
+      addAmount(totals.received[1], share.choice, sum, share.part);
+    totals.rate += sum.rate;
+    totals.isByFamily ||= before.spread.isByFamily || after.spread.isByFamily;
+  }
+}
+
+/** Returns a function of an old region. Null if load sharing has moved no client of these policies. */
+function createCauseFinder(
+  balanced: Pair<Scene>,
+  unbalanced: Pair<Scene>,
+  policies: Pair<string>,
+  successors: Uint32Array,
+): ((region: number) => Cause) | null {
+  const moved = policies.flatMap((policy, i) => {
+    const { structure, plans } = balanced[i]!.find(policy);
+    return plans === unbalanced[i]!.find(policy).plans ? [] : structure;
   });
+  if (moved.length === 0) return null;
+
+  const hasScores = moved.some(({ policy, named = [] }) => [policy, ...named].some(isScored));
+  const [old, next] = policies.map((policy, i) => unbalanced[i]!.listOutcomes(policy));
+  const cause = hasScores ? "scores" : "load";
+  return (region) => (hasSameSites(old![region]!, next![successors[region]!]!) ? cause : null);
 }
 
 /** Returns a note for each simplification that affects this prediction. */

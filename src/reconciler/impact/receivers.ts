@@ -2,28 +2,27 @@
 /**
  * Builds the part of an impact report that lists the receivers of traffic, POPs and endpoints, with
  * their queries and load before and after a change. Only those that the change affects are listed.
- * A site is the part of a pool at one POP. A scene says where all clients go in one version of the
- * steering.
  */
-import { getOrCompute } from "../../base/common/remembered.ts";
 import type { Impact } from "../../state/documents/documents.ts";
-import { computeSiteCosts } from "./demand.ts";
-import type { ImpactJob } from "./job.ts";
-import type { Scene } from "./scene.ts";
+import type { Pair } from "../../steering/planning/moves/compare.ts";
 import {
-  type Amount,
-  addAmount,
-  type PoolAtPopKey,
-  splitPoolAtPopKey,
-  toPoolAtPopKey,
-} from "./spread.ts";
+  type Choice,
+  type SiteKey,
+  splitSiteKey,
+  toSiteKey,
+} from "../../steering/planning/moves/spread.ts";
+import type { PlannedWith } from "../../steering/planning/state.ts";
+import { type Amount, addAmount, computeSiteCosts } from "./demand.ts";
+import type { ImpactJob } from "./job.ts";
 
 export interface ReceiversInput {
   readonly job: ImpactJob;
-  readonly scenes: readonly [before: Scene, after: Scene];
+  readonly planned: Pair<PlannedWith>;
+  /** The clients that each choice of endpoints gets. */
+  readonly received: Pair<ReadonlyMap<Choice, Amount>>;
   readonly hasQueries: boolean;
   /** The load of sites to which no client is steered. */
-  readonly background: ReadonlyMap<PoolAtPopKey, number>;
+  readonly background: ReadonlyMap<SiteKey, number>;
   /** Rounds a rate for the report. It returns null if no queries were counted at all. */
   readonly formatRate: (rate: number) => number | null;
 }
@@ -61,7 +60,7 @@ export function reportReceivers(
     // in one version, the part is NaN, which `differs` treats as no change.
     if (!siteEndpoints.some((id) => differs(old.partOf(id, site), next.partOf(id, site))))
       return [];
-    const { pop } = splitPoolAtPopKey(site);
+    const { pop } = splitSiteKey(site);
     return siteEndpoints.map((id) => {
       return { endpoint: id, pop, before: old.ofEndpoint(id), after: next.ofEndpoint(id) };
     });
@@ -102,23 +101,12 @@ function selectTopRows<T extends { readonly before: ReceiverState; readonly afte
     });
 }
 
-function addPart<K>(sums: Map<K, Amount>, key: K, amount: Readonly<Amount>, part: number): void {
-  addAmount(
-    getOrCompute(sums, key, () => ({ ...NO_CLIENTS })),
-    amount,
-    part,
-  );
-}
-
-/**
- * Sums the clients of each site and endpoint. An outlet is a set of endpoints that regions share,
- * and `received` has the clients that predict.ts has sent to it.
- */
-function sumReceived({ outlets }: Scene) {
-  const [bySite, byEndpoint] = [new Map<PoolAtPopKey, Amount>(), new Map<string, Amount>()];
-  for (const { sites, endpoints, received: amount } of outlets) {
-    for (const [site, part] of sites) addPart(bySite, site, amount, part);
-    for (const [id, part] of endpoints) addPart(byEndpoint, id, amount, part);
+/** Sums the clients of each site and endpoint. */
+function sumReceived(received: ReadonlyMap<Choice, Amount>) {
+  const [bySite, byEndpoint] = [new Map<SiteKey, Amount>(), new Map<string, Amount>()];
+  for (const [{ sites, presence, size }, amount] of received) {
+    for (const [site, part] of sites) addAmount(bySite, site, amount, part);
+    for (const [{ id }, part] of presence) addAmount(byEndpoint, id, amount, part / size);
   }
   return { bySite, byEndpoint };
 }
@@ -127,32 +115,28 @@ function sumReceived({ outlets }: Scene) {
  * Returns functions that give the queries and load of a POP or an endpoint, before the change
  * (`side` 0) or after it (1).
  */
-function createReceiverView({ job, scenes, background }: ReceiversInput, side: 0 | 1) {
-  const { endpoints: endpointIndex, balance } = scenes[side].planned;
-  const { bySite, byEndpoint } = sumReceived(scenes[side]);
+function createReceiverView({ job, planned, received, background }: ReceiversInput, side: 0 | 1) {
+  const { endpoints: endpointIndex, balance } = planned[side];
+  const { bySite, byEndpoint } = sumReceived(received[side]);
   const costs = computeSiteCosts(job);
 
   // By endpoint id (`pool/endpoint`): the present load report, or else the last one.
   const reports = new Map([...job.lastLoads, ...job.facts.loads]);
   const reportingPools = new Set(Array.from(reports.keys(), (id) => id.split("/")[0]));
-  const capacities = new Map<PoolAtPopKey, number>();
+  const capacities = new Map<SiteKey, number>();
   balance?.rows.sites.sites.forEach(({ pool, pop }, i) => {
-    capacities.set(toPoolAtPopKey(pool, pop.id), balance.capacity[i]!);
+    capacities.set(toSiteKey(pool, pop.id), balance.capacity[i]!);
   });
 
   // Returns null if no endpoint of the pool reports load, or the capacity or the load is unknown.
-  const computeFullRatio = (
-    site: PoolAtPopKey,
-    load: number,
-    capacity = Number.POSITIVE_INFINITY,
-  ) => {
-    if (!reportingPools.has(splitPoolAtPopKey(site).pool) || capacity === Number.POSITIVE_INFINITY)
+  const computeFullRatio = (site: SiteKey, load: number, capacity = Number.POSITIVE_INFINITY) => {
+    if (!reportingPools.has(splitSiteKey(site).pool) || capacity === Number.POSITIVE_INFINITY)
       return null;
     const ratio = load === 0 ? 0 : load / capacity;
     return Number.isFinite(ratio) ? Math.round(100 * ratio) / 100 : null;
   };
 
-  const computeSiteRatio = (site: PoolAtPopKey): number | null => {
+  const computeSiteRatio = (site: SiteKey): number | null => {
     const capacity = capacities.get(site);
     const steeredLoad = (bySite.get(site)?.load ?? 0) * (costs.get(site) ?? 1);
     // Background load is left out for a site of capacity 0, so it counts as empty unless clients
@@ -166,15 +150,15 @@ function createReceiverView({ job, scenes, background }: ReceiversInput, side: 0
 
   // By endpoint id: its site.
   const endpoints = new Map(
-    endpointIndex.endpoints.map(({ id, pool, pop }) => [id, toPoolAtPopKey(pool, pop.id)]),
+    endpointIndex.endpoints.map(({ id, pool, pop }) => [id, toSiteKey(pool, pop.id)]),
   );
   // By POP id: its sites.
-  const pops = Map.groupBy(new Set(endpoints.values()), (site) => splitPoolAtPopKey(site).pop);
+  const pops = Map.groupBy(new Set(endpoints.values()), (site) => splitSiteKey(site).pop);
   return {
     endpoints,
     pops,
     /** The endpoint's fraction of the clients of its site. */
-    partOf: (id: string, site: PoolAtPopKey): number =>
+    partOf: (id: string, site: SiteKey): number =>
       (byEndpoint.get(id)?.weight ?? 0) / (bySite.get(site)?.weight ?? Number.NaN),
     ofPop(pop: string): ReceiverState {
       const sites = pops.get(pop) ?? [];

@@ -27,7 +27,7 @@ export function transferDemand(
   handovers: readonly Handover[],
   oldRegions: PolicyRegions,
   { policies }: DesiredState,
-  maps: ImpactJob["maps"],
+  maps: ImpactJob["maps"][number],
 ): LearnedBalance {
   const newRegions = collectPolicyRegions({ policies }, maps);
   const mergesEqualPolicies = isLargeConfiguration([...job.asked.values()], ({ length }) => length);
@@ -73,7 +73,7 @@ type PolicyRegions = ReadonlyMap<string, readonly Region[]>;
 
 export function collectPolicyRegions(
   { policies }: Pick<DesiredState, "policies">,
-  maps: ImpactJob["maps"],
+  maps: ImpactJob["maps"][number],
 ): PolicyRegions {
   return new Map(
     policies.map((policy) => [policy.id, listPolicyRegions(policy, maps.get(policy.map)!.regions)]),

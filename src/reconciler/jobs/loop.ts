@@ -62,6 +62,7 @@ export interface Loop extends Pick<LoopParts, "publisher" | "feed" | "filesRead"
   /** Checks a received version of a zone. It is acceptable if none of the faults is an error. */
   check(zone: Zone, version: ZoneVersion): Promise<readonly Fault[]>;
   readonly expectLarge: Compilers["expectLarge"];
+  readonly tryMap: Compilers["tryMap"];
   readonly editAhead: Edits["ahead"];
   /**
    * The served zone. Null if it is not in the table, another version waits, or another server signs
@@ -121,6 +122,7 @@ export function createLoop(options: LoopOptions): Loop {
       isReceived: (apex) => loop.received.has(apex),
     }),
     expectLarge: compilers.expectLarge,
+    tryMap: compilers.tryMap,
     check: async (zone, version) => (await checks.add(zone, version)).faults,
     editAhead: loop.edits.ahead,
     watchZones(onZone, admit) {

@@ -9,7 +9,6 @@ import { join, resolve } from "node:path";
 import { policyText } from "../../base/common/alias-id.ts";
 import { append } from "../../base/common/append.ts";
 import { type Fault, fault } from "../../base/common/faults.ts";
-import { sameValue } from "../../base/common/same-value.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
 import { sizeOf } from "../../base/system/file.ts";
 import { createMemory, type Memory } from "../../runtime/dataplane/memory.ts";
@@ -26,7 +25,7 @@ import type { DesiredState } from "../../steering/resource/types.ts";
 import type { StoreJob } from "../compile/stored-rows.ts";
 import { createCore, step } from "../core/core.ts";
 import type { ControlEvent } from "../core/event.ts";
-import type { ControlCore, MapRecord } from "../core/state.ts";
+import type { ControlCore } from "../core/state.ts";
 import { addStoredLookups, createStoredLookupFinder } from "../desired/stored-lookups.ts";
 import { applyStoredChanges } from "../desired/stored-steering.ts";
 import { type Aliases, createAliases } from "../jobs/aliases.ts";
@@ -75,8 +74,6 @@ export interface CompileOptions {
   readonly bounds?: FileBounds | undefined;
   /** Replaces the contents of every zone file. */
   readonly zoneText?: Uint8Array;
-  /** Compiled maps by id. One is used if it was made from the same fields and POPs. */
-  readonly maps?: ReadonlyMap<string, MapRecord> | undefined;
 }
 
 /**
@@ -162,10 +159,6 @@ export function compileLoaded(
   const memory = createMemory(loaded.node.limits.tableMiB);
   const publisher = createPublisher(memory);
   const core = createCore();
-  for (const map of loaded.state.maps) {
-    const known = options.maps?.get(map.id);
-    if (known !== undefined && sameValue(known.source[0], map)) core.maps.set(map.id, known);
-  }
   const sources = {
     store: zoneText ? undefined : findStore(options.stateFolder ?? loaded.node.stateFolder),
     isCheck,

@@ -55,11 +55,9 @@ export interface ChangesOptions {
   present(): Present | null;
   /** Resolves when the store next delivers steering rows. */
   nextRows(): Promise<void>;
-  /** Aborted when the server stops. It ends the thread of a dry run. */
-  readonly stop: AbortSignal;
 }
 
-export function createChanges(host: Host, { present, nextRows, stop }: ChangesOptions): Changes {
+export function createChanges(host: Host, { present, nextRows }: ChangesOptions): Changes {
   const { store, data } = host;
   // `inTurn(name, work)` runs the work of one name one at a time, in order.
   const inTurn = createTurns();
@@ -162,7 +160,7 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
           : [];
         const warnings = [...prepared.warnings, ...replacedZones.map(describeReplacement)];
         const checked = await addRolloutWarnings(host, prepared.states, { ...prepared, warnings });
-        return tryChange(host, checked, stop, options?.shownPolicy);
+        return tryChange(host, checked, options?.shownPolicy);
       });
       // The probes run outside the turn, so that an endpoint that does not answer delays no other
       // dry run.

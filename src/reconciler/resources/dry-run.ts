@@ -1,70 +1,89 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Builds and runs the trial of a dry run: the comparison of `azimuth what-if`, which shows whose
- * answers a change would alter. It answers queries for thousands of clients, and may have to compile
- * a map, so it runs in a separate thread. That thread gets only the part of the state that the
- * change affects.
+ * Compares the answers before and after a change for a dry run, as `azimuth what-if` does: by networks, and with all
+ * endpoints up. Only some of the policies that the change affects are planned.
  */
 
-import { hasError } from "../../base/common/faults.ts";
-import { indexById } from "../../base/common/remembered.ts";
+import { getOrCompute, indexById } from "../../base/common/remembered.ts";
 import { sameLargeValues } from "../../base/common/same-value.ts";
-import type { Refusal } from "../../runtime/terminal/actions.ts";
-import { runOnce } from "../../runtime/threads/run-once.ts";
-import { sameDigest } from "../../serving/table/patch-draft.ts";
-import type { NodeConfig } from "../../state/config/node.ts";
+import type { Pair } from "../../steering/planning/moves/compare.ts";
+import type { SteeringCore } from "../../steering/planning/state.ts";
 import { collectPolicyReach, findChangedPolicies } from "../../steering/resource/chain.ts";
 import { findResource } from "../../steering/resource/changes.ts";
-import { pickDnssec } from "../../steering/resource/signing.ts";
+import { applyPeriods } from "../../steering/resource/periods.ts";
 import { sampleNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, SteeredName } from "../../steering/resource/types.ts";
-import type { MapRecord } from "../core/state.ts";
-import type { SigningZone } from "../offline/to-be-signed.ts";
-import type { Host } from "../service-host/service.ts";
+import type { PreparedMap, PreparedMaps } from "../impact/maps.ts";
+import { planVersion } from "../impact/plan-version.ts";
+import { type Case, findCases, listSteeredOnlyIn, type NamedVersion } from "../what-if/cases.ts";
+import { type Clients, groupClients, weighRegions } from "../what-if/clients.ts";
+import { createCaseComparer } from "../what-if/compare.ts";
+import { sampleClients } from "../what-if/samples.ts";
+import { showPolicy } from "./shown-policy.ts";
 import type { TrialReport } from "./types.ts";
 
-type States = readonly [before: DesiredState, after: DesiredState];
-
-/**
- * The input of workers/trial.ts. Each version has some steered `names`, and a `state` with only the
- * resources that they depend on. That state has no zones: `homes` has the apex and DNSSEC settings
- * of each zone.
- */
-export interface TrialJob {
-  readonly node: NodeConfig;
-  /** Two entries: before the change, and after it. */
-  readonly versions: readonly {
-    state: DesiredState;
-    names: readonly SteeredName[];
-    homes: readonly SigningZone[];
-  }[];
-  /** By id: the served maps that the versions use, with their octets. */
-  readonly maps?: ReadonlyMap<string, MapRecord>;
-  /** The policy that the report is to show, if the caller has named one. */
-  readonly shownPolicy?: string | undefined;
+/** Some steered names, and only the resources that they depend on. */
+interface Excerpt extends NamedVersion {
+  readonly state: DesiredState;
 }
 
-/**
- * The most cases that are compared. A case is all names with the same policies before and after.
- * Each takes a fraction of a second.
- */
+export interface Affected {
+  readonly versions: Pair<Excerpt>;
+  /** The number of affected names that are not compared. */
+  readonly leftOut: number;
+}
+
+/** The most cases that are compared. A case is all names with the same policies before and after. */
 const CASES_MAX = 20;
 /**
  * Of the names that keep their steering, the most that are sampled for one zone and one kind of
  * steering.
  */
 const ALIKE_MAX = 10_000;
-/** The thread has the lowest priority, so it is slow on a busy server. */
-const DEADLINE_MS = 300_000;
+/** `shownPolicy` is the policy whose destinations the report is to show. Throws if a map cannot be read. */
+export function compareAnswers(
+  { versions }: Affected,
+  maps: Pair<PreparedMaps>,
+  { scores }: Pick<SteeringCore, "scores">,
+  now: number,
+  shownPolicy?: string,
+): TrialReport {
+  const plan = (side: 0 | 1) => {
+    const { state } = applyPeriods(versions[side].state, Date.now());
+    const version = { state, forced: [], judged: new Map() };
+    return planVersion(version, { now, maps: maps[side], facts: { scores } });
+  };
+  const sets = [plan(0), plan(1)] as const;
+  const compare = createCaseComparer(sets);
 
-/**
- * Returns null if no steered name is affected. `leftOut` is the number of affected names that are
- * not compared.
- */
-export function createTrialJob(
-  node: NodeConfig,
-  states: States,
-): (TrialJob & { leftOut: number }) | null {
+  const known = new Map<PreparedMap, Map<PreparedMap, readonly Clients[]>>();
+  const findClients = ({ names }: Case): readonly Clients[] => {
+    const used = names.flatMap((name, i) =>
+      name ? maps[i]!.get(sets[i]!.policies.get(name.policy)!.structure.policy.map)! : [],
+    );
+    const [old, next] = [used[0]!, used.at(-1)!];
+    if (old === next) return weighRegions(old.regions);
+
+    return getOrCompute(
+      getOrCompute(known, old, () => new Map()),
+      next,
+      () => {
+        const samples = sampleClients([old.readNetworks(), next.readNetworks()], 0);
+        return groupClients(samples, ({ regions }) => regions);
+      },
+    );
+  };
+
+  return {
+    gone: listSteeredOnlyIn(versions[0], versions[1]),
+    added: listSteeredOnlyIn(versions[1], versions[0]),
+    cases: findCases(versions).map((compared) => compare(compared, findClients(compared))),
+    ...(shownPolicy && showPolicy(sets[1], shownPolicy)),
+  };
+}
+
+/** Returns null if no steered name is affected. */
+export function findAffectedNames(states: Pair<DesiredState>): Affected | null {
   // One function for the state before the change, and one for the state after it.
   const extractors = states.map(createStateExtractor);
   // If POPs, maps or loads differ, any policy may be affected, and `changedPolicies` is null.
@@ -100,19 +119,16 @@ export function createTrialJob(
   if (affectedCases.length === 0) return null;
 
   const compared = affectedCases.slice(0, CASES_MAX).flat();
-  const versions = byOwner.map((namesByOwner, i) => {
-    const names = compared.flatMap((owner) => namesByOwner.get(owner) ?? []);
-    const homes = Array.from(states[i]!.zones, (zone) => ({
-      apex: zone.apex,
-      ...pickDnssec(zone),
-    }));
-    return { names, state: extractors[i]!(names), homes };
-  });
-
+  const excerpt = (side: 0 | 1): Excerpt => {
+    const names = compared
+      .toSorted()
+      .flatMap((owner): readonly SteeredName[] => byOwner[side]!.get(owner) ?? []);
+    return { names, state: extractors[side]!(names), resolve: () => ({ data: [] }) };
+  };
   const affectedCount = affectedCases
     .flat()
     .reduce((sum, owner) => sum + 1 + (sample.more.get(owner) ?? 0), 0);
-  return { node, versions, leftOut: affectedCount - compared.length };
+  return { versions: [excerpt(0), excerpt(1)], leftOut: affectedCount - compared.length };
 }
 
 /**
@@ -149,46 +165,4 @@ function createStateExtractor(
       zones: [],
     };
   };
-}
-
-/**
- * Finds the maps of a job in the table, since a city database takes many seconds to compile. Their
- * octets are the table's own, and are valid only while the maps stay in it.
- */
-function findServedMaps({ core, publisher: { image } }: Host["loop"], { versions }: TrialJob) {
-  const maps = new Map<string, MapRecord>();
-  const placed = image.maps.filter(({ id }) =>
-    versions.some(({ state }) => findResource(state.maps, id)),
-  );
-  for (const map of placed) {
-    const record = core.maps.get(map.id);
-    if (!record?.built || !sameDigest(map, record.built)) continue;
-    // These have a map that was not made from their `source`.
-    if (record.compiling || record.bare || record.isSetAside || hasError(record.faults)) continue;
-
-    const octets = image.views.u8.subarray(map.ref, map.ref + map.size);
-    maps.set(map.id, { ...record, built: { ...record.built, octets } });
-  }
-  return { maps, placed };
-}
-
-/** A trial is repeated if one of its maps was replaced meanwhile. */
-export async function runTrial(
-  { entries, loop }: Pick<Host, "entries" | "loop">,
-  job: TrialJob,
-  stop: AbortSignal,
-): Promise<TrialReport | Refusal> {
-  const signal = AbortSignal.any([stop, AbortSignal.timeout(DEADLINE_MS)]);
-  for (;;) {
-    const { maps, placed } = findServedMaps(loop, job);
-    const result = await runOnce<TrialReport | Refusal>(
-      entries.trial,
-      "trial",
-      { ...job, maps },
-      signal,
-    );
-    if (signal.aborted && "error" in result) return result;
-    if (placed.every((map) => loop.publisher.image.maps.includes(map)))
-      return "value" in result ? result.value : result;
-  }
 }

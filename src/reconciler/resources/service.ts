@@ -53,7 +53,6 @@ export function createResourceService(host: Host): Resources {
   const upkeep = createUpkeep(host, stored);
   // A copy of the rows on disk, for a start at which the store cannot be read.
   const lastRows = createLastRows(host.stateFolder, stored.rows);
-  const stop = new AbortController();
 
   // Resolves when the store next delivers steering rows, and is then replaced.
   let nextArrival = Promise.withResolvers<void>();
@@ -62,7 +61,6 @@ export function createResourceService(host: Host): Resources {
     const options = {
       present: stored.present,
       nextRows: () => nextArrival.promise,
-      stop: stop.signal,
     };
     changes ??= import("./changes.ts").then(({ createChanges }) => createChanges(host, options));
     return changes;
@@ -125,7 +123,6 @@ export function createResourceService(host: Host): Resources {
       const loaded = configuration.state.loaded.state;
       return previewRevision({ ...present, overrides }, loaded, { ...next, state });
     },
-    stopping: () => stop.abort(),
     close: lastRows.close,
     served,
     isForced: (endpoint) => loop.core.forced.some(({ id }) => id === endpoint),

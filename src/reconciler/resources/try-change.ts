@@ -4,10 +4,10 @@
  * traffic, the answers (dry-run.ts), and the new probes (probe-trial.ts).
  */
 
-import { isMemoryTight } from "../../base/system/heap.ts";
+import { reasonOf } from "../../base/common/reason.ts";
 import { impactService } from "../impact/service.ts";
 import type { Host } from "../service-host/service.ts";
-import { createTrialJob, runTrial } from "./dry-run.ts";
+import { compareAnswers, findAffectedNames } from "./dry-run.ts";
 import type { Checked } from "./present.ts";
 import { tryProbes } from "./probe-trial.ts";
 import { type ChangeOptions, type DryRun, type Refused, refused } from "./types.ts";
@@ -18,24 +18,23 @@ import { type ChangeOptions, type DryRun, type Refused, refused } from "./types.
 export async function tryChange(
   host: Host,
   { resources, warnings, states }: Checked,
-  stop: AbortSignal,
   shownPolicy: string | undefined,
 ): Promise<DryRun | Refused> {
-  const { configuration, services } = host;
-  // Null if the change affects no steered name. There is no report then.
-  const job = createTrialJob(configuration.state.loaded.node, states);
-  const predicting = services.get(impactService).predict({ states });
-  // Each comparison has a thread with its own copy of the maps. If memory is tight, they run one
-  // after the other.
-  if (isMemoryTight()) await predicting;
-  const [predicted, report] = await Promise.all([
-    predicting,
-    job && runTrial(host, { ...job, shownPolicy }, stop),
-  ]);
-  if (report !== null && "error" in report) {
-    return refused(503, `The dry run failed: ${report.error}.`);
-  }
-  const omittedWarnings = job?.leftOut ? [`${job.leftOut} more names were not compared`] : [];
+  const impact = host.services.get(impactService);
+  const predicted = await impact.predict({ states });
+
+  const affected = findAffectedNames(states);
+  const report =
+    affected &&
+    (await impact
+      .prepareMaps(states)
+      .then((maps) => compareAnswers(affected, maps, host.loop.core, host.now(), shownPolicy))
+      .catch(reasonOf));
+  if (typeof report === "string") return refused(503, `The dry run failed: ${report}.`);
+
+  const omittedWarnings = affected?.leftOut
+    ? [`${affected.leftOut} more names were not compared`]
+    : [];
   return {
     ...predicted,
     resources,

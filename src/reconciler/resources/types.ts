@@ -15,6 +15,7 @@ import type { Transaction } from "../../state/store/transaction.ts";
 import type { ResourceKey } from "../../steering/resource/overlay/keys.ts";
 import type { SteeredNames } from "../../steering/resource/types.ts";
 import type { Written } from "../../steering/resource/written.ts";
+import type { ComparedCase } from "../what-if/compare.ts";
 import type { ShownPolicy } from "./shown-policy.ts";
 
 export interface Resource extends ResourceKey {
@@ -107,7 +108,9 @@ export interface Changed extends Effects {
 }
 
 /** The comparison of the answers before and after a change (dry-run.ts). */
-export type TrialReport = WhatIfReport & Partial<ShownPolicy>;
+export interface TrialReport extends Pick<WhatIfReport, "gone" | "added">, Partial<ShownPolicy> {
+  readonly cases: readonly ComparedCase[];
+}
 
 export interface DryRun extends Effects {
   /** Null if no steered name is concerned. */

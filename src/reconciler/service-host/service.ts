@@ -153,10 +153,6 @@ export interface ThreadEntries {
   readonly compiler: URL;
   readonly strategy: URL;
   readonly database: URL;
-  /** Compares the answers before and after a change, for a dry run. */
-  readonly trial: URL;
-  /** Predicts the effect of a change or a drain on traffic. */
-  readonly impact: URL;
   readonly discovery: URL;
 }
 

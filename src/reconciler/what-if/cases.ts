@@ -1,82 +1,76 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Groups the steered names of two trials into cases. Names with the same policies before and after
- * form one case, because their results would be equal. asked-names.ts describes an exception.
- */
+/** Groups the steered names of two configurations into cases: names whose clients fare alike. */
 
 import { getOrCompute } from "../../base/common/remembered.ts";
+import type { Pair } from "../../steering/planning/moves/compare.ts";
 import type { SteeredName } from "../../steering/resource/types.ts";
-import { type Admitted, createAdmittedFinder } from "./admitted.ts";
-import type { Case, Names, Pair } from "./compare.ts";
-import type { Trial } from "./trial.ts";
-import { resolveUnsteeredName } from "./trial-answers.ts";
+import type { Admitted } from "./admitted.ts";
 
-/**
- * Groups the steered names into cases with the same policies or records, the same types and, with
- * `checksAccess`, the same admitted clients. Those that are steered both before and after come first.
- */
-export function findCases(trials: Pair<Trial>, checksAccess: boolean): readonly Names[] {
-  const states = trials.map(({ compiled }) => compiled.loaded.state);
-  const findAdmitted = createAdmittedFinder(checksAccess ? states : []);
+/** What answers a name: the policy of this or another name, or the data of records. */
+export type Source = SteeredName | { readonly data: readonly string[] };
+
+/** The configuration before the change, or after it. */
+export interface NamedVersion {
+  readonly names: readonly SteeredName[];
+  /** For a name that is not steered for this type. */
+  resolve(owner: string, type: string): Source;
+}
+
+export interface Case {
+  /** The steering of the first owner; null where it is not steered. */
+  readonly names: Pair<SteeredName | null>;
+  readonly sources: Pair<Source>;
+  readonly types: readonly string[];
+  readonly owners: readonly string[];
+  /** Undefined if the names are public in both versions. */
+  readonly admitted?: Admitted | undefined;
+}
+
+export const policyOf = (source: Source): string | null =>
+  "data" in source ? null : source.policy;
+
+/** The names of a case have the same sources, types and admitted clients. Those that are steered on both sides come first. */
+export function findCases(
+  versions: Pair<NamedVersion>,
+  findAdmitted: (owner: string) => Admitted | undefined = () => undefined,
+): readonly Case[] {
   const accessNumbers = new Map<Admitted | undefined, number>();
-  const steered = trials.map(({ names }) => Map.groupBy(names, ({ owner }) => owner));
-  const cases = new Map<string, Names & { readonly owners: string[] }>();
-  for (const owner of new Set(steered.flatMap((byOwner) => [...byOwner.keys()]))) {
-    // The owner's steering before and after; a list is empty where it is not steered.
-    const versions = steered.map((byOwner) => byOwner.get(owner) ?? []);
-    const findSteering = (type: string): Names["names"] => {
-      const [old, next] = versions.map((names) => names.find(({ types }) => types.includes(type)));
-      return [old ?? null, next ?? null];
-    };
-    // What answers this type before and after: a policy, or else the result of the records. Types
-    // with equal sources go into one case.
-    const describeSource = (type: string): string =>
-      JSON.stringify(
-        findSteering(type).map(
-          (name, i) => name?.policy ?? resolveUnsteeredName(trials[i]!, owner, type),
-        ),
-      );
-    // A type without any former answer is left out, because no client can lose it.
-    const isNew = (type: string): boolean =>
-      findSteering(type)[0] === null && trials[0].records(owner, type).data.length === 0;
+  const steered = versions.map(({ names }) => Map.groupBy(names, ({ owner }) => owner));
+  const cases = new Map<string, Case & { readonly owners: string[] }>();
 
-    const types = [...new Set(versions.flat().flatMap((name) => name.types))].filter(
-      (type) => !isNew(type),
-    );
+  for (const owner of new Set(steered.flatMap((byOwner) => [...byOwner.keys()]))) {
+    const rows = steered.map((byOwner) => byOwner.get(owner) ?? []);
+    const findName = (side: number, type: string): SteeredName | null =>
+      rows[side]!.find(({ types }) => types.includes(type)) ?? null;
+
+    const types = [...new Set(rows.flat().flatMap((name) => name.types))].flatMap((type) => {
+      const names = [findName(0, type), findName(1, type)] as const;
+      const old = names[0] ?? versions[0].resolve(owner, type);
+      // No client can lose a type that had no answer.
+      if ("data" in old && old.data.length === 0) return [];
+
+      const sources = [old, names[1] ?? versions[1].resolve(owner, type)] as const;
+      const key = JSON.stringify(sources.map((source, i) => names[i]?.policy ?? source));
+      return { type, names, sources, key };
+    });
+
     const admitted = findAdmitted(owner);
     const access = getOrCompute(accessNumbers, admitted, () => accessNumbers.size);
-    for (const [source, typesOfSource] of Map.groupBy(types, describeSource)) {
-      const key = `${source} ${typesOfSource.join()} ${access}`;
-      const entry = cases.get(key) ?? {
-        names: findSteering(typesOfSource[0]!),
-        types: typesOfSource,
-        owners: [],
-        admitted,
-      };
-      cases.set(key, entry);
-      entry.owners.push(owner);
+    for (const [key, alike] of Map.groupBy(types, (entry) => entry.key)) {
+      const { names, sources } = alike[0]!;
+      const empty = { names, sources, types: alike.map(({ type }) => type), owners: [], admitted };
+      getOrCompute(cases, `${key} ${empty.types} ${access}`, () => empty).owners.push(owner);
     }
   }
 
-  const isSteeredOnOneSide = ({ names }: Names): number => Number(names.includes(null));
+  const isSteeredOnOneSide = ({ names }: Case): number => Number(names.includes(null));
   return [...cases.values()].sort((a, b) => isSteeredOnOneSide(a) - isSteeredOnOneSide(b));
 }
 
-/**
- * Adds the maps and the clients to a set of names. If answers depend on the name, clients are
- * spread `among` all owners.
- */
-export function createCase(
-  trials: Pair<Trial>,
-  nameSet: Names,
-  findClients: (maps: Case["maps"]) => Case["clients"],
-): Case {
-  const maps = trials.flatMap((trial, i) => trial.networks(nameSet.names[i]?.policy ?? "") ?? []);
-  const isByName = nameSet.names.some(
-    (name, i) => name !== null && trials[i]!.isByName(name.policy),
+/** The names that only the first version steers. */
+export function listSteeredOnlyIn(version: NamedVersion, other: NamedVersion): readonly string[] {
+  const others = new Set(other.names.map(({ owner }) => owner));
+  return [...new Set(version.names.map(({ owner }) => owner))].filter(
+    (owner) => !others.has(owner),
   );
-  const toAskedName = (name: SteeredName | null) =>
-    name && isByName ? { ...name, among: nameSet.owners } : name;
-  const names = [toAskedName(nameSet.names[0]), toAskedName(nameSet.names[1])] as const;
-  return { ...nameSet, names, maps, clients: findClients(maps) };
 }

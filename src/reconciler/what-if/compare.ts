@@ -1,233 +1,223 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Compares the answers that sample clients get in two trials, before and after a change. A trial is
- * a configuration that runs without a server (trial.ts). The comparison works on one case at a
- * time: a set of names with the same policies. The result has the share of each POP, and the moves
- * of clients between them. A `part` is a fraction from 0 to 1, but the `parts` of an answer are its
- * endpoints or records.
+ * Reports on one case: the share of each POP before and after a change, and the moves between them. The figures come from
+ * the plans, so they are those that many clients get on average.
  */
+
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
-import type { MapNetworks } from "../../serving/table/map-networks.ts";
 import type { WhatIfCase, WhatIfMove } from "../../state/documents/databases.ts";
-import { SITE_REGION } from "../../steering/geo/location.ts";
-import type { SteeredName } from "../../steering/resource/types.ts";
-import { type Admitted, findRefusingTrial } from "./admitted.ts";
-import type { SampleClient } from "./samples.ts";
-import { createSampleAsker } from "./shared-samples.ts";
-import { type Trial, usesServerLocation } from "./trial.ts";
+import { type Cohort, Comparer, type Pair } from "../../steering/planning/moves/compare.ts";
 import {
-  createTrialAnswerer,
-  describeAnswerMove,
-  listAnswerPlaces,
-  measureAnswerChange,
-} from "./trial-answers.ts";
+  createScenes,
+  type Outcome,
+  type Scene,
+  selectBalancedPlans,
+} from "../../steering/planning/moves/scene.ts";
+import { addToKeyedSum, type Choice } from "../../steering/planning/moves/spread.ts";
+import type { PlanSet } from "../../steering/planning/state.ts";
+import {
+  type AnswerPart,
+  listAnswerMoves,
+  listEndpointParts,
+  listRecordParts,
+  type PartialMove,
+  toFamily,
+} from "./answer-change.ts";
+import { type Case, policyOf } from "./cases.ts";
+import type { Clients } from "./clients.ts";
+import { compareHashing, findStaying, type Hashing } from "./staying.ts";
 
 /** The most moves that are listed. The rest are only counted. */
 const MOVES_MAX = 20;
+
 /** Shown instead of a policy if a name is not steered. */
 const NO_POLICY = "(none)";
-/** The answer for a client that `allowQuery` does not admit. */
-const REFUSED = [{ endpoint: null, pop: null, data: "refused" }];
 
-/** Before and after the change. */
-export type Pair<T> = readonly [T, T];
+export type ComparedCase = Omit<WhatIfCase, "scopeBits">;
 
-/** Names with the same policies before and after, for the same types. */
-export interface Names {
-  /** The steering of the first owner, before and after; null where it is not steered. */
-  readonly names: Pair<SteeredName | null>;
-  readonly types: readonly string[];
-  readonly owners: readonly string[];
-  /** Undefined if the names are public in both versions. */
-  readonly admitted?: Admitted | undefined;
+type Figures = Pick<WhatIfCase, "moved" | "pops" | "moves" | "moreMoves">;
+
+/** A cohort with its fraction of all clients. */
+interface Weighed extends Cohort {
+  readonly of: Clients;
+  readonly part: number;
 }
 
-export interface Case extends Names {
-  /** The maps of those versions in which the names are steered. */
-  readonly maps: readonly MapNetworks[];
-  readonly clients: readonly SampleClient[];
-}
-
-/** By `from to`: the fraction of all clients that moves this way, and their regions. */
-type Moves = Map<string, WhatIfMove & { part: number; readonly regions: Set<string> }>;
-
-/** The results for some of the clients of a case. */
-interface Answered {
-  readonly byType: readonly Omit<ReturnType<typeof compareType>, "changes">[];
-  readonly moves: Moves;
-}
-
-/**
- * Returns a function that compares one case. `fullness` is load divided by capacity for each POP,
- * after the change. `isShared` reuses results between cases (shared-samples.ts).
- */
-export function createComparer(
-  trials: Pair<Trial>,
-  fullness: ReadonlyMap<string, number>,
-  isShared: boolean,
-): (compared: Case) => WhatIfCase {
-  const hadV6 = trials[0].compiled.core.endpoints.endpoints.some(
-    ({ endpoint }) => endpoint.v6 !== null,
+/** `fullness` is load divided by capacity for each POP, after the change. */
+export function createCaseComparer(
+  sets: Pair<PlanSet>,
+  fullness: ReadonlyMap<string, number> = new Map(),
+): (compared: Case, clients: readonly Clients[]) => ComparedCase {
+  const comparer = new Comparer(
+    createScenes([selectBalancedPlans(sets[0]), selectBalancedPlans(sets[1])]),
   );
-  const askShared = createSampleAsker<Answered>(trials);
-  // Cases that share all their results get the same array, and so the same sums.
-  const sumOnce = remembered((results: readonly Answered[]) => sumAnswers(results, fullness));
+  // Cases whose clients fare alike get the same figures, which the text then shows once.
+  const findKnownFigures = remembered((_: readonly Clients[]) => new Map<string, Figures>());
+  const knownMoves = new Map<string, Map<string, readonly PartialMove[]>>();
 
-  return (compared) => {
-    const { names, owners } = compared;
-    // If no endpoint had IPv6, no client can lose it. AAAA is skipped then, which halves the work.
-    // It stays if it is the first type, or if the name was not steered before, since ordinary
-    // records may have given IPv6.
-    const types = compared.types.filter(
-      (type, i) => i === 0 || type !== "AAAA" || hadV6 || names[0] === null,
+  return (compared, clients) => {
+    const { names, sources, types, owners } = compared;
+    const policies = [policyOf(sources[0]), policyOf(sources[1])] as const;
+    const cohorts = clients.flatMap((of) =>
+      comparer.follow(policies, of.regions).map((cohort) => weigh(cohort, of)),
     );
-    const compareSome = (clients: Case["clients"]) =>
-      compareClients(trials, { ...compared, types, clients });
 
-    // These are for resolvers that the policy locates at the server which they query.
-    const [siteBefore, siteAfter] = trials.map((trial, i) =>
-      describeSitePops(trial, names[i] ?? null),
-    );
+    const hashing = findHashing(comparer.scenes, policies);
+    const records = sources.map((source) => ("data" in source ? source.data : null));
+    const kind = JSON.stringify([types, records, hashing, names.includes(null)]);
+    const movesOfKind = getOrCompute(knownMoves, kind, () => new Map());
+    const findMoves = (cohort: Weighed): readonly PartialMove[] => {
+      const { before, after, of } = cohort;
+      if (before === after && before.id >= 0 && hashing !== "new" && of.refusing < 0) return [];
+      return getOrCompute(movesOfKind, `${before.id} ${after.id} ${of.refusing}`, () =>
+        compareTypes(compared, cohort, hashing),
+      );
+    };
+
+    // The regions are named as they are after the change, unless the name is no longer steered.
+    const side = policies[1] === null ? 0 : 1;
+    const nameRegion = ({ of }: Weighed, client: number): string =>
+      comparer.scenes[side].find(policies[side]!).structure.regions[of.regions[side][client]!]!
+        .name;
+
+    const key = cohorts.map((cohort) => `${cohort.before.id} ${cohort.after.id} ${cohort.clients}`);
+    const figures = getOrCompute(findKnownFigures(clients), `${kind} ${key.join(";")}`, () => ({
+      ...sumMoves(cohorts, findMoves, nameRegion),
+      pops: listPopShares(cohorts, types, fullness),
+    }));
     return {
       names: owners,
       policies: [names[0]?.policy ?? NO_POLICY, names[1]?.policy ?? NO_POLICY],
-      ...sumOnce(isShared ? askShared(compared, compareSome) : [compareSome(compared.clients)]),
-      ...(siteBefore === siteAfter ? {} : { site: [siteBefore!, siteAfter!] as const }),
+      ...figures,
     };
   };
 }
 
-function compareClients(trials: Pair<Trial>, compared: Case): Answered {
-  const byType = compared.types.map((type) => compareType(trials, compared, type));
-  const moves: Moves = new Map();
-  for (const client of new Set(byType.flatMap(({ changes }) => [...changes.keys()]))) {
-    // A client counts once, with the type whose answer changes most.
-    const clientChanges = byType.flatMap(({ changes }) => changes.get(client) ?? []);
-    const change = clientChanges.sort((a, b) => b.part - a.part)[0]!;
-    addMove(moves, change, compared.clients[client]!.part * change.part, [change.region]);
-  }
-  return { byType: byType.map(({ changes: _, ...sums }) => sums), moves };
+function weigh({ before, after, clients }: Cohort, of: Clients): Weighed {
+  let part = 0;
+  for (const client of clients) part += of.parts[client]!;
+  return { before, after, clients, of, part };
 }
 
-function addMove(
-  moves: Moves,
-  { from, to }: WhatIfMove,
-  part: number,
-  regions: Iterable<string>,
-): void {
-  const move = getOrCompute(moves, `${from} ${to}`, () => ({
-    from,
-    to,
-    part: 0,
-    regions: new Set<string>(),
-  }));
-  move.part += part;
-  for (const region of regions) move.regions.add(region);
+function findHashing([old, next]: Pair<Scene>, [from, to]: Pair<string | null>): Hashing {
+  if (from === null || to === null) return "none";
+  return compareHashing([old.find(from).structure.policy, next.find(to).structure.policy]);
 }
 
-/**
- * Adds up the results for several sets of clients. In each pair, index 0 is before the change and 1
- * after it. `scopeBits` is the mean ECS scope of the answers.
- */
-function sumAnswers(results: readonly Answered[], fullness: ReadonlyMap<string, number>) {
-  // The shares and scopes are those of the first type that any client gets an answer for.
-  const firstAnswered = results[0]!.byType.findIndex((_, i) =>
-    results.some(({ byType }) => byType[i]!.isAnswered),
-  );
-  const shares = [new Map<string, number>(), new Map<string, number>()] as const;
-  const scopeBits: [number, number] = [0, 0];
-  const moves: Moves = new Map();
-  for (const answered of results) {
-    const ofType = answered.byType[Math.max(0, firstAnswered)]!;
-    shares.forEach((sums, i) => {
-      scopeBits[i]! += ofType.scopes[i]!;
-      for (const [pop, part] of ofType.shares[i]!) sums.set(pop, (sums.get(pop) ?? 0) + part);
-    });
-    for (const move of answered.moves.values()) addMove(moves, move, move.part, move.regions);
-  }
-
-  const sortedMoves = [...moves.values()].sort(
-    (a, b) => b.part - a.part || (a.from < b.from ? -1 : 1),
-  );
-  const moved = sortedMoves.reduce((sum, { part }) => sum + part, 0);
-  return {
-    // Rounding may make the sum slightly more than 1.
-    moved: Math.min(1, moved),
-    scopeBits,
-    pops: listPopShares(shares, fullness),
-    moves: sortedMoves
-      .slice(0, MOVES_MAX)
-      .map((move) => ({ ...move, regions: [...move.regions].sort() })),
-    moreMoves: Math.max(0, sortedMoves.length - MOVES_MAX),
+/** A client counts once, with the type whose answer changes most. */
+function compareTypes(
+  { names, sources, types }: Case,
+  { before, after, of }: Weighed,
+  hashing: Hashing,
+): readonly PartialMove[] {
+  const listParts = (side: 0 | 1, { spread }: Outcome, type: string): readonly AnswerPart[] => {
+    const source = sources[side];
+    if (of.refusing === side) return listRecordParts(["refused"]);
+    return "data" in source ? listRecordParts(source.data) : listEndpointParts(spread, type);
   };
-}
 
-/**
- * Queries one type as each client, in both trials. `changes` is keyed by the index of the client.
- */
-function compareType(
-  trials: Pair<Trial>,
-  { names, owners, types, maps, clients, admitted }: Case,
-  type: string,
-) {
-  const answerers = trials.map((trial, i) =>
-    createTrialAnswerer(trial, owners[0]!, names[i] ?? null, type),
-  );
-  const shares = [new Map<string, number>(), new Map<string, number>()] as const;
-  // The ECS scope of the answers, averaged over all clients.
-  const scopes = [0, 0];
-  const changes = new Map<number, WhatIfMove & { part: number; region: string }>();
-  // The main type is the first type of the case, if the name is steered in both versions. The move
-  // of any other type is labelled with that type, as in `fra (AAAA)`.
-  const isMain = type === types[0] && !names.includes(null);
-  const label = (text: string): string => (isMain ? text : `${text} (${type})`);
-
-  // `part` is the fraction of all clients that this sample stands for. It is divided equally among
-  // the `parts` of an answer, its endpoints or records.
-  for (const [client, { address, part }] of clients.entries()) {
-    const answers = answerers.map((answer) => answer(address));
-    const refusing = admitted === undefined ? -1 : findRefusingTrial(admitted, address);
-    if (refusing >= 0) answers[refusing] = { ...answers[refusing]!, parts: REFUSED };
-    for (const [i, { parts, scope }] of answers.entries()) {
-      scopes[i]! += part * scope;
-      for (const { pop } of parts) {
-        if (pop !== null) shares[i]!.set(pop, (shares[i]!.get(pop) ?? 0) + part / parts.length);
-      }
-    }
-
-    const [old, next] = [answers[0]!.parts, answers[1]!.parts];
+  const byType = types.map((type) => {
+    const old = listParts(0, before, type);
+    const isMain = type === types[0] && !names.includes(null);
     // Getting an answer of a further type, such as AAAA, is not a move.
-    const changedPart = old.length === 0 && !isMain ? 0 : measureAnswerChange(old, next);
-    if (changedPart === 0) continue;
+    if (old.length === 0 && !isMain) return [];
 
-    const [from, to] = describeAnswerMove(old, next);
-    // The region is that after the change, unless the name is no longer steered. An index beyond
-    // the map is the extra region of `client: site`.
-    const { region } = answers[names[1] === null ? 0 : 1]!;
-    const regionName = maps.at(-1)!.regions[region] ?? SITE_REGION;
-    changes.set(client, { from: label(from), to, part: changedPart, region: regionName });
+    const family = toFamily(type);
+    const staying = findStaying(
+      [before.spread.choicesIn(family), after.spread.choicesIn(family)],
+      hashing,
+    );
+    const moves = listAnswerMoves(old, listParts(1, after, type), staying);
+    return isMain ? moves : moves.map((move) => ({ ...move, from: `${move.from} (${type})` }));
+  });
+  return byType.reduce((most, moves) => (sumParts(moves) > sumParts(most) + 1e-9 ? moves : most));
+}
+
+const sumParts = (moves: readonly { readonly part: number }[]): number =>
+  moves.reduce((sum, { part }) => sum + part, 0);
+
+function sumMoves(
+  cohorts: readonly Weighed[],
+  findMoves: (cohort: Weighed) => readonly PartialMove[],
+  nameRegion: (cohort: Weighed, client: number) => string,
+): Omit<Figures, "pops"> {
+  const sums = new Map<string, WhatIfMove & { part: number; readonly movers: Weighed[] }>();
+  for (const cohort of cohorts) {
+    for (const { from, to, part } of findMoves(cohort)) {
+      const sum = getOrCompute(sums, `${from} ${to}`, () => ({ from, to, part: 0, movers: [] }));
+      sum.part += part * cohort.part;
+      sum.movers.push(cohort);
+    }
   }
-  return { shares, scopes, changes, isAnswered: shares.some(({ size }) => size > 0) };
+
+  const sorted = [...sums.values()].sort((a, b) => b.part - a.part || (a.from < b.from ? -1 : 1));
+  const moves = sorted.slice(0, MOVES_MAX).map(({ movers, ...move }) => {
+    const regions = movers.flatMap((cohort) => cohort.clients.map((i) => nameRegion(cohort, i)));
+    return { ...move, regions: [...new Set(regions)].sort() };
+  });
+  // Rounding may make the sum slightly more than 1.
+  return { moved: Math.min(1, sumParts(sorted)), moves, moreMoves: sorted.length - moves.length };
 }
 
-/**
- * Lists the POPs for resolvers that are located by the server which they query (`client: site`).
- * Returns null if the policy has no such resolvers.
- */
-function describeSitePops(trial: Trial, name: SteeredName | null): string | null {
-  if (name === null || !usesServerLocation(trial, name)) return null;
-  const { parts } = createTrialAnswerer(trial, name.owner, name, name.types[0]!)(null);
-  return listAnswerPlaces(parts).join(", ") || "nobody";
-}
-
-/** Shares by POP, and how full each is afterwards. */
+/** The shares are those of the first type that any client gets an endpoint for. */
 function listPopShares(
-  shares: Pair<ReadonlyMap<string, number>>,
+  cohorts: readonly Weighed[],
+  types: readonly string[],
   fullness: ReadonlyMap<string, number>,
 ): WhatIfCase["pops"] {
-  const ids = [...new Set([...shares[0].keys(), ...shares[1].keys()])].sort();
-  return ids.map((pop) => {
-    const [before, after] = [shares[0].get(pop) ?? 0, shares[1].get(pop) ?? 0];
-    return { pop, before, after, filled: fullness.get(pop) ?? null };
-  });
+  for (const type of types) {
+    const [old, next] = [sumByPop(cohorts, 0, type), sumByPop(cohorts, 1, type)];
+    const pops = [...new Set([...old.keys(), ...next.keys()])].sort().map((pop) => {
+      const [before, after] = [old.get(pop) ?? 0, next.get(pop) ?? 0];
+      return { pop, before, after, filled: fullness.get(pop) ?? null };
+    });
+    if (pops.length > 0) return pops;
+  }
+  return [];
+}
+
+function sumByPop(cohorts: readonly Weighed[], side: 0 | 1, type: string): Map<string, number> {
+  const shares = new Map<string, number>();
+  for (const { before, after, of, part } of cohorts) {
+    if (of.refusing === side) continue;
+
+    for (const share of (side === 0 ? before : after).spread.choicesIn(toFamily(type))) {
+      for (const [pop, popPart] of sumChoiceByPop(share.choice))
+        addToKeyedSum(shares, pop, part * share.part * popPart);
+    }
+  }
+  return shares;
+}
+
+const sumChoiceByPop = remembered(({ presence, size }: Choice) => {
+  const parts = new Map<string, number>();
+  for (const [{ pop }, part] of presence) addToKeyedSum(parts, pop.id, part / size);
+  return [...parts];
+});
+
+/** Returns the load of each endpoint. `load` is the total, which is divided equally among the cases. */
+export function divideLoad(
+  set: PlanSet,
+  side: 0 | 1,
+  cases: ReadonlyMap<Case, readonly Clients[]>,
+  load: number,
+): ReadonlyMap<string, number> {
+  const [scene] = createScenes([selectBalancedPlans(set)]);
+  const byChoice = new Map<Choice, number>();
+  for (const [{ names, types }, clients] of cases) {
+    const outcomes = scene.listOutcomes(names[side]!.policy);
+    for (const { regions, parts } of clients) {
+      for (let client = 0; client < parts.length; client += 1) {
+        const { spread } = outcomes[regions[side][client]!]!;
+        for (const { choice, part } of spread.choicesIn(toFamily(types[0]!)))
+          addToKeyedSum(byChoice, choice, (load * parts[client]! * part) / cases.size);
+      }
+    }
+  }
+
+  const loads = new Map<string, number>();
+  for (const [{ presence, size }, sum] of byChoice) {
+    for (const [{ id }, part] of presence) addToKeyedSum(loads, id, (sum * part) / size);
+  }
+  return loads;
 }

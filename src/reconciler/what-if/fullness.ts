@@ -8,34 +8,18 @@ import type { SteeredName } from "../../steering/resource/types.ts";
 import { type EndpointIndex, writtenId } from "../../steering/rules/endpoints.ts";
 import { findConfiguredCapacity } from "../../steering/rules/sites.ts";
 import type { SampleClient } from "./samples.ts";
-import { createSampleAsker } from "./shared-samples.ts";
 import type { Trial } from "./trial.ts";
 
-/**
- * Returns the load of each endpoint. `load` is the total, which is divided equally among the names.
- * `isShared` reuses results between names (shared-samples.ts).
- */
+/** Returns the load of each endpoint, from real answers. `load` is the total, which is divided equally among the names. */
 export function computeEndpointLoads(
   trial: Trial,
   queried: readonly { readonly name: SteeredName; readonly clients: readonly SampleClient[] }[],
   load: number,
-  isShared = false,
 ): ReadonlyMap<string, number> {
-  const askShared = createSampleAsker<ReadonlyMap<string, number>>([trial]);
-  const useCounts = new Map<ReadonlyMap<string, number>, number>();
-  for (const { name, clients } of queried) {
-    const computeShares = (subset: readonly SampleClient[]) => trial.shares(name, subset);
-    const sharesOfClientGroups = isShared
-      ? askShared({ names: [name], types: name.types, clients }, computeShares)
-      : [computeShares(clients)];
-    for (const shares of sharesOfClientGroups)
-      useCounts.set(shares, (useCounts.get(shares) ?? 0) + 1);
-  }
-
   const loads = new Map<string, number>();
-  for (const [shares, count] of useCounts) {
-    for (const [id, part] of shares)
-      loads.set(id, (loads.get(id) ?? 0) + (count * part * load) / queried.length);
+  for (const { name, clients } of queried) {
+    for (const [id, part] of trial.shares(name, clients))
+      loads.set(id, (loads.get(id) ?? 0) + (part * load) / queried.length);
   }
   return loads;
 }

@@ -10,7 +10,6 @@ import type { RoundTrips } from "../../state/documents/databases.ts";
 import { computePercentile, readMeasurements } from "../../steering/geo/latency.ts";
 import { networkAround } from "../../steering/geo/resolvers.ts";
 import { LATENCY_SIZE_MAX } from "../compile/map.ts";
-import type { TrialAnswer } from "./trial-answers.ts";
 
 export interface MeasuredNetwork {
   readonly address: Uint8Array;
@@ -58,7 +57,8 @@ export function readRoundTrips(file: string, pops: ReadonlySet<string>) {
 
 /** The trial before or after the change. */
 interface TrialSide {
-  readonly ask: (address: Uint8Array) => TrialAnswer;
+  /** Returns the POP of each endpoint in a client's answer. */
+  readonly ask: (address: Uint8Array) => readonly string[];
   /** The POPs of its pools. */
   readonly pops: ReadonlySet<string>;
 }
@@ -77,10 +77,8 @@ export function compareRoundTrips(
     // For each trial, the mean over the endpoints of the answer. It is NaN if the answer is empty,
     // or one of its POPs has no measurement.
     const meanMs = sides.map(({ ask }) => {
-      const { parts } = ask(address);
-      return (
-        parts.reduce((sum, { pop }) => sum + (ms.get(pop ?? "") ?? Number.NaN), 0) / parts.length
-      );
+      const pops = ask(address);
+      return pops.reduce((sum, pop) => sum + (ms.get(pop) ?? Number.NaN), 0) / pops.length;
     });
     if (meanMs.some(Number.isNaN)) continue;
 

@@ -22,6 +22,11 @@ export interface SampleClient {
   readonly part: number;
 }
 
+export interface MappedClient extends SampleClient {
+  /** Its region in the first map, and in the last. */
+  readonly regions: readonly [number, number];
+}
+
 /**
  * The addresses that have the same region in each of the maps: with two maps, one pair of old and
  * new region.
@@ -43,8 +48,8 @@ interface Cell {
  */
 export function createSampler(
   count: number,
-): (maps: readonly MapNetworks[], admitted?: Admitted) => readonly SampleClient[] {
-  const byFirst = new Map<unknown, Map<unknown, Map<unknown, readonly SampleClient[]>>>();
+): (maps: readonly MapNetworks[], admitted?: Admitted) => readonly MappedClient[] {
+  const byFirst = new Map<unknown, Map<unknown, Map<unknown, readonly MappedClient[]>>>();
   return (maps, admitted) => {
     const bySecond = getOrCompute(byFirst, maps[0], () => new Map());
     const byAdmitted = getOrCompute(bySecond, maps[1], () => new Map());
@@ -62,7 +67,7 @@ export function sampleClients(
   placing: readonly MapNetworks[],
   count: number,
   admitted: Admitted = [],
-): readonly SampleClient[] {
+): readonly MappedClient[] {
   // A leaf is a map's entry for a network, with its region and the source of that region.
   const isUsedLeaf = createUsedLeafTest(placing.map(({ leaves }) => leaves));
   const listed = partitionByLists(admitted);
@@ -85,7 +90,7 @@ export function sampleClients(
     cell.wanted = Math.max(1, Math.round((count * cell.size) / usedCount));
   }
 
-  const samples: SampleClient[] = [];
+  const samples: MappedClient[] = [];
   walkRanges(maps, (start, size, key, leaves) => {
     const cell = cells.get(key);
     // Unused ranges are skipped, unless the cell has no others.
@@ -98,7 +103,12 @@ export function sampleClients(
     // that lie in this range.
     while (cell.picked < cell.wanted && (cell.picked + 0.5) * spacing < cell.passed + size) {
       const address = start + Math.floor((cell.picked + 0.5) * spacing - cell.passed);
-      samples.push({ address: v4Octets(address), part: cell.size / usedCount / cell.wanted });
+      const regions = [leaves[0]! & 0xffff, leaves[placing.length - 1]! & 0xffff] as const;
+      samples.push({
+        address: v4Octets(address),
+        part: cell.size / usedCount / cell.wanted,
+        regions,
+      });
       cell.picked += 1;
     }
     cell.passed += size;

@@ -61,8 +61,6 @@ export interface Trial {
   networks(policy: string): MapNetworks | null;
   /** Whether the answers of a policy depend on the queried name, and not only on the client. */
   isByName(policy: string): boolean;
-  /** Whether a server would sign the answers for a name. */
-  isSigned(owner: string): boolean;
   /**
    * Returns the endpoints that a client gets, or null if no policy answers the name. `client` is
    * null for a resolver without a client subnet. The default type is the name's first.
@@ -140,13 +138,12 @@ export function trySteered(
   state: DesiredState,
   steered: readonly SteeredName[],
   homes: readonly SigningZone[] = [],
-  maps?: CompileOptions["maps"],
 ): Tried {
   const lists = { primaries: [], notify: [], allowTransfer: [], allowNotify: [], allowUpdate: [] };
   const transfer = { ...lists, catalog: null, steered: "refuse" } as const;
   const zones = [{ apex: ".", file: "", steered, transfer }];
   const emptySources = { files: [], folders: [], digest: "", placeOf: placeNowhere("") };
-  const options = { allUp: true, zoneText: Buffer.from(ROOT_TEXT), maps };
+  const options = { allUp: true, zoneText: Buffer.from(ROOT_TEXT) };
   const { compiled, faults } = compileLoaded(
     { ...emptySources, node, state: { ...state, zones } },
     options,
@@ -177,11 +174,10 @@ function createTrial(compiled: Compiled, { refusesFailedStrategy, homes }: Trial
   };
 
   const select = createSelect(compiled, homes ?? loaded.state.zones);
-  const isToBeSigned = createToBeSignedPredicate(homes ?? loaded.state.zones)!;
+
   return {
     compiled,
     select,
-    isSigned: (owner) => isToBeSigned(nameFromText(owner)!),
     isByName: createIsByName(core.desired.policies),
     records: createRecords(compiled),
     names: loaded.state.zones

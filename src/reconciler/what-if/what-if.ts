@@ -3,40 +3,40 @@
  * `azimuth what-if`: shows what a new configuration would change for clients, before it is in
  * force.
  *
- * Both configurations are compiled as in a server, and their answers to the same clients are
- * compared. So the effects of a new geographic database, another weight or another pool are all
- * found in the same way.
+ * Both configurations are compiled as in a server, and their plans for the same clients are compared. So the effects of a
+ * new geographic database, another weight or another pool are all found in the same way.
  *
  * A client moves if it gets another endpoint, other data, no answer or a refusal, for any of the
  * steered types.
  */
 
-import { indexById } from "../../base/common/remembered.ts";
+import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import type { Distrust } from "../../state/config/bounds.ts";
 import type { WhatIfReport } from "../../state/documents/databases.ts";
-import { collectPolicyReach } from "../../steering/resource/chain.ts";
+import type { Pair } from "../../steering/planning/moves/compare.ts";
 import { pickLookupWarnings } from "../desired/stored-lookups.ts";
 import { findAccessHarms } from "../review/zone-settings.ts";
-import { createCase, findCases } from "./cases.ts";
-import { type Case, createComparer, type Names, type Pair } from "./compare.ts";
-import {
-  computeEndpointLoads,
-  computePopFullness,
-  computeResourceMix,
-  type Mix,
-} from "./fullness.ts";
+import { createAdmittedFinder } from "./admitted.ts";
+import { type Case, findCases, listSteeredOnlyIn, type NamedVersion, policyOf } from "./cases.ts";
+import { type Clients, groupClients } from "./clients.ts";
+import { createCaseComparer, divideLoad } from "./compare.ts";
+import { computePopFullness, computeResourceMix, type Mix } from "./fullness.ts";
 import { readQueryList } from "./query-list.ts";
-import { compareRoundTrips, type MeasuredNetwork, readRoundTrips } from "./round-trips.ts";
-import { createSampler } from "./samples.ts";
+import {
+  compareCaseRoundTrips,
+  compareSitePops,
+  measureScopes,
+  resolveUnsteered,
+  thinOut,
+} from "./real-answers.ts";
+import { readRoundTrips } from "./round-trips.ts";
+import { createSampler, type SampleClient } from "./samples.ts";
 import { type Refused, type Trial, type Tried, tryConfig } from "./trial.ts";
-import { createTrialAnswerer } from "./trial-answers.ts";
 
 /** Two configurations that are to be compared. */
 export interface WhatIfRequest {
-  /**
-   * The paths of the configuration files. For `whatIfSteered`, they are only titles for messages.
-   */
+  /** The paths of the configuration files. */
   readonly before: string;
   readonly after: string;
   /** The file with a list of clients. If null, sample addresses from the maps are used. */
@@ -57,13 +57,12 @@ export interface WhatIfRequest {
   readonly distrust?: Distrust | undefined;
 }
 
-/** The sample clients of each case. With this many, shares are accurate to about half a percent. */
+/** The sample clients of a map. */
 const SAMPLES = 20_000;
-/**
- * From this many cases on, they share results (shared-samples.ts). Fewer take only a few seconds.
- * The real clients of a list are never shared.
- */
-const SHARED_CASES_MIN = 16;
+
+/** The queries that measure the scope of answers, in all cases together, and at least in each. */
+const SCOPE_QUERIES = 50_000;
+const SCOPE_QUERIES_MIN = 24;
 
 export async function whatIf(request: WhatIfRequest): Promise<WhatIfReport | Refusal> {
   const atMs = request.atMs ?? undefined;
@@ -87,18 +86,6 @@ export async function whatIf(request: WhatIfRequest): Promise<WhatIfReport | Ref
   );
 }
 
-/** Like `whatIf`, for two versions of some steered names that `trySteered` has compiled. */
-export function whatIfSteered(before: Tried, after: Tried): Promise<WhatIfReport | Refusal> {
-  const titles = { before: "before the change", after: "after the change" };
-  return compareTried(before, after, {
-    ...titles,
-    queries: null,
-    load: null,
-    down: [],
-    atMs: null,
-  });
-}
-
 /**
  * Compares two compiled configurations: it groups their names into cases, picks the clients of
  * each, simulates the outage and the load in both, and compares the answers.
@@ -118,51 +105,95 @@ async function compareTried(
   if ("error" in inputs) return inputs;
   const { queryList, trips: roundTrips } = inputs;
 
+  const [old, next] = trials.map(({ compiled }) => compiled.loaded.state);
+  const versions = [toNamedVersion(trials[0]), toNamedVersion(trials[1])] as const;
   // A new database concerns the users behind the listed resolvers too, who can be anywhere.
-  const nameSets = findCases(trials, request.databases === undefined);
-  const mapRefusal = refuseUnbuiltMaps([before, after], nameSets, request);
+  const findAdmitted = createAdmittedFinder(request.databases === undefined ? [old!, next!] : []);
+  const cases = findCases(versions, findAdmitted);
+  const mapRefusal = refuseUnbuiltMaps([before, after], cases, request);
   if (mapRefusal !== null) return mapRefusal;
 
-  const sample = createSampler(SAMPLES);
-  const cases = nameSets.map((nameSet) =>
-    createCase(trials, nameSet, (maps) => queryList?.clients ?? sample(maps, nameSet.admitted)),
-  );
-  const reusesResults = queryList === null && cases.length >= SHARED_CASES_MIN;
-
   // Both trials get the outage and the load. The report shows the utilisation of the second.
+  const findClients = createClientFinder(trials, queryList?.clients);
+  const loaded = new Map(
+    cases.flatMap((one) => (one.names.includes(null) ? [] : [[one, findClients(one).grouped]])),
+  );
   let popFullness: ReadonlyMap<string, number> = new Map();
-  const steeredInBoth = cases.filter(({ names }) => !names.includes(null));
-  for (const [i, trial] of trials.entries()) {
-    const queried = steeredInBoth.map(({ names, clients }) => ({ name: names[i]!, clients }));
+  for (const side of [0, 1] as const) {
+    const trial = trials[side];
     const down = request.down.filter((subject) => hasSubject(trial, subject));
-    const result = await simulateOutage(
-      trial,
-      (load) => computeEndpointLoads(trial, queried, load, reusesResults),
-      request,
-      down,
-    );
+    const divide = (load: number) => divideLoad(trial.compiled.core, side, loaded, load);
+    const result = await simulateOutage(trial, divide, request, down);
     await trial.close();
     if ("refusal" in result)
-      return { error: `${[request.before, request.after][i]}: ${result.refusal}` };
+      return { error: `${[request.before, request.after][side]}: ${result.refusal}` };
     popFullness = result.full;
   }
 
   const { warnings: lookupLines = [] } = pickLookupWarnings([...before.faults, ...after.faults]);
   // The cases show neither names without steering, nor rules with keys.
-  const [old, next] = trials.map(({ compiled }) => compiled.loaded.state);
   const accessLines = findAccessHarms(old!, next!.zones);
   const warnings = [...lookupLines, ...accessLines, ...(roundTrips?.warnings ?? [])];
-  const compare = createComparer(trials, popFullness, reusesResults);
+
+  const compare = createCaseComparer(
+    [trials[0].compiled.core, trials[1].compiled.core],
+    popFullness,
+  );
+  const scopeQueries = Math.max(SCOPE_QUERIES_MIN, Math.ceil(SCOPE_QUERIES / cases.length));
+  const findFew = remembered((all: readonly SampleClient[]) => thinOut(all, scopeQueries));
   return {
     clients: queryList === null ? "networks" : "list",
     skippedLines: queryList?.skipped ?? 0,
-    gone: listSteeredOnlyIn(trials[0], trials[1]),
-    added: listSteeredOnlyIn(trials[1], trials[0]),
-    cases: cases.map((compareCase) => ({
-      ...compare(compareCase),
-      ...compareCaseRoundTrips(trials, compareCase, roundTrips?.networks),
-    })),
+    gone: listSteeredOnlyIn(versions[0], versions[1]),
+    added: listSteeredOnlyIn(versions[1], versions[0]),
+    cases: cases.map((compared) => {
+      const { all, grouped } = findClients(compared);
+      return {
+        ...compare(compared, grouped),
+        scopeBits: measureScopes(trials, compared, findFew(all)),
+        ...compareSitePops(trials, compared),
+        ...compareCaseRoundTrips(trials, compared, roundTrips?.networks),
+      };
+    }),
     ...(warnings.length > 0 && { warnings }),
+  };
+}
+
+const toNamedVersion = (trial: Trial): NamedVersion => ({
+  names: trial.names,
+  resolve: (owner, type) => resolveUnsteered(trial, owner, type),
+});
+
+/** Returns a function that gives the clients of a case: those of the list, or else samples of its maps. */
+function createClientFinder(trials: Pair<Trial>, listed?: readonly SampleClient[]) {
+  type Found = { readonly all: readonly SampleClient[]; readonly grouped: readonly Clients[] };
+  const sample = createSampler(SAMPLES);
+  const known = new Map<unknown, Map<string, Found>>();
+
+  return ({ sources, types, admitted }: Case): Found => {
+    const policies = sources.map((source, i) => {
+      const id = policyOf(source);
+      return id === null ? undefined : trials[i]!.compiled.core.policies.get(id)!.structure.policy;
+    });
+    const byMaps = getOrCompute(known, admitted, () => new Map());
+    const key = JSON.stringify(policies.map((policy) => [policy?.map, policy?.client]));
+    return getOrCompute(byMaps, key, (): Found => {
+      if (listed === undefined) {
+        const maps = policies.flatMap((policy, i) =>
+          policy ? trials[i]!.networks(policy.id)! : [],
+        );
+        const all = sample(maps, admitted);
+        return { all, grouped: groupClients(all, ({ regions }) => regions, admitted) };
+      }
+
+      const locateIn = (side: 0 | 1, address: Uint8Array): number => {
+        const source = sources[side];
+        return "data" in source ? 0 : (trials[side].select(source, address, types[0])?.region ?? 0);
+      };
+      const locate = ({ address }: SampleClient) =>
+        [locateIn(0, address), locateIn(1, address)] as const;
+      return { all: listed, grouped: groupClients(listed, locate, admitted) };
+    });
   };
 }
 
@@ -196,38 +227,16 @@ function readInputs(trials: Pair<Trial>, request: WhatIfRequest): Inputs | Refus
 /** Refuses the comparison if a policy of either configuration has a map that cannot be built. */
 function refuseUnbuiltMaps(
   sides: Pair<Tried>,
-  nameSets: readonly Names[],
+  cases: readonly Case[],
   request: WhatIfRequest,
 ): Refusal | null {
   for (const [i, { trial, faults }] of sides.entries()) {
-    const policies = nameSets.flatMap(({ names }) => names[i]?.policy ?? []);
+    const policies = cases.flatMap(({ sources }) => policyOf(sources[i]!) ?? []);
     const isBuilt = policies.every((policy) => trial!.networks(policy) !== null);
     const file = [request.before, request.after][i]!;
     if (!isBuilt) return { error: `${file}: a map cannot be built`, faults };
   }
   return null;
-}
-
-function compareCaseRoundTrips(
-  trials: Pair<Trial>,
-  { names, owners, types }: Case,
-  networks?: readonly MeasuredNetwork[],
-) {
-  if (networks === undefined || names.includes(null)) return {};
-  const sides = trials.map((trial, i) => {
-    const { policies, pools } = trial.compiled.core.desired;
-    const byId = indexById(policies);
-    const used = collectPolicyReach(byId.get(names[i]!.policy)!, byId).pools;
-    const endpoints = pools.flatMap(({ id, endpoints }) => (used.has(id) ? endpoints : []));
-    const ask = createTrialAnswerer(trial, owners[0]!, names[i]!, types[0]!);
-    return { ask, pops: new Set(endpoints.map(({ pop }) => pop)) };
-  });
-  return { roundTrips: compareRoundTrips(networks, sides) };
-}
-
-function listSteeredOnlyIn(trial: Trial, other: Trial): readonly string[] {
-  const others = new Set(other.names.map(({ owner }) => owner));
-  return [...new Set(trial.names.map(({ owner }) => owner))].filter((owner) => !others.has(owner));
 }
 
 /**
@@ -237,7 +246,7 @@ function listSteeredOnlyIn(trial: Trial, other: Trial): readonly string[] {
  */
 async function simulateOutage(
   trial: Trial,
-  divideLoad: (load: number) => ReadonlyMap<string, number>,
+  divide: (load: number) => ReadonlyMap<string, number>,
   { load, resources }: WhatIfRequest,
   down: readonly string[],
 ): Promise<{ readonly full: ReadonlyMap<string, number> } | Refused> {
@@ -245,8 +254,8 @@ async function simulateOutage(
   const refused = await trial.setScene([]);
   if (refused !== null) return refused;
 
-  const loadsBeforeOutage = load === null ? undefined : divideLoad(load);
+  const loadsBeforeOutage = load === null ? undefined : divide(load);
   const refusedInOutage = await trial.setScene(down, loadsBeforeOutage, mix);
   if (refusedInOutage !== null) return refusedInOutage;
-  return { full: load === null ? new Map() : computePopFullness(trial, divideLoad(load), mix) };
+  return { full: load === null ? new Map() : computePopFullness(trial, divide(load), mix) };
 }

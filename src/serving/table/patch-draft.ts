@@ -105,6 +105,6 @@ export function extentAt({ image }: Draft, ref: number): Extent {
   return { ref: ref as Ref, size: segmentLength(image.views, ref) };
 }
 
-export function sameDigest(a: PlacedSegment | null, b: BuiltSegment): boolean {
+export function sameDigest(a: PlacedSegment | null, b: Pick<BuiltSegment, "digest">): boolean {
   return a !== null && equalDigests(a.digest, 0, b.digest, 0);
 }

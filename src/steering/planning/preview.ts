@@ -19,18 +19,19 @@ import { describeRules } from "../resource/equal-policies.ts";
 import { isBranch } from "../resource/shares.ts";
 import type { EndpointIndex } from "../rules/endpoints.ts";
 import { exportLearnedBalance } from "../rules/learned.ts";
-import { listPlans, packPlans } from "../rules/plan-vectors.ts";
+import { compareStrengths } from "../rules/planner.ts";
 import { isScored } from "../rules/preferences.ts";
 import type { Strength } from "../rules/strength.ts";
 import { applyPoolDelays, type Delays } from "./delays.ts";
-import { findRowsInForce } from "./destinations.ts";
 import { buildForcedTable, type ForcedTable } from "./forced.ts";
 import { overlayForced } from "./forced-verdicts.ts";
 import { warnOfDeadDestinations, warnOfThinPools } from "./move-warnings.ts";
+import { Comparer } from "./moves/compare.ts";
+import { createScenes, type Plans, selectBalancedPlans } from "./moves/scene.ts";
 import { markNewcomers } from "./newcomers.ts";
 import { planAll } from "./plan.ts";
-import { compareSides, createSide, type Preview, type Side } from "./preview-sides.ts";
-import { createServedFinder } from "./served.ts";
+import { createRecordUpdater } from "./plan-records.ts";
+import { type Preview, previewPolicy } from "./preview-moves.ts";
 import {
   type PlannedWith,
   type PolicyRecord,
@@ -103,17 +104,34 @@ function comparePolicies(
 ) {
   // A policy that others refer to is covered by those.
   const inner = findInnerPolicies(servingConfiguration(core).desired);
-  const sides = strengthsBySide.map((strengths) => createSide(core.planned, strengths, now));
+  const comparer = createComparer(strengthsBySide.map((strengths) => replan(core, strengths, now)));
   const scoredMoves = compareScored(core, verdictsBySide, now);
 
-  const byRules = new Map<string, ReturnType<typeof compareSides>>();
+  const byRules = new Map<string, ReturnType<typeof previewPolicy>>();
   return [...core.policies].flatMap(([policy, record]) => {
     if (inner.has(policy) || isBranch(policy) || isHidden(policy)) return [];
 
     const rules = describeRules(record.structure.policy);
-    const { losses, moves } = getOrCompute(byRules, rules, () => compareSides(record, sides));
+    const { losses, moves } = getOrCompute(byRules, rules, () => previewPolicy(comparer, record));
     return { policy, losses, moves: scoredMoves.get(rules) ?? moves };
   });
+}
+
+const createComparer = ([before, after]: readonly Plans[]): Comparer =>
+  new Comparer(createScenes([before!, after!]));
+
+/** The plans with these strengths. Those in force are kept where nothing affects them. */
+function replan(
+  { planned, policies }: SteeringCore,
+  strengths: readonly Strength[],
+  now: number,
+): Plans {
+  const changed = compareStrengths(planned.strengths, strengths);
+  const update = createRecordUpdater({ ...planned, strengths }, changed, now);
+  return {
+    planned: { ...planned, strengths },
+    find: (policy) => update(policies.get(policy)!.structure, policies.get(policy)),
+  };
 }
 
 /** Whether the endpoint with this index is out of service. */
@@ -192,7 +210,7 @@ function compareScored(
   core: SteeringCore,
   versions: readonly (readonly EndpointVerdict[])[],
   now: number,
-): ReadonlyMap<string, ReturnType<typeof compareSides>["moves"]> {
+): ReadonlyMap<string, ReturnType<typeof previewPolicy>["moves"]> {
   // While a new configuration awaits its publication, the maps of the core may already be the new
   // ones.
   if (core.serving !== null) return new Map();
@@ -215,18 +233,13 @@ function compareScored(
     ...core.desired,
     policies: core.desired.policies.filter(({ id }) => ids.has(id)),
   };
-  const sides = versions.map((verdicts): Side => {
-    const { policies, planned } = planAll(forkBalance(core), now, { ...core, desired, verdicts });
-    const findServed = createServedFinder(planned.endpoints, planned.strengths);
-    return {
-      // Packed, so that both sides have the same vectors, whatever load sharing has done.
-      findPlans: ({ structure }) =>
-        packPlans(listPlans(findRowsInForce(policies, policies.get(structure.policy.id)!))),
-      findServed: ({ policy }, plan) => findServed(policies.get(policy.id)!.structure, plan),
-    };
-  });
+  const comparer = createComparer(
+    versions.map((verdicts) =>
+      selectBalancedPlans(planAll(forkBalance(core), now, { ...core, desired, verdicts })),
+    ),
+  );
   return new Map(
-    Array.from(examples, ([rules, record]) => [rules, compareSides(record, sides).moves]),
+    Array.from(examples, ([rules, record]) => [rules, previewPolicy(comparer, record).moves]),
   );
 }
 

@@ -30,7 +30,7 @@ test("every thread gets a size for its heap", () => {
 test("threads that read no configuration do not build the configuration schemas", () => {
   const hasSchemas = (name: string): boolean =>
     listScripts(`workers-${name}`).some((script) => readScript(script).includes("ZodObject"));
-  assert.deepEqual(["transfer-index", "impact", "databases-index"].filter(hasSchemas), [
+  assert.deepEqual(["transfer-index", "failover", "databases-index"].filter(hasSchemas), [
     "databases-index",
   ]);
 });

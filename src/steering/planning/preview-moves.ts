@@ -1,32 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Compares the two "sides" of a preview (preview.ts) for one policy: what the clients of each
- * region get before and after a command.
- */
+/** Describes for the preview of a command (preview.ts) where the clients of one policy move, and what they lose. */
 
+import { append } from "../../base/common/append.ts";
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { SHARED_DENIAL } from "../../base/common/scope-text.ts";
-import {
-  collectRegions,
-  listDifferingRegions,
-  type PlanVector,
-  planAt,
-  type RegionPlans,
-} from "../rules/plan-vectors.ts";
-import { compareStrengths } from "../rules/planner.ts";
-import type { RegionPlan } from "../rules/region-plan.ts";
-import type { Strength } from "../rules/strength.ts";
-import { isSameRow } from "./plan-contents.ts";
-import { createRecordUpdater } from "./plan-records.ts";
-import {
-  createServedFinder,
-  type Loss,
-  listServiceLosses,
-  type Served,
-  serviceLevels,
-} from "./served.ts";
-import type { PlannedWith, PolicyRecord } from "./state.ts";
+import type { Comparer } from "./moves/compare.ts";
+import { type Loss, listServiceLosses, type Served, serviceLevels } from "./served.ts";
+import type { PolicyRecord } from "./state.ts";
 
 export interface Preview {
   /** By policy, the largest move first. */
@@ -63,40 +44,6 @@ const LEFT_WORDS = ["no endpoint", "only endpoints that are down", "only drainin
 const DRAIN_ADVICE =
   "To avoid that, use a drain: drained endpoints stay in the answers if no others are left";
 
-/** One side of the comparison: the plans of each policy, and what their clients get. */
-export interface Side {
-  findPlans(record: PolicyRecord): RegionPlans;
-  findServed(structure: PolicyRecord["structure"], plan: RegionPlan): Served;
-}
-
-/** What clients get with these strengths. It keeps the plans in force that they do not affect. */
-export function createSide(
-  planned: PlannedWith,
-  strengths: readonly Strength[],
-  now: number,
-): Side {
-  const changed = compareStrengths(planned.strengths, strengths);
-  const update = createRecordUpdater({ ...planned, strengths }, changed, now);
-  const findServed = createServedFinder(planned.endpoints, strengths);
-  const byPlan = new Map<RegionPlan, Served>();
-  return {
-    findPlans: (record) => update(record.structure, record).plans,
-    findServed: (structure, plan) => getOrCompute(byPlan, plan, () => findServed(structure, plan)),
-  };
-}
-
-/** The regions in which two vectors of a line may serve otherwise. */
-const compareVectors: (a: PlanVector) => (b: PlanVector) => readonly number[] = remembered(
-  (a: PlanVector) =>
-    remembered((b: PlanVector): readonly number[] => {
-      if (a.fork === undefined) return listDifferingRegions(a, b, () => false);
-      const inner = a.fork.branches.flatMap((branch, i) =>
-        compareVectors(branch)(b.fork!.branches[i]!),
-      );
-      return [...new Set([...listDifferingRegions(a, b, isSameRow), ...inner])];
-    }),
-);
-
 /** Cached, because thousands of policies have the same pairs. `move` is null if POPs and pools stay. */
 const compareServed = remembered((old: Served) =>
   remembered((next: Served) => {
@@ -107,39 +54,33 @@ const compareServed = remembered((old: Served) =>
   }),
 );
 
-/**
- * Compares the sides for one policy. Returns the moves of its regions, and what is left for the
- * clients who lose.
- */
-export function compareSides(record: PolicyRecord, [before, after]: readonly Side[]) {
-  const { structure } = record;
-  const moves = new Map<string, Omit<Preview["moves"][number], "policy"> & { regions: string[] }>();
+/** Returns the moves of a policy's regions, and what is left for the clients who lose. */
+export function previewPolicy(comparer: Comparer, { structure }: PolicyRecord) {
+  type Move = Omit<Preview["moves"][number], "policy" | "regions">;
+  const movers = new Map<string, { readonly move: Move; readonly regions: number[] }>();
   /** The regions that lose, by the words for what is left to them. */
   const losersByWords = new Map<string, number[]>();
   // The keys of `losersByWords` that mean an empty answer.
   const denials = new Set<string>();
 
-  const [oldPlans, newPlans] = [before!.findPlans(record), after!.findPlans(record)];
-  const differing = collectRegions(oldPlans, (vector, line) =>
-    compareVectors(vector)(newPlans.vectors[line]!),
-  );
-  for (const region of differing) {
-    const old = before!.findServed(structure, planAt(oldPlans, region));
-    const next = after!.findServed(structure, planAt(newPlans, region));
-    const { losses, key, move } = compareServed(old)(next);
+  for (const { before, after, clients } of comparer.listChanges(structure.policy.id)) {
+    const { losses, key, move } = compareServed(before.findServed())(after.findServed());
     for (const loss of losses) {
       const words = describeRemainder(loss);
       if (loss.level === serviceLevels.NONE) denials.add(words);
-      getOrCompute(losersByWords, words, () => []).push(region);
-    }
-
-    if (move !== null)
-      getOrCompute(moves, key, () => ({ ...move, regions: [] })).regions.push(
-        structure.regions[region]!.name,
+      append(
+        getOrCompute(losersByWords, words, () => []),
+        clients,
       );
+    }
+    if (move !== null)
+      append(getOrCompute(movers, key, () => ({ move, regions: [] })).regions, clients);
   }
 
-  const sorted = [...moves.values()].sort((a, b) => b.regions.length - a.regions.length);
+  const sorted = Array.from(movers.values(), ({ move, regions }) => ({
+    ...move,
+    regions: regions.sort((a, b) => a - b).map((region) => structure.regions[region]!.name),
+  })).sort((a, b) => b.regions.length - a.regions.length);
   const losses = [...losersByWords].map(([words, losing]) => {
     const loss = `with this change, ${describeClients(losing, structure)} get ${words}`;
     // Some clients get an empty answer while others get addresses. A resolver may share the empty
@@ -165,7 +106,7 @@ function describeClients(
   { policy, regions, lines, lineOf }: PolicyRecord["structure"],
 ): string {
   const rowOf = (region: number): string => lines[lineOf[region]!]!.location;
-  const rows = [...new Set(losing.map(rowOf))];
+  const rows = [...new Set(losing.toSorted((a, b) => a - b).map(rowOf))];
 
   // An endpoint may be down for some regions alone.
   const isPartOfRows =
