@@ -57,13 +57,30 @@ export async function loadNextConfig(
   const fileCount = configuration.state.loaded.state.zones.length + job.changes.size;
   if (size <= SIZE_MAX && fileCount <= FILES_MAX) return readNextConfig(job);
 
+  const key = JSON.stringify([configuration.state.loaded.digest, [...job.changes].sort()]);
+  const last = lastReads.get(configuration);
+  if (last?.key === key) return last.read;
+
   const pool = createPool(entries.compiler);
-  try {
-    return await runInPool(pool, "nextConfig", job, "the check of a revision");
-  } finally {
-    await pool.destroy();
-  }
+  const read = await runInPool<ConfigRead>(
+    pool,
+    "nextConfig",
+    job,
+    "the check of a revision",
+  ).finally(() => pool.destroy());
+  if (read.next === null) return read;
+
+  clearTimeout(lastReads.get(configuration)?.expiry);
+  const expiry = setTimeout(() => lastReads.delete(configuration), KEPT_MS).unref();
+  lastReads.set(configuration, { key, read, expiry });
+  return read;
 }
+
+type ConfigRead = Awaited<ReturnType<typeof readNextConfig>>;
+
+/** One `apply` needs the configuration for its preview, for the review of the change, and for the serials. */
+const lastReads = new WeakMap<object, { key: string; read: ConfigRead; expiry: NodeJS.Timeout }>();
+const KEPT_MS = 15_000;
 
 /** Returns the paths of the zone files in the revision in force, by apex. */
 export function listPresentZonePaths({
