@@ -8,7 +8,7 @@ import {
 } from "../state/store/database.ts";
 import type { Row } from "../state/store/transaction.ts";
 import { putRow } from "../state/store/writer.ts";
-import { CONVERTED_SCOPES, convertRow } from "./rows.ts";
+import { CONVERTED_ROWS_SQL, convertRow } from "./rows.ts";
 import type { Draft, Step } from "./step.ts";
 
 /** Versions and the position in the log stay, so a conversion is no transaction. */
@@ -24,17 +24,13 @@ export const storeRows: Step = {
 };
 
 function listConvertedRows(draft: Draft, name: string): readonly Row[] {
-  const select = "SELECT scope, key, value, version FROM rows WHERE scope = ?";
+  const select = `SELECT scope, key, value, version FROM rows WHERE value IS NOT NULL AND (${CONVERTED_ROWS_SQL})`;
   const converted = readStore(draft, name, () => {
     const connection = openForReading(draft.folder, name);
     try {
       const rows: Row[] = [];
-      for (const scope of CONVERTED_SCOPES) {
-        for (const old of (connection?.sql(select).iterate(scope) ?? []) as Iterable<Row>) {
-          const row = convertRow(old);
-          if (row !== old) rows.push(row);
-        }
-      }
+      for (const old of (connection?.sql(select).iterate() ?? []) as Iterable<Row>)
+        for (const put of convertRow(old) ?? []) rows.push({ ...put, version: old.version });
       return rows;
     } finally {
       connection?.close();

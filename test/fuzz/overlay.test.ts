@@ -12,6 +12,7 @@ import { viewOfFiles } from "../../src/steering/resource/overlay/view.ts";
 import type { DesiredState } from "../../src/steering/resource/types.ts";
 import { rounds } from "../support/long.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
+import { openTestStore, type Store } from "../unit/state/merge/store.ts";
 import { changeOf, createWorld } from "../unit/steering/resource/overlay/support.ts";
 
 const SEED = Number(process.env["SEED"] ?? 86);
@@ -88,7 +89,7 @@ function createDraws(seed: number) {
 }
 
 /** The same files and rows, as objects that no cache has seen. */
-function restart(world: World, files: object): World {
+function restart(world: World, files: object, store?: Store): World {
   const { overrides } = world;
   const rows = [
     ...overrides.rows,
@@ -97,10 +98,10 @@ function restart(world: World, files: object): World {
   const puts = rows.map(([key, row]) => {
     return { scope: "steering", key: key as string, value: Buffer.from(JSON.stringify(row)) };
   });
-  const fresh = createWorld(files, world.revision);
-  const { revision, exportNumber, restores } = world.files.state;
-  fresh.files = viewOfFiles({ ...fresh.files.state, revision, exportNumber, restores });
-  fresh.overrides = applySteeringRows(fresh.overrides, puts);
+  const fresh = createWorld(files, world.revision, store);
+  const { revision, restores } = world.files.state;
+  fresh.files = viewOfFiles({ ...fresh.files.state, revision, restores });
+  fresh.overrides = { ...applySteeringRows(fresh.overrides, puts), known: overrides.known };
   return fresh;
 }
 
@@ -144,39 +145,42 @@ function describeReply(prepared: ReturnType<World["prepare"]>): unknown {
 }
 
 /** A server that gets the files and rows of `world`, and has seen only some of their earlier versions. */
-function createFollower() {
-  const overlay = createOverlay(createWorld().context);
-  return ({ files, overrides, revision }: World) =>
-    describeState(overlay.extend(files.state, overrides, revision));
+function createFollower({ reader }: Store) {
+  const overlay = createOverlay(createWorld().context, () => reader);
+  return ({ files, overrides }: World) => describeState(overlay.extend(files.state, overrides));
 }
 
-function runSteps(seed: number, firstRevision: number | undefined, tally: Tally): void {
+function runSteps(
+  store: Store,
+  seed: number,
+  firstRevision: number | undefined,
+  tally: Tally,
+): void {
   const { below, drawChanges, drawFiles } = createDraws(seed);
   const history = [drawFiles()];
-  const world = createWorld(history[0], firstRevision);
-  const [serve, follow] = [createFollower(), createFollower()];
+  const world = createWorld(history[0], firstRevision, store);
+  const [serve, follow] = [createFollower(store), createFollower(store)];
 
   for (let step = 0; step < 60; step += 1) {
     const where = `seed ${seed}, step ${step}`;
     if (below(7) === 0) {
       const restored = firstRevision && below(2) === 0 ? below(history.length) : null;
       history.push(restored === null ? drawFiles() : history[restored]!);
-      world.edit(history.at(-1)!, 0, restored !== null, (restored ?? 0) + 1);
+      world.edit(history.at(-1)!, 0, restored !== null);
     } else {
       const [changes, options] = [drawChanges(), { force: below(2) === 0 }];
       const prepared = world.prepare(changes, options);
-      const expected = restart(world, history.at(-1)!).prepare(changes, options);
+      const expected = restart(world, history.at(-1)!, store).prepare(changes, options);
       assert.deepEqual(describeReply(prepared), describeReply(expected), where);
       tally["refusal" in prepared ? "refused" : "accepted"] += 1;
       // Some are dry runs, whose states stay in the caches too.
-      if (!("refusal" in prepared) && below(5) > 0)
-        world.overrides = applySteeringRows(world.overrides, prepared.writes as Put[]);
+      if (!("refusal" in prepared) && below(5) > 0) world.write(prepared.writes as Put[]);
     }
 
-    const fresh = restart(world, history.at(-1)!);
+    const fresh = restart(world, history.at(-1)!, store);
     assert.deepEqual(describeMerge(world), describeMerge(fresh), where);
 
-    const whole = createFollower()(fresh);
+    const whole = createFollower(store)(fresh);
     assert.deepEqual(serve(world), whole, where);
     if (below(4) === 0) assert.deepEqual(follow(world), whole, where);
   }
@@ -186,10 +190,10 @@ for (const [kind, firstRevision] of [
   ["a single server", undefined],
   ["a cluster with rollbacks", 1],
 ] as const) {
-  test(`in ${kind}, random changes, refusals and file edits give the same result as a fresh start`, () => {
+  test(`in ${kind}, random changes, refusals and file edits give the same result as a fresh start`, (t) => {
     const tally = { accepted: 0, refused: 0 };
     for (let round = 0; round < rounds(2, 100); round += 1)
-      runSteps(SEED + round, firstRevision, tally);
+      runSteps(openTestStore(t), SEED + round, firstRevision, tally);
     assert.ok(tally.accepted > 10 && tally.refused > 10, JSON.stringify(tally));
   });
 }

@@ -7,8 +7,6 @@ export interface Files {
   readonly values: Readonly<Record<string, number>>;
   /** How many changes by API there had been at their export. */
   readonly seen: number;
-  /** Counts the exports. Missing for files from before the first. */
-  readonly exportId?: number;
 }
 
 /** `isZone`: one that is added is another than any before it, so its deletion cancels nothing. */
@@ -19,12 +17,6 @@ export function createMergeModel(first: Files, isZone: (item: string) => boolean
   const agreed = new Set<string>();
   /** How many changes there had been at the last export, or when the files came. */
   let fixed = 0;
-  /** By item: the first files that have lacked two of its changes, and the edit on which the second one was made. */
-  const withoutBase = new Map<string, Files>();
-  /** The exports that had no new change, and those of them whose number a later export has got too. */
-  const [emptyExports, twins] = [new Set<number>(), new Set<number>()];
-  let exportCount = 0;
-  let inForce = first;
   const forget = (item: string, start: number) => {
     for (const one of changes.slice(start)) if (one.item === item) one.item = "";
   };
@@ -66,32 +58,18 @@ export function createMergeModel(first: Files, isZone: (item: string) => boolean
       fixed = changes.length;
     },
     export(): Files {
-      for (const id of emptyExports) if (id > (inForce.exportId ?? 0)) twins.add(id);
-      exportCount += 1;
-      if (changes.slice(inForce.seen).every(({ item }) => item === ""))
-        emptyExports.add(exportCount);
-
       fixed = changes.length;
-      return { values: { ...served }, seen: fixed, exportId: exportCount };
+      return { values: { ...served }, seen: fixed };
     },
-    /**
-     * The two cases of the manual in which the files in force may override a steering change that they have not seen.
-     * They must report it then.
-     */
-    mayOverride: (item: string): boolean =>
-      (withoutBase.has(item) && withoutBase.get(item) !== inForce) || twins.has(inForce.exportId),
     /** Gives the items that both sides have changed, with the value of the API. */
     bring(files: Files, isRollback: boolean): Record<string, number> {
       const { values, seen } = files;
-      inForce = files;
       const conflicts = {};
       fixed = changes.length;
       for (const item of Object.keys(served)) {
         const unseen = changes.slice(seen).filter((one) => one.item === item);
         const before = served[item];
         served[item] = unseen.at(-1)?.to ?? values[item];
-        const lacksEdit = unseen.some(({ from }, i) => i > 0 && from !== unseen[i - 1].to);
-        if (lacksEdit && !withoutBase.has(item)) withoutBase.set(item, files);
         // The first changes have cancelled each other, and the next one began with an edit.
         const hasTwoBases = unseen.some(
           ({ from }, i) => unseen[i - 1]?.to === unseen[0].from && from !== unseen[0].from,

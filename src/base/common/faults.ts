@@ -884,7 +884,7 @@ export const faults = {
   },
   ZONE_EXPORT_STALE: {
     severity: "warning",
-    text: "apply an exported zone file before any other version of that file, and while the change history still reaches back to the export",
+    text: "keep the export line of a zone file, and apply an export before any other version of that file, and while the change history still reaches back to the export",
     see: "docs/resources.md",
   },
   ZONE_STEERED_LEFT_OUT: {

@@ -28,6 +28,7 @@ import { extractNodeText, readSharedStamp, withoutNode } from "../../state/confi
 import { parseYaml } from "../../state/config/yaml.ts";
 import { editYaml } from "../../state/config/yaml-edit.ts";
 import { explainOtherFormat } from "../../state/files/format.ts";
+import { STEERING_PAST_SCOPE, ZONES_PAST_SCOPE } from "../../state/merge/configuration.ts";
 import { describeSteeringConflicts } from "../../state/merge/steering/merge.ts";
 import {
   isSafeRelativePath,
@@ -238,9 +239,8 @@ function countChangedResources({ merged }: StoredConfiguration): number {
   return [...merged.rows.values().filter(isChange)].length + merged.held.size;
 }
 
-function makeExportMark({ lastExport, merged }: StoredConfiguration, point: StorePoint) {
+function makeExportMark({ merged }: StoredConfiguration, point: StorePoint) {
   return {
-    exportNumber: lastExport + 1,
     exportPoint: point,
     /** The changes by API that are suspended, and so are not in the export. */
     exportOmits: [...(merged?.suspended.keys() ?? [])].map((key) =>
@@ -279,7 +279,10 @@ const LATEST_ROWS = 10_000;
  */
 function findLastExportedVersion(reader: StoreReader): number {
   const isExported = (scope: string): boolean =>
-    scope.startsWith(ZONE_SCOPES) || [ZONES_SCOPE, STEERING_SCOPE, HISTORY_SCOPE].includes(scope);
+    scope.startsWith(ZONE_SCOPES) ||
+    [ZONES_SCOPE, STEERING_SCOPE, HISTORY_SCOPE, ZONES_PAST_SCOPE, STEERING_PAST_SCOPE].includes(
+      scope,
+    );
   const latest = reader.latest(LATEST_ROWS);
   const lastExported = latest.find(({ scope }) => isExported(scope));
   return lastExported?.version ?? reader.head().version;

@@ -7,9 +7,9 @@
 
 import { nameFromText } from "../../dns/protocol/names.ts";
 import { type StoredConfiguration } from "../../reconciler/desired/stored-steering.ts";
-import { changedFields } from "../../state/merge/settings/home.ts";
+import { isSame } from "../../state/merge/fields.ts";
+import { changedFields } from "../../state/merge/settings/zone-row.ts";
 import type { Merged } from "../../state/merge/steering/merge.ts";
-import { isSame } from "../../state/merge/steering/three-way.ts";
 import { addressToRemoteId, EXPORTED_REMOTES } from "../../steering/resource/address-remote.ts";
 import { findResource } from "../../steering/resource/changes.ts";
 import { canonicalName } from "../../steering/resource/decode/decode-rows.ts";

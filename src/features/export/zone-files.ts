@@ -23,7 +23,7 @@ import {
   isChallengeName,
   readZoneExportLine,
 } from "../../state/merge/records/export-line.ts";
-import { listFileRRsetsAt } from "../../state/merge/records/judge.ts";
+import { listFileRRsetsAt } from "../../state/merge/records/zone-file.ts";
 import { isSafeRelativePath } from "../../state/revision/revision.ts";
 import { createChallengeFilter } from "../../state/store/challenge-rows.ts";
 import { type StorePoint, versionAt } from "../../state/store/history-rows.ts";

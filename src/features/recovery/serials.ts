@@ -14,7 +14,7 @@ import {
   isSignedFile,
   laterSerial,
   listFileRRsetsAt,
-} from "../../state/merge/records/judge.ts";
+} from "../../state/merge/records/zone-file.ts";
 import type { RaisedSerial } from "../../state/store/raise-serials.ts";
 import { openStoreReader, type StoreReader } from "../../state/store/reader.ts";
 import { nextCount } from "../../state/store/transaction.ts";

@@ -25,7 +25,9 @@ import { AS_SERVED } from "../../reconciler/reload/config-reader.ts";
 import { joinRows } from "../../reconciler/resources/join.ts";
 import { loadConfig } from "../../state/config/load.ts";
 import { DATABASE_SCOPE } from "../../state/documents/databases.ts";
+import { STEERING_PAST_SCOPE, ZONES_PAST_SCOPE } from "../../state/merge/configuration.ts";
 import { mergeSteering } from "../../state/merge/steering/merge.ts";
+import { readStoredOverrides } from "../../state/merge/steering/merge-rows.ts";
 import { CATALOGS_SCOPE, writesOfLaterSerial } from "../../state/store/catalog-rows.ts";
 import { CHALLENGE_SCOPE } from "../../state/store/challenge-rows.ts";
 import { HISTORY_SCOPE, PIECES_SCOPE } from "../../state/store/history-rows.ts";
@@ -72,6 +74,8 @@ const HANDLED_SCOPES: readonly string[] = [
   // The serials of deleted zones, by which nothing is served.
   LAST_SERIALS_SCOPE,
   // These hold no changes of an operator. The cluster has its own.
+  STEERING_PAST_SCOPE,
+  ZONES_PAST_SCOPE,
   LOOKUP_SCOPE,
   DATABASE_SCOPE,
   HISTORY_SCOPE,
@@ -218,7 +222,6 @@ function putNewRows(reader: StoreReader, rows: readonly LiveRow[]): Step {
 async function takeSteering(merging: Merge, state: DesiredState): Promise<void> {
   const { host, old, loaded } = merging;
   const { reader } = host.store;
-  const { revision } = loaded;
   const oldRows = readOverrides(old).rows;
   if (oldRows.size === 0) return;
   const context = createCombineContext(host.data.configFile, () => loaded.node);
@@ -232,9 +235,9 @@ async function takeSteering(merging: Merge, state: DesiredState): Promise<void> 
 
   let lost: readonly string[] = [];
   const prepare = () => {
-    const overrides = readOverrides(reader);
-    const merged = mergeSteering(viewOfFiles(state), overrides, revision, context);
-    const cluster = { merged, overrides, revision, context, core: host.loop.core };
+    const overrides = readStoredOverrides(reader);
+    const merged = mergeSteering(viewOfFiles(state), overrides, context, reader);
+    const cluster = { merged, overrides, context, core: host.loop.core };
     const joined = joinRows(cluster, oldRows, isClosed);
     lost = joined.lost;
     return { reads: [{ scope: STEERING_SCOPE, prefix: "" }], writes: joined.writes };

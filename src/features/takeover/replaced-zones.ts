@@ -8,8 +8,13 @@ import { setImmediate as turn } from "node:timers/promises";
 import { serialNewer } from "../../dns/zone/serial.ts";
 import { createPool, runInPool } from "../../reconciler/compile/pool.ts";
 import type { ReplacedRows, ReplacedRowsJob } from "../../reconciler/compile/replaced-rows.ts";
-import { decodeStoredZone, ZONES_SCOPE } from "../../reconciler/desired/stored-zone-rows.ts";
-import { laterSerial } from "../../state/merge/records/judge.ts";
+import {
+  decodeStoredZone,
+  putStoredZone,
+  ZONES_SCOPE,
+} from "../../reconciler/desired/stored-zone-rows.ts";
+import { FILES_KEY, PAST_KEYS } from "../../state/merge/past.ts";
+import { laterSerial } from "../../state/merge/records/zone-file.ts";
 import { readCatalogStates } from "../../state/store/catalog-rows.ts";
 import type { LiveRow } from "../../state/store/reader.ts";
 import { decodeCounter, nextCount, type Write } from "../../state/store/transaction.ts";
@@ -35,6 +40,10 @@ import { batchMergeSteps, commitMergeStep, type Merge, noteLost, type Step } fro
 import { formatUnmergedRRset } from "./unmerged.ts";
 
 const PAGE_ROWS = 1000;
+
+/** The past of a zone is dated by the versions of its store. The serial is written last. */
+const isOfOldStore = (key: string): boolean =>
+  key === SERIAL_KEY || key === FILES_KEY || key.startsWith(PAST_KEYS);
 
 /** `state` has the zones of the cluster. */
 export async function takeZones(merging: Merge, state: DesiredState): Promise<void> {
@@ -96,7 +105,9 @@ async function copyZones(merging: Merge, state: DesiredState): Promise<ReadonlyS
       const { scope, key: apex, value } = row;
       const exists =
         findZoneByApex(state, apex) || state.catalogs?.some((catalog) => catalog.apex === apex);
-      const isZone = decodeStoredZone(value).settings !== null;
+      // What the row notes about earlier files belongs to the past of the old store.
+      const { exported: _, isDeleted: __, wasInFiles: ___, ...own } = decodeStoredZone(value);
+      const isZone = own.settings !== null;
       // A row with settings defines a zone, which must not exist yet. A row without them belongs to
       // a zone that must exist. So `isZone` and `exists` must differ.
       if (merging.isFollower || !isFree(row) || isZone === Boolean(exists)) {
@@ -107,7 +118,7 @@ async function copyZones(merging: Merge, state: DesiredState): Promise<ReadonlyS
       const reads = [{ scope, key: apex }];
       if (isZone) for (const writes of generateCopyWrites(merging, apex)) yield { reads, writes };
       // The zone's own row comes last, so that it is served only when it is complete.
-      yield { reads, writes: [{ kind: "put", scope, key: apex, value }] };
+      yield { reads, writes: [putStoredZone(apex, own)] };
       if (isZone) copied.add(apex);
     }
   }
@@ -133,11 +144,11 @@ function* generateCopyWrites({ host, old }: Merge, apex: string): Generator<read
 
   const oldHead = readZoneHead(old, zoneScope(apex));
   for (const scope of [zoneScope(apex), notesScope(apex)]) {
-    // Copy the rows in pages, until one is not full. The serial is left out, and written last.
+    // Copy the rows in pages, until one is not full.
     for (let after = "", size = PAGE_ROWS; size === PAGE_ROWS; ) {
       const page = old.list(scope, "", { after, limit: PAGE_ROWS });
       for (const { key, value } of page) {
-        if (scope !== zoneScope(apex) || key !== SERIAL_KEY)
+        if (scope !== zoneScope(apex) || !isOfOldStore(key))
           yield [{ kind: "put", scope, key, value }];
       }
       [after, size] = [page.at(-1)?.key ?? "", page.length];

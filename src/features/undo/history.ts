@@ -5,7 +5,7 @@
  */
 import { listText } from "../../base/common/list-text.ts";
 import { rdataToText } from "../../dns/protocol/rdata.ts";
-import { rrsetText } from "../../state/merge/records/judge.ts";
+import { rrsetText } from "../../state/merge/records/zone-file.ts";
 import {
   type FormerResource,
   type FormerSet,

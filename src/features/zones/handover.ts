@@ -1,49 +1,45 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Hands a zone that was created by API over to the configuration files. Once the files name the
- * zone and its zone file is served, its row in the store is updated, so that removing the zone from
- * the files then removes it for good. `storedZones.unsettled` holds the rows that have yet to be
- * written; src/state/merge/settings/exported-zones.ts has the rules.
+ * Stores the merge of the API's zones with the configuration files (src/state/merge/settings).
  *
- * Until then the stored settings are kept, and also while the files turn a zone with records into a
- * secondary or a forwarded zone. So a mistake in the files can be undone, and the zone returns
+ * If the files take a zone over without being an export of it, that waits until the zone is served from them, and for good
+ * if they make a primary a secondary or a forwarded zone. So a mistake in the files can be undone, and the zone returns
  * complete.
  */
 
-import { putStoredZone } from "../../reconciler/desired/stored-zone-rows.ts";
+import { ZONES_SCOPE } from "../../reconciler/desired/stored-zone-rows.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
-import { findZoneByApex } from "../../steering/resource/changes.ts";
+import type { Write } from "../../state/store/transaction.ts";
 
-const BATCH_MAX = 2000;
 /** The pause after a failed commit, as on a follower or without a majority. Milliseconds. */
 const RETRY_MS = 10_000;
 
-/** Returns a function to call periodically. It starts a transaction if any zone is due. */
+/** Returns a function to call periodically. It starts a transaction if there is anything to store. */
 export function createHandover(host: Host): () => void {
   const { storedZones, store, configuration, data, log, now } = host;
   let nextTryAtMs = 0;
 
-  const commitDueZones = async (): Promise<void> => {
+  // The last good configuration may be older than the rows.
+  const listWrites = () =>
+    configuration.state.isRefused || !storedZones.isUsed() ? [] : listMergeWrites(host);
+
+  const commit = async (): Promise<void> => {
     nextTryAtMs = Number.POSITIVE_INFINITY;
     let zones: readonly string[] = [];
     let overridden: readonly string[] = [];
-
     const result = await store.commit(() => {
-      zones = listDueZones(host);
-      if (zones.length === 0) return { declined: null };
+      const writes = listWrites();
+      if (writes.length === 0) return { declined: null };
 
-      overridden = zones.flatMap(storedZones.overriddenOf);
-      const writes = zones.map((apex) => putStoredZone(apex, storedZones.unsettled.get(apex)!));
-      const revision = data.node.cluster
-        ? { revision: configuration.state.loaded.revision ?? 0 }
-        : {};
-      return {
-        transaction: { reads: [], writes, ...revision },
-      };
+      zones = [...new Set(writes.map(({ key }) => key))].filter((key) =>
+        storedZones.unsettled.has(key),
+      );
+      overridden = zones.flatMap((apex) => storedZones.unsettled.get(apex)!.overridden);
+      const revision = data.node.cluster && { revision: configuration.state.loaded.revision ?? 0 };
+      return { transaction: { reads: [], writes, isIndivisible: true, ...revision } };
     });
-
     nextTryAtMs = result.kind === "unavailable" ? now() + RETRY_MS : 0;
-    if (result.kind !== "done") return;
+    if (result.kind !== "done" || zones.length === 0) return;
 
     const fields = { count: zones.length, zones: zones.slice(0, 20) };
     log.warn(
@@ -54,28 +50,32 @@ export function createHandover(host: Host): () => void {
   };
 
   return () => {
-    if (storedZones.unsettled.size > 0 && now() >= nextTryAtMs && listDueZones(host).length > 0)
-      void commitDueZones();
+    if (now() >= nextTryAtMs && listWrites().length > 0) void commit();
   };
 }
 
-/**
- * Lists the zones whose new row can be written. A zone that the files take over is due only when it
- * is served from them.
- */
-function listDueZones({ storedZones, loop, configuration }: Host): readonly string[] {
-  // The last good configuration may be older than the rows.
-  if (!configuration.state.isConfigured || configuration.state.isRefused) return [];
+/** Puts what the merge has yet to store in front of the writes of a request, which were planned on top of it. */
+export function withMergeWrites(host: Host, writes: readonly Write[]): readonly Write[] {
+  const own = new Set(
+    writes.flatMap((write) =>
+      write.kind === "put" && write.scope === ZONES_SCOPE ? write.key : [],
+    ),
+  );
+  if (own.size === 0) return writes;
 
-  const desired = configuration.desired();
-  const isDue = (apex: string): boolean => {
-    const zone = findZoneByApex(desired, apex);
-    if (zone === undefined || zone.isFromApi) return true;
-    const record = loop.core.zones.get(apex);
-    return (
-      record !== undefined && !record.zone.isFromApi && loop.serving.ofZone(apex).kind === "served"
-    );
-  };
+  const pending = listMergeWrites(host).filter(
+    ({ scope, key }) => scope !== ZONES_SCOPE || !own.has(key),
+  );
+  return pending.length === 0 ? writes : [...pending, ...writes];
+}
 
-  return [...storedZones.unsettled.keys().filter(isDue).take(BATCH_MAX)];
+function listMergeWrites({ storedZones, loop, configuration }: Host) {
+  if (!configuration.state.isConfigured) return [];
+
+  // This brings `storedZones` up to date with the files in force.
+  configuration.desired();
+  return storedZones.listMergeWrites((apex) => {
+    const zone = loop.core.zones.get(apex)?.zone;
+    return zone !== undefined && !zone.isFromApi && loop.serving.ofZone(apex).kind === "served";
+  });
 }

@@ -19,7 +19,7 @@ import { orderChange, withWork } from "../../base/system/budget/work.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
 import { putStoredZone } from "../../reconciler/desired/stored-zone-rows.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
-import { recordZoneDeletion } from "../../state/merge/settings/home.ts";
+import { recordDeletion } from "../../state/merge/settings/zone-row.ts";
 import { restoreNotes } from "../../state/store/removal-rows.ts";
 import { readZoneHead, zoneScope } from "../../state/store/zone-rows.ts";
 import { findZoneByApex } from "../../steering/resource/changes.ts";
@@ -207,7 +207,7 @@ async function commitDeletion(
 
     // The row stays, without settings, and notes the deletion. An exported zone would otherwise
     // come back from the files.
-    const deletion = recordZoneDeletion(host.configuration.state.loaded.state, oldRow);
+    const deletion = recordDeletion(oldRow);
     const row = putStoredZone(apex, { settings: null, attributes: {}, ...deletion });
     const steering = removeSteeredNames(host, apex);
     const fileVersion = describeFileVersion(host, zone);

@@ -20,6 +20,7 @@ import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { isToBeSigned } from "../../steering/resource/signing.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { limitWarnings } from "./changes/findings.ts";
+import { withMergeWrites } from "./handover.ts";
 import { collectSigningWarnings, listSecretWarnings } from "./lacks.ts";
 import { summarizeZoneContents } from "./new-records.ts";
 import type { Removal } from "./removal.ts";
@@ -119,7 +120,11 @@ export async function commitPlan(
 
     const reads = [{ scope: ZONES_SCOPE, key: apex }, ...(plan.reads ?? []), ...otherRows.reads];
     return {
-      transaction: makeTransaction(host, { reads, writes, entry }, loaded.revision),
+      transaction: makeTransaction(
+        host,
+        { reads, writes: withMergeWrites(host, writes), entry },
+        loaded.revision,
+      ),
       awaits: [settingsScope(apex)],
     };
   });
@@ -171,7 +176,7 @@ function makeDone(
 
 function makeTransaction(
   { store, data }: Host,
-  { reads, writes, entry }: { reads: Range[]; writes: Write[]; entry: HistoryEntry },
+  { reads, writes, entry }: { reads: Range[]; writes: readonly Write[]; entry: HistoryEntry },
   revision: number | undefined,
 ) {
   const allWrites = withHistory(store.reader, `${data.node.name} zones`, writes, [entry]);

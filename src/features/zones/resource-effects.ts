@@ -263,9 +263,8 @@ export function makeHistoryEntry(
   // that the zone does not exist then.
   const zone = { properties, tag: after ? tag : null, serial };
   // These identify the export that the configuration files come from.
-  const { exportNumber = 0, exportPoint } = host.configuration.state.loaded.state;
   const by = holder ? nameAuthor(holder) : "";
-  const entry = { by, undoes, exportNumber, exportPoint, apex, zone };
+  const entry = { by, undoes, apex, zone };
   if (before === undefined) return entry;
 
   return {

@@ -13,9 +13,13 @@ import {
 } from "../../reconciler/desired/stored-zone-rows.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
-import { hasSameRole, recordSettingsEdit } from "../../state/merge/settings/field-changes.ts";
 import { withFields } from "../../state/merge/settings/fields.ts";
-import { changedFields, inheritZoneDeletion } from "../../state/merge/settings/home.ts";
+import {
+  changedFields,
+  hasSameRole,
+  inheritPast,
+  recordSettingsEdit,
+} from "../../state/merge/settings/zone-row.ts";
 import {
   hasKeptSoa,
   REMOVALS_SCOPE,
@@ -103,9 +107,10 @@ export function planAttributeChange(
   const { apex } = zone;
   const effectiveRow = host.storedZones.rowOf(apex);
 
-  // The write starts from the row in the store: `effectiveRow` is handed over to the files even if they have errors.
-  const stored = host.store.reader.get({ scope: ZONES_SCOPE, key: apex })?.value;
-  const row = { settings: null, ...(stored && decodeStoredZone(stored)), attributes };
+  // A zone that the files take over keeps its settings in the store until it is served from them (handover.ts).
+  const isAdopted = host.storedZones.unsettled.get(apex)?.isAdopted;
+  const stored = isAdopted && host.store.reader.get({ scope: ZONES_SCOPE, key: apex })?.value;
+  const row = { settings: null, ...(stored ? decodeStoredZone(stored) : effectiveRow), attributes };
   const resource = describeZone(host, zone, { ...row, ...effectiveRow, attributes });
   return { zone, resource, writes: [putStoredZone(apex, row)] };
 }
@@ -131,13 +136,10 @@ export function planExportedZoneChange(
 
   // `exported` notes which settings the API has changed since the export. They override those of
   // the files.
-  const exported = recordSettingsEdit(
-    files,
-    findZoneByApex(files, zone.apex)!,
-    oldRow.exported,
-    [current.settings, settings],
-    host.storedZones.stagedZone(zone.apex),
-  );
+  const exported = recordSettingsEdit(files, findZoneByApex(files, zone.apex)!, oldRow.exported, [
+    current.settings,
+    settings,
+  ]);
   const next = withFields(zone, checked.zone, changedFields(exported));
   const overBudget = checkSigningBudget(host, zone, next);
   if (overBudget !== null) return overBudget;
@@ -217,8 +219,8 @@ export function planSecondary(host: Host, { zone, row }: CheckedProperties): Pla
 }
 
 function planRow(host: Host, { zone, row }: CheckedProperties): Plan {
-  // What the old row notes about an earlier deletion of the zone is carried over.
-  const deletion = inheritZoneDeletion(host.storedZones.rowOf(zone.apex));
+  // What the old row notes about earlier zones of this name is carried over.
+  const deletion = inheritPast(host.storedZones.rowOf(zone.apex));
   return {
     zone,
     resource: describeZone(host, zone, row),

@@ -13,7 +13,7 @@ import type { Host } from "../../reconciler/service-host/service.ts";
 import type { FieldError } from "../../runtime/http/problem.ts";
 import type { Holder } from "../../runtime/http/rights.ts";
 import { type Role } from "../../state/documents/roles.ts";
-import { buildShownSettings } from "../../state/merge/settings/field-changes.ts";
+import { buildShownSettings } from "../../state/merge/settings/zone-row.ts";
 import type { Transaction } from "../../state/store/transaction.ts";
 import { remoteFromAddressId } from "../../steering/resource/address-remote.ts";
 import { findResource } from "../../steering/resource/changes.ts";

@@ -5,7 +5,7 @@ import { Type } from "../../dns/protocol/iana.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
 import { soaWithSerial } from "../../dns/zone/serial.ts";
 import type { TransferRecord, TransferStep } from "../../serving/transfer/receive.ts";
-import { listFileRRsetsAt, type ScannedFile } from "../../state/merge/records/judge.ts";
+import { listFileRRsetsAt, type ScannedFile } from "../../state/merge/records/zone-file.ts";
 import type { OwnerChanges } from "./merge-owner.ts";
 
 export function groupChangesByOwner(file: ScannedFile, net: TransferStep): OwnerChanges[] {

@@ -27,7 +27,7 @@ import {
   isSignedFile,
   laterSerial,
   listFileRRsetsAt,
-} from "../../state/merge/records/judge.ts";
+} from "../../state/merge/records/zone-file.ts";
 import { challengeShape, putChallenge } from "../../state/store/challenge-rows.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
 import { openStoreReader, type StoreReader } from "../../state/store/reader.ts";

@@ -12,7 +12,7 @@ import { equalName } from "../../dns/protocol/names.ts";
 import { equalRdata } from "../../dns/protocol/rdata.ts";
 import { excludes } from "../../dns/zone/exclusion.ts";
 import type { RRset } from "../../dns/zone/records.ts";
-import { baseOf, type RRsetRow } from "../../state/store/zone-rows.ts";
+import { baseOf, describeBase, type RRsetRow } from "../../state/store/zone-rows.ts";
 
 /** The net effect of a journal on one RRset. Serials of a SOA are zero. */
 export interface RRsetChange {
@@ -69,7 +69,7 @@ export function mergeOwner(
     const clashes = (other: RRset): boolean =>
       other.rdatas.length > 0 && excludes(other.type, type);
     if (merged.rdatas.length === 0 || ![...after.values()].some(clashes)) {
-      return { ...merged, base: baseOf(findInFile(type)) };
+      return { ...merged, ...describeBase(findInFile(type)) };
     }
     lost.push(merged);
     return [];

@@ -3,7 +3,7 @@
 import { nameFromText } from "../../dns/protocol/names.ts";
 import { indexZone } from "../../dns/zone/owner-index.ts";
 import { type RRset, zoneOfRRsets } from "../../dns/zone/records.ts";
-import { judgeRows } from "../../state/merge/records/judge.ts";
+import { mergeZoneRows } from "../../state/merge/records/merge-zone.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import {
   decodeRRset,
@@ -44,6 +44,6 @@ function listCountingRows(
 ): RRsetRow[] {
   if (rows.length === 0) return rows;
   const value = zoneOfRRsets(apex, inFile);
-  const verdicts = [...judgeRows({ value, index: indexZone(value) }, rows)];
-  return verdicts.flatMap(({ row, fate }) => (fate === "counts" ? row : []));
+  const verdicts = [...mergeZoneRows({ value, index: indexZone(value) }, rows)];
+  return verdicts.flatMap(({ row }) => row ?? []);
 }

@@ -28,8 +28,8 @@ import {
   type ZoneValue,
 } from "../../dns/zone/value.ts";
 import { measureScanned } from "../../dns/zone/volume.ts";
-import { listFileRRsetsAt, type ScannedFile } from "../../state/merge/records/judge.ts";
-import type { ChangedFile } from "../../state/merge/records/past.ts";
+import { listFileRRsetsAt, type ScannedFile } from "../../state/merge/records/zone-file.ts";
+import type { ChangedFile } from "../../state/merge/records/zone-past.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
 
 export interface OverlayInput extends ScannedFile, ChangedFile {

@@ -16,7 +16,7 @@ import { isSigned } from "../../dns/zone/signed.ts";
 import { digest } from "../../runtime/keys/key-pair.ts";
 import type { TableViews } from "../../serving/table/reader.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
-import { listFileRRsetsAt, type ScannedFile } from "../../state/merge/records/judge.ts";
+import { listFileRRsetsAt, type ScannedFile } from "../../state/merge/records/zone-file.ts";
 import { iterateSteeredNames } from "../../steering/resource/steered-names.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { listSteeredTypesAt } from "../review/addresses.ts";

@@ -14,18 +14,19 @@ import { equalRdata } from "../../dns/protocol/rdata.ts";
 import { checkFittedZone } from "../../dns/zone/check.ts";
 import { type RRset } from "../../dns/zone/records.ts";
 import { refusesStrict } from "../../dns/zone/strict.ts";
+import { mergeFields } from "../../state/merge/fields.ts";
 import { isChallengeName } from "../../state/merge/records/export-line.ts";
+import { RRsetValues } from "../../state/merge/records/rrset-values.ts";
 import {
   isSignedFile,
   listFileRRsetsAt,
   type ScannedFile,
-} from "../../state/merge/records/judge.ts";
-import { readZonePast } from "../../state/merge/records/past.ts";
-import { mergeRRset } from "../../state/merge/records/rrset.ts";
+} from "../../state/merge/records/zone-file.ts";
 import { openStoreReader, type StoreReader } from "../../state/store/reader.ts";
 import {
   baseOf,
   decodeRRset,
+  describeBase,
   ownerKeys,
   type RRsetRow,
   readRRsetRows,
@@ -123,7 +124,6 @@ function mergeOldRows(
   const scope = zoneScope(apex);
   // The old store has entries of a cluster's log, so the cluster may have seen its rows.
   const hasCommonPast = oldStore.head().position > 0;
-  const { ttls } = readZonePast(oldStore, scope);
   const lost: RRsetRow[] = [];
   const candidates: Candidate[] = [];
   for (const oldRow of readRRsetRows(oldStore, scope)) {
@@ -138,11 +138,11 @@ function mergeOldRows(
     const isUnmergeable = isSigned || (hasCommonPast && clusterRow !== null);
     const merged = isUnmergeable
       ? null
-      : mergeWithServed(oldRow, served ?? { ...oldRow, rdatas: [] }, ttls);
-    const base = clusterRow?.value
-      ? decodeRRset({ ...clusterRow, value: clusterRow.value }).base
-      : null;
-    const row = merged && { ...merged, base: base ?? baseOf(served) };
+      : mergeWithServed(oldRow, served ?? { ...oldRow, rdatas: [] });
+    const { base, baseTtl } = clusterRow?.value
+      ? decodeRRset({ ...clusterRow, value: clusterRow.value })
+      : describeBase(served);
+    const row = merged && { ...merged, base, baseTtl };
     if (row === null) lost.push(oldRow);
     else if (baseOf(row) !== baseOf(served)) candidates.push({ oldRow, row });
   }
@@ -156,16 +156,15 @@ interface Candidate {
 
 type Owners = readonly (readonly Candidate[])[];
 
-/**
- * Merges a row of the replaced store with the served RRset. Returns null if they conflict. The
- * merge must rebuild the row's base from its digest, and tries the TTLs in `ttls` for that.
- */
-function mergeWithServed(oldRow: RRsetRow, served: RRset, ttls: readonly number[]): RRset | null {
+/** Merges a row of the replaced store with the served RRset. Returns null if they conflict. */
+function mergeWithServed(oldRow: RRsetRow, served: RRset): RRset | null {
   const { owner, type } = oldRow;
-  // With "other", the served RRset wins a conflict.
-  const { rrset, conflict } = mergeRRset(oldRow, served, ttls, "other");
-  const copy = { owner, type, ttl: rrset.ttl, rdatas: rrset.rdatas.map((rdata) => rdata.slice()) };
-  if (conflict === null) return copy;
+  const values = new RRsetValues(oldRow);
+  const [inCluster, after] = [values.fromRRset(served), values.fromRRset(oldRow)];
+  const { value, conflicts } = mergeFields(inCluster, { before: values.fromBase(oldRow), after });
+  const { ttl, rdatas } = values.toRRset(value);
+  const copy = { owner, type, ttl, rdatas: rdatas.map((rdata) => rdata.slice()) };
+  if (conflicts.length === 0) return copy;
 
   // ACME challenges are independent of each other, and a certificate order may still wait for each.
   // So if the old row has created the RRset, the records of both sides are kept.

@@ -13,7 +13,7 @@ import { requireRoom } from "../../base/system/budget/room.ts";
 import { sizeOf } from "../../base/system/file.ts";
 import { createScratchFolder } from "../../base/system/scratch.ts";
 import { estimateDirectiveOutput } from "../../dns/zone/ahead.ts";
-import { readExportMark } from "../../state/config/export-mark.ts";
+import { describeConfigText } from "../../state/config/export-mark.ts";
 import { expandFolders } from "../../state/config/folders.ts";
 import { parseConfig, withCutNames } from "../../state/config/steer-cut.ts";
 import {
@@ -132,7 +132,7 @@ export async function readRevisionConfig(source: RevisionSource): Promise<Revisi
   if (hasError(decodeFaults) || hasError(checkState(decoded, raw, placeOf))) return null;
 
   return {
-    state: { ...withCutNames(decoded.state, blocks), ...readExportMark(octets) },
+    state: { ...withCutNames(decoded.state, blocks), ...describeConfigText(octets) },
     raw,
     pathOf: ({ file }) => relative(root, file),
   };

@@ -15,20 +15,17 @@ import type { Fault } from "../../base/common/faults.ts";
 import { readRegular } from "../../base/system/file.ts";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { rdataToText } from "../../dns/protocol/rdata.ts";
+import type { RRset } from "../../dns/zone/records.ts";
 import { refusesZone } from "../../dns/zone/strict.ts";
 import { openSource, type Source } from "../../serving/sign/source.ts";
 import { type FileBounds } from "../../state/config/file-bounds.ts";
-import { describeOverride, judgeRows, rrsetText } from "../../state/merge/records/judge.ts";
-import { readZonePast } from "../../state/merge/records/past.ts";
-import { isOverride } from "../../state/merge/records/verdict.ts";
+import { describeOverride } from "../../state/merge/records/merge-rrset.ts";
+import { mergeZoneRows } from "../../state/merge/records/merge-zone.ts";
+import { rrsetText } from "../../state/merge/records/zone-file.ts";
+import { readZonePast } from "../../state/merge/records/zone-past.ts";
 import type { FileDigest, TreeChanges } from "../../state/revision/revision.ts";
 import { openStoreReader, type StoreReader } from "../../state/store/reader.ts";
-import {
-  type RRsetRow,
-  readRRsetRows,
-  readZoneHead,
-  zoneScope,
-} from "../../state/store/zone-rows.ts";
+import { readRRsetRows, readZoneHead, zoneScope } from "../../state/store/zone-rows.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { createAliasEffects, mergeAliasEffects } from "../review/aliases.ts";
@@ -81,6 +78,8 @@ export interface NextSignedZone extends SignedZone {
 export interface RevisionZonesJob extends ChangedZones {
   readonly stateFolder: string;
   readonly changes: TreeChanges;
+  /** The revision has the files of an earlier one. */
+  readonly isRollback?: boolean;
   /** The folders that the revision in force may name files in. */
   readonly bounds: FileBounds;
   readonly zones: readonly NextZone[];
@@ -151,7 +150,7 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
     const jobs = new Map<string, NextZoneJob>();
     for (const { path, owners, strict, keepsFile, ...zone } of zones) {
       const file = path === "" ? "" : await fetchZone(source, path);
-      const store = findStore(reader, stateFolder, zone.apex);
+      const store = findStore(reader, job, zone.apex);
       const origin = file === "" ? { isFromStore: true } : { bounds: boundsOfCopy() };
       jobs.set(zone.apex, { ...zone, file, store, ...origin });
     }
@@ -167,8 +166,14 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
 }
 
 /** Returns the `store` of a zone's job, or undefined if the store has nothing of that zone. */
-function findStore(reader: StoreReader, stateFolder: string, apex: string): ZoneJob["store"] {
-  return readZoneHead(reader, zoneScope(apex)).version === 0 ? undefined : { stateFolder };
+function findStore(
+  reader: StoreReader,
+  { stateFolder, isRollback }: RevisionZonesJob,
+  apex: string,
+): ZoneJob["store"] {
+  return readZoneHead(reader, zoneScope(apex)).version === 0
+    ? undefined
+    : { stateFolder, isRollback };
 }
 
 interface ReviewContext {
@@ -212,7 +217,7 @@ function reviewSignedZones(
     // steered names change (`resteered`), and otherwise from the table (null).
     const file = newFiles.get(apex) ?? signed.resteered;
     const bounds = newFiles.has(apex) ? jobs.get(apex)!.bounds : undefined;
-    const store = findStore(reader, job.stateFolder, apex);
+    const store = findStore(reader, job, apex);
     const records = openNextSource(job.served, signed.zone, file, { store, bounds });
     const place = { file: signed.path, line: 0, column: 0 };
     result.faults.push(...findSigningFaults(signed, records, place).slice(0, FAULTS_MAX));
@@ -284,7 +289,7 @@ function isServedFrom(
 
 function* listOverriddenRows(
   reader: StoreReader,
-  { apex, file, bounds }: NextZoneJob,
+  { apex, file, bounds, store }: NextZoneJob,
 ): Generator<string> {
   const { zone, ...changed } = readZone({ apex, file, bounds, steered: [] });
   // A file with errors is not loaded, and so overrides nothing.
@@ -293,17 +298,17 @@ function* listOverriddenRows(
   const scope = zoneScope(apex);
   const isUnexported = createUnexportedTest(buildIndexOfSteeredNames([]));
   const rows = readRRsetRows(reader, scope);
-  const past = readZonePast(reader, scope, { ...changed, isUnexported });
-  // The file may override a whole row, a change that has no row because the last file agreed with
-  // it (`lostChange`), or a part of a row.
-  for (const verdict of judgeRows(zone, rows, past)) {
-    if (verdict.fate === "overridden") yield describeRow(verdict.row);
-    else if (verdict.lostChange) yield describeRow(verdict.lostChange);
-    else if (isOverride(verdict)) yield describeOverride(verdict);
+  const past = readZonePast(reader, scope, {
+    ...changed,
+    isUnexported,
+    isRollback: store?.isRollback,
+  });
+  for (const { lost } of mergeZoneRows(zone, rows, past)) {
+    if (lost) yield lost.isOnlyTtl ? describeOverride(lost) : describeRow(lost);
   }
 }
 
-function describeRow(row: RRsetRow): string {
+function describeRow(row: RRset): string {
   const data = row.rdatas.map((rdata) => rdataToText(row.type, rdata)).join(", ") || "deleted";
   return `${rrsetText(row)} (${data.length > DATA_MAX ? `${data.slice(0, DATA_MAX)} …` : data})`;
 }

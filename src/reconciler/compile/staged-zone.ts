@@ -7,7 +7,7 @@ import { nameToText } from "../../dns/protocol/names.ts";
 import { ownerName, typesAt } from "../../dns/zone/owner-index.ts";
 import { refusesZone } from "../../dns/zone/strict.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
-import { isSignedFile } from "../../state/merge/records/judge.ts";
+import { isSignedFile } from "../../state/merge/records/zone-file.ts";
 import { readTypesInTable } from "../review/name-types.ts";
 import type { ServedTable } from "./next-zone.ts";
 import { readChangedZone } from "./unbuilt-zone.ts";

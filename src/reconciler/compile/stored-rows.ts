@@ -9,7 +9,7 @@
  *   same-everywhere  The result depends on the file and on one version of the store, so it is the same on all
  *       servers. Only `floor` is an exception.
  *   rows-follow-file  With the file that they belong to, all rows apply. With another file,
- *       src/state/merge/records/judge.ts decides, and the result includes the writes for the store (the rebase).
+ *       src/state/merge/records decides, and the result includes the writes for the store (the rebase).
  *   no-earlier-file  A file of an earlier revision than the rows gives no result, since it is not a later change. It
  *       would take the next serial, which the cluster uses for other records.
  */
@@ -26,7 +26,7 @@ import {
   laterSerial,
   readFileSerial,
   type ScannedFile,
-} from "../../state/merge/records/judge.ts";
+} from "../../state/merge/records/zone-file.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
 import { openServedStore, type StoreReader } from "../../state/store/reader.ts";
 import { nextCount } from "../../state/store/transaction.ts";
@@ -44,6 +44,8 @@ export interface StoreJob {
   readonly stateFolder: string;
   /** In a cluster: the revision that this server has loaded. */
   readonly revision?: number | undefined;
+  /** That revision has the files of an earlier one. */
+  readonly isRollback?: boolean | undefined;
   readonly floor?: SerialFloor | undefined;
 }
 
@@ -115,7 +117,12 @@ export function overlayRows(
     if (revisionFault !== null) return revisionFault;
 
     const rebased: Rebased = isFileChanged
-      ? mergeWithFile({ reader, scope, onMany }, head, file, rows)
+      ? mergeWithFile(
+          { reader, scope, onMany },
+          head,
+          { ...file, isRollback: job.isRollback },
+          rows,
+        )
       : { servedRows: rows(), overridden: [], dropped: [] };
     const { servedRows, overridden, warnings, ...writes } = rebased;
 

@@ -13,7 +13,7 @@ import { reasonOf } from "../../base/common/reason.ts";
 import { findRefusal } from "../../base/system/budget/room.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { soaSerial } from "../../dns/zone/serial.ts";
-import { listFileRRsetsAt } from "../../state/merge/records/judge.ts";
+import { listFileRRsetsAt } from "../../state/merge/records/zone-file.ts";
 import { STORE_FILE } from "../../state/store/database.ts";
 import type { OverlayInput } from "./apply-rows.ts";
 import { isFault } from "./job-faults.ts";

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Applies the zones and steering resources of the store to a configuration, for commands that run
- * without a server. An export is a configuration that was written with the changes of the API in
- * it, and exports are numbered. `loaded` has the configuration files as they were read.
+ * without a server. `loaded` has the configuration files as they were read.
  */
 
 import { dirname, resolve } from "node:path";
@@ -12,15 +11,15 @@ import { defaultCountryFile } from "../../base/system/default-country.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
 import { applyServerLocation } from "../../state/config/site.ts";
-import { type Exported, isDeleted } from "../../state/merge/settings/home.ts";
-import { createOverridesAfterExport } from "../../state/merge/steering/after-export.ts";
+import type { Exported } from "../../state/merge/settings/zone-row.ts";
 import {
   describeSteeringConflicts,
+  listOverridden,
   type Merged,
   mergeSteering,
 } from "../../state/merge/steering/merge.ts";
+import { hasChanges, readStoredOverrides } from "../../state/merge/steering/merge-rows.ts";
 import { openStoreReader, type StoreReader } from "../../state/store/reader.ts";
-import { readOverrides } from "../../state/store/steering-rows.ts";
 import { apexOf, plainState } from "../../steering/resource/changes.ts";
 import {
   CombineCache,
@@ -62,8 +61,6 @@ export interface StoredConfiguration {
   readonly deleted: readonly string[];
   /** One line for each zone setting of the API that these files override. */
   readonly overridden: readonly string[];
-  /** No export has had a higher number, including one that was rolled back. */
-  readonly lastExport: number;
 }
 
 /** Throws if the store cannot be read. */
@@ -72,7 +69,7 @@ export function readStoredConfiguration(
   loaded: LastGood,
   reader: StoreReader,
 ): StoredConfiguration {
-  const { node, revision } = loaded;
+  const { node } = loaded;
   // A server would log that the store cannot be read, and go on. This "log" throws instead.
   const error = (fields: object): never => {
     throw new Error((fields as { readonly reason: string }).reason);
@@ -88,30 +85,17 @@ export function readStoredConfiguration(
   const state = plainState(withStoredKeys(zones, () => reader).extend(loaded.state));
   const settingsOf = (apex: string) => zones.rowOf(apex)?.settings ?? null;
 
-  // These are the changes of steering by API, as they apply to these files.
-  const overrides = createOverridesAfterExport(() => reader)(readOverrides(reader), state);
-  // The `taken` of a change lists the exports that contain it. The result is the highest export
-  // number that any change or zone knows.
-  const lastExport = overrides.rows
-    .values()
-    .flatMap(({ taken = [] }) => taken)
-    .reduce((last, exported) => Math.max(last, exported.exportNumber), zones.lastExport());
-
+  const overrides = readStoredOverrides(reader);
   const zoneFacts = {
-    // An export that no row remembers has still made a revision, whose number is above its own.
-    lastExport: Math.max(lastExport, state.exportNumber ?? 0, (loaded.revision ?? 0) - 1),
     settingsOf,
     exportedOf: (apex: string) => zones.rowOf(apex)?.exported,
-    deleted: loaded.state.zones
-      .map(apexOf)
-      .filter((apex) => isDeleted(loaded.state, zones.rowOf(apex))),
-    /** A row is "unsettled" if these files change it and that has not been written to the store. */
-    overridden: [...zones.unsettled.keys()].flatMap(zones.overriddenOf),
+    deleted: loaded.state.zones.map(apexOf).filter((apex) => zones.rowOf(apex)?.isDeleted),
+    overridden: [...zones.unsettled.values().flatMap(({ overridden }) => overridden)],
   };
 
-  if (overrides.rows.size === 0) return { state, merged: null, ...zoneFacts };
+  if (!hasChanges(overrides)) return { state, merged: null, ...zoneFacts };
   const context = createCombineContext(configFile, () => node);
-  const merged = mergeSteering(viewOfFiles(state), overrides, revision, context);
+  const merged = mergeSteering(viewOfFiles(state), overrides, context, reader);
   return { state: plainState(withCombined(state, merged)), merged, ...zoneFacts };
 }
 
@@ -132,7 +116,7 @@ export function applyStoredChanges(
       readStoredConfiguration(configFile, loaded, reader),
     );
     const lines =
-      merged === null ? [] : [...merged.overridden, ...describeSteeringConflicts(merged)];
+      merged === null ? [] : [...listOverridden(merged), ...describeSteeringConflicts(merged)];
     const unserved = deleted.map(
       (apex) =>
         `the zone ${apex} is in the files, but is not served, because it was deleted by API`,

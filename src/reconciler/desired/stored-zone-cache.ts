@@ -1,34 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Holds the settings rows of all zones of the API in memory, and resolves each zone from its row
- * and the configuration files. stored-zones.ts keeps the cache for the files in force, and
- * stored-zone-preview.ts copies it for other files. An export is a numbered configuration that was
- * written with the API's zones in it. Once it is in force, those zones belong to the files, and
- * `exported` in a row has the fields that the API has changed on top of them. `settings` in a row
- * is null for a zone that does not belong to the API. A row is "unsettled" while a change of the
- * files has yet to be written to it.
+ * Holds the rows of all zones of the API in memory, and resolves each zone from its row and the configuration files.
+ * stored-zones.ts keeps the cache for the files in force, and stored-zone-preview.ts copies it for other files.
  */
 
 import { join } from "node:path";
 import { remembered } from "../../base/common/remembered.ts";
+import { sameValue } from "../../base/common/same-value.ts";
 import { SAVED_ZONES_FOLDER } from "../../state/config/load-sections.ts";
-import {
-  findZonesChangedAfterExport,
-  type LaterZone,
-  listKeysInExport,
-} from "../../state/merge/after-export.ts";
-import {
-  isEditedIn,
-  settleHome,
-  withChangesAfterExport,
-} from "../../state/merge/settings/exported-zones.ts";
+import type { StoredFiles } from "../../state/merge/past.ts";
 import { withFields } from "../../state/merge/settings/fields.ts";
-import { changedFields, lastExportIn, zoneOfFiles } from "../../state/merge/settings/home.ts";
+import {
+  type MergedZone,
+  mergeZone,
+  readZonesStep,
+  type ZonesStep,
+} from "../../state/merge/settings/merge-zone.ts";
+import { changedFields, zoneOfFiles } from "../../state/merge/settings/zone-row.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
-import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { buildSavedZonePath } from "../../steering/resource/saved-path.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
-import { canonicalText } from "../../steering/resource/written.ts";
 import {
   type DecodedSettings,
   decodeApiZoneSettings,
@@ -36,6 +27,10 @@ import {
   type ZoneSettings,
 } from "../../steering/resource/zone-settings.ts";
 import { type StoredZone, ZONES_SCOPE } from "./stored-zone-rows.ts";
+
+export interface UnsettledZone extends MergedZone {
+  readonly row: StoredZone;
+}
 
 export interface ZoneCache {
   readonly reader: () => StoreReader;
@@ -46,13 +41,12 @@ export interface ZoneCache {
   last: { readonly given: DesiredState; readonly state: DesiredState } | null;
   /** By the text of the settings: zones with equal settings share the result. */
   readonly decoded: Map<string, DecodedSettings>;
-  /** By apex: the rows that must be rewritten because of the files, with their new contents. */
-  readonly unsettled: Map<string, StoredZone>;
-  /**
-   * By apex: the zones that the API or an editor has changed after the export was written, until
-   * their rows are settled.
-   */
-  later: Map<string, LaterZone>;
+  /** The versions of the files, of which the first is the one that `rows` belong to. */
+  known: StoredFiles | undefined;
+  /** From that version to the files that zones are resolved with. */
+  step: ZonesStep;
+  /** By apex: the zones that this step changes in the store. */
+  readonly unsettled: Map<string, UnsettledZone>;
   /** By apex: the error of a zone that refers to a key, remote or signing policy that the files lack. */
   readonly broken: Map<string, string>;
 }
@@ -93,19 +87,11 @@ const NO_STEERED_NAMES: Zone["steered"] = [];
  * that only the API has.
  */
 export function resolveZone(cache: ZoneCache, files: DesiredState, apex: string): Zone | undefined {
-  const stored = findRow(cache, files, apex);
-  // Undefined if the files lack the zone, or if the API has deleted it.
-  const inFiles = zoneOfFiles(files, apex, stored);
-  cache.unsettled.delete(apex);
   cache.broken.delete(apex);
-  if (stored === undefined) return inFiles;
-
-  // `settleHome` updates the row's record of whether the zone belongs to the files or to the API.
-  // If the row then differs from that in the store, it is unsettled.
-  const row = standIns.has(stored) ? stored : settleHome(files, apex, stored);
-  const inStore = cache.rows.get(apex);
-  if (row !== inStore && canonicalText(row) !== canonicalText(inStore))
-    cache.unsettled.set(apex, row);
+  const row = mergeRow(cache, files, apex);
+  // Undefined if the files lack the zone, or if the API has deleted it.
+  const inFiles = zoneOfFiles(files, apex, row);
+  if (row === undefined) return inFiles;
 
   // A substitute other than CLOSED_ROW means that the store is unreadable, and that the table has
   // an `allowQuery` for the zone. The API may have set it, so the zone keeps it if the files have
@@ -142,16 +128,28 @@ export function resolveZones(cache: ZoneCache, files: DesiredState, apexes: Iter
   return { removed, put };
 }
 
-/** The row of the store, adjusted if the zone was changed after the export in these files. */
-export function findRow(
-  cache: ZoneCache,
-  files: DesiredState,
-  apex: string,
-): StoredZone | undefined {
-  const row = cache.rows.get(apex);
-  const later = cache.later.get(apex);
-  if (later === undefined || (row === undefined && !later.wasDeleted)) return row;
-  return withChangesAfterExport(files, row ?? NO_ROW, later);
+/** Returns the row as it applies to the files, and notes in `unsettled` if that is not what the store has. */
+function mergeRow(cache: ZoneCache, files: DesiredState, apex: string): StoredZone | undefined {
+  const stored = cache.rows.get(apex);
+  cache.unsettled.delete(apex);
+  if (stored ? standIns.has(stored) : !cache.step.atExport.has(apex)) return stored;
+
+  const old = stored ?? NO_ROW;
+  const merged = mergeZone(cache.step, files, apex, old);
+  if (merged === null) return stored;
+
+  const { attributes, copy } = old;
+  const row = { ...merged.row, attributes, ...(copy !== undefined && { copy }) };
+  if (merged.pastText === undefined && sameValue(row, old)) return stored;
+  cache.unsettled.set(apex, { ...merged, row });
+  return row;
+}
+
+/** Reads the step to these files. Returns the zones that it may concern even if their entry in the files is the same. */
+export function prepareStep(cache: ZoneCache, files: DesiredState): Iterable<string> {
+  cache.step = readZonesStep(files, cache.known ? cache.reader() : null, ZONES_SCOPE, cache.known);
+  const { past, atExport } = cache.step;
+  return past.step.isEdit ? [] : [...cache.rows.keys(), ...atExport.keys()];
 }
 
 /**
@@ -165,44 +163,6 @@ export function findOwnSettings(
 ): ZoneSettings | null {
   if (zoneOfFiles(files, apex, row) === undefined) return row.settings;
   return changedFields(row.exported).length > 0 ? row.exported!.settings : null;
-}
-
-/** The value of `ZoneCache.later` for these files. With `prefix` it is complete only for apexes that begin with it. */
-export function findLaterZones(
-  { rows, reader }: ZoneCache,
-  files: DesiredState,
-  prefix?: string,
-): Map<string, LaterZone> {
-  // The row mentions an export, but none as late as that of these files.
-  const knowsOnlyEarlierExports = (apex: string): boolean => {
-    const last = lastExportIn(rows.get(apex) ?? NO_ROW);
-    return last > 0 && last < (files.exportNumber ?? 0);
-  };
-
-  try {
-    const later = findZonesChangedAfterExport(
-      reader(),
-      files,
-      ZONES_SCOPE,
-      knowsOnlyEarlierExports,
-    );
-
-    // These rows have not been written since the export, so any difference comes from an edit of
-    // the exported files. The edit has either taken the zone out, or changed a field that the API
-    // had changed.
-    for (const apex of listKeysInExport(reader(), files, ZONES_SCOPE, prefix)) {
-      const row = rows.get(apex) ?? NO_ROW;
-      const zone = findZoneByApex(files, apex);
-      const atExport = { settings: row.settings ?? {}, wasDeleted: false };
-      if (!zone && row.settings !== null && !row.wasExported)
-        later.set(apex, { ...atExport, isTakenOut: true });
-      else if (isEditedIn(files, zone, row)) later.set(apex, { ...atExport, isEdited: true });
-    }
-    return later;
-  } catch {
-    // A store that cannot be read must remove no zone. The error is logged where the rows are read.
-    return new Map();
-  }
 }
 
 /**

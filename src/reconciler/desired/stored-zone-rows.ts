@@ -4,7 +4,7 @@
  * changed by API.
  */
 
-import { hasFilePast, type ZoneHome } from "../../state/merge/settings/home.ts";
+import type { ZoneRow } from "../../state/merge/settings/zone-row.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import type { Put } from "../../state/store/transaction.ts";
 
@@ -14,7 +14,7 @@ export const ZONES_SCOPE = "zones";
 /** The rows that are read at once. With small pages, their garbage is collected cheaply. */
 const PAGE_ROWS = 2000;
 
-export interface StoredZone extends ZoneHome {
+export interface StoredZone extends ZoneRow {
   /** Stored for API clients. The server does not interpret them. */
   readonly attributes: Readonly<Record<string, string>>;
   /** For a secondary: a random part of the name of its file (fresh-copy in stored-zones.ts). */
@@ -26,7 +26,7 @@ export const encodeStoredZone = (row: StoredZone): Uint8Array => Buffer.from(JSO
 /** Returns the write for a row. A row without any content is deleted. */
 export function putStoredZone(apex: string, row: StoredZone): Put {
   const isEmpty =
-    row.settings === null && !hasFilePast(row) && Object.keys(row.attributes).length === 0;
+    row.settings === null && !row.wasInFiles && Object.keys(row.attributes).length === 0;
   return {
     kind: "put",
     scope: ZONES_SCOPE,

@@ -2,10 +2,8 @@
 /**
  * Adds the zones that were created by API to those of the configuration. Each has a row in the
  * store with its settings. Its records are other rows (src/state/store/zone-rows.ts). This file
- * tracks the changes of the store and the files, and stored-zone-cache.ts resolves each zone. An
- * export is a numbered configuration that was written with the API's zones in it. A row is
- * "settled" once the effect of the files has been written to it. A "copy" is the file in which a
- * secondary saves its zone.
+ * tracks the changes of the store and the files, and stored-zone-cache.ts resolves each zone. A "copy" is the file in which
+ * a secondary saves its zone.
  *
  * Invariants
  *   files-own-settings  While the files name a zone, its settings are theirs. The API cannot create a zone that they
@@ -21,25 +19,27 @@ import { reasonOf } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { withChanges } from "../../base/common/sorted-list.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
-import { isSameExport } from "../../state/config/export-mark.ts";
 import { SAVED_ZONES_FOLDER } from "../../state/config/load-sections.ts";
-import { lastExportIn } from "../../state/merge/settings/home.ts";
+import { ZONES_PAST_SCOPE } from "../../state/merge/configuration.ts";
+import { decodeKnownFiles, FILES_KEY, putPast, readKnownFiles } from "../../state/merge/past.ts";
+import { readZonesStep } from "../../state/merge/settings/merge-zone.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import { listSavedApiZones } from "../../state/store/saved-zones.ts";
+import type { Put } from "../../state/store/transaction.ts";
 import { apexOf, diffZones } from "../../steering/resource/changes.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import { type ZoneSettings } from "../../steering/resource/zone-settings.ts";
 import type { StoreChanges } from "./store.ts";
 import {
   createStandIn,
-  findLaterZones,
   locateCopy,
+  prepareStep,
   resolveZones,
+  type UnsettledZone,
   type ZoneCache,
 } from "./stored-zone-cache.ts";
 import {
   listBrokenZones,
-  listOverriddenNow,
   listRolloutLosses,
   previewZone,
   previewZones,
@@ -49,6 +49,7 @@ import {
 import {
   decodeStoredZone,
   listStoredZones,
+  putStoredZone,
   type StoredZone,
   ZONES_SCOPE,
 } from "./stored-zone-rows.ts";
@@ -63,12 +64,15 @@ export interface StoredZones {
   take(changes: StoreChanges): boolean;
   /** The row as it applies with the files in force. */
   rowOf(apex: string): StoredZone | undefined;
-  /** By apex: the rows that must be rewritten because of the files, with their new contents. */
-  readonly unsettled: ReadonlyMap<string, StoredZone>;
-  /** The highest number of an export that any row knows. */
-  lastExport(): number;
-  /** One line for each setting that the files in force override, until the row is settled. */
-  overriddenOf(apex: string): readonly string[];
+  /** By apex: the zones whose rows the files in force change, until that is stored. */
+  readonly unsettled: ReadonlyMap<string, UnsettledZone>;
+  /**
+   * The writes that store it, which must come before any other change of these rows. A zone that files take over without
+   * having seen it is left out unless `mayAdopt` agrees.
+   */
+  listMergeWrites(mayAdopt: (apex: string) => boolean): Put[];
+  /** False until the API creates its first zone. Until then the store records no files. */
+  isUsed(): boolean;
   /** Predicts the effect of other configuration files on these zones. */
   preview(next: DesiredState): ZonesPreview;
   /** Sets the files that are being rolled out; null ends the rollout. */
@@ -103,22 +107,20 @@ interface LiveCache extends ZoneCache, StoredZonesOptions {
   reading: "none" | "done" | "failed";
   /** The apexes of the zones that `extend` has to make again. */
   readonly outdated: Set<string>;
+  /** `step` has to be read again. */
+  isStepOutdated: boolean;
   /** The files of secondaries that are gone, until `handedOn` returns them. */
   readonly unusedCopies: string[];
 }
 
 /**
- * The parts of the files that the settings of any zone may depend on. `restores` is set after a
- * rollback.
+ * The parts of the files that the settings of any zone may depend on.
  */
-const SHARED_PARTS = [
-  "keys",
-  "remotes",
-  "signing",
-  "zoneDefaults",
-  "exportNumber",
-  "restores",
-] as const;
+const SHARED_PARTS = ["keys", "remotes", "signing", "zoneDefaults"] as const;
+
+const STEP_PARTS = [...SHARED_PARTS, "fileDigest", "revision"] as const;
+
+const NO_FILES = { zones: [] } as unknown as DesiredState;
 
 export function createStoredZones(options: StoredZonesOptions): StoredZones {
   const cache: LiveCache = {
@@ -129,7 +131,9 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
     last: null,
     decoded: new Map(),
     unsettled: new Map(),
-    later: new Map(),
+    known: undefined,
+    step: readZonesStep(NO_FILES, null, ZONES_SCOPE),
+    isStepOutdated: true,
     broken: new Map(),
     unusedCopies: [],
   };
@@ -138,11 +142,10 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
   return {
     extend: (files) => applyStoredZones(cache, files),
     take: (changes) => takeChanges(cache, changes),
-    rowOf: (apex) => cache.unsettled.get(apex) ?? cache.rows.get(apex),
+    rowOf: (apex) => cache.unsettled.get(apex)?.row ?? cache.rows.get(apex),
     unsettled: cache.unsettled,
-    lastExport: () =>
-      cache.rows.values().reduce((last, row) => Math.max(last, lastExportIn(row)), 0),
-    overriddenOf: (apex) => listOverriddenNow(cache, apex),
+    listMergeWrites: (mayAdopt) => listMergeWrites(cache, mayAdopt),
+    isUsed: () => cache.rows.size > 0 || !cache.step.past.isEmpty,
     preview: (next) => previewZones(cache, next),
     stage(files) {
       staged = files;
@@ -168,15 +171,16 @@ function applyStoredZones(cache: LiveCache, files: DesiredState): DesiredState {
 
   // `last` has the previous input (`given`) and result (`state`), and is null before the first.
   const { last, outdated } = cache;
-  // `later` has the zones that were changed after the export in the files. With another export they
-  // have to be found again, and both the old and the new ones are outdated.
-  if (!isSameExport(last?.given ?? {}, files)) {
-    const before = cache.later;
-    cache.later = findLaterZones(cache, files);
-    for (const apex of [...before.keys(), ...cache.later.keys()]) outdated.add(apex);
+  const hasOtherFiles =
+    last === null || STEP_PARTS.some((part) => !sameValue(last.given[part], files[part]));
+  if (cache.isStepOutdated || hasOtherFiles) {
+    for (const apex of [...cache.unsettled.keys(), ...prepareStep(cache, files)])
+      outdated.add(apex);
+    cache.isStepOutdated = false;
   }
+
   // Nothing is to do if the API has no zones, or if neither files nor rows have changed.
-  if (last === null && outdated.size === 0) return files;
+  if (last === null && outdated.size === 0 && cache.step.past.isEmpty) return files;
   if (last?.given === files && outdated.size === 0) return last.state;
 
   // work-per-row: only the outdated zones are replaced in the last result.
@@ -186,6 +190,21 @@ function applyStoredZones(cache: LiveCache, files: DesiredState): DesiredState {
   outdated.clear();
   cache.last = { given: files, state: { ...files, zones } };
   return cache.last.state;
+}
+
+function listMergeWrites(
+  { step: { past }, unsettled }: LiveCache,
+  mayAdopt: (apex: string) => boolean,
+): Put[] {
+  if (past.isBehind) return [];
+
+  const writes = [...past.fileWrites];
+  for (const [apex, { row, pastText, isAdopted, hidesRecords }] of unsettled) {
+    if (isAdopted && past.step.isEdit && (hidesRecords || !mayAdopt(apex))) continue;
+    writes.push(putStoredZone(apex, row));
+    if (pastText !== undefined) writes.push(putPast(ZONES_PAST_SCOPE, apex, pastText));
+  }
+  return writes;
 }
 
 /** Marks the zones that a change of the files concerns. */
@@ -204,7 +223,13 @@ function takeChanges(cache: LiveCache, changes: StoreChanges): boolean {
   if (changes === null || cache.reading !== "done") return readAllRows(cache);
 
   let hasChanged = false;
-  for (const { scope, key, value } of changes) {
+  for (const row of changes) {
+    const { scope, key, value } = row;
+    if (scope === ZONES_PAST_SCOPE) {
+      if (key === FILES_KEY) [cache.known, cache.isStepOutdated] = [decodeKnownFiles(row), true];
+      else cache.outdated.add(key);
+      hasChanged = true;
+    }
     if (scope !== ZONES_SCOPE) continue;
     if (setRow(cache, key, value && decodeStoredZone(value))) hasChanged = true;
   }
@@ -216,9 +241,11 @@ function readAllRows(cache: LiveCache): boolean {
   const isFirst = cache.reading === "none";
   try {
     const reader = cache.reader();
-    const { apexes, rows } = reader.consistently(() => listStoredZones(reader));
-
-    let hasChanged = false;
+    const [{ apexes, rows }, known] = reader.consistently(
+      () => [listStoredZones(reader), readKnownFiles(reader, ZONES_PAST_SCOPE)] as const,
+    );
+    let hasChanged = known.mergedAt !== (cache.known?.mergedAt ?? 0);
+    [cache.known, cache.isStepOutdated] = [known, true];
     // The set only serves to find deleted rows, so an empty cache needs none.
     const inStore = new Set(cache.rows.size === 0 ? [] : apexes);
     for (const apex of [...cache.rows.keys()])
@@ -236,6 +263,7 @@ function readAllRows(cache: LiveCache): boolean {
       cache.log.error({ reason: reasonOf(error) }, "the zones of the store cannot be read");
     }
     cache.reading = "failed";
+    [cache.known, cache.isStepOutdated] = [undefined, true];
     if (isFirst)
       for (const apex of cache.served())
         setRow(cache, apex, createStandIn(cache.readServedClients?.(apex)));
@@ -256,10 +284,8 @@ function setRow(cache: LiveCache, apex: string, row: StoredZone | null): boolean
   else cache.rows.set(apex, row);
   cache.unsettled.delete(apex);
 
-  // `later` adjusts a row that does not reflect the export in the files yet. The entry is dropped
-  // if the new row needs no adjustment.
-  if (cache.later.has(apex) && !findLaterZones(cache, cache.last!.given, apex).has(apex))
-    cache.later.delete(apex);
+  // The history of a new export may have one more change.
+  if (cache.step.past.step.exportedAt !== undefined) cache.isStepOutdated = true;
   cache.outdated.add(apex);
   return true;
 }

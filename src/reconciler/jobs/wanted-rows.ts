@@ -22,9 +22,11 @@ import {
   type ZoneHead,
   zoneScope,
 } from "../../state/store/zone-rows.ts";
+import { isRollback } from "../../steering/resource/changes.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { SettledBasis } from "../compile/steering-edit.ts";
+import type { StoreJob } from "../compile/stored-rows.ts";
 import type { ZoneJob } from "../compile/zone-job.ts";
 import type { RowFacts } from "../core/next-job.ts";
 import type { ControlStore, StoreChanges } from "../desired/store.ts";
@@ -255,7 +257,7 @@ export function makeStoreJob(parts: RowParts, zone: Zone): Pick<ZoneJob, "store"
   const floor = revision === undefined ? parts.bases.floors.get(zone.apex) : undefined;
   if (isStoreEmpty(parts) && zone.isFromStore !== true && floor === undefined) return { updatable };
 
-  return { updatable, store: { stateFolder: parts.stateFolder ?? "", floor, revision } };
+  return { updatable, store: { ...describeStore(parts), floor } };
 }
 
 /**
@@ -263,9 +265,11 @@ export function makeStoreJob(parts: RowParts, zone: Zone): Pick<ZoneJob, "store"
  * basis only if it has rows.
  */
 export function commonStoreJob(parts: RowParts): Pick<ZoneJob, "store"> {
-  return isStoreEmpty(parts)
-    ? {}
-    : { store: { stateFolder: parts.stateFolder ?? "", revision: parts.revision?.() } };
+  return isStoreEmpty(parts) ? {} : { store: describeStore(parts) };
+}
+
+function describeStore({ stateFolder = "", revision, core }: RowParts): StoreJob {
+  return { stateFolder, revision: revision?.(), isRollback: isRollback(core.desired) };
 }
 
 /** Whether the zone can be built in a pack, with the fields of `commonStoreJob`. */

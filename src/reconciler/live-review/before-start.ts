@@ -50,7 +50,5 @@ export function readStateBeforeStart(
   const changed = put.filter((zone) => !sameValue(zone, findZoneByApex(loaded.state, zone.apex)));
   const zones = withChanges(state.zones, { removed, put: changed }, apexOf);
 
-  const { exportNumber, exportPoint, exportOmits = [] } = former.state;
-  const exportMark = exportNumber && exportPoint && { exportNumber, exportPoint, exportOmits };
-  return { ...savedSteering, zones, ...exportMark };
+  return { ...savedSteering, zones };
 }

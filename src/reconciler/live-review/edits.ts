@@ -22,7 +22,7 @@ import { unpackZone } from "../../serving/table/packed-zone.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
 import type { Loaded } from "../../state/config/load.ts";
-import { checkStaleExport } from "../../state/merge/after-export.ts";
+import { checkExportLine } from "../../state/merge/configuration.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import { isSameSteering } from "../../steering/planning/wanted.ts";
 import { diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
@@ -71,7 +71,7 @@ export interface EditReview {
 }
 
 type Host = AliasHost & StartHost & { readonly log: Log };
-type ZoneRows = Pick<StoredZones, "unsettled" | "overriddenOf">;
+type ZoneRows = Pick<StoredZones, "unsettled">;
 
 export function createEditReview(
   host: Host,
@@ -158,10 +158,7 @@ class EditReviewer {
       // too slow.
       if (before === null) return;
 
-      if (isOwnFiles)
-        this.report.addHarms(
-          checkStaleExport(this.#reader(), previous?.state ?? before, loaded.state),
-        );
+      if (isOwnFiles) this.report.addHarms(checkExportLine(this.#reader(), loaded.state));
       const changes = diffZones(before, state);
       if (isOwnFiles) this.#signing.configured(before, state, changes);
 
@@ -216,17 +213,10 @@ class EditReviewer {
         this.#newZones.push(apex);
         this.#aliases.noteNewZone(apex);
       }
-      this.#reportOverridden(apex, !isFromApi && formerZone?.isFromApi === true);
+      // They are logged when the merge is stored.
+      for (const line of this.#storedZones.unsettled.get(apex)?.overridden ?? [])
+        report.addLine(line);
     }
-  }
-
-  /** Reports the settings that a zone has got from the API, and that the files override. */
-  #reportOverridden(apex: string, isTakenOverByFiles: boolean): void {
-    // The rewrite of the store logs them, so they must not be logged here as harms.
-    const awaitsRewrite = this.#storedZones.unsettled.has(apex);
-    if (awaitsRewrite)
-      for (const line of this.#storedZones.overriddenOf(apex)) this.report.addLine(line);
-    else if (isTakenOverByFiles) this.report.addHarms(this.#storedZones.overriddenOf(apex));
   }
 
   /**

@@ -7,7 +7,7 @@
  */
 
 import { createTurns } from "../../runtime/http/turns.ts";
-import { isSame } from "../../state/merge/steering/three-way.ts";
+import { isSame } from "../../state/merge/fields.ts";
 import { type FormerResource, pendingEntry } from "../../state/store/history-rows.ts";
 import { findValueInView } from "../../steering/resource/overlay/view.ts";
 import { explainSteeringShortage } from "../desired/steering-budget.ts";
@@ -85,11 +85,8 @@ export function createChanges(host: Host, { present, nextRows }: ChangesOptions)
     const revision = data.node.cluster ? { revision: current.revision ?? 0 } : {};
     // An undo gets an entry in the history even if it writes nothing else.
     const needsHistory = checked.writes.length > 0 || options.author?.undoes !== undefined;
-    // An export writes the served configuration as new files. The history notes from which export
-    // the files in force come.
-    const { exportNumber = 0, exportPoint } = current.merged.files.state;
     const resources = listFormerResources(current, checked);
-    const entry = { by: "", ...options.author, exportNumber, exportPoint, resources };
+    const entry = { by: "", ...options.author, resources };
     const history = needsHistory ? [pendingEntry(entry)] : [];
 
     return {

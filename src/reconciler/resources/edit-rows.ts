@@ -5,7 +5,6 @@
  */
 
 import {
-  isChange,
   keyText,
   type Override,
   type ResourceKey,
@@ -22,7 +21,7 @@ import {
 import { decodeName } from "../../steering/resource/overlay/zone-names.ts";
 import { valueAt } from "../../steering/resource/place.ts";
 import { canonicalText, isMapping } from "../../steering/resource/written.ts";
-import { createOverride, type EditInput, findStoredRow } from "./edit-override.ts";
+import { createOverride, type EditInput } from "./edit-override.ts";
 import { listResourceKeys } from "./read.ts";
 import type { ResourceChange } from "./types.ts";
 
@@ -62,41 +61,10 @@ export function deriveRows(
       rows.set(keyText(rowKey), needsRow ? createOverride(input, rowKey, value, change) : null);
     }
 
-    if (poolValues !== null) forgetDeletion(input, key, rows);
     // A resource that the request changes is no longer served from a held copy.
     held.delete(resourceKeyText);
   }
   return { rows, held };
-}
-
-/**
- * Handles a change of a pool that the API once deleted and the files have added again. A row's
- * `taken` lists its earlier changes that exported files have taken up, so that a rollback of the
- * files can serve them again. The deletion is dropped from that list, so that no rollback repeats
- * it. The rows of the pool's endpoints are treated alike. The altered rows are put into `rows`.
- */
-function forgetDeletion(
-  input: EditInput,
-  pool: ResourceKey,
-  rows: Map<string, Override | null>,
-): void {
-  const dropDeletion = (key: ResourceKey): boolean => {
-    const row = rows.has(keyText(key)) ? rows.get(keyText(key)) : findStoredRow(input, key);
-    if (!row || !isRestoredByFiles(row)) return false;
-
-    rows.set(keyText(key), { ...row, taken: row.taken!.slice(0, -1) });
-    return true;
-  };
-
-  if (dropDeletion(pool))
-    for (const key of listResourceKeys(input, "endpoints", pool.id)) dropDeletion(key);
-}
-
-/** Whether the files in force have seen the deletion of the resource, and have it again. */
-function isRestoredByFiles(row: Override): boolean {
-  const lastTaken = row.taken?.at(-1);
-  const equalsFiles = row.value !== null && !isChange(row);
-  return equalsFiles && lastTaken?.value === null && !lastTaken.isAhead;
 }
 
 /**
@@ -144,15 +112,12 @@ function listPoolValues(
   const endpoints = [...ids].map((id) => ({ kind: "endpoints", parent: key.id, id }) as const);
 
   if (pool === null) {
-    // An endpoint gets a deletion row if the files in force or the staged ones have it, or if an
-    // export once took it up. Without that row, older files could bring it back after the pool is
-    // added again. Other endpoints need no row.
-    const wasEverInFiles = (endpoint: ResourceKey): boolean =>
+    // Only an endpoint that the files in force or the staged ones have needs a row for its deletion.
+    const isInFiles = (endpoint: ResourceKey): boolean =>
       findValueInView(input.files, endpoint) !== null ||
-      readWrittenEndpoints(stagedPool).has(endpoint.id) ||
-      findStoredRow(input, endpoint)?.taken !== undefined;
+      readWrittenEndpoints(stagedPool).has(endpoint.id);
     const rows = endpoints.map(
-      (endpoint) => [endpoint, wasEverInFiles(endpoint) ? null : undefined] as const,
+      (endpoint) => [endpoint, isInFiles(endpoint) ? null : undefined] as const,
     );
     return [[key, null], ...rows];
   }

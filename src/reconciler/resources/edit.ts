@@ -5,8 +5,7 @@
  * settings, and one for each endpoint.
  *
  * The changes are first applied to a draft of the served values, and the rows are derived from
- * that (edit-rows.ts). prepare.ts checks whether the result is valid. An *export* writes the served
- * configuration as new files, which so *take up* the changes of the rows. A *rollout* serves a new
+ * that (edit-rows.ts). prepare.ts checks whether the result is valid. A *rollout* serves a new
  * revision of the files, the *staged* one, beside the one in force.
  */
 import { parseEntityTags } from "../../runtime/http/condition.ts";

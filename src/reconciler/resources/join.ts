@@ -5,8 +5,8 @@
  * nothing that the cluster serves, and makes no name lose its addresses.
  */
 
-import { listWantedCopies, type Merged, mergeSteering } from "../../state/merge/steering/merge.ts";
-import { type Put, planSteeringWrites } from "../../state/store/steering-rows.ts";
+import { type Merged, mergeSteering, planMergeWrites } from "../../state/merge/steering/merge.ts";
+import type { Put } from "../../state/store/steering-rows.ts";
 import {
   isChange,
   type Override,
@@ -21,7 +21,7 @@ import { listAddressLosses } from "./harms.ts";
 import { extractSteeredState } from "./prepare.ts";
 import type { Present } from "./present.ts";
 
-type Cluster = Pick<Present, "merged" | "overrides" | "revision" | "context" | "core">;
+type Cluster = Pick<Present, "merged" | "overrides" | "context" | "core">;
 type Rows = readonly (readonly [string, Override])[];
 
 /**
@@ -33,30 +33,25 @@ export function joinRows(
   joiningRows: Overrides["rows"],
   isClosed: (key: string) => boolean,
 ): { readonly writes: readonly Put[]; readonly lost: readonly string[] } {
-  const { merged, overrides, revision } = cluster;
+  const { merged, overrides } = cluster;
   const differs = ([text, { value, base }]: Rows[number]): boolean => {
     const served =
       overrides.rows.get(text)?.value ?? findValueInView(merged.view, resourceKeyFromText(text));
-    return (
-      base !== null && isChange({ value, base }) && canonicalText(served) !== canonicalText(value)
-    );
+    return isChange({ value, base }) && canonicalText(served) !== canonicalText(value);
   };
 
   const wanted = [...joiningRows].filter(differs);
   const candidates = wanted
     .filter(([text]) => !overrides.rows.has(text) && !isClosed(text))
     .filter((row) => refuseFiles([merged.files, merged.view], new Map([row])) === null)
-    .map(
-      ([text, { other: _, taken: _taken, ...row }]) =>
-        [text, { ...row, revision: revision ?? 0 }] as const,
-    );
+    .map(([text, { staged: _, ...row }]) => [text, row] as const);
 
   // If the rows together do harm, only those that add new resources are tried.
   const additions = candidates.filter(([, { base }]) => base === "");
   const next = tryMergingRows(cluster, candidates) ?? tryMergingRows(cluster, additions) ?? merged;
   const taken = new Map(candidates.filter(([text]) => next.rows.has(text)));
   return {
-    writes: taken.size === 0 ? [] : planSteeringWrites(overrides, taken, listWantedCopies(next)),
+    writes: taken.size === 0 ? [] : planMergeWrites(overrides, merged, taken, next),
     lost: wanted.flatMap(([text]) => (taken.has(text) ? [] : text)),
   };
 }
@@ -66,10 +61,15 @@ export function joinRows(
  * cost a name its addresses.
  */
 function tryMergingRows(cluster: Cluster, rows: Rows): Merged | null {
-  const { merged, overrides, revision, context, core } = cluster;
-  const combinedOverrides = { ...overrides, rows: RowMap.from(overrides.rows).with(rows) };
-  const next = mergeSteering(merged.files, combinedOverrides, revision, context);
-  const applicable = rows.filter(([text]) => next.rows.has(text) && !next.conflicting.has(text));
+  const { merged, overrides, context, core } = cluster;
+  const combinedOverrides = {
+    ...overrides,
+    rows: RowMap.from(overrides.rows)
+      .with(merged.updates.entries().map(([key, row]) => [key, row ?? undefined]))
+      .with(rows),
+  };
+  const next = mergeSteering(merged.files, combinedOverrides, context);
+  const applicable = rows.filter(([text]) => next.rows.has(text) && !next.conflicts.has(text));
   if (applicable.length < rows.length) return tryMergingRows(cluster, applicable);
 
   const breaksNothing =

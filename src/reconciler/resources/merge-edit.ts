@@ -5,7 +5,6 @@
  */
 
 import { listText } from "../../base/common/list-text.ts";
-import { adjustWrittenRows } from "../../state/merge/steering/after-export.ts";
 import { listWantedCopies, type Merged, mergeSteering } from "../../state/merge/steering/merge.ts";
 import { applySteeringRows, planSteeringWrites } from "../../state/store/steering-rows.ts";
 import { findZoneByApex } from "../../steering/resource/changes.ts";
@@ -38,7 +37,7 @@ export function mergeEdit(
   { rows: edited, held }: Edit,
   changes: readonly ResourceChange[],
 ): Merged | Refused {
-  const { merged, overrides, revision, context } = present;
+  const { merged, overrides, context } = present;
   // In `edited` a null deletes a row; `with` takes undefined for that.
   const rows = merged.rows.with([...edited].map(([text, row]) => [text, row ?? undefined]));
   const suspended = new Map(merged.suspended);
@@ -65,7 +64,7 @@ export function mergeEdit(
     new Map([...merged.updates, ...edited]),
     listWantedCopies(next),
   );
-  const remerged = mergeSteering(files, applySteeringRows(overrides, writes), revision, context);
+  const remerged = mergeSteering(files, applySteeringRows(overrides, writes), context);
   const errors = [...remerged.suspended]
     .filter(([text]) => !suspended.has(text))
     .map(([text, { reason }]) => ({
@@ -114,7 +113,7 @@ function refuseDeletionInUse(
  * are the rows to be written.
  */
 export function warnOfRolloutLosses(
-  { staged, context, overrides }: Present,
+  { staged, context, overrides, reader }: Present,
   changes: readonly ResourceChange[],
   next: Merged,
   rows: ReadonlyMap<string, Override | null>,
@@ -128,16 +127,13 @@ export function warnOfRolloutLosses(
   const keys = changes.filter((key) => isKnown(key) && !key.reset);
   if (keys.length === 0) return [];
 
-  const stagedRows = adjustWrittenRows(rows, overrides, next.files.state, staged);
-  const writes = planSteeringWrites(overrides, stagedRows, listWantedCopies(next));
+  const writes = planSteeringWrites(overrides, rows, listWantedCopies(next));
+  const written = { ...overrides, ...applySteeringRows(overrides, writes) };
   const after = mergeSteering(
     staged.files,
-    applySteeringRows(staged.overrides, writes),
-    staged.revision,
-    {
-      ...context,
-      cache: new CombineCache(),
-    },
+    written,
+    { ...context, cache: new CombineCache() },
+    reader,
   );
 
   // The staged revision undoes a change in three ways: it restores a deleted resource, removes the
@@ -149,7 +145,7 @@ export function warnOfRolloutLosses(
       return willExist ? lostToRolloutText(`restores ${subject}`) : [];
     if (!willExist) return lostToRolloutText(`removes ${subject}`);
 
-    const isLost = after.conflicting.has(keyText(key)) || after.suspended.has(keyText(key));
+    const isLost = after.conflicts.has(keyText(key)) || after.suspended.has(keyText(key));
     return isLost ? lostToRolloutText(`replaces ${subject}`) : [];
   });
 }

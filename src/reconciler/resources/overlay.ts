@@ -8,6 +8,8 @@
 import { remembered } from "../../base/common/remembered.ts";
 import { createFilter } from "../../base/common/sorted-list.ts";
 import { type Merged, mergeSteering } from "../../state/merge/steering/merge.ts";
+import { hasChanges, type StoredOverrides } from "../../state/merge/steering/merge-rows.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
 import { apexOf, diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import { compareByCodeUnits } from "../../steering/resource/decode/decode-rows.ts";
 import {
@@ -15,22 +17,22 @@ import {
   type Earlier,
   withCombined,
 } from "../../steering/resource/overlay/combine.ts";
-import type { Overrides } from "../../steering/resource/overlay/keys.ts";
 import { RowMap } from "../../steering/resource/overlay/row-map.ts";
 import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 
 export interface Overlay {
-  /**
-   * `state` comes from the files and the zones of the API. `revision` is that of the files, in a
-   * cluster.
-   */
-  merged(state: DesiredState, overrides: Overrides, revision: number | undefined): Merged;
+  /** `state` comes from the files and the zones of the API. */
+  merged(state: DesiredState, overrides: StoredOverrides): Merged;
   /** Returns the state with the overrides applied. The same arguments give the same object. */
-  extend(state: DesiredState, overrides: Overrides, revision: number | undefined): DesiredState;
+  extend(state: DesiredState, overrides: StoredOverrides): DesiredState;
 }
 
-export function createOverlay(context: CombineContext): Overlay {
+/** `getReader` returns null while the store cannot be read. */
+export function createOverlay(
+  context: CombineContext,
+  getReader: () => StoreReader | null = () => null,
+): Overlay {
   const filterSteeredZones = createFilter<Zone>(apexOf, ({ steered }) => steered.length > 0);
   const listSteeredZones = remembered((zones: DesiredState["zones"]) =>
     [...filterSteeredZones(zones).values()].sort((a, b) => compareByCodeUnits(a.apex, b.apex)),
@@ -38,20 +40,19 @@ export function createOverlay(context: CombineContext): Overlay {
 
   // The cache of `merged`: its last arguments and result.
   let lastMerge: {
-    readonly overrides: Overrides;
-    readonly revision: number | undefined;
+    readonly overrides: StoredOverrides;
     /** The keys are the apexes of the zones in which overrides have steered names. */
-    readonly apexes: ReadonlyMap<string, unknown>;
+    readonly apexes: readonly ReadonlyMap<string, unknown>[];
     readonly merged: Merged;
   } | null = null;
   // The cache of `extend`: its last result, and the merge that it was made from. `withCombined`
   // reuses the unchanged parts.
   let lastExtended: (Earlier & { readonly merged: Merged }) | undefined;
 
-  const merged: Overlay["merged"] = (state, overrides, revision) => {
-    // With the same overrides and revision, the last merge is reused: as it is for the same state,
+  const merged: Overlay["merged"] = (state, overrides) => {
+    // With the same overrides, the last merge is reused: as it is for the same state,
     // or with the new state put in if only unsteered zones differ.
-    if (lastMerge?.overrides === overrides && lastMerge.revision === revision) {
+    if (lastMerge?.overrides === overrides) {
       const { files, view } = lastMerge.merged;
       if (files.state === state) return lastMerge.merged;
       if (hasSameSteeringInput(files.state, state, lastMerge.apexes)) {
@@ -66,18 +67,19 @@ export function createOverlay(context: CombineContext): Overlay {
     }
 
     const zones = listSteeredZones(state.zones);
-    const apexes = RowMap.from(overrides.rows).names;
-    const result = mergeSteering(viewOfFiles(state, zones), overrides, revision, context);
-    lastMerge = { overrides, revision, apexes, merged: result };
+    const result = mergeSteering(viewOfFiles(state, zones), overrides, context, getReader());
+    const apexes = [RowMap.from(overrides.rows).names, result.rows.names];
+    lastMerge = { overrides, apexes, merged: result };
     return result;
   };
 
   return {
     merged,
-    extend(state, overrides, revision) {
+    extend(state, overrides) {
       // `written` has the resources as the files spell them. Without it, nothing can be merged.
-      if (overrides.rows.size === 0 || state.written === undefined) return state;
-      const current = merged(state, overrides, revision);
+      if (!hasChanges(overrides) || state.written === undefined) return state;
+      const current = merged(state, overrides);
+      if (current.rows.size + current.held.size === 0) return state;
       if (lastExtended?.merged !== current) {
         const result = withCombined(state, current, lastExtended);
         lastExtended = { state, names: current.names, merged: current, result };
@@ -94,11 +96,12 @@ export function createOverlay(context: CombineContext): Overlay {
 function hasSameSteeringInput(
   before: DesiredState,
   state: DesiredState,
-  apexes: ReadonlyMap<string, unknown>,
+  apexes: readonly ReadonlyMap<string, unknown>[],
 ): boolean {
   const parts = [
     "written",
-    "exportNumber",
+    "fileDigest",
+    "revision",
     "restores",
     "pops",
     "probes",
@@ -112,7 +115,7 @@ function hasSameSteeringInput(
 
   const { removed, put } = diffZones(before, state);
   const isSteered = (apex: string): boolean =>
-    apexes.has(apex) ||
+    apexes.some((zones) => zones.has(apex)) ||
     [before, state].some((version) => findZoneByApex(version, apex)?.steered.length);
   return ![...removed, ...put.map(apexOf)].some(isSteered);
 }

@@ -14,8 +14,8 @@
  * the files drop it. `listWantedCopies` lists those copies.
  */
 
-import { listWantedCopies, type Merged } from "../../state/merge/steering/merge.ts";
-import { planSteeringWrites, STEERING_SCOPE } from "../../state/store/steering-rows.ts";
+import { type Merged, planMergeWrites } from "../../state/merge/steering/merge.ts";
+import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
 import type { Range } from "../../state/store/transaction.ts";
 import { findZoneByApex, withZones } from "../../steering/resource/changes.ts";
 import type { View } from "../../steering/resource/overlay/view.ts";
@@ -87,12 +87,10 @@ export function prepareChange(
   const unforced = refuseWithoutForce(lost, harms, options);
   if (unforced !== null) return unforced;
 
-  // The transaction also carries the updates of rows that the merge with the files has asked for.
-  const rowsToWrite = new Map([...merged.updates, ...edit.rows]);
   // The rows of the names' zones count as read, so that the transaction conflicts with a deletion
   // of such a zone. Otherwise the deleted zone would keep its names.
   const zoneReads = apexes.map((key): Range => ({ scope: "zones", key }));
-  const writes = planSteeringWrites(overrides, rowsToWrite, listWantedCopies(next));
+  const writes = planMergeWrites(overrides, merged, edit.rows, next);
   const oldWarnings = new Set(merged.warnings.map(({ detail }) => detail));
   return {
     states,
@@ -105,7 +103,7 @@ export function prepareChange(
       ...lost,
       ...harms,
       ...warnOfForcedStates(written, core.forced),
-      ...warnOfRolloutLosses(present, changes, next, rowsToWrite),
+      ...warnOfRolloutLosses(present, changes, next, edit.rows),
       ...next.warnings.map(({ detail }) => detail).filter((detail) => !oldWarnings.has(detail)),
     ],
   };

@@ -7,19 +7,24 @@
 import type { Memory } from "../../runtime/dataplane/memory.ts";
 import type { TableImage } from "../../serving/table/table-image.ts";
 import type { Merged } from "../../state/merge/steering/merge.ts";
+import type { StoredOverrides } from "../../state/merge/steering/merge-rows.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
 import type { CombineContext } from "../../steering/resource/overlay/combine.ts";
-import type { Overrides } from "../../steering/resource/overlay/keys.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { CoreView } from "../core/state.ts";
 import type { EditInput } from "./edit-override.ts";
 import type { PreparedChange } from "./types.ts";
 
 /** The present state of the server, against which a change is checked. */
-export interface Present extends Pick<EditInput, "revision" | "staged"> {
+export interface Present extends Pick<EditInput, "staged"> {
   /** The files and the stored rows, merged into what is served. */
   readonly merged: Merged;
   /** The stored rows: the changes made through the API. */
-  readonly overrides: Overrides;
+  readonly overrides: StoredOverrides;
+  /** It has the past of the rows. */
+  readonly reader: StoreReader | null;
+  /** The revision of the files, in a cluster. */
+  readonly revision: number | undefined;
   /** What is needed to decode and check the merged resources, with a cache. */
   readonly context: CombineContext;
   readonly core: CoreView;

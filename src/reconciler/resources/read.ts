@@ -6,8 +6,8 @@
 
 import { entriesOf, type PackedMap } from "../../base/common/packed-map.ts";
 import { digestTag } from "../../runtime/http/condition.ts";
+import { isSame } from "../../state/merge/fields.ts";
 import type { Merged } from "../../state/merge/steering/merge.ts";
-import { isSame } from "../../state/merge/steering/three-way.ts";
 import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { compareByCodeUnits } from "../../steering/resource/decode/decode-rows.ts";
 import {

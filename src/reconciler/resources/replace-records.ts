@@ -7,7 +7,7 @@ import { listText } from "../../base/common/list-text.ts";
 import { attempts } from "../../base/system/attempts.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import type { RRset } from "../../dns/zone/records.ts";
-import { rrsetText } from "../../state/merge/records/judge.ts";
+import { rrsetText } from "../../state/merge/records/zone-file.ts";
 import { findZoneByApex } from "../../steering/resource/changes.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
 import { findSteeredRows } from "../../steering/resource/steered-names.ts";

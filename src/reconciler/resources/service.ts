@@ -7,11 +7,9 @@
 
 import type { ServiceKey } from "../../runtime/http/view.ts";
 import { symptomsFromWarnings } from "../../state/documents/symptom.ts";
-import { createOverridesAfterExport } from "../../state/merge/steering/after-export.ts";
 import { findEndpointsAt } from "../../steering/planning/machines.ts";
 import type { ResourceKey, ResourceKind } from "../../steering/resource/overlay/keys.ts";
 import type { Staged } from "../../steering/resource/staged.ts";
-import { extractWrittenRows } from "../../steering/resource/written.ts";
 import type { StoreChanges } from "../desired/store.ts";
 import type { Host, Service } from "../service-host/service.ts";
 import type { Changes } from "./changes.ts";
@@ -108,20 +106,12 @@ export function createResourceService(host: Host): Resources {
     storeLags: stored.lags,
     /** Reports which changes by API the revision `next` would override or break. */
     previewRevision(next) {
-      // An export writes the served configuration as new files. A revision made by one
-      // (`exportPoint`) may get rows from the history, even if the store has none now.
-      const mayHaveRows = stored.hasRows() || next.state.exportPoint !== undefined;
-      const present = mayHaveRows ? stored.present() : null;
+      const present = stored.hasRows() ? stored.present() : null;
       if (present === null) return { overridden: [], broken: [] };
 
-      const adjustOverrides = createOverridesAfterExport(() => host.store.reader);
       const state = host.storedZones.preview(next.state).state;
-      const overrides = adjustOverrides(present.overrides, {
-        ...state,
-        written: extractWrittenRows(next.raw),
-      });
       const loaded = configuration.state.loaded.state;
-      return previewRevision({ ...present, overrides }, loaded, { ...next, state });
+      return previewRevision(present, loaded, { ...next, state });
     },
     close: lastRows.close,
     served,

@@ -10,8 +10,13 @@
  */
 
 import { reasonOf } from "../../base/common/reason.ts";
-import { createOverridesAfterExport } from "../../state/merge/steering/after-export.ts";
-import type { Merged } from "../../state/merge/steering/merge.ts";
+import { STEERING_PAST_SCOPE } from "../../state/merge/configuration.ts";
+import { decodeKnownFiles, FILES_KEY } from "../../state/merge/past.ts";
+import {
+  hasChanges,
+  readSteeringFiles,
+  type StoredOverrides,
+} from "../../state/merge/steering/merge-rows.ts";
 import type { Lag } from "../../state/store/progress.ts";
 import {
   applySteeringRows,
@@ -20,7 +25,6 @@ import {
 } from "../../state/store/steering-rows.ts";
 import type { Row } from "../../state/store/transaction.ts";
 import { NO_OVERRIDES, type Overrides } from "../../steering/resource/overlay/keys.ts";
-import { RowMap } from "../../steering/resource/overlay/row-map.ts";
 import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
 import type { Staged } from "../../steering/resource/staged.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
@@ -40,7 +44,7 @@ export interface Stored {
   take(changes: StoreChanges): boolean;
   /** Why the rows could not be read; null if they could. */
   trouble(): string | null;
-  /** Whether there are any rows, or stored copies of resources that rows need. */
+  /** Whether there are any rows, a past of them, or stored copies of resources that rows need. */
   hasRows(): boolean;
   /** Returns null while the rows cannot be read. */
   rows(): Overrides | null;
@@ -55,12 +59,6 @@ export interface Stored {
   stage(staged: Staged | null): Staged | null;
   /** Null while the rows or the written form of the files are not known. */
   present(): Present | null;
-  /**
-   * Ends the rows that an edit of the files has overridden, so that they are never served again.
-   * They are those with a null in `updates`. This changes only the memory, and takes effect before
-   * the store is written.
-   */
-  end(updates: Merged["updates"]): void;
 }
 
 /**
@@ -101,14 +99,12 @@ export function createStoredSteering({
   const createContext = () =>
     createCombineContext(data.configFile, () => configuration.state.loaded.node);
   const context = createContext();
-  const [overlay, stagedOverlay] = [createOverlay(context), createOverlay(createContext())];
-  const createAdjuster = () => createOverridesAfterExport(() => store.reader);
-  // An export writes the served configuration as new files. These two adapt the stored rows to such
-  // files: to those in force, and to those of the staged revision. Each has its own cache.
-  const [adjustToFiles, adjustToStaged] = [createAdjuster(), createAdjuster()];
+  const getReader = () => (trouble === null ? store.reader : null);
+  const overlay = createOverlay(context, getReader);
+  const stagedOverlay = createOverlay(createContext(), getReader);
   const lags = new SteeringLags(loop.serving, now);
 
-  let overrides = NO_OVERRIDES;
+  let overrides: StoredOverrides = NO_OVERRIDES;
   let trouble: string | null = null;
   // The state that was last passed to `extend`, without the rows.
   let files: DesiredState | undefined;
@@ -120,17 +116,27 @@ export function createStoredSteering({
       const isWhole = changes === null || trouble !== null;
       try {
         const steeringChanges = changes?.filter(({ scope }) => scope === STEERING_SCOPE) ?? [];
-        if (!isWhole && steeringChanges.length === 0) return false;
-
-        const next = applyNewRows(
-          overrides,
-          isWhole ? readSteeringRows(store.reader) : steeringChanges,
-          isWhole,
-          lags,
+        const filesRow = changes?.findLast(
+          ({ scope, key }) => scope === STEERING_PAST_SCOPE && key === FILES_KEY,
         );
+        if (!isWhole && steeringChanges.length === 0 && !filesRow) return false;
+
+        const { reader } = store;
+        const [next, known] = isWhole
+          ? reader.consistently(
+              () =>
+                [
+                  applyNewRows(overrides, readSteeringRows(reader), true, lags),
+                  readSteeringFiles(reader),
+                ] as const,
+            )
+          : [
+              applyNewRows(overrides, steeringChanges, false, lags),
+              filesRow ? decodeKnownFiles(filesRow) : overrides.known,
+            ];
         trouble = null;
-        if (next === overrides) return false;
-        overrides = next;
+        if (next === overrides && known?.mergedAt === overrides.known?.mergedAt) return false;
+        overrides = { ...next, known };
         return true;
       } catch (error) {
         trouble = `the steering resources that were changed by API cannot be read from the store: ${reasonOf(error)}`;
@@ -139,8 +145,7 @@ export function createStoredSteering({
     },
     trouble: () => trouble,
     rows: () => (trouble === null ? overrides : null),
-    hasRows: () =>
-      (files ? adjustToFiles(overrides, files) : overrides).rows.size + overrides.copies.size > 0,
+    hasRows: () => hasChanges(overrides) || overrides.copies.size > 0,
     lags() {
       // Without readable rows, all changes count as failed: 1 is the earliest version.
       if (trouble !== null) return [{ scope: STEERING_SCOPE, since: 1, reason: trouble }];
@@ -148,17 +153,12 @@ export function createStoredSteering({
     },
     extend(state) {
       files = state;
-      return overlay.extend(
-        state,
-        adjustToFiles(overrides, state),
-        configuration.state.loaded.revision,
-      );
+      return overlay.extend(state, overrides);
     },
     stage(next) {
       staged = next;
       if (next === null) return null;
-      const rows = adjustToStaged(overrides, next.state);
-      return { ...next, state: stagedOverlay.extend(next.state, rows, next.revision) };
+      return { ...next, state: stagedOverlay.extend(next.state, overrides) };
     },
     present() {
       // This call is made for its side effect: it runs `extend` with the configuration in force.
@@ -168,26 +168,16 @@ export function createStoredSteering({
       if (files?.written === undefined || !isConfigured || trouble !== null) return null;
 
       const { revision } = loaded;
-      const merged = overlay.merged(files, adjustToFiles(overrides, files), revision);
-      const stagedInput = staged && {
-        revision: staged.revision,
-        files: viewOfFiles(staged.state, []),
-        overrides: adjustToStaged(overrides, staged.state),
+      const merged = overlay.merged(files, overrides);
+      const [next, rows] = [staged, overrides];
+      const stagedInput = next && {
+        revision: next.revision,
+        files: viewOfFiles(next.state, []),
+        readView: () => stagedOverlay.merged(next.state, rows).view,
       };
       const { variantsMax } = loaded.node.signing;
-      const served = { core: loop.core, image: loop.publisher.image, memory };
+      const served = { core: loop.core, image: loop.publisher.image, memory, reader: store.reader };
       return { merged, overrides, revision, staged: stagedInput, context, variantsMax, ...served };
-    },
-    end(updates) {
-      // An update of null deletes a row. Until that is stored, the row stays with a `base` of null,
-      // which marks it as ended.
-      const ended = [...updates].flatMap(([text, update]) => {
-        const { base = null, value } = overrides.rows.get(text) ?? {};
-        return base !== null && update === null ? [[text, { value, base: null }] as const] : [];
-      });
-      if (ended.length === 0) return;
-      const rows = RowMap.from(overrides.rows).with(ended);
-      overrides = { ...overrides, rows };
     },
   };
 

@@ -8,10 +8,11 @@
 
 import {
   describeSteeringConflicts,
-  listWantedCopies,
+  listOverridden,
   type Merged,
+  planMergeWrites,
 } from "../../state/merge/steering/merge.ts";
-import { planSteeringWrites, STEERING_SCOPE } from "../../state/store/steering-rows.ts";
+import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
 import type { Host } from "../service-host/service.ts";
 import type { Stored } from "./stored.ts";
 
@@ -42,11 +43,7 @@ export function createUpkeep(
     // `early` has the rows that were written for a later revision. This server is behind then, and
     // must not clean up.
     if (current === null || current.merged.early.length > 0) return [];
-    return planSteeringWrites(
-      current.overrides,
-      current.merged.updates,
-      listWantedCopies(current.merged),
-    );
+    return planMergeWrites(current.overrides, current.merged);
   };
 
   const commitUpkeep = async (): Promise<void> => {
@@ -59,7 +56,12 @@ export function createUpkeep(
       if (writes.length === 0) return { declined: null };
       const revision = data.node.cluster && { revision: configuration.state.loaded.revision ?? 0 };
       return {
-        transaction: { reads: [{ scope: STEERING_SCOPE, prefix: "" }], writes, ...revision },
+        transaction: {
+          reads: [{ scope: STEERING_SCOPE, prefix: "" }],
+          writes,
+          isIndivisible: true,
+          ...revision,
+        },
       };
     });
     isRunning = false;
@@ -72,15 +74,15 @@ export function createUpkeep(
     if (!isRunning && now() >= dueAtMs && !configuration.state.isRefused) void commitUpkeep();
   };
 
-  let lastRows: Merged["rows"] | undefined;
+  let last: Pick<Merged, "rows" | "pastWrites"> | undefined;
   return {
     changed() {
       const merged = present()?.merged;
-      if (merged?.rows === lastRows) return;
-      lastRows = merged?.rows;
+      if (merged?.rows === last?.rows && merged?.pastWrites === last?.pastWrites) return;
+      last = merged;
 
       conflicts = merged === undefined ? [] : describeSteeringConflicts(merged);
-      const lines = [...(merged?.overridden ?? []), ...conflicts];
+      const lines = [...listOverridden(merged), ...conflicts];
       for (const line of lines.filter((candidate) => !logged.has(candidate))) {
         // A deleted zone disappears a moment before its steered names, which looks like a conflict.
         // So a conflict is logged a moment later, and only if `logged` still has it.
@@ -90,11 +92,8 @@ export function createUpkeep(
       logged = new Set(lines);
 
       dueAtMs = 0;
-      if (merged === undefined || merged.updates.size === 0) return;
-      // A single server ends the overridden rows in memory at once, so that undoing the edit before
-      // the commit does not bring them back.
-      if (!data.node.cluster && !configuration.state.isRefused) stored.end(merged.updates);
-      setImmediate(tick);
+      if (merged !== undefined && merged.updates.size + merged.pastWrites.length > 0)
+        setImmediate(tick);
     },
     tick,
     warnings: () => conflicts,

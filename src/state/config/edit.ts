@@ -13,8 +13,10 @@
  *   D1  The result is what load.ts gives for the new text; tests compare the two.
  *   D2  Rows that have not changed are the same objects as before (src/steering/resource/changes.ts).
  */
+
 import { dirname, join, resolve } from "node:path";
 import type { Fault } from "../../base/common/faults.ts";
+import { sameValue } from "../../base/common/same-value.ts";
 import { diffSortedLists } from "../../base/common/sorted-list.ts";
 import { computeSignatureBudget } from "../../serving/sign/budget.ts";
 import { changeState, findResource } from "../../steering/resource/changes.ts";
@@ -37,7 +39,7 @@ import {
   shiftSectionSpans,
   toPlainUtf8,
 } from "./edited-rows.ts";
-import { isSameExport, readExportMark } from "./export-mark.ts";
+import { describeConfigText } from "./export-mark.ts";
 import { expandFolders, updateZoneFileList, zoneOfFile } from "./folders.ts";
 import type { Loaded } from "./load.ts";
 import { SAVED_ZONES_FOLDER } from "./load-sections.ts";
@@ -88,12 +90,7 @@ export function loadEdit(
   // text is unchanged; the zone folders may still have changed.
   const rows = oldText.equals(newText) ? undefined : findEditedRows(oldText, newText, sections);
   if (rows === null) return null;
-  if (rows !== undefined) {
-    if (!isSmallEdit(rows, newText)) return null;
-    // The export mark is the comment line that `azimuth export` writes. Only the full loader takes
-    // over a new one.
-    if (!isSameExport(readExportMark(octets), loaded.state)) return null;
-  }
+  if (rows !== undefined && !isSmallEdit(rows, newText)) return null;
 
   const parser = createFragmentParser(file, oldText, sections);
   const edited = applyEdit(file, loaded, parser, rows, changedPaths);
@@ -112,9 +109,21 @@ export function loadEdit(
     return { octets: before.octets, sections, value, faults };
   }
 
+  // Only the full loader takes over another export line.
+  const { fileDigest, exportPoint, exportOmits } = describeConfigText(octets);
+  if (exportPoint !== loaded.state.exportPoint || !sameValue(exportOmits, loaded.state.exportOmits))
+    return null;
+
   const digest = octetsDigest(octets);
   const placeOf = locateLazily(file, octets, digest);
-  const value = { ...loaded, ...edited, digest, nodes, placeOf };
+  const value = {
+    ...loaded,
+    ...edited,
+    state: { ...edited.state, fileDigest },
+    digest,
+    nodes,
+    placeOf,
+  };
   return { octets, sections: rows ? shiftSectionSpans(sections, rows) : sections, value, faults };
 }
 

@@ -1,34 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads and writes the export mark: the comment line with which `azimuth export` numbers a
- * configuration. The number shows which changes by API the author of a file has seen. An edit keeps
- * the line, and a file from before the export has a lower number, or none.
+ * Reads and writes the export line: the comment with which `azimuth export` notes which changes by API a configuration has.
+ * An edit keeps the line.
  */
 
+import { hash } from "node:crypto";
 import { hasByteOrderMark, textOf } from "../../base/common/text.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 
-const MARK_PREFIX = "# azimuth export ";
-/**
- * Captures the number of the export, and the version of the store that it contains (`exportPoint`).
- */
+const MARK_PREFIX = "# azimuth export";
+
+/** Captures the version of the store that the export contains. A number may stand before the colon. */
 const MARK_LINE =
-  /^# azimuth export (\d{1,9}):(?:.* up to (\d{1,15}(?:\.[\da-f]{8})?)\.)?.*\r?\n?/m;
+  /^# azimuth export(?: \d{1,9})?:(?:.* up to (\d{1,15}(?:\.[\da-f]{8})?)\.)?.*\r?\n?/m;
+
 /** How many bytes after the prefix are examined. */
 const REST_SIZE_MAX = 200;
 /**
  * A second line lists the suspended changes that the export omits. Without it they would look as if
  * the author had removed them.
  */
-const OMITS_PREFIX = `${MARK_PREFIX}lacks these suspended changes: `;
+const OMITS_PREFIX = `${MARK_PREFIX} lacks these suspended changes: `;
 const OMITS_LINE = new RegExp(`^${OMITS_PREFIX}.*\\r?\\n?`, "m");
 
 export type ExportMark = Pick<
   DesiredState,
-  "exportNumber" | "exportPoint" | "exportOmits" | "revision" | "restores"
+  "fileDigest" | "exportPoint" | "exportOmits" | "revision" | "restores"
 >;
 
-/** Reads the mark of a configuration file. Returns an empty object if it has none. */
+/** All that the merge needs to know of the text of a configuration. */
+export function describeConfigText(
+  octets: Uint8Array,
+): ExportMark & { readonly fileDigest: string } {
+  return { fileDigest: hash("sha256", octets).slice(0, 16), ...readExportMark(octets) };
+}
+
+/** Returns an empty object if the file has no export line. */
 export function readExportMark(octets: Uint8Array): ExportMark {
   const text = hasByteOrderMark(octets)
     ? Buffer.from(textOf(octets))
@@ -42,8 +49,7 @@ export function readExportMark(octets: Uint8Array): ExportMark {
     const match = MARK_LINE.exec(text.toString("latin1", Math.max(0, offset - 1), end));
     if (match === null) continue;
 
-    const point = match[2] && { exportPoint: match[2] };
-    return { exportNumber: Number(match[1]), ...point, ...readOmittedChanges(text) };
+    return { exportPoint: match[1] ?? "0", ...readOmittedChanges(text) };
   }
   return {};
 }
@@ -58,16 +64,12 @@ function readOmittedChanges(text: Buffer): ExportMark {
 }
 
 export function withExportMark(text: string, mark: ExportMark): string {
-  const { exportNumber, exportPoint, exportOmits = [] } = mark;
-  if (exportNumber === undefined) return text;
+  const { exportPoint, exportOmits = [] } = mark;
+  if (exportPoint === undefined) return text;
 
-  const pointText = exportPoint === undefined ? "" : `: those up to ${exportPoint}`;
-  const reason = `keep this line. It says which changes by API these files have${pointText}.`;
+  const reason = `keep this line. It says which changes by API these files have: those up to ${exportPoint}.`;
   const omits = exportOmits.length === 0 ? "" : `${OMITS_PREFIX}${exportOmits.join(", ")}\n`;
 
   const rest = text.replace(/^\ufeff/, "").replace(MARK_LINE, "");
-  return `${MARK_PREFIX}${exportNumber}: ${reason}\n${omits}${rest.replace(OMITS_LINE, "")}`;
+  return `${MARK_PREFIX}: ${reason}\n${omits}${rest.replace(OMITS_LINE, "")}`;
 }
-
-export const isSameExport = (a: ExportMark, b: ExportMark): boolean =>
-  a.exportNumber === b.exportNumber && a.exportPoint === b.exportPoint;

@@ -31,7 +31,7 @@ import { suggestionText } from "../../steering/resource/suggest.ts";
 import type { GeoMap, PlainState } from "../../steering/resource/types.ts";
 import { extractWrittenRows, withDefaultMap } from "../../steering/resource/written.ts";
 import { listCredentialFiles } from "./credential-files.ts";
-import { readExportMark } from "./export-mark.ts";
+import { describeConfigText } from "./export-mark.ts";
 import { refuseFile } from "./file-bounds.ts";
 import {
   decodeAndCheckSections,
@@ -136,7 +136,7 @@ export function loadConfigText(
     raw: ownRaw,
     placeOf: ownPlaceOf,
     blocks,
-    mark: readExportMark(octets),
+    mark: describeConfigText(octets),
     resolvePath,
     resolveZones: resolvePath,
   };

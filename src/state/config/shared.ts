@@ -36,7 +36,12 @@ import {
 } from "../revision/revision.ts";
 import { nodeSecretFault } from "./bounds.ts";
 import { withoutCheckoutLine } from "./checkout.ts";
-import { type ExportMark, readExportMark, withExportMark } from "./export-mark.ts";
+import {
+  describeConfigText,
+  type ExportMark,
+  readExportMark,
+  withExportMark,
+} from "./export-mark.ts";
 import { readRevisionLine, shortDigest, withoutRevisionLine } from "./revision-line.ts";
 import { type CutBlock, parseConfig } from "./steer-cut.ts";
 import { octetsDigest } from "./text-digest.ts";
@@ -161,7 +166,7 @@ export function extractSharedSections(
     raw,
     placeOf: combinePlaces(own.placeOf, placeOf),
     blocks,
-    mark: { ...readExportMark(octets), ...(stamp !== "" && parseStampNumbers(stamp)) },
+    mark: { ...describeConfigText(octets), ...(stamp !== "" && parseStampNumbers(stamp)) },
     resolvePath(path) {
       const shared = join(folder, path);
       // A file of the previous revision may still be there, and is about to be removed.

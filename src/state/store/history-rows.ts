@@ -70,9 +70,6 @@ export interface FormerZone {
 export interface HistoryEntry extends Author {
   /** Changes that share a transaction count from 1. Entries without it are parts of one change. */
   readonly part?: number | undefined;
-  /** The export mark of the files in force, for a change of zones or resources. */
-  readonly exportNumber?: number;
-  readonly exportPoint?: StorePoint | undefined;
   readonly apex?: string;
   readonly zone?: FormerZone;
   readonly sets?: readonly FormerSet[];

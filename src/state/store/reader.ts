@@ -46,6 +46,8 @@ export interface StoreReader {
   keysBetween(scope: string, prefix: string, after: number, upTo?: number): string[];
   /** Whether one of the rows of `keysBetween` is deleted. */
   hasDeleted(scope: string, prefix: string, after: number, upTo?: number): boolean;
+  /** The keys of the rows of `range` that were deleted after this version. */
+  deletedAfter(scope: string, prefix: string, after: number): string[];
   /** The keys that were written last, the latest first. */
   latest(limit: number): Omit<Row, "value">[];
   /** The keys of `list`, the latest first. */
@@ -82,7 +84,7 @@ const CHANGES = `${COLUMNS} WHERE (version, scope, key) > (?, ?, ?)
 /** The `+` before `version` keeps SQLite from using the index by version instead of the key. */
 const KEYS_BETWEEN = `SELECT key FROM rows
   WHERE scope = ? AND key >= ? AND key < ? AND +version > ? AND +version <= ?`;
-const DELETED = `${KEYS_BETWEEN} AND value IS NULL LIMIT 1`;
+const DELETED = `${KEYS_BETWEEN} AND value IS NULL`;
 
 const NEWEST = `SELECT scope, key, version FROM rows
   WHERE scope = ? AND key >= ? AND key < ? AND value IS NOT NULL ORDER BY +version DESC`;
@@ -213,7 +215,16 @@ function createReader(
         ({ key }) => key,
       ),
     hasDeleted: (scope, prefix, after, upTo = Number.MAX_SAFE_INTEGER) =>
-      select(DELETED, scope, prefix, prefixUpperBound(prefix), after, upTo).length > 0,
+      select(`${DELETED} LIMIT 1`, scope, prefix, prefixUpperBound(prefix), after, upTo).length > 0,
+    deletedAfter: (scope, prefix, after) =>
+      select<Key>(
+        DELETED,
+        scope,
+        prefix,
+        prefixUpperBound(prefix),
+        after,
+        Number.MAX_SAFE_INTEGER,
+      ).map(({ key }) => key),
     latest: (limit) =>
       select("SELECT scope, key, version FROM rows ORDER BY version DESC LIMIT ?", limit),
     newest: (scope, prefix) => select(NEWEST, scope, prefix, prefixUpperBound(prefix)),

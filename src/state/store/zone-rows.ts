@@ -5,9 +5,9 @@
  *
  *   file                the file that the other rows belong to
  *   serial              a counter: the serial that is served
- *   r <owner> <type>    an RRset, and the digest of its version in the file (its base)
+ *   r <owner> <type>    an RRset, and its base
  *
- * src/state/merge/records/past.ts has further rows, which matter only when the file changes.
+ * src/state/merge/records/zone-past.ts has further rows, which matter only when the file changes.
  *
  * Invariants
  *   R1  A zone has both `file` and `serial`, or no rows at all.
@@ -68,10 +68,20 @@ export function nameOfKey(key: string): Pick<RRset, "owner" | "type"> {
   return { owner, type: Number(key.slice(end + 1)) };
 }
 
-/** An RRset as it is to be served; without records if it was deleted. */
-export interface RRsetRow extends RRset {
+/** What a zone file has of an RRset: enough to tell whether another version has the same records, or the same TTL. */
+export interface Base {
   /** See `baseOf`. */
   readonly base: string;
+  /** Absent if it was not recorded. */
+  readonly baseTtl?: number | undefined;
+}
+
+/** An RRset as it is to be served; without records if it was deleted. */
+export interface RRsetRow extends RRset, Base {}
+
+export function describeBase(rrset: RRset | null): Base {
+  const base = baseOf(rrset);
+  return base === "" ? { base } : { base, baseTtl: rrset!.ttl };
 }
 
 const BASE_SIZE = 12;
@@ -101,12 +111,10 @@ function withoutSerial({ type, rdatas }: RRset): readonly Uint8Array[] {
     : rdatas;
 }
 
-/**
- * The layout, with sizes in bytes: size of the base 1 │ base │ TTL 4 │ for each record: size 2,
- * RDATA
- */
+/** The layout, with sizes in bytes: size of the base 1 │ its digest 12, its TTL 4 │ TTL 4 │ for each record: size 2, RDATA */
 export function encodeRRset(row: RRsetRow): Uint8Array {
-  const base = Buffer.from(row.base, "hex");
+  const baseTtl = row.baseTtl?.toString(16).padStart(8, "0") ?? "";
+  const base = Buffer.from(row.base + baseTtl, "hex");
   const rdatas = withoutSerial(row);
   const value = Buffer.alloc(
     rdatas.reduce((sum, rdata) => sum + 2 + rdata.length, 5 + base.length),
@@ -135,8 +143,12 @@ export function decodeRRset(row: { readonly key: string; readonly value: Uint8Ar
   }
 
   if (offset !== value.length || owner === null) throw new Error(`the row "${key}" is damaged`);
-  const base = ttlAt === 1 ? "" : Buffer.from(value.subarray(1, ttlAt)).toString("hex");
-  return { owner, type, ttl: get32(value, ttlAt), rdatas, base };
+  const ttl = get32(value, ttlAt);
+  if (ttlAt === 1) return { owner, type, ttl, rdatas, base: "" };
+
+  const baseTtl = ttlAt > 1 + BASE_SIZE ? get32(value, 1 + BASE_SIZE) : undefined;
+  const base = Buffer.from(value.subarray(1, 1 + BASE_SIZE)).toString("hex");
+  return { owner, type, ttl, rdatas, base, baseTtl };
 }
 
 /**

@@ -642,10 +642,10 @@ export interface DesiredState {
    * release saved.
    */
   readonly written?: readonly WrittenRow[];
-  /** If the files come from an export: its number. */
-  readonly exportNumber?: number;
+  /** A short digest of azimuth.yaml, by which the merge finds what that version has seen. */
+  readonly fileDigest?: string;
   /**
-   * The version of the store at which that export was made, such as `12.9f3a01bc` (`StorePoint`).
+   * If the files come from an export: the version of the store at which it was made, such as `12.9f3a01bc` (`StorePoint`).
    */
   readonly exportPoint?: string;
   /** The changes by API that the export omits because they were suspended, each as its `resourceText`. */

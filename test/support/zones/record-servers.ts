@@ -22,7 +22,7 @@ import type { TransferContext } from "../../../src/runtime/threads/transfer/cont
 import { createStoreLog } from "../../../src/runtime/threads/transfer/store-log.ts";
 import { currentRoot } from "../../../src/serving/table/publish.ts";
 import { readZoneRRsets, servedZone, zoneSoa } from "../../../src/serving/table/zone-records.ts";
-import { rrsetText } from "../../../src/state/merge/records/judge.ts";
+import { rrsetText } from "../../../src/state/merge/records/zone-file.ts";
 import { openStoreReader } from "../../../src/state/store/reader.ts";
 import type { Result, Row, Transaction, Write } from "../../../src/state/store/transaction.ts";
 import { openStoreWriter } from "../../../src/state/store/writer.ts";

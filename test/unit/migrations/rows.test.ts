@@ -4,9 +4,10 @@ import { test } from "node:test";
 import { convertRow } from "../../../src/migrations/rows.ts";
 
 function convert(scope, document) {
-  const row = convertRow({ scope, value: Buffer.from(JSON.stringify(document)) });
-  assert.equal(convertRow(row), row);
-  return JSON.parse(row.value.toString());
+  const old = { scope, key: "a.", value: Buffer.from(JSON.stringify(document)) };
+  const [row] = convertRow(old) ?? [old];
+  assert.equal(convertRow(row), null);
+  return JSON.parse(Buffer.from(row.value).toString());
 }
 
 test("a list gets its +defaults back, unless it was changed since", () => {
@@ -34,5 +35,5 @@ test("deleted and damaged rows, and those of other scopes, stay", () => {
     { scope: "zones", value: Buffer.from('{"added":') },
     { scope: "history", value: Buffer.from('{"added":{},"settings":null}') },
   ])
-    assert.equal(convertRow(row), row);
+    assert.equal(convertRow({ ...row, key: "a." }), null);
 });

@@ -4,7 +4,7 @@
  * zone or created it again.
  */
 import { sameValue } from "../../../base/common/same-value.ts";
-import { ignoredZoneText } from "../../../state/merge/settings/lost-settings.ts";
+import { ignoredZoneText } from "../../../state/merge/settings/zone-row.ts";
 import { findZoneByApex } from "../../../steering/resource/changes.ts";
 import { sameNames } from "../../../steering/resource/steered-names.ts";
 import type { DesiredState } from "../../../steering/resource/types.ts";

@@ -33,8 +33,7 @@ import {
 import type { Host, NextRevision } from "../../../reconciler/service-host/service.ts";
 import { currentRoot } from "../../../serving/table/publish.ts";
 import { createRevisionBounds } from "../../../state/config/bounds.ts";
-import { settleHome } from "../../../state/merge/settings/exported-zones.ts";
-import { zoneOfFiles } from "../../../state/merge/settings/home.ts";
+import { zoneOfFiles } from "../../../state/merge/settings/zone-row.ts";
 import type { ClusterDocument } from "../../../state/revision/documents.ts";
 import type { TreeChanges } from "../../../state/revision/revision.ts";
 import {
@@ -187,16 +186,12 @@ export async function reviewZoneList(
 ): Promise<{ readonly harms: readonly string[]; readonly idle: readonly string[] }> {
   const { loaded } = host.configuration.state;
 
-  // `ended` lists the zones that are lost because they leave the files. A zone without a row in the
-  // store is always lost. One with a row is not, if the API has deleted it already (`zoneOfFiles`
-  // finds none), or if it returns to the API (its row, updated for the new files by `settleHome`,
-  // has settings).
-  const ended = diffZones(loaded.state, state).removed.filter((apex) => {
-    const row = host.storedZones.rowOf(apex);
-    if (!row) return true;
-    return zoneOfFiles(loaded.state, apex, row) && settleHome(state, apex, row).settings === null;
-  });
-
+  // A zone that leaves the files is not lost if the API has deleted it already, or gets it back.
+  const ended = diffZones(loaded.state, state).removed.filter(
+    (apex) =>
+      zoneOfFiles(loaded.state, apex, host.storedZones.rowOf(apex)) &&
+      !findZoneByApex(withApi.state, apex),
+  );
   const before = host.configuration.desired();
   const served = readServedNames(host.memory);
   const put = diffZones(before, withApi.state).put.map((zone) => ({

@@ -26,7 +26,7 @@ import { warnOfForcedStates } from "../../../reconciler/review/changed-endpoints
 import { readServedNames } from "../../../reconciler/review/served-names.ts";
 import { warnOfStaleSecondaries } from "../../../reconciler/review/zones.ts";
 import type { Host } from "../../../reconciler/service-host/service.ts";
-import { checkStaleExport } from "../../../state/merge/after-export.ts";
+import { checkExportLine } from "../../../state/merge/configuration.ts";
 import type {
   ClusterReply,
   HistoryRow,
@@ -123,7 +123,10 @@ async function reviewRevision(
   const comparison = compareStates(host, changes, loaded.state, next, serviceReview?.steering);
   const { stored, steering } = comparison;
 
-  const zones = await reviewZoneFiles(host, buildZoneFilesJob(host, changes, comparison));
+  const zones = await reviewZoneFiles(host, {
+    ...buildZoneFilesJob(host, changes, comparison),
+    isRollback,
+  });
   if (zones.missing.length > 0) return { ...NO_FINDINGS, missing: zones.missing };
 
   // Collect the harms. `compose` adds what other services contribute, such as discovered endpoints.
@@ -141,7 +144,7 @@ async function reviewRevision(
     ...zones.harms,
   ];
   // A warning if the files are an export that cannot be merged exactly with later changes by API.
-  const exportHarms = next ? checkStaleExport(host.store.reader, loaded.state, next.state) : [];
+  const exportHarms = next ? checkExportLine(host.store.reader, next.state) : [];
 
   const typesAfter = createTypeLookup(host, comparison.withApi ?? comparison.before, zones);
   const { losses, followed: lossesBehindCnames } = findAddressLosses(

@@ -4,7 +4,7 @@
  * would with a rollback.
  *
  * Once the store has the serial of a zone, every server serves a changed file with a higher serial
- * (src/state/merge/records/judge.ts). So if the new file does not raise the serial, the serial that
+ * (src/state/merge/records). So if the new file does not raise the serial, the serial that
  * is served now is "pinned": written to the store before the revision is made. For example, 7 is
  * served and a rollback brings a file with 5. With 7 pinned, that file is served with a serial
  * above 7. A cluster whose files always raise their serials needs no store.

@@ -27,7 +27,7 @@ import type { TransferContext } from "../../../runtime/threads/transfer/context.
 import { createRoomTaker } from "../../../serving/table/room.ts";
 import { sourceZone } from "../../../serving/table/zone-records.ts";
 import { measureZone } from "../../../serving/table/zone-volume.ts";
-import { STAGED_KEYS } from "../../../state/merge/records/past.ts";
+import { STAGED_KEYS } from "../../../state/merge/records/zone-past.ts";
 import {
   collectFormerNotes,
   type HistoryEntry,

@@ -10,7 +10,7 @@ import { equalRdata } from "../../../dns/protocol/rdata.ts";
 import { isSteeredAway } from "../../../dns/zone/exclusion.ts";
 import { type RRset, rrsetKey } from "../../../dns/zone/records.ts";
 import type { UpdateView } from "../../../serving/transfer/update.ts";
-import { rrsetText } from "../../../state/merge/records/judge.ts";
+import { rrsetText } from "../../../state/merge/records/zone-file.ts";
 import { baseOf } from "../../../state/store/zone-rows.ts";
 import type { ChangeContext, Steering } from "./pending-change.ts";
 import { type Applied, aboutSet, type ChangeRequest, refuseChange, refuseSet } from "./request.ts";

@@ -20,16 +20,19 @@ import { readNames } from "../../../serving/table/shard-nodes.ts";
 import type { ZoneHeader } from "../../../serving/table/table-image.ts";
 import { readZoneRRsets, wholeNode, zoneNode } from "../../../serving/table/zone-records.ts";
 import type { UpdateView } from "../../../serving/transfer/update.ts";
-import { putStaged, putTtls } from "../../../state/merge/records/past.ts";
+import { putStaged } from "../../../state/merge/records/zone-past.ts";
 import type { StoreReader } from "../../../state/store/reader.ts";
 import type { Put, Range, Write } from "../../../state/store/transaction.ts";
 import {
+  type Base,
   baseOf,
   decodeRRset,
+  describeBase,
   FILE_KEY,
   nameOfKey,
   ownerKeys,
   putRRset,
+  type RRsetRow,
   rowKey,
   SERIAL_KEY,
   type ZoneHead,
@@ -86,11 +89,8 @@ interface OwnerState {
   readonly stored: ReadonlyMap<number, RRset>;
   /** The RRsets after the pending changes. */
   readonly now: Map<number, RRset>;
-  /**
-   * For each type that has a row in the store, the row's `base`: a digest of the RRset of the zone
-   * file that the row replaces.
-   */
-  readonly bases: ReadonlyMap<number, string>;
+  /** For each type that has a row in the store, its base. */
+  readonly bases: ReadonlyMap<number, Base>;
   readonly changed: Set<number>;
   /** Types that were looked up; Type.ANY if all were. */
   readonly read: Set<number>;
@@ -163,14 +163,14 @@ export function openStoredZone(input: StoredZoneInput): StoredZone {
       { scope, key: FILE_KEY },
       ...(isSerialRead ? [{ scope, key: SERIAL_KEY }] : listReads(scope, owners)),
     ],
-    writes: () => listWrites(input, [...owners.values()]),
+    writes: () => [...owners.values()].flatMap((owner) => listOwnerWrites(input, owner)),
   };
 }
 
 function readOwner(input: StoredZoneInput, name: Uint8Array, prefix: string): OwnerState {
   const { table, header, store, scope, head, basis } = input;
   const stored = new Map(wholeNode(table, header, name)?.rrsets);
-  const bases = new Map<number, string>();
+  const bases = new Map<number, Base>();
 
   // Version 0 means that the zone has no rows.
   for (const { key, value, version } of head.version === 0 ? [] : store.range(scope, prefix)) {
@@ -182,11 +182,11 @@ function readOwner(input: StoredZoneInput, name: Uint8Array, prefix: string): Ow
     }
 
     // Any other row without a value counts as a deleted RRset.
-    const { base, ...rrset } =
+    const { base, baseTtl, ...rrset }: RRsetRow =
       value === null
         ? { ...nameOfKey(key), ttl: 0, rdatas: [], base: "" }
         : decodeRRset({ key, value });
-    bases.set(rrset.type, base);
+    bases.set(rrset.type, { base, baseTtl });
     if (rrset.rdatas.length === 0) stored.delete(rrset.type);
     else stored.set(rrset.type, rrset);
   }
@@ -207,18 +207,6 @@ function listReads(scope: string, owners: ReadonlyMap<string, OwnerState>): Rang
   );
 }
 
-function listWrites(input: StoredZoneInput, owners: readonly OwnerState[]): Write[] {
-  const puts = owners.flatMap((owner) => listOwnerWrites(input, owner));
-  if (puts.length === 0) return [];
-
-  // The TTLs of the file's RRsets that get their first row. A base is only a digest, so a later
-  // merge with an edited file needs them.
-  const baseTtls = owners.flatMap(({ changed, bases, stored }) =>
-    [...changed].flatMap((type) => (bases.has(type) ? [] : (stored.get(type)?.ttl ?? []))),
-  );
-  return [...puts, ...putTtls(input.store, input.scope, baseTtls)];
-}
-
 function listOwnerWrites(
   { store, scope, basis: { staged } }: StoredZoneInput,
   { name: owner, stored, now, bases, changed }: OwnerState,
@@ -230,9 +218,11 @@ function listOwnerWrites(
     // its own. Nor for an RRset that was added and removed again.
     if ((type === Type.SOA || after === null) && baseOf(before) === baseOf(after)) return [];
 
-    const base = bases.get(type) ?? baseOf(before);
-    const put = putRRset(scope, { ...(after ?? { owner, type, ttl: 0, rdatas: [] }), base });
+    const base = bases.get(type) ?? describeBase(before);
+    const put = putRRset(scope, { ...(after ?? { owner, type, ttl: 0, rdatas: [] }), ...base });
     // During the rollout of a new zone file, also note which RRset the change has replaced.
-    return staged === undefined ? put : [put, ...putStaged(store, put, staged, baseOf(before))];
+    return staged === undefined
+      ? put
+      : [put, ...putStaged(store, put, staged, describeBase(before))];
   });
 }

@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Groups the input of a zone's merge by owner name: the stored RRset rows, the remembered changes,
+ * Groups the input of a zone's merge by owner name: the stored RRset rows, their past,
  * and further keys. The sorted streams are read in step, so only the rows of one owner are in
  * memory at a time.
  */
 
 import { nameOfKey, type RRsetRow, rowKey } from "../../store/zone-rows.ts";
-import type { TakenRow } from "./past.ts";
+import type { PastRow } from "../past.ts";
 
-interface RRsetRows {
+export interface RRsetRows {
   readonly key: string;
   readonly type: number;
   stored: RRsetRow | undefined;
-  /** The encoded changes of this RRset that files have taken up (past.ts). */
-  takenText: string | null;
+  /** Absent if it has not been read. */
+  pastText?: string;
 }
 
 export interface OwnerRows {
@@ -22,18 +22,18 @@ export interface OwnerRows {
 }
 
 /**
- * Yields the rows of each owner. `rows` and `taken` must be sorted by key. If there are only
+ * Yields the rows of each owner. `rows` and `past` must be sorted by key. If there are only
  * `rows`, it is enough that those of an owner are adjacent. `otherKeys` names RRsets that are
  * listed even without a row.
  */
 export function* groupRowsByOwner(
   rows: Iterable<RRsetRow>,
-  taken: Iterable<TakenRow>,
+  past: Iterable<PastRow>,
   otherKeys: readonly string[],
 ): Generator<OwnerRows> {
   const cursors = [
     openCursor(rows, rowKey),
-    openCursor(taken, ({ key }) => key),
+    openCursor(past, ({ key }) => key),
     openCursor(otherKeys.toSorted(), (key) => key),
   ] as const;
 
@@ -48,13 +48,12 @@ export function* groupRowsByOwner(
     const rrsetByKey = new Map<string, RRsetRows>();
     const entryFor = (key: string): RRsetRows => {
       const type = Number(key.slice(prefix.length));
-      if (!rrsetByKey.has(key))
-        rrsetByKey.set(key, { key, type, stored: undefined, takenText: null });
+      if (!rrsetByKey.has(key)) rrsetByKey.set(key, { key, type, stored: undefined });
       return rrsetByKey.get(key)!;
     };
 
     for (const [key, row] of cursors[0].take(prefix)) entryFor(key).stored = row;
-    for (const [key, { text }] of cursors[1].take(prefix)) entryFor(key).takenText = text;
+    for (const [key, { text }] of cursors[1].take(prefix)) entryFor(key).pastText = text;
     for (const [key] of cursors[2].take(prefix)) entryFor(key);
 
     const rrsets = [...rrsetByKey.values()];

@@ -4,12 +4,9 @@
  * configuration files with changes by API. The files and the API write the same setting in
  * different ways, so fields are compared by their effect, after decoding.
  */
-import {
-  EXPORTED_REMOTES,
-  remoteFromAddressId,
-} from "../../../steering/resource/address-remote.ts";
+import { remembered } from "../../../base/common/remembered.ts";
+import { remoteFromAddressId } from "../../../steering/resource/address-remote.ts";
 import { findResource } from "../../../steering/resource/changes.ts";
-import { printServer } from "../../../steering/resource/server-address.ts";
 import type { AccessRule, DesiredState, Zone } from "../../../steering/resource/types.ts";
 import { canonicalText } from "../../../steering/resource/written.ts";
 import {
@@ -72,26 +69,17 @@ export function isAlike(files: DesiredState, a: Decoded, b: Decoded, field: Fiel
  * equals the default, so that an edit of `zoneDefaults` does not look like an edit of the zone.
  */
 export function fieldText(files: DesiredState, zone: Decoded, field: Field): string {
-  const isDefault = isAlike(files, zone, decodeApiZoneSettings({}, files), field);
+  const isDefault = isAlike(files, zone, decodeDefaults(files), field);
   return isDefault ? "default" : canonicalText(findEffect(files, zone, field));
 }
 
-/**
- * Lists the fields that `ours` and `theirs` have both changed from `base`, to different values.
- * Without `base`, both add the zone, and every difference counts.
- */
-export function listContestedFields(
-  files: DesiredState,
-  base: Zone | undefined,
-  ours: Zone,
-  theirs: Zone,
-): Field[] {
-  return FIELDS.filter(
-    (field) =>
-      !isAlike(files, ours, theirs, field) &&
-      [ours, theirs].every((side) => !base || !isAlike(files, base, side, field)),
-  );
-}
+const decodeDefaults = remembered((files: DesiredState) => decodeApiZoneSettings({}, files));
+
+/** `fieldText` by field. */
+export type FieldTexts = Readonly<Partial<Record<Field, string>>>;
+
+export const readFieldTexts = (files: DesiredState, zone: Decoded): FieldTexts =>
+  Object.fromEntries(FIELDS.map((field) => [field, fieldText(files, zone, field)]));
 
 /** Returns the zone of the files with these fields copied from the API's version. */
 export function withFields<Z extends Decoded>(
@@ -152,31 +140,13 @@ export function writtenField(files: DesiredState, zone: Zone, field: Field): unk
   }
 }
 
-/**
- * Reconstructs the settings that an exported zone had in the API. The API names servers by address,
- * and an export turns these into remotes, whose ids begin with EXPORTED_REMOTES. They become
- * addresses again, since older files lack those remotes.
- */
-export function reconstructApiSettings(files: DesiredState, zone: Zone): ZoneSettings {
-  const fields = FIELDS.map((field) => [field, writtenField(files, zone, field)]);
-  const settings: ZoneSettings = Object.fromEntries(
-    fields.filter(([, value]) => value !== undefined),
-  );
-
-  const { primaries, notify } = settings;
-  const findAddedRemote = (id: string) =>
-    id.startsWith(EXPORTED_REMOTES) ? findResource(files.remotes, id) : undefined;
-  const toAddresses = (ids: readonly string[]) =>
-    ids.flatMap((id) => findAddedRemote(id)?.addresses.map(printServer) ?? id);
-  const remotes = [...(primaries ?? []), ...(notify ?? [])].map(findAddedRemote);
-  // The API has one key for all addresses: that of the first added remote with a key.
-  const key = remotes.find((remote) => remote?.key)?.key;
-  return {
-    ...settings,
-    ...(primaries && { primaries: toAddresses(primaries) }),
-    ...(notify && { notify: toAddresses(notify) }),
-    ...(key && { key }),
-  };
+/** Sets these fields. The value undefined removes a field. */
+export function withValues(
+  settings: ZoneSettings,
+  values: readonly (readonly [Field, unknown])[],
+): ZoneSettings {
+  const all = Object.entries({ ...settings, ...Object.fromEntries(values) });
+  return Object.fromEntries(all.filter(([, value]) => value !== undefined));
 }
 
 /**

@@ -49,13 +49,19 @@ import {
   isMapping,
   type WrittenSection,
 } from "../../../steering/resource/written.ts";
-import { type Settled, settleOverrides } from "./settle.ts";
+import type { StoreReader } from "../../store/reader.ts";
+import { planSteeringWrites } from "../../store/steering-rows.ts";
+import type { Put } from "../../store/transaction.ts";
+import {
+  type MergedRows,
+  mergeRows,
+  readSteeringStep,
+  type StoredOverrides,
+  type StoredStep,
+} from "./merge-rows.ts";
 
-/**
- * The served resources with their errors (`Combined`), and the rows after settle.ts has updated
- * them for the files (`Settled`).
- */
-export interface Merged extends Combined, Settled {
+/** The served resources with their errors, and the rows as they apply to these files. */
+export interface Merged extends Combined, MergedRows {
   readonly files: View;
   /** The suspended rows, by key. `rows` has only the others. */
   readonly suspended: ReadonlyMap<string, { readonly row: Override; readonly reason: string }>;
@@ -69,20 +75,38 @@ export interface Merged extends Combined, Settled {
  */
 const TRIES_MAX = 16;
 
-/**
- * Merges files and overrides. `revision` is that of the files, in a cluster. A row is "mixed" if
- * the merge has combined its fields with edited fields of the files. `unfit` has the keys of mixed
- * rows that an earlier pass has found invalid; for those the files win.
- */
+/** `reader` has the past of the rows. Without it they are taken to be for these files, or for an edit of them. */
 export function mergeSteering(
   files: View,
-  overrides: Overrides,
-  revision: number | undefined,
+  overrides: StoredOverrides,
   context: CombineContext,
-  unfit: ReadonlySet<string> = new Set(),
+  reader: StoreReader | null = null,
 ): Merged {
-  const { rows: stored, copies, inExport } = overrides;
-  const settled = settleOverrides(files, stored, revision, unfit, inExport);
+  return mergeAndCheck(readSteeringStep(files, overrides, reader), overrides, context, new Set());
+}
+
+/** Returns the writes that store a merge. `edited` are the rows of a request, and `next` is the merge with them. */
+export function planMergeWrites(
+  stored: Overrides,
+  merged: Merged,
+  edited: ReadonlyMap<string, Override | null> = new Map(),
+  next: Merged = merged,
+): Put[] {
+  const rows = new Map([...merged.updates, ...edited]);
+  const writes = planSteeringWrites(stored, rows, listWantedCopies(next));
+  return [...writes, ...merged.pastWrites, ...(writes.length > 0 ? merged.firstWrites : [])];
+}
+
+/** The files win for the keys in `unfit`: rows whose fields an earlier pass has found invalid beside those of the files. */
+function mergeAndCheck(
+  step: StoredStep,
+  overrides: Overrides,
+  context: CombineContext,
+  unfit: ReadonlySet<string>,
+): Merged {
+  const { files } = step;
+  const { copies } = overrides;
+  const settled = mergeRows(step, overrides.rows, unfit);
   let { rows } = settled;
   const suspended = new Map<string, { row: Override; reason: string }>();
   const held = new Map<string, unknown>();
@@ -111,7 +135,7 @@ export function mergeSteering(
     const invalid = [...settled.mixed].filter((rowKey) => blamed.has(rowKey));
     if (invalid.length > 0) {
       const allUnfit = new Set([...unfit, ...invalid]);
-      return mergeSteering(files, overrides, revision, context, allUnfit);
+      return mergeAndCheck(step, overrides, context, allUnfit);
     }
 
     // Hold all needed resources that the files have removed, or else one that they have changed.
@@ -270,6 +294,10 @@ function createReferenceSearch(
     );
 }
 
+/** One message for each change by API that the files override. */
+export const listOverridden = (merged: Merged | null | undefined): string[] =>
+  [...(merged?.conflicts.values() ?? [])].sort();
+
 /** Returns one message for each way in which files and overrides do not fit. */
 export function describeSteeringConflicts({
   files,
@@ -292,10 +320,15 @@ export function describeSteeringConflicts({
       const change = findValueInView(files, key) === null ? "remove" : "change";
       return `${resourceText(key)} stays as it was: the files ${change} it, but a change by API needs it`;
     });
-  const suspendedLines = [...suspended].map(
-    ([text, { reason }]) =>
-      `the change of ${resourceText(resourceKeyFromText(text))} by API is not served: ${reason}`,
-  );
+  // The deletion of a pool speaks for those of its endpoints.
+  const isOfDeletedPool = (key: ResourceKey): boolean =>
+    key.kind === "endpoints" && suspended.get(keyText(toWholeResourceKey(key)))?.row.value === null;
+  const suspendedLines = [...suspended]
+    .filter(([text]) => !isOfDeletedPool(resourceKeyFromText(text)))
+    .map(
+      ([text, { reason }]) =>
+        `the change of ${resourceText(resourceKeyFromText(text))} by API is not served: ${reason}`,
+    );
   const loadLines = [...view.sections.pools]
     .filter(([, pool]) => lacksLoad(view, pool))
     .map(

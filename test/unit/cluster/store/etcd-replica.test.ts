@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { createEtcdClient } from "../../../../src/cluster/etcd/client.ts";
-import { computeServedSerial } from "../../../../src/state/merge/records/judge.ts";
+import { computeServedSerial } from "../../../../src/state/merge/records/zone-file.ts";
 import { openStoreReader } from "../../../../src/state/store/reader.ts";
 import { openStoreWriter } from "../../../../src/state/store/writer.ts";
 import {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { relative } from "node:path";
 import { test } from "node:test";
 import { findReplacedRows } from "../../../../src/reconciler/compile/replaced-rows.ts";
-import { rrsetText } from "../../../../src/state/merge/records/judge.ts";
+import { rrsetText } from "../../../../src/state/merge/records/zone-file.ts";
 import { APEX, createSharedStore, startServer } from "../../../support/zones/record-servers.ts";
 
 test("RRsets are taken or left out, challenges are joined, and the zone stays valid", async (t) => {

@@ -9,7 +9,6 @@ import { setTimeout as pause } from "node:timers/promises";
 import { buildIndexOfSteeredNames } from "../../../../src/reconciler/compile/steered-owners.ts";
 import { overlayRows } from "../../../../src/reconciler/compile/stored-rows.ts";
 import { readZone } from "../../../../src/reconciler/compile/unbuilt-zone.ts";
-import { createLongGoneTest } from "../../../../src/state/merge/records/seen.ts";
 import { computeStorePoint } from "../../../../src/state/store/history-rows.ts";
 import { writesOfNewZone, zoneScope } from "../../../../src/state/store/zone-rows.ts";
 import { longTest } from "../../../support/long.ts";
@@ -50,7 +49,7 @@ test("a new TTL in the file does not restore old data", async (t) => {
   assert.deepEqual(server.logged, []);
 });
 
-test("unseen-stays: a rollback of exports takes back only what the files have changed", async (t) => {
+test("a rollback of exports takes back only what the files have changed", async (t) => {
   const first = [a("old", 9), a("www", 1)];
   const server = await startServer(t, createSharedStore(t), { lines: first });
   await server.update("old 0 ANY A", a("app", 1), a("gone", 1), a("new", 1));
@@ -62,8 +61,6 @@ test("unseen-stays: a rollback of exports takes back only what the files have ch
   const third = [a("app", 2), a("new", 5), a("www", 5)];
   assert.deepEqual(await edit(server, 30, ...third), third);
   await server.put(a("app", 3));
-  // A serial that falls, but not to that of a file before the export, brings nothing back.
-  assert.ok(!(await edit(server, 5, ...first)).includes(a("gone", 1)));
   const all = [a("app", 3), a("gone", 1), a("new", 1), a("www", 1)];
   assert.deepEqual(await edit(server, 1, ...first), all);
   assert.deepEqual(server.logged, []);
@@ -119,7 +116,7 @@ test("in a cluster, a merged RRset takes the next serial and stays merged after 
   );
 });
 
-test("seen-is-no-edit: later changes survive a rollback past an export and a roll forward", async (t) => {
+test("later changes survive a rollback past an export and a roll forward", async (t) => {
   const first = [a("back", 1), a("www", 1)];
   const server = await startServer(t, createSharedStore(t), { lines: first });
   await server.update(...["before", "between", "kept", "moved"].map((name) => a(name, 2)));
@@ -141,7 +138,7 @@ test("seen-is-no-edit: later changes survive a rollback past an export and a rol
   assert.deepEqual(server.logged, []);
 });
 
-test("seen-is-no-edit: changes to an API zone also survive a rollback and a roll forward", async (t) => {
+test("changes to an API zone also survive a rollback and a roll forward", async (t) => {
   const shared = createSharedStore(t);
   const zone = { file: "", isFromStore: true } as const;
   const lines = ["before", "between", "www"].map((name) => a(name, 1));
@@ -175,6 +172,7 @@ test("rolling forward takes back the TTL of the older file", async (t) => {
   const server = await startServer(t, createSharedStore(t), { lines: [a("www", 1)] });
   await server.put(a("www", 2));
   await edit(server, 10, a("www", 2));
+  await edit(server, 1, a("www", 1));
   assert.deepEqual(await edit(server, 2, a("www", 1, 60)), [a("www", 2, 60)]);
   assert.deepEqual(await edit(server, 10, a("www", 2)), [a("www", 2)]);
 });
@@ -236,15 +234,6 @@ longTest("an export of 100 MB is loaded and rolled back", async (t) => {
   assert.equal((await server.put(...lines)).outcome, "done");
   assert.equal((await edit(server, 10, ...lines, a("new", 1))).length, lines.length + 1);
   assert.equal((await edit(server, 1)).length, lines.length);
-});
-
-test("only records that came and went before the last 100 files can be forgotten", () => {
-  const files = Array.from({ length: 101 }, (_, i) => ({ version: 110 - i }));
-  const added = { version: 1, row: { base: "", rdatas: [[1]] } };
-  const deleted = (version: number) => ({ version, row: { base: "ab", rdatas: [] } });
-  const cases = [[added, deleted(9)], [added, deleted(10)], [added], [deleted(9)], []];
-  assert.deepEqual(cases.map(createLongGoneTest(files)), [true, false, false, false, false]);
-  assert.equal(createLongGoneTest(files.slice(1))(cases[0]), false);
 });
 
 longTest(
@@ -319,10 +308,10 @@ test("a deletion survives a rollback to before the record existed, and the retur
   assert.deepEqual([await edit(server, 10, a("app", 2)), server.logged], [[], []]);
 });
 
-test("a CNAME returns with its file once the address that replaced it is overridden", async (t) => {
+test("an address that has replaced a CNAME gives way to an older file, and returns with the newer one", async (t) => {
   const server = await startServer(t, createSharedStore(t), { lines: [a("www", 1)] });
-  const served = await edit(server, 2, "www CNAME app");
+  await edit(server, 2, "www CNAME app");
   await server.update("www 0 ANY CNAME", a("www", 2));
   assert.deepEqual(await edit(server, 1, a("www", 1)), [a("www", 1)]);
-  assert.deepEqual(await edit(server, 2, "www CNAME app"), served);
+  assert.deepEqual(await edit(server, 2, "www CNAME app"), [a("www", 2)]);
 });

@@ -12,50 +12,37 @@ import { prepareTransaction } from "../../../../src/features/zones/changes/prepa
 import { buildIndexOfSteeredNames } from "../../../../src/reconciler/compile/steered-owners.ts";
 import { overlayRows } from "../../../../src/reconciler/compile/stored-rows.ts";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
-import { readStoredConfiguration } from "../../../../src/reconciler/desired/stored-steering.ts";
 import { putStoredZone, ZONES_SCOPE } from "../../../../src/reconciler/desired/stored-zone-rows.ts";
 import { createStoredZones } from "../../../../src/reconciler/desired/stored-zones.ts";
 import { prepareChange } from "../../../../src/reconciler/resources/prepare.ts";
 import { createArena } from "../../../../src/serving/table/arena.ts";
 import { createImage } from "../../../../src/serving/table/table-image.ts";
+import { isSame } from "../../../../src/state/merge/fields.ts";
 import {
   formatZoneExportLine,
   readZoneExportLine,
 } from "../../../../src/state/merge/records/export-line.ts";
-import { listFileRRsetsAt } from "../../../../src/state/merge/records/judge.ts";
-import { putStaged, putTtls } from "../../../../src/state/merge/records/past.ts";
+import { listFileRRsetsAt } from "../../../../src/state/merge/records/zone-file.ts";
+import { putStaged } from "../../../../src/state/merge/records/zone-past.ts";
 import {
   buildShownSettings,
+  inheritPast,
+  recordDeletion,
   recordSettingsEdit,
-} from "../../../../src/state/merge/settings/field-changes.ts";
-import {
-  inheritZoneDeletion,
-  recordZoneDeletion,
-} from "../../../../src/state/merge/settings/home.ts";
-import { createOverridesAfterExport } from "../../../../src/state/merge/steering/after-export.ts";
+} from "../../../../src/state/merge/settings/zone-row.ts";
 import {
   describeSteeringConflicts,
-  listWantedCopies,
+  listOverridden,
   mergeSteering,
+  planMergeWrites,
 } from "../../../../src/state/merge/steering/merge.ts";
-import { isSame } from "../../../../src/state/merge/steering/three-way.ts";
-import {
-  computeStorePoint,
-  type HistoryEntry,
-  listFormerSets,
-  withHistory,
-} from "../../../../src/state/store/history-rows.ts";
-import { openStoreReader } from "../../../../src/state/store/reader.ts";
-import {
-  planSteeringWrites,
-  readOverrides,
-  STEERING_SCOPE,
-} from "../../../../src/state/store/steering-rows.ts";
+import { readStoredOverrides } from "../../../../src/state/merge/steering/merge-rows.ts";
+import { type HistoryEntry, listFormerSets } from "../../../../src/state/store/history-rows.ts";
+import { STEERING_SCOPE } from "../../../../src/state/store/steering-rows.ts";
 import type { Write } from "../../../../src/state/store/transaction.ts";
-import { openStoreWriter } from "../../../../src/state/store/writer.ts";
 import {
-  baseOf,
   decodeRRset,
+  describeBase,
   NO_FILE,
   putFile,
   putRRset,
@@ -82,29 +69,7 @@ import {
   splitNumber,
   type Values,
 } from "./history.ts";
-
-export function openStore(folder: string) {
-  const [writer, reader] = [openStoreWriter(folder, false), openStoreReader(folder)];
-  return {
-    folder,
-    reader,
-    write(writes: readonly Write[], ...history: HistoryEntry[]): void {
-      if (writes.length === 0) return;
-      const all = withHistory(reader, "ns", writes, history);
-      const [result] = writer.apply([{ base: reader.head().version, reads: [], writes: all }]);
-      assert.equal(result!.kind, "done");
-    },
-    point: () => computeStorePoint(reader, reader.head().version),
-    dump: (scope: string, show: (value: Buffer, key: string) => string) =>
-      reader
-        .list(scope)
-        .map(({ key, value }) => `${key}: ${show(Buffer.from(value), key)}`)
-        .join("\n"),
-    close: () => [reader.close(), writer.close()],
-  };
-}
-
-type Store = ReturnType<typeof openStore>;
+import type { Store } from "./store.ts";
 
 const mapItems = (items: readonly string[], read: (item: string) => number): Values =>
   Object.fromEntries(items.map((item) => [item, read(item)]));
@@ -117,7 +82,6 @@ const showJson = (value: Buffer): string => canonicalText(JSON.parse(String(valu
 const APEX = "example.org.";
 const SCOPE = zoneScope(APEX);
 const HOSTS = { host1: 1, host2: 1, host3: 1, host4: 0, host5: 0, host6: 0 };
-/** The second one is uncommon, so the store has to note it. */
 const TTLS = [60, 77];
 
 /** Null: the zone has no file, and belongs to the API. */
@@ -152,6 +116,7 @@ export function createRecordEngine(store: Store, seed: number): Engine<ZoneSourc
   const first = { values: HOSTS, source: seed % 3 === 0 ? null : { line: "", serial: 1 } };
   let file = scanZoneFile(seed, first);
   let revision = variant.isCluster ? 1 : undefined;
+  let isRollback = false;
   let stagedDigest: string | undefined;
 
   if (first.source === null) {
@@ -166,7 +131,7 @@ export function createRecordEngine(store: Store, seed: number): Engine<ZoneSourc
   const changed = new Map<string, RRset | null>();
   const overlay = () => {
     changed.clear();
-    const result = overlayRows({ stateFolder: store.folder, revision }, file, () => {});
+    const result = overlayRows({ stateFolder: store.folder, revision, isRollback }, file, () => {});
     assert.ok("basis" in result);
     return result;
   };
@@ -196,13 +161,14 @@ export function createRecordEngine(store: Store, seed: number): Engine<ZoneSourc
       const before = findRRset(item);
       const key = rowKey(after);
       const value = reader.get({ scope: SCOPE, key })?.value;
-      const base = value ? decodeRRset({ key, value }).base : baseOf(before);
+      const { base, baseTtl } = value ? decodeRRset({ key, value }) : describeBase(before);
 
-      const put = putRRset(SCOPE, { ...after, base });
+      const put = putRRset(SCOPE, { ...after, base, baseTtl });
       const writes = [
         put,
-        ...(stagedDigest === undefined ? [] : putStaged(reader, put, stagedDigest, baseOf(before))),
-        ...putTtls(reader, SCOPE, before && !value ? [before.ttl] : []),
+        ...(stagedDigest === undefined
+          ? []
+          : putStaged(reader, put, stagedDigest, describeBase(before))),
         putSerial(SCOPE, readZoneHead(reader, SCOPE).serial + 1),
       ];
       const sets = listFormerSets({
@@ -228,6 +194,7 @@ export function createRecordEngine(store: Store, seed: number): Engine<ZoneSourc
     },
     load(files, next) {
       [file, revision, stagedDigest] = [scanZoneFile(seed, files), next.revision, undefined];
+      isRollback = next.restores !== undefined;
       zone = overlay();
       return zone.overridden;
     },
@@ -246,16 +213,7 @@ export function createRecordEngine(store: Store, seed: number): Engine<ZoneSourc
 }
 
 interface ExportMark {
-  readonly exportNumber?: number;
   readonly exportPoint?: string;
-}
-
-const { node } = loadFiles();
-
-function markExport(store: Store, state): ExportMark {
-  const loaded = { node, state, revision: state.revision };
-  const { lastExport } = readStoredConfiguration("/azimuth.yaml", loaded as never, store.reader);
-  return { exportNumber: lastExport + 1, exportPoint: store.point() };
 }
 
 /** Gives the state of some files. A rollback need not parse them again. */
@@ -263,7 +221,12 @@ function createLoader(toPatch: (values: Values) => object) {
   const states = new WeakMap<Values, ReturnType<typeof loadFiles>["state"]>();
   return ({ values, source }: Files<ExportMark>, revision: Revision) => {
     if (!states.has(values)) states.set(values, loadFiles(toPatch(values)).state);
-    return { ...states.get(values)!, ...source, ...revision };
+    return {
+      ...states.get(values)!,
+      ...source,
+      ...revision,
+      fileDigest: JSON.stringify([values, source]),
+    };
   };
 }
 
@@ -321,19 +284,17 @@ export function createSteeringEngine(store: Store, seed: number): Engine<ExportM
   });
   const { context } = createWorld();
   const core = createCore();
-  const [beside, besideStaged] = [1, 2].map(() => createOverridesAfterExport(() => store.reader));
   const first = { values: RESOURCES, source: {} };
   let files = viewOfFiles(loadState(first, chooseVariant(seed).isCluster ? { revision: 1 } : {}));
   let staged: typeof files | null = null;
-  let overrides = readOverrides(store.reader);
+  let overrides = readStoredOverrides(store.reader);
 
-  const mergeNow = () =>
-    mergeSteering(files, beside!(overrides, files.state), files.state.revision, context);
+  const mergeNow = () => mergeSteering(files, overrides, context, store.reader);
   let merged = mergeNow();
   const commit = (writes: readonly Write[], ...history: HistoryEntry[]): void => {
     if (writes.length === 0) return;
     store.write(writes, ...history);
-    overrides = readOverrides(store.reader);
+    overrides = readStoredOverrides(store.reader);
     merged = mergeNow();
   };
 
@@ -350,13 +311,21 @@ export function createSteeringEngine(store: Store, seed: number): Engine<ExportM
       if (key.kind === "pools" && to > 0 && findValueInView(merged.view, key) !== null)
         [key, value] = [resourceKeyFromText(`endpoints ${item} a`), value!["endpoints"].a];
 
-      const { revision, exportNumber = 0, exportPoint } = files.state;
+      const { revision } = files.state;
       const rollout = staged && {
         revision: staged.state.revision!,
         files: staged,
-        overrides: besideStaged!(overrides, staged.state),
+        readView: () => mergeSteering(staged!, overrides, context, store.reader).view,
       };
-      const present = { merged, overrides, revision, staged: rollout, context, core };
+      const present = {
+        merged,
+        overrides,
+        revision,
+        staged: rollout,
+        context,
+        core,
+        reader: store.reader,
+      };
       const prepared = prepareChange(
         { ...present, memory: NO_TABLE as never, image: EMPTY_TABLE, variantsMax: 1000 },
         [{ ...key, value }],
@@ -368,10 +337,10 @@ export function createSteeringEngine(store: Store, seed: number): Engine<ExportM
       const resources = [
         { ...key, value: former, etag: null, ...(!isSame(inFiles, former) && { inFiles }) },
       ];
-      commit(prepared.writes, { by: "", exportNumber, exportPoint, resources });
+      commit(prepared.writes, { by: "", resources });
       return prepared.warnings.some(isLostToRollout) ? "warned" : "done";
     },
-    export: () => markExport(store, files.state),
+    export: () => ({ exportPoint: store.point() }),
     canEdit: () => true,
     edit: (source) => source,
     stage(next, revision) {
@@ -380,10 +349,11 @@ export function createSteeringEngine(store: Store, seed: number): Engine<ExportM
     load(next, revision) {
       [files, staged] = [viewOfFiles(loadState(next, revision)), null];
       merged = mergeNow();
-      return [...merged.overridden, ...describeSteeringConflicts(merged)];
+      return [...listOverridden(merged), ...describeSteeringConflicts(merged)];
     },
-    settle: () => commit(planSteeringWrites(overrides, merged.updates, listWantedCopies(merged))),
-    dump: () => store.dump(STEERING_SCOPE, showJson),
+    settle: () => commit(planMergeWrites(overrides, merged)),
+    dump: () =>
+      [STEERING_SCOPE, "steering-past"].map((scope) => store.dump(scope, showJson)).join("\n"),
   };
 }
 
@@ -415,6 +385,7 @@ export function createSettingsEngine(store: Store, seed: number): Engine<ExportM
   const first = { values: CUSTOMERS, source: {} };
   let files = loadState(first, variant.isCluster ? { revision: 1 } : {});
 
+  const listMergeWrites = () => zones.listMergeWrites(() => true);
   const findZone = (item: string) => findZoneByApex(zones.extend(files), toApex(item));
   const commit = (writes: readonly Write[], ...history: HistoryEntry[]): void => {
     const { version } = store.reader.head();
@@ -442,18 +413,12 @@ export function createSettingsEngine(store: Store, seed: number): Engine<ExportM
         (before!.exported ? buildShownSettings(files, zone, before!.exported) : before!.settings);
       const settings = writeSettings(seed, to);
       const makeRow = () => {
-        if (to === 0) return { settings: null, ...recordZoneDeletion(files, before) };
-        if (!zone) return { settings, ...inheritZoneDeletion(before) };
-        if (zone.isFromApi) return { ...before, settings, ...inheritZoneDeletion(before) };
-        const [inFiles, staged] = [findZoneByApex(files, apex)!, zones.stagedZone(apex)];
-        const exported = recordSettingsEdit(
-          files,
-          inFiles,
-          before!.exported!,
-          [shown!, settings],
-          staged,
-        );
-        return { ...before!, exported, ...inheritZoneDeletion(before) };
+        if (to === 0) return { settings: null, ...recordDeletion(before) };
+        if (!zone) return { settings, ...inheritPast(before) };
+        if (zone.isFromApi) return { ...before, settings, ...inheritPast(before) };
+        const inFiles = findZoneByApex(files, apex)!;
+        const exported = recordSettingsEdit(files, inFiles, before!.exported!, [shown!, settings]);
+        return { ...before!, exported, ...inheritPast(before) };
       };
       const after = to > 0 && {
         apex,
@@ -464,13 +429,12 @@ export function createSettingsEngine(store: Store, seed: number): Engine<ExportM
       const put = putStoredZone(apex, { ...makeRow(), attributes: {} });
       const warnings = after ? zones.lostToRollout({ before: zone, after, writes: [put] }) : [];
 
-      const { exportNumber = 0, exportPoint } = files;
       const properties = shown ? { settings: shown, attributes: {} } : null;
       const former = { properties, tag: after ? "tag" : null, serial: 1 };
-      commit([put], { by: "", exportNumber, exportPoint, apex, zone: former });
+      commit([...listMergeWrites(), put], { by: "", apex, zone: former });
       return warnings.some(isLostToRollout) ? "warned" : "done";
     },
-    export: () => markExport(store, files),
+    export: () => ({ exportPoint: store.point() }),
     // The model does not know zones that are written into the files by hand.
     canEdit: ({ values }, item) => values[item]! > 0 || variant.hasTwoFields,
     edit: (source) => source,
@@ -482,11 +446,7 @@ export function createSettingsEngine(store: Store, seed: number): Engine<ExportM
       zones.stage(null);
       return overridden;
     },
-    listLogged() {
-      zones.extend(files);
-      return [...zones.unsettled.keys()].flatMap(zones.overriddenOf);
-    },
-    settle: () => commit([...zones.unsettled].map(([apex, row]) => putStoredZone(apex, row))),
-    dump: () => store.dump(ZONES_SCOPE, showJson),
+    settle: () => commit(listMergeWrites()),
+    dump: () => [ZONES_SCOPE, "zones-past"].map((scope) => store.dump(scope, showJson)).join("\n"),
   };
 }

@@ -3,7 +3,7 @@
  * Plays one random history of changes by API, exports, edits, rollouts and rollbacks against one engine of the merge.
  *
  * An item is an RRset, a resource or a zone. Its value is a number, and 0 means that it is absent. The model judges
- * an item until its first conflict or ambiguity. The history goes on after that, and all results are recorded.
+ * an item until its first conflict or ambiguity. The history goes on after that.
  */
 import { createMergeModel } from "../../../support/merge-model.ts";
 import { createPrng, nextRandom } from "../../../support/prng.ts";
@@ -43,8 +43,6 @@ export interface Engine<Source> {
   stage(files: Files<Source>, revision: Revision): void;
   /** Brings files into force and ends a rollout. Returns the lines about overridden changes. */
   load(files: Files<Source>, revision: Revision): readonly string[];
-  /** The lines that the log gets after `load`, if other code than that of the review makes them. */
-  listLogged?(): readonly string[];
   /** Writes the merged rows to the store. */
   settle(): void;
   /** The rows of the store, as text. */
@@ -68,7 +66,6 @@ export const joinFields = (first: number, second: boolean): number => first + (s
 interface Version<Source> extends Files<Source> {
   /** For the model: how many changes these files have seen. */
   readonly seen: number;
-  readonly exportId?: number;
   readonly number: number;
 }
 
@@ -164,9 +161,9 @@ export class History<Source> {
 
   /** An export that may be edited, and that later changes may overtake. */
   #export(): Version<Source> {
-    const { seen, exportId } = this.#model.export();
+    const { seen } = this.#model.export();
     this.#record("export");
-    const files = { values: this.#engine.read(), source: this.#engine.export(), seen, exportId };
+    const files = { values: this.#engine.read(), source: this.#engine.export(), seen };
     const edited = this.#edit(files);
 
     for (const item of this.#pickItems(this.#pick([0, 25]))) this.#change(item);
@@ -252,10 +249,11 @@ export class History<Source> {
       if (isLost && !named.includes(item)) this.#object(item, "loses a change without a warning");
     }
     for (const item of named.filter((name) => name in model.served)) {
-      const mayBeOverridden = this.#engine.kind === "steering" && model.mayOverride(item);
-      if (served[item] === model.served[item]) this.#object(item, "loses nothing, but is reported");
-      else if (mayBeOverridden && served[item] === files.values[item]) delete model.served[item];
-      else this.#object(item, "is overridden without a conflict");
+      const isSame = served[item] === model.served[item];
+      this.#object(
+        item,
+        isSame ? "loses nothing, but is reported" : "is overridden without a conflict",
+      );
     }
 
     for (const [item, { to, isWarned }] of staged) {

@@ -2,14 +2,9 @@
 /** Each change by API that files override is reported, and no other. These are the rare cases, with short histories. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { createFolder } from "../../../support/control.ts";
-import {
-  createRecordEngine,
-  createSettingsEngine,
-  createSteeringEngine,
-  openStore,
-} from "./engines.ts";
+import { createRecordEngine, createSettingsEngine, createSteeringEngine } from "./engines.ts";
 import type { Engine, Files } from "./history.ts";
+import { openTestStore } from "./store.ts";
 
 /** Seeds whose variant is a cluster. With the second one, the zone of the records is created by API. */
 const [WITH_FILE, WITHOUT_FILE] = [1, 9];
@@ -24,11 +19,9 @@ function followItem<Source>(
   item: string,
   seed = WITH_FILE,
 ) {
-  const store = openStore(createFolder(t).folder);
-  t.after(store.close);
+  const store = openTestStore(t);
   const engine = create(store, seed);
   const revisions = [engine.first];
-  let logged: readonly string[] = [];
 
   const withValue = ({ values, source }: Files<Source>, value = values[item]!) => ({
     values: { ...values, [item]: value },
@@ -37,7 +30,6 @@ function followItem<Source>(
   const apply = (files: Files<Source>, restores?: number) => {
     const revision = { revision: revisions.push(files), ...(restores && { restores }) };
     const isReported = engine.load(files, revision).some((line) => line.includes(item));
-    logged = engine.listLogged?.() ?? [];
     const value = engine.read()[item];
     engine.settle();
     return { value, isReported };
@@ -52,7 +44,6 @@ function followItem<Source>(
     copy: (revision: number, value?: number) => withValue(revisions[revision - 1]!, value),
     stage: (files: Files<Source>) => engine.stage(files, { revision: revisions.length + 1 }),
     rollBack: (revision: number) => apply(revisions[revision - 1]!, revision),
-    isLogged: () => logged.some((line) => line.includes(item)),
   };
 }
 
@@ -78,26 +69,26 @@ test("records: a rollback reports a change that the previous files happened to c
 });
 
 for (const item of ["name2", "machine2", "group2"]) {
-  test(`steering: adding ${item} again warns if the staged export has removed it`, (t) => {
+  test(`steering: adding ${item} again wins against the staged export that has removed it`, (t) => {
     const resource = followItem(t, createSteeringEngine, item);
     resource.set(7);
     const files = resource.export(0);
     resource.set(0);
     resource.stage(files);
 
-    assert.equal(resource.set(5), "warned");
-    assert.deepEqual(resource.apply(files), overriddenBy(0));
+    assert.equal(resource.set(5), "done");
+    assert.deepEqual(resource.apply(files), served(5));
   });
 }
 
-test("steering: a deletion warns if the promotion restores the resource", (t) => {
+test("steering: a deletion wins against a staged export that has edited the resource", (t) => {
   const machine = followItem(t, createSteeringEngine, "machine1");
   machine.set(2);
   const files = machine.export(1);
   machine.stage(files);
 
-  assert.equal(machine.set(0), "warned");
-  assert.deepEqual(machine.apply(files), overriddenBy(1));
+  assert.equal(machine.set(0), "done");
+  assert.deepEqual(machine.apply(files), served(0));
 });
 
 test("steering: a deletion that outlasts the rollout of an export has no warning", (t) => {
@@ -139,8 +130,7 @@ test("steering: a change on top of an edit survives rolling forward", (t) => {
   assert.deepEqual(machine.rollBack(3), served(1));
 });
 
-// This override is no conflict by the usual rule. The reference names it.
-test("steering: a change on top of an edit is reported if a copy of the edit overrides it", (t) => {
+test("steering: a change on top of an edit outlasts a copy of that edit", (t) => {
   const pool = followItem(t, createSteeringEngine, "group2");
   pool.set(8);
   pool.apply(pool.export());
@@ -153,7 +143,7 @@ test("steering: a change on top of an edit is reported if a copy of the edit ove
   pool.apply(files);
   assert.deepEqual(pool.rollBack(2), served(8));
 
-  assert.deepEqual(pool.apply(pool.copy(3)), overriddenBy(0));
+  assert.deepEqual(pool.apply(pool.copy(3)), served(8));
 });
 
 test("steering: the return to an export that was rolled back keeps later changes", (t) => {
@@ -179,7 +169,6 @@ for (const edit of [3, 0]) {
     zone.set(1);
 
     assert.deepEqual(zone.apply(files), overriddenBy(edit));
-    assert.ok(zone.isLogged());
   });
 }
 

@@ -21,10 +21,10 @@ test("each owner comes once, with all its rows of each kind", () => {
     const found = [...groupRowsByOwner(asStored(rows).map(nameOfKey), texts, others)];
     assert.equal(new Set(found.map(({ owner }) => nameToText(owner))).size, found.length);
     const listed = found.flatMap(({ owner, rrsets }) =>
-      rrsets.map(({ type, stored, takenText }) => [
+      rrsets.map(({ type, stored, pastText }) => [
         rowKey({ owner, type }),
         stored ? rowKey(stored) : null,
-        takenText,
+        pastText ?? null,
       ]),
     );
     const expected = Array.from(new Set([...rows, ...taken, ...others]), (key) => [

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** In a cluster, files that have taken up changes without a new export number roll back and forward as an export does. */
+/** In a cluster, files that have taken up changes without a new export line roll back and forward as an export does. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { rounds } from "../../../../support/long.ts";
 import { changeOf, createWorld } from "../../../steering/resource/overlay/support.ts";
+import { openTestStore } from "../store.ts";
 
 const IDS = ["a", "d", "e"];
 const keyOf = (id: string) => `endpoints edge ${id}`;
@@ -20,16 +21,18 @@ const step = fc.oneof(
 );
 
 /** What is served after each step. `numbers`: of the files before and after the copy. */
-function play([before, after], steps) {
-  const world = createWorld({}, 1);
+function play(t, [before, after], steps) {
+  const world = createWorld({}, 1, openTestStore(t));
   const made = [];
   let inForce = {};
   const show = (files, restores?: number) => {
     world.edit(
-      { pools: { edge: { endpoints: files.endpoints } } },
+      {
+        pools: { edge: { endpoints: files.endpoints } },
+        policies: { web: { ttlSecs: files.ttlSecs } },
+      },
       files.number,
       !!restores,
-      restores,
     );
     inForce = files;
     if (!restores) made.push({ ...files, revision: world.revision });
@@ -38,7 +41,7 @@ function play([before, after], steps) {
   world.change(...IDS.map((id) => changeOf(keyOf(id), { value: COPIED[id] })));
   for (const endpoints of [COPIED, EDITED]) show({ endpoints, number: after });
   return steps.map(({ back, isEdit, set, weight, remove }) => {
-    if (isEdit) show(inForce);
+    if (isEdit) show({ ...inForce, ttlSecs: 100 + made.length });
     else if (back !== undefined) show(made[back % made.length], made[back % made.length].revision);
     else if (world.value(keyOf(set ?? remove)) !== null)
       world.change(changeOf(keyOf(set ?? remove), set ? { set: { weight } } : { value: null }));
@@ -46,16 +49,16 @@ function play([before, after], steps) {
   });
 }
 
-test("a copy survives its rollback, and its edits are reverted and reapplied", () => {
+test("a copy survives its rollback, and its edits are reverted and reapplied", (t) => {
   const steps = [{ back: 0 }, { isEdit: true }, { back: 2 }, { back: 3 }, { back: 1 }, { back: 2 }];
-  assert.deepEqual(play([0, 0], steps), [COPIED, COPIED, EDITED, COPIED, COPIED, EDITED]);
+  assert.deepEqual(play(t, [0, 0], steps), [COPIED, COPIED, EDITED, COPIED, COPIED, EDITED]);
 });
 
-test("any history serves what it would serve with an export", () => {
+test("any history serves what it would serve with an export", (t) => {
   const histories = fc.array(step, { maxLength: 12, size: "max" });
   fc.assert(
     fc.property(fc.nat(1), histories, (number, steps) =>
-      assert.deepEqual(play([number, number], steps), play([number, number + 1], steps)),
+      assert.deepEqual(play(t, [number, number], steps), play(t, [number, number + 1], steps)),
     ),
     { seed: 44, numRuns: rounds(25, 80) },
   );

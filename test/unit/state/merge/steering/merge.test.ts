@@ -28,8 +28,9 @@ test("overrides give the same state as an equivalent file", () => {
     pools: { edge: { endpoints: { b: null } } },
     policies: { web: { ttlSecs: 9, preset: "fastest" } },
   });
+  const unlike = { written: [], fileDigest: "", exportPoint: "", revision: 0 };
   const served = withCombined(world.files.state, world.merged());
-  assert.deepEqual({ ...served, written: [] }, { ...state, written: [] });
+  assert.deepEqual({ ...served, ...unlike }, { ...state, ...unlike });
 });
 
 test("a removed pool is held in its last version, until nothing needs it", () => {
@@ -96,8 +97,9 @@ test("of two changed resources only the one that breaks an override is held", ()
 test("a deletion is suspended while the files use the resource, and other changes go on", () => {
   const world = createWorld();
   world.change(changeOf("pools  spare", { value: null }));
-  const { suspended } = world.edit({ policies: { web: { pool: "spare" } } });
-  assert.deepEqual([...suspended.keys()], ["pools  spare"]);
+  const merged = world.edit({ policies: { web: { pool: "spare" } } });
+  assert.match(describeSteeringConflicts(merged).join("\n"), /^the change of pool spare .*$/);
+  assert.notEqual(world.value("endpoints spare c"), null);
   world.change(changeOf("pops  fra", { set: { capacity: 1 } }));
   assert.deepEqual([world.merged().errors, world.merged().rows.size], [[], 1]);
   world.change(changeOf("pools  spare", { reset: true }));

@@ -2,12 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { indexZone, iterateRRsets } from "../../../../../src/dns/zone/owner-index.ts";
-import {
-  computeServedSerial,
-  describeOverride,
-  judgeRows,
-} from "../../../../../src/state/merge/records/judge.ts";
-import { isOverride } from "../../../../../src/state/merge/records/verdict.ts";
+import { describeOverride } from "../../../../../src/state/merge/records/merge-rrset.ts";
+import { mergeZoneRows } from "../../../../../src/state/merge/records/merge-zone.ts";
+import { computeServedSerial } from "../../../../../src/state/merge/records/zone-file.ts";
 import { baseOf, type RRsetRow } from "../../../../../src/state/store/zone-rows.ts";
 import { zoneValue } from "../../../../support/table/tables.ts";
 
@@ -50,14 +47,19 @@ const CASES: readonly (readonly [what: string, file: string, rows: RRsetRow[], f
 
 for (const [what, file, rows, fates] of CASES) {
   test(`${what}: ${fates}`, () => {
-    assert.equal([...judgeRows(fileOf(file), rows)].map(({ fate }) => fate).join(" "), fates);
+    assert.equal(
+      [...mergeZoneRows(fileOf(file), rows)]
+        .map(({ row, lost }) => (row ? "counts" : lost ? "overridden" : "absorbed"))
+        .join(" "),
+      fates,
+    );
   });
 }
 
-const overriddenBy = (...given: Parameters<typeof judgeRows>) =>
-  [...judgeRows(...given)].filter(isOverride).map(describeOverride);
+const overriddenBy = (...given: Parameters<typeof mergeZoneRows>) =>
+  [...mergeZoneRows(...given)].flatMap(({ lost }) => (lost ? describeOverride(lost) : []));
 
-test("TTL and data are merged separately, also for rows of version 0.3.0", () => {
+test("TTL and data are merged separately, also if the TTL of the base is not recorded", () => {
   const a = (ttl: number, last: number): string => `a ${ttl} A 192.0.2.${last}`;
   const cases = [
     [a(77, 1), a(77, 2), a(60, 1), a(60, 2), ""],
@@ -70,8 +72,8 @@ test("TTL and data are merged separately, also for rows of version 0.3.0", () =>
   ] as const;
   for (const [base, api, file, served, named] of cases) {
     const rows = [{ ...row(base, api), ...(api === "" && { ttl: 0 }) }];
-    const [verdict] = judgeRows(fileOf(file), rows);
-    const result = verdict!.fate === "counts" ? verdict!.row : setOf(file);
+    const [verdict] = mergeZoneRows(fileOf(file), rows);
+    const result = verdict!.row ?? setOf(file);
     assert.equal(baseOf(result), baseOf(setOf(served)), `${base}, ${api}, ${file}`);
     assert.equal(overriddenBy(fileOf(file), rows).join(), named);
   }

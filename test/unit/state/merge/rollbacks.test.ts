@@ -1,15 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Plays the examples that stand beside the declarations of the stored flags, so that those comments stay true. */
+/** Short histories in which files agree with a change without having seen it, or have taken one back. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { createFolder } from "../../../support/control.ts";
-import {
-  createRecordEngine,
-  createSettingsEngine,
-  createSteeringEngine,
-  openStore,
-} from "./engines.ts";
+import { createRecordEngine, createSettingsEngine, createSteeringEngine } from "./engines.ts";
 import type { Engine, Files } from "./history.ts";
+import { openTestStore } from "./store.ts";
 
 /** A cluster whose first files are in force as revision 1. */
 function openCluster<Source>(
@@ -17,8 +12,7 @@ function openCluster<Source>(
   create: (store, seed: number) => Engine<Source>,
   item: string,
 ) {
-  const store = openStore(createFolder(t).folder);
-  t.after(store.close);
+  const store = openTestStore(t);
   const engine = create(store, 1);
   const revisions: Files<Source>[] = [engine.first];
 
@@ -41,32 +35,29 @@ function openCluster<Source>(
       return load({ values, source: { ...files.source, ...source } });
     },
     rollBack: (revision: number) => load(revisions[revision - 1]!, revision),
-    assertFlag: (flag: string) => assert.ok(engine.dump().includes(`"${flag}":true`), flag),
   };
 }
 
-test("records, isChance: a change outlasts a rollback to a file that happens to have it", (t) => {
+test("records: a change outlasts a rollback to a file that happens to have it", (t) => {
   const cluster = openCluster(t, createRecordEngine, "host1");
   assert.equal(cluster.edit(2), 2);
   cluster.set(1);
 
   assert.equal(cluster.rollBack(1), 1);
-  cluster.assertFlag("isChance");
   assert.equal(cluster.rollBack(2), 1);
 });
 
-test("records, isUndone: a falling serial does not restore a removed record", (t) => {
+test("records: a falling serial does not restore a removed record", (t) => {
   const cluster = openCluster(t, createRecordEngine, "host4");
   cluster.set(2);
   assert.equal(cluster.export({ serial: 10 }), 2);
   assert.equal(cluster.edit(0), 0);
-  cluster.assertFlag("isUndone");
 
   assert.equal(cluster.edit(0, { serial: 5 }), 0);
   assert.equal(cluster.rollBack(1), 2);
 });
 
-test("records, isAhead: an edit of an older file has not seen the change, whatever its serial", (t) => {
+test("records: an edit of an older file has not seen the change, whatever its serial", (t) => {
   const cluster = openCluster(t, createRecordEngine, "host4");
   cluster.set(2);
   assert.equal(cluster.export({ serial: 10 }), 2);
@@ -75,40 +66,37 @@ test("records, isAhead: an edit of an older file has not seen the change, whatev
   assert.equal(cluster.edit(0, { serial: 11 }), 2);
 });
 
-test("steering, isUndone: a lost export line does not restore a removed endpoint", (t) => {
+test("steering: a lost export line does not restore a removed endpoint", (t) => {
   const cluster = openCluster(t, createSteeringEngine, "machine2");
   cluster.set(2);
   assert.equal(cluster.export(), 2);
   assert.equal(cluster.edit(0), 0);
-  cluster.assertFlag("isUndone");
 
   assert.equal(cluster.rollBack(1), 2);
   assert.equal(cluster.rollBack(3), 0);
-  assert.equal(cluster.edit(0, { exportNumber: undefined, exportPoint: undefined }), 0);
+  assert.equal(cluster.edit(0, { exportPoint: undefined, comment: "not the first file" }), 0);
 });
 
-test("steering, isAhead: an edited export returns without a conflict", (t) => {
+test("steering: an edited export returns without a conflict", (t) => {
   const cluster = openCluster(t, createSteeringEngine, "machine2");
   cluster.set(2);
   assert.equal(cluster.export(), 2);
   assert.equal(cluster.edit(3), 3);
 
   assert.equal(cluster.rollBack(1), 2);
-  cluster.assertFlag("isAhead");
   assert.equal(cluster.rollBack(3), 3);
 });
 
-test("steering, isOpen: a change outlasts a rollback to files that happen to have it", (t) => {
+test("steering: a change outlasts a rollback to files that happen to have it", (t) => {
   const cluster = openCluster(t, createSteeringEngine, "machine1");
   assert.equal(cluster.edit(2), 2);
   cluster.set(1);
 
   assert.equal(cluster.rollBack(1), 1);
-  cluster.assertFlag("isOpen");
   assert.equal(cluster.rollBack(2), 1);
 });
 
-test("settings, isChance: a change outlasts a rollback to files that happen to have it", (t) => {
+test("settings: a change outlasts a rollback to files that happen to have it", (t) => {
   const cluster = openCluster(t, createSettingsEngine, "customer1");
   cluster.set(1);
   assert.equal(cluster.export(), 1);
@@ -116,6 +104,5 @@ test("settings, isChance: a change outlasts a rollback to files that happen to h
   cluster.set(1);
 
   assert.equal(cluster.rollBack(2), 1);
-  cluster.assertFlag("isChance");
   assert.equal(cluster.rollBack(3), 1);
 });

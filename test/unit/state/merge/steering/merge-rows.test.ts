@@ -3,9 +3,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { settleOverrides } from "../../../../../src/state/merge/steering/settle.ts";
-import { viewOfFiles } from "../../../../../src/steering/resource/overlay/view.ts";
-import { changeOf, createWorld, loadFiles } from "../../../steering/resource/overlay/support.ts";
+import { changeOf, createWorld } from "../../../steering/resource/overlay/support.ts";
+import { openTestStore } from "../store.ts";
+
+const open = (t, files = {}, revision?: number) => createWorld(files, revision, openTestStore(t));
 
 const A = "endpoints edge a";
 const weighs = (id: string, weight: number) => ({
@@ -13,8 +14,8 @@ const weighs = (id: string, weight: number) => ({
 });
 const a = (weight?: number) => ({ pop: "fra", v4: "192.0.2.1", ...(weight && { weight }) });
 
-test("an edit permanently overrides only the resource that it changes", () => {
-  const world = createWorld();
+test("an edit permanently overrides only the resource that it changes", (t) => {
+  const world = open(t);
   world.change(changeOf(A, { set: { weight: 5 } }));
   assert.deepEqual(world.edit(weighs("b", 7)).overridden, []);
   assert.deepEqual(world.value(A), a(5));
@@ -30,44 +31,40 @@ test("an edit permanently overrides only the resource that it changes", () => {
   );
 });
 
-test("files that agree with an override end it silently", () => {
-  const world = createWorld();
+test("files that agree with an override end it silently", (t) => {
+  const world = open(t);
   world.change(changeOf(A, { set: { weight: 5 } }));
   assert.deepEqual([world.edit(weighs("a", 5)).overridden, world.overrides.rows.size], [[], 0]);
 });
 
-test("a deleted pool comes back whole when the files change an endpoint of it", () => {
-  const world = createWorld();
+test("a deleted pool comes back whole when the files change an endpoint of it", (t) => {
+  const world = open(t);
   world.change(changeOf("pools  spare", { value: null }));
   assert.equal(world.value("endpoints spare c"), null);
   world.edit({ pools: { spare: { endpoints: { d: { pop: "fra", v4: "192.0.2.4" } } } } });
   assert.notEqual(world.value("endpoints spare c"), null);
 });
 
-test("an overridden row counts for a server with the older revision, and not after a rollback", () => {
-  const world = createWorld({}, 1);
+test("an overridden row does not return with a rollback", (t) => {
+  const world = open(t, {}, 1);
   world.change(changeOf(A, { set: { weight: 5 } }));
-  const old = world.files;
   world.edit(weighs("a", 7));
-  assert.deepEqual([...settleOverrides(old, world.overrides.rows, 1).rows.keys()], [A]);
   world.edit({});
   assert.deepEqual([world.value(A), world.overrides.rows.size], [a(), 0]);
 });
 
-test("a row of a later revision is neither served nor removed", () => {
-  const world = createWorld(weighs("a", 7), 2);
+test("a row of a later revision is neither served nor removed", (t) => {
+  const world = open(t, {}, 1);
+  const old = world.files;
+  world.edit(weighs("a", 7));
   world.change(changeOf(A, { set: { weight: 5 } }));
-  const { rows, updates, early } = settleOverrides(
-    viewOfFiles(loadFiles().state),
-    world.overrides.rows,
-    1,
-  );
+  const { rows, updates, early } = world.merged(old);
   assert.deepEqual([rows.size, updates.size, early], [0, 0, [A]]);
 });
 
-test("a change during a rollout is ordered after the staged revision, but not after a rollback", () => {
-  const world = createWorld({}, 1);
-  world.staged = { revision: 2, files: viewOfFiles(loadFiles(weighs("a", 7)).state) };
+test("a change during a rollout is ordered after the staged revision, but not after a rollback", (t) => {
+  const world = open(t, {}, 1);
+  world.stage(weighs("a", 7));
   world.change(changeOf(A, { set: { weight: 5 } }));
   world.edit(weighs("a", 7));
   world.edit(weighs("a", 7));
@@ -79,21 +76,21 @@ test("a change during a rollout is ordered after the staged revision, but not af
 const endpoints = (rows: object) => ({ pools: { edge: { endpoints: rows } } });
 const MOVED = { v4: "192.0.2.9" };
 
-test("weight and address are merged separately, and a server with the older revision keeps its own", () => {
-  const world = createWorld({}, 1);
+test("weight and address are merged separately, and a server with the older revision keeps its own", (t) => {
+  const world = open(t, {}, 1);
   const old = world.files;
   world.change(changeOf(A, { set: { weight: 5 } }));
   assert.deepEqual(world.edit(endpoints({ a: MOVED })).overridden, []);
   assert.deepEqual(world.value(A), { ...a(5), ...MOVED });
-  assert.deepEqual(settleOverrides(old, world.overrides.rows, 1).rows.get(A)!.value, a(5));
+  assert.deepEqual(world.merged(old).rows.get(A)!.value, a(5));
   world.edit({});
   assert.deepEqual(world.value(A), a(5));
 });
 
-test("changes during a rollout count for both versions", () => {
-  const world = createWorld({}, 1);
+test("changes during a rollout count for both versions", (t) => {
+  const world = open(t, {}, 1);
   const next = endpoints({ a: { ...MOVED, weight: 7 } });
-  world.staged = { revision: 2, files: viewOfFiles(loadFiles(next).state) };
+  world.stage(next);
   world.change(changeOf(A, { set: { weight: 5 } }));
   world.change(changeOf(A, { set: { drain: true } }));
   const changed = { ...a(5), drain: true };
@@ -101,9 +98,9 @@ test("changes during a rollout count for both versions", () => {
   assert.deepEqual([world.edit(next).overridden, world.value(A)], [[], { ...changed, ...MOVED }]);
 });
 
-test("fields that are not valid together are a conflict", () => {
+test("fields that are not valid together are a conflict", (t) => {
   const files = (c: object) => ({ pools: { spare: { endpoints: { c } } } });
-  const world = createWorld(files({ v6: "2001:db8::1" }));
+  const world = open(t, files({ v6: "2001:db8::1" }));
   world.change(changeOf("endpoints spare c", { set: { v4: null } }));
   const { overridden, suspended } = world.edit(files({}));
   assert.match(overridden.join(), /^endpoint spare\/c, .* is replaced by the files$/);
@@ -111,8 +108,8 @@ test("fields that are not valid together are a conflict", () => {
 });
 
 for (const revision of [undefined, 1]) {
-  test(`unseen-stays: exports are rolled back ${revision ? "in a cluster" : "on one server"}`, () => {
-    const world = createWorld({}, revision);
+  test(`exports are rolled back ${revision ? "in a cluster" : "on one server"}`, (t) => {
+    const world = open(t, {}, revision);
     const [D, E, NAME] = [
       "endpoints edge d",
       "endpoints edge e",
@@ -144,12 +141,12 @@ for (const revision of [undefined, 1]) {
     assert.deepEqual(edit(exported({}), 1), [a(6), d, e, null]);
     const moved = { ...d, ...MOVED };
     assert.deepEqual(edit(exported({ d: moved, e: null }), 1), [a(6), moved, null, null]);
-    assert.deepEqual(edit({}, 0), [a(6), d, null, null]);
+    assert.deepEqual(edit({}, 0), [a(6), d, e, null]);
   });
 }
 
-test("a rollback past an export brings back what later files have taken back", () => {
-  const world = createWorld({}, 1);
+test("a rollback past an export brings back what later files have taken back", (t) => {
+  const world = open(t, {}, 1);
   const [D, SPARE] = ["endpoints edge d", "pools  spare"];
   const d = { pop: "fra", v4: "192.0.2.4" };
   world.change(changeOf(D, { value: d }), changeOf(SPARE, { value: null }));
@@ -161,8 +158,8 @@ test("a rollback past an export brings back what later files have taken back", (
 });
 
 for (const revision of [undefined, 1]) {
-  test(`seen-is-no-edit: changes survive rolling back past an export and forward ${revision ? "in a cluster" : "on one server"}`, () => {
-    const world = createWorld({}, revision);
+  test(`changes survive rolling back past an export and forward ${revision ? "in a cluster" : "on one server"}`, (t) => {
+    const world = open(t, {}, revision);
     const [D, E, POOL, NAME] = [
       "endpoints edge d",
       "endpoints edge e",
@@ -208,17 +205,17 @@ for (const revision of [undefined, 1]) {
   const [POOL, D] = ["pools  img", "endpoints img d"];
   const [d, later] = [4, 5].map((last) => ({ pop: "fra", v4: `192.0.2.${last}` }));
   const exported = { pools: { img: { endpoints: { d } } } };
-  const withoutPool = () => {
-    const world = createWorld({}, revision);
+  const withoutPool = (t) => {
+    const world = open(t, {}, revision);
     world.change(changeOf(POOL, { value: exported.pools.img }));
     world.edit(exported, 1);
     world.change(changeOf(POOL, { value: null }));
     return world;
   };
 
-  test(`an exported pool that is deleted and added again keeps its endpoints ${where}`, () => {
+  test(`an exported pool that is deleted and added again keeps its endpoints ${where}`, (t) => {
     for (const steps of ["+01", "0+10", "01+0"]) {
-      const world = withoutPool();
+      const world = withoutPool(t);
       for (const step of steps) {
         if (step === "+") world.change(changeOf(POOL, { value: { endpoints: { d: later } } }));
         else
@@ -228,20 +225,20 @@ for (const revision of [undefined, 1]) {
     }
   });
 
-  test(`an exported pool that was deleted returns with all its endpoints ${where}`, () => {
-    const edited = withoutPool();
+  test(`an exported pool that was deleted returns with all its endpoints ${where}`, (t) => {
+    const edited = withoutPool(t);
     const { overridden } = edited.edit({ pools: { img: { endpoints: { d, e: later } } } }, 1);
     assert.deepEqual([overridden.length, edited.value(D)], [1, d]);
-    const used = withoutPool();
+    const used = withoutPool(t);
     used.edit({ ...exported, policies: { img: { pool: "img" } } }, 1);
     assert.deepEqual(used.value(D), d);
-    const reset = withoutPool();
+    const reset = withoutPool(t);
     reset.change(changeOf(POOL, { reset: true }));
     assert.deepEqual(reset.value(D), d);
   });
 
-  test(`a deletion in the second export survives a rollback past both exports ${where}`, () => {
-    const world = withoutPool();
+  test(`a deletion in the second export survives a rollback past both exports ${where}`, (t) => {
+    const world = withoutPool(t);
     world.edit({}, 2);
     world.edit({}, 0);
     world.edit(exported, 1);
@@ -251,7 +248,7 @@ for (const revision of [undefined, 1]) {
 
 for (const revision of [undefined, 1]) {
   const where = revision ? "in a cluster" : "on one server";
-  test(`a deleted pool stays deleted between exports with other endpoints ${where}`, () => {
+  test(`a deleted pool stays deleted between exports with other endpoints ${where}`, (t) => {
     const [POOL, D] = ["pools  spare", "endpoints spare d"];
     const d = { pop: "fra", v4: "192.0.2.4" };
     const exports = [
@@ -260,7 +257,7 @@ for (const revision of [undefined, 1]) {
       { pools: { spare: { minUpRatio: 0.25, endpoints: { c: null, d: { ...d, weight: 7 } } } } },
     ];
     for (const steps of ["x012", "0x1202", "1x2010", "0x20"]) {
-      const world = createWorld({}, revision);
+      const world = open(t, {}, revision);
       world.change(changeOf(D, { value: d }));
       world.edit(exports[1], 1);
       world.change(
@@ -281,8 +278,8 @@ for (const revision of [undefined, 1]) {
   });
 }
 
-test("rolling forward repeats the edits of an export, and keeps what the API has made of them", () => {
-  const world = createWorld({}, 1);
+test("rolling forward repeats the edits of an export, and keeps what the API has made of them", (t) => {
+  const world = open(t, {}, 1);
   const [D, E] = ["endpoints edge d", "endpoints edge e"];
   const [d, e] = [4, 5].map((last) => ({ pop: "fra", v4: `192.0.2.${last}` }));
   world.change(changeOf(D, { value: d }), changeOf(E, { value: e }));
@@ -295,22 +292,22 @@ test("rolling forward repeats the edits of an export, and keeps what the API has
   }
 });
 
-test("a deletion outlasts a rollback to files without the endpoint, but not an edit that adds it", () => {
+test("a deletion outlasts a rollback to files without the endpoint, but not an edit that adds it", (t) => {
   const [D, d] = ["endpoints edge d", { pop: "fra", v4: "192.0.2.4" }];
-  const world = createWorld(endpoints({ d }), 2);
+  const world = open(t, endpoints({ d }), 2);
   world.change(changeOf(D, { value: null }));
   for (const files of [{}, endpoints({ d }), {}]) {
     assert.deepEqual([world.edit(files, 0, true).overridden, world.value(D)], [[], null]);
   }
-  world.edit(endpoints({ d }));
+  world.edit(endpoints({ d, a: MOVED }));
   assert.deepEqual(world.value(D), d);
 });
 
 const [SPARE, C] = ["pools  spare", "endpoints spare c"];
 const NO_SPARE = { pools: { spare: null } };
 
-test("a pool that the API has added again outlasts a rollback and a corrected export", () => {
-  const world = createWorld({}, 1);
+test("a pool that the API has added again outlasts a rollback and a corrected export", (t) => {
+  const world = open(t, {}, 1);
   const pool = world.value(SPARE);
   world.edit(NO_SPARE, 1);
   world.change(changeOf(SPARE, { value: pool }));
@@ -322,15 +319,15 @@ test("a pool that the API has added again outlasts a rollback and a corrected ex
   assert.deepEqual([world.edit(NO_SPARE, 2).overridden, world.value(SPARE)], [[], null]);
 });
 
-test("a change that one rollback agrees with is named when the next one overrides it", () => {
-  const world = createWorld(weighs("a", 2), 1);
+test("a change that one rollback agrees with is named when the next one overrides it", (t) => {
+  const world = open(t, weighs("a", 2), 1);
   world.change(changeOf(A, { set: { weight: 5 } }));
   world.edit(weighs("a", 5), 0, true);
   assert.match(world.edit(weighs("a", 7), 0, true).overridden.join(), /^endpoint edge\/a, set/);
 });
 
-test("a rollback does not delete a pool again that the API has changed since", () => {
-  const world = createWorld({}, 1);
+test("a rollback does not delete a pool again that the API has changed since", (t) => {
+  const world = open(t, {}, 1);
   world.change(changeOf(SPARE, { value: null }));
   world.edit(NO_SPARE, 1);
   world.edit({}, 1);
@@ -339,11 +336,11 @@ test("a rollback does not delete a pool again that the API has changed since", (
   assert.deepEqual(world.value(C), { pop: "fra", ...MOVED });
 });
 
-test("a change that cannot go into the staged revision reports this", () => {
+test("a change that cannot go into the staged revision reports this", (t) => {
   const dual = endpoints({ a: { v6: "2001:db8::1" } });
   const warningsOf = (staged: object, key: string, set: object): string => {
-    const world = createWorld(dual, 1);
-    world.staged = { revision: 2, files: viewOfFiles(loadFiles(staged).state) };
+    const world = open(t, dual, 1);
+    world.stage(staged);
     return world.change(changeOf(key, { set })).warnings.join();
   };
   assert.match(warningsOf(NO_SPARE, C, MOVED), /rolled out removes the endpoint spare\/c/);
@@ -351,21 +348,20 @@ test("a change that cannot go into the staged revision reports this", () => {
   assert.doesNotMatch(warningsOf(NO_SPARE, A, MOVED), /rolled out/);
 });
 
-test("an export has not taken up a change that wins against its rollout", () => {
+test("an export has not taken up a change that wins against its rollout", (t) => {
   const [D, d] = ["endpoints edge d", { pop: "fra", v4: "192.0.2.4" }];
-  const world = createWorld({}, 1);
-  const state = { ...loadFiles(endpoints({ d })).state, exportNumber: 2 };
-  world.staged = { revision: 2, files: viewOfFiles(state) };
+  const world = open(t, {}, 1);
+  for (const number of [1, 2]) world.stage(endpoints({ d }), number);
   world.change(changeOf(D, { value: { ...d, ...MOVED } }));
   world.edit(endpoints({ d }), 2);
   const { overridden } = world.edit(endpoints({ d }), 1, true);
   assert.deepEqual([overridden, world.value(D)], [[], { ...d, ...MOVED }]);
 });
 
-test("an undo during a rollout leaves the staged edit as it is", () => {
+test("an undo during a rollout leaves the staged edit as it is", (t) => {
   for (const edit of [MOVED, null]) {
-    const [world, next] = [createWorld({}, 1), endpoints({ a: edit })];
-    world.staged = { revision: 2, files: viewOfFiles(loadFiles(next).state) };
+    const [world, next] = [open(t, {}, 1), endpoints({ a: edit })];
+    world.stage(next);
     world.change(changeOf(A, { set: { v4: "192.0.2.7" } }));
     world.change(changeOf(A, { value: a() }));
     assert.deepEqual(
@@ -375,18 +371,18 @@ test("an undo during a rollout leaves the staged edit as it is", () => {
   }
 });
 
-test("a rollback that restores a pool serves its endpoints before any row is written", () => {
-  const [world, img] = [createWorld({}, 1), { endpoints: { a: a() } }];
+test("a rollback that restores a pool serves its endpoints before any row is written", (t) => {
+  const [world, img] = [open(t, {}, 1), { endpoints: { a: a() } }];
   world.change(changeOf("pools  img", { value: img }));
   world.edit({ pools: { img } }, 1);
   world.edit({}, 1);
   assert.deepEqual(world.edit({}, 0, true).view.sections.pools.get("img"), img);
 });
 
-test("a pool that both sides add during a rollout outlasts the rollback with its endpoint", () => {
-  const world = createWorld({}, 1);
+test("a pool that both sides add during a rollout outlasts the rollback with its endpoint", (t) => {
+  const world = open(t, {}, 1);
   const next = { pools: { fresh: { endpoints: { a: a(7) } } } };
-  world.staged = { revision: 2, files: viewOfFiles(loadFiles(next).state) };
+  world.stage(next);
   world.change(changeOf("pools  fresh", { value: { endpoints: { a: a(5) } } }));
   world.edit(next);
   assert.deepEqual(
@@ -395,8 +391,8 @@ test("a pool that both sides add during a rollout outlasts the rollback with its
   );
 });
 
-test("a deleted pool that an edit has added again is deleted again beside the first files", () => {
-  const world = createWorld({}, 1);
+test("a deleted pool that an edit has added again is deleted again beside the first files", (t) => {
+  const world = open(t, {}, 1);
   const spare = (weight: number) => ({ pools: { spare: { endpoints: { c: { weight } } } } });
   world.change(changeOf("endpoints spare c", { set: { weight: 4 } }));
   world.edit(spare(4), 1);

@@ -2,10 +2,10 @@
 /** Random histories of one endpoint, whose fields are changed by API, by edits and by both. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { viewOfFiles } from "../../../../../src/steering/resource/overlay/view.ts";
 import { rounds } from "../../../../support/long.ts";
 import { createPrng, nextRandom } from "../../../../support/prng.ts";
-import { changeOf, createWorld, loadFiles } from "../../../steering/resource/overlay/support.ts";
+import { changeOf, createWorld } from "../../../steering/resource/overlay/support.ts";
+import { openTestStore } from "../store.ts";
 
 const KEY = "endpoints edge a";
 const VALUES = { weight: (n) => n, v4: (n) => `192.0.2.${n}`, v6: (n) => `2001:db8::${n}` };
@@ -15,13 +15,17 @@ const filesOf = (a) => ({ pools: { edge: { endpoints: { a } } } });
  * Plays a seeded random history of API changes, edits, exports and rollbacks of one endpoint, and
  * checks its fields.
  */
-function play(seed: number): void {
+function play(t, seed: number): void {
   const prng = createPrng(seed);
   const pick = (list) => list[nextRandom(prng) % list.length];
   let count = 10;
   const fresh = (field = pick(Object.keys(VALUES))) => ({ [field]: VALUES[field](++count) });
   let files = { ...fresh("weight"), ...fresh("v4"), ...fresh("v6") };
-  const [world, revisions, log] = [createWorld(filesOf(files), 1), [files], [seed]];
+  const [world, revisions, log] = [
+    createWorld(filesOf(files), 1, openTestStore(t)),
+    [files],
+    [seed],
+  ];
   /** What the API has set, until the files override it. */
   const ours = {};
   const set = (fields) => {
@@ -54,12 +58,10 @@ function play(seed: number): void {
       delete ours[field];
       bring(next);
     } else {
-      const view = viewOfFiles(loadFiles(filesOf(next)).state);
-      world.staged = { revision: world.revision + 1, files: view };
+      world.stage(filesOf(next));
       log.push("stage");
       delete ours[field];
       set(step === "same" ? edit : fresh());
-      world.staged = null;
       bring(next);
       if (step === "same" && pick([true, false]))
         assert.equal(bring(before, true), undefined, JSON.stringify(log));
@@ -67,6 +69,6 @@ function play(seed: number): void {
   }
 }
 
-test("a rollback keeps each field that the API has set, or names it", () => {
-  for (let seed = 1; seed <= rounds(20, 400); seed += 1) play(seed);
+test("a rollback keeps each field that the API has set, or names it", (t) => {
+  for (let seed = 1; seed <= rounds(20, 400); seed += 1) play(t, seed);
 });

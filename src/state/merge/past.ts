@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads and writes what the store keeps for later merges with one file: a zone file, or azimuth.yaml. It is read only when
+ * that file changes.
+ *
+ *   versions      its known versions (positions.ts)
+ *   past <key>    the earlier changes of the item whose row has this key (changes.ts)
+ */
+
+import {
+  hasGapAfter,
+  isOwnPoint,
+  type PastChange,
+  readHistory,
+  type StorePoint,
+  versionAt,
+} from "../store/history-rows.ts";
+import type { StoreReader } from "../store/reader.ts";
+import { type Put, putText, type Row } from "../store/transaction.ts";
+import { readInPages } from "../store/zone-rows.ts";
+import { type Change, OPEN } from "./changes.ts";
+import { isSame, sumDifferences } from "./fields.ts";
+import {
+  FILES_MAX,
+  findEarlierFile,
+  findStep,
+  hasSeen,
+  type KnownFiles,
+  type NextFile,
+  NO_KNOWN_FILES,
+  NO_STEP,
+  type Step,
+} from "./positions.ts";
+
+export const FILES_KEY = "versions";
+export const PAST_KEYS = "past ";
+
+export interface PastRow {
+  readonly key: string;
+  readonly text: string;
+}
+
+/** The past of all items of a file, as it applies to the next version of that file. */
+export interface Past {
+  readonly step: Step;
+  /** The version of the store at which the rows were last merged; 0 if they never were. */
+  readonly mergedAt: number;
+  /** For a new export: the changes since, the oldest first. Null if the history no longer has them all. */
+  readonly later: readonly PastChange[] | null;
+  /** The store has nothing of this file yet. */
+  readonly isEmpty: boolean;
+  /** The rows belong to a later revision of the cluster than the file. */
+  readonly isBehind: boolean;
+  read(key: string): string | null;
+  /** The items that the step may concern even without a row, by key. An edit concerns none. */
+  scan(): Iterable<PastRow>;
+  /** Returns the text of these changes; null if there is nothing to keep. */
+  encode(changes: readonly Change[]): string | null;
+  /** The write that records the file. None if it is recorded. */
+  readonly fileWrites: readonly Put[];
+}
+
+export const NO_PAST: Past = {
+  step: NO_STEP,
+  mergedAt: 0,
+  later: [],
+  isEmpty: true,
+  isBehind: false,
+  read: () => null,
+  scan: () => [],
+  encode: () => null,
+  fileWrites: [],
+};
+
+export interface PastOptions {
+  /** Those that the rows of the caller belong to. By default they are read. */
+  readonly known?: StoredFiles | undefined;
+  /** False if something else shows that the export line is of another store. */
+  readonly mayBeOwn?: boolean;
+  /** Called when there is much to read. */
+  readonly onMany?: (() => void) | undefined;
+}
+
+const decoder = new TextDecoder();
+
+export interface StoredFiles extends KnownFiles {
+  /** The version of their row; 0 if there is none. */
+  readonly mergedAt: number;
+}
+
+export function decodeKnownFiles(row: Pick<Row, "value" | "version"> | null): StoredFiles {
+  if (!row?.value) return { ...NO_KNOWN_FILES, mergedAt: 0 };
+  return { ...JSON.parse(decoder.decode(row.value)), mergedAt: row.version };
+}
+
+export const readKnownFiles = (reader: StoreReader, scope: string): StoredFiles =>
+  decodeKnownFiles(reader.get({ scope, key: FILES_KEY }));
+
+export const hasPast = (reader: StoreReader, scope: string): boolean =>
+  reader.list(scope, "", { after: "", limit: 1 }).length > 0;
+
+/** Throws if the store cannot be read. */
+export function readPast(
+  reader: StoreReader,
+  scope: string,
+  file: NextFile,
+  { known = readKnownFiles(reader, scope), mayBeOwn = true, onMany }: PastOptions = {},
+): Past {
+  const step = findStep(known, file, (point) => isOwnExport(reader, known, point, mayBeOwn));
+  const { exportedAt } = step;
+  const isLost = exportedAt !== undefined && hasGapAfter(reader, exportedAt);
+  const later = exportedAt === undefined || isLost ? [] : [...readHistory(reader, exportedAt)];
+  // No export that is known, or has been written, has this version.
+  const version = reader.head().version + 1;
+  const files = (step.known ?? known).files;
+  return {
+    step,
+    mergedAt: known.mergedAt,
+    later: isLost ? null : later.reverse(),
+    isEmpty: known.mergedAt === 0 && !hasPast(reader, scope),
+    isBehind: (known.revision ?? 0) > (file.revision ?? Number.POSITIVE_INFINITY),
+    read(key) {
+      const value = reader.get({ scope, key: PAST_KEYS + key })?.value;
+      return value ? decoder.decode(value) : null;
+    },
+    *scan() {
+      if (step.isEdit) return;
+      for (const { key, value } of readInPages(reader, scope, PAST_KEYS, onMany))
+        yield { key: key.slice(PAST_KEYS.length), text: decoder.decode(value) };
+    },
+    encode: (changes) => (isForgotten(changes, files) ? null : encodePast(changes, version)),
+    fileWrites: step.known ? [putText(scope, FILES_KEY, JSON.stringify(step.known))] : [],
+  };
+}
+
+/** The hash in the line proves it while the history reaches back so far. After that, only the version is left. */
+function isOwnExport(reader: StoreReader, known: KnownFiles, point: StorePoint, mayBeOwn = true) {
+  if (isOwnPoint(reader, point)) return true;
+
+  const version = versionAt(point);
+  const isPlausible = mayBeOwn && known.files.length > 0 && version <= reader.head().version;
+  return isPlausible && point.includes(".") && hasGapAfter(reader, version);
+}
+
+/** Changes that cancel each other are not needed once all recent files have seen them. */
+function isForgotten(changes: readonly Change[], files: KnownFiles["files"]): boolean {
+  if (changes.length === 0) return true;
+  if (files.length < FILES_MAX) return false;
+
+  const { before, after } = sumDifferences(changes);
+  const recent = files.slice(0, -1);
+  return (
+    isSame(before, after) && changes.every((one) => recent.every((file) => hasSeen(file, one)))
+  );
+}
+
+type EncodedChange = [version: number, before: unknown, after: unknown, ...seenBy: number[]];
+
+/** `openVersion` is the version that the open change gets. */
+export function encodePast(changes: readonly Change[], openVersion: number): string {
+  const encode = ({ version, before, after, seenBy = [] }: Change): EncodedChange => [
+    version === OPEN ? openVersion : version,
+    before,
+    after,
+    ...seenBy,
+  ];
+  return JSON.stringify(changes.map(encode));
+}
+
+export function decodePast(text: string | null): Change[] {
+  const list: EncodedChange[] = text === null ? [] : JSON.parse(text);
+  return list.map(([version, before, after, ...seenBy]) => ({ version, before, after, seenBy }));
+}
+
+export const putPast = (scope: string, key: string, text: string | null): Put =>
+  putText(scope, PAST_KEYS + key, text);
+
+export const staleExportText = (subject: string): string =>
+  `${subject} cannot be merged exactly with the changes made at run time: items deleted since the export may return, and items that you removed from it may stay. Export again`;
+
+export const lostLineText = (subject: string): string =>
+  `${subject} has lost its export line, and counts as an edit of that export: changes made at run time that it lacks are removed. If it is older than the export, go back to the file from which the export was made`;
+
+/**
+ * Whether a new export cannot be merged exactly: the history has a gap, or another file has come into force since, with
+ * changes in between that `concerns` selects.
+ */
+export function isStaleExport(
+  { step, later, mergedAt }: Past,
+  concerns: (change: PastChange) => boolean,
+): boolean {
+  if (step.exportedAt === undefined || mergedAt === 0) return false;
+  // The id of a change begins with its version.
+  return later?.some((change) => versionAt(change.id) < mergedAt && concerns(change)) ?? true;
+}
+
+/** Whether a new file lacks the export line of the one that it replaces, and is taken for an edit of it. */
+export function hasLostLine(known: KnownFiles, { step }: Past, file: NextFile): boolean {
+  const hadLine = known.files[0]?.point !== undefined;
+  return hadLine && file.point === undefined && step.isEdit && !findEarlierFile(known.files, file);
+}

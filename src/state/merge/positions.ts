@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Records which changes each version of a file has seen: its position. A version gets it when it first comes into force,
+ * and keeps it under its digest, so a rollback finds it again.
+ *
+ * A file has seen a change in one of two ways:
+ *   - It is an export, or an edit of one, that was written after the change. Then `version` is at most `upTo`.
+ *   - It, or a file that it was edited from, has contained the change while in force. Each time in force has a number, the
+ *     "mark". The change keeps it in `seenBy`, and the file and its later edits in `marks`.
+ */
+
+import { type StorePoint, versionAt } from "../store/history-rows.ts";
+
+/** When a change was made, and which files have contained it. */
+export interface Dated {
+  /** The version of the store that had it. It may be too high while no known export lies in between. */
+  readonly version: number;
+  readonly seenBy?: readonly number[] | undefined;
+}
+
+export interface Position {
+  readonly upTo: number;
+  /** Ascending ranges, with both ends. */
+  readonly marks: readonly (readonly [number, number])[];
+}
+
+export interface KnownFile extends Position {
+  readonly digest: string;
+  /** From its export line. */
+  readonly point?: StorePoint | undefined;
+}
+
+export interface KnownFiles {
+  /** The last that were in force, the latest first. The oldest always stays. */
+  readonly files: readonly KnownFile[];
+  /** The mark of the file in force. */
+  readonly mark: number;
+  /** The revision of a cluster that brought it. */
+  readonly revision?: number | undefined;
+}
+
+export interface NextFile {
+  readonly digest: string;
+  readonly point: StorePoint | undefined;
+  /** A cluster has had this file before. If it is not known, it is from before the first change. */
+  readonly isRollback: boolean;
+  readonly revision?: number | undefined;
+}
+
+/** The step from the file that the rows belong to, to the next one. */
+export interface Step {
+  readonly from: Position;
+  readonly to: Position;
+  readonly mark: number;
+  /** Both have seen the same changes. */
+  readonly isEdit: boolean;
+  /** Set for an export that is new to the store: the version that it was written from. */
+  readonly exportedAt?: number;
+  /** The list to store. Absent if the file is the same. */
+  readonly known?: KnownFiles;
+}
+
+/** One for each revision that a cluster keeps, and one for revision 0. */
+export const FILES_MAX = 101;
+
+/** The position of the file in force before any was recorded. */
+export const FIRST_MARK = 1;
+const UNRECORDED: Position = { upTo: 0, marks: [[FIRST_MARK, FIRST_MARK]] };
+
+const BEFORE_ALL: Position = { upTo: 0, marks: [] };
+
+export const NO_KNOWN_FILES: KnownFiles = { files: [], mark: FIRST_MARK };
+
+/** For rows that are merged without a store. */
+export const NO_STEP: Step = { from: BEFORE_ALL, to: BEFORE_ALL, mark: FIRST_MARK, isEdit: true };
+
+export function hasSeen({ upTo, marks }: Position, { version, seenBy }: Dated): boolean {
+  if (version <= upTo) return true;
+  return (
+    seenBy?.some((mark) => marks.some(([first, last]) => first <= mark && mark <= last)) ?? false
+  );
+}
+
+/** `isOwn` tests whether an export line names a version of this store. */
+export function findStep(
+  { files, mark }: KnownFiles,
+  file: NextFile,
+  isOwn: (point: StorePoint) => boolean,
+): Step {
+  const [inForce] = files;
+  const from = inForce ?? UNRECORDED;
+  if (inForce?.digest === file.digest) return { from, to: from, mark, isEdit: true };
+
+  const earlier = findEarlierFile(files, file);
+  const isNewExport = earlier === undefined && file.point !== undefined && isOwn(file.point);
+  const exportedAt = isNewExport ? versionAt(file.point!) : undefined;
+  const inherited = earlier ?? (inForce && isOlder(files, file) ? BEFORE_ALL : from);
+  const source =
+    exportedAt === undefined ? inherited : { upTo: exportedAt, marks: inForce ? [] : from.marks };
+
+  const { digest, point, revision } = file;
+  const to = { digest, point, upTo: source.upTo, marks: addMark(source.marks, mark + 1) };
+  const others = files.filter((other) => other.digest !== digest);
+  if (others.length >= FILES_MAX) others.splice(-2, 1);
+  return {
+    from,
+    to,
+    mark: mark + 1,
+    isEdit: source === from,
+    ...(exportedAt !== undefined && { exportedAt }),
+    known: { files: [to, ...others], mark: mark + 1, revision },
+  };
+}
+
+/** Finds the file itself, or else one with its export line, of which it is an edit. */
+export function findEarlierFile(
+  files: readonly KnownFile[],
+  { digest, point, isRollback }: NextFile,
+): KnownFile | undefined {
+  const itself = files.find((known) => known.digest === digest);
+  if (itself !== undefined || point === undefined) return itself;
+
+  // The first file of a zone is recorded without its line.
+  const [inForce] = files;
+  const hasLine = (known: KnownFile): boolean =>
+    known.point === undefined ? known.upTo === versionAt(point) : known.point === point;
+  const isBeforeRecord = inForce?.point === undefined && versionAt(point) <= (inForce?.upTo ?? -1);
+  return inForce && !isRollback && (hasLine(inForce) || isBeforeRecord)
+    ? inForce
+    : files.findLast(hasLine);
+}
+
+/** If only exports are known, a file without an export line may be the one from before them. */
+function isOlder(files: readonly KnownFile[], { point, isRollback }: NextFile): boolean {
+  return isRollback || (point === undefined && files.every((known) => known.point !== undefined));
+}
+
+function addMark(marks: Position["marks"], mark: number): Position["marks"] {
+  const last = marks.at(-1);
+  return last?.[1] === mark - 1 ? marks.with(-1, [last[0], mark]) : [...marks, [mark, mark]];
+}

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Merges the rows of a zone with its next file. merge-rrset.ts merges each RRset, and this file then checks that the RRsets
+ * of each name can coexist. The file wins such a clash, unless the row was written while that file was being rolled out.
+ * A file that is signed takes no rows at all.
+ */
+
+import { excludes, hasBlockedAlias } from "../../../dns/zone/exclusion.ts";
+import type { RRset } from "../../../dns/zone/records.ts";
+import { type RRsetRow, rowKey } from "../../store/zone-rows.ts";
+import { mergeRRset, type Verdict, type Winner } from "./merge-rrset.ts";
+import { groupRowsByOwner, type OwnerRows, type RRsetRows } from "./owners.ts";
+import { isSignedFile, listFileRRsetsAt, type ScannedFile } from "./zone-file.ts";
+import { NO_ZONE_PAST, type ZonePast } from "./zone-past.ts";
+
+/** Yields a verdict for each RRset that has been changed. For the order of `rows`, see `groupRowsByOwner`. */
+export function* mergeZoneRows(
+  file: ScannedFile,
+  rows: Iterable<RRsetRow>,
+  past = NO_ZONE_PAST,
+): Generator<Verdict> {
+  const isSigned = isSignedFile(file);
+  // A change may have deleted its row.
+  const otherKeys = [...past.deletedKeys, ...past.staged.keys()];
+  for (const owner of groupRowsByOwner(rows, past.scan(), otherKeys))
+    yield* mergeOwner(past, owner, listFileRRsetsAt(file, owner.owner), isSigned);
+}
+
+function mergeOwner(
+  past: ZonePast,
+  { owner, rrsets }: OwnerRows,
+  inFile: readonly RRset[],
+  isSigned: boolean,
+): Iterable<Verdict> {
+  const byType = new Map<number, Verdict>();
+  const merge = (type: number, winner?: Winner): void => {
+    const rows: RRsetRows = rrsets.find((rrset) => rrset.type === type) ?? {
+      key: rowKey({ owner, type }),
+      type,
+      stored: undefined,
+    };
+    const { ttl = 0, rdatas = [] } = inFile.find((rrset) => rrset.type === type) ?? {};
+    byType.set(type, mergeRRset(past, rows, { owner, type, ttl, rdatas }, winner));
+  };
+  for (const { type } of rrsets) merge(type, isSigned ? "file" : undefined);
+
+  const listWithRecords = (): (Verdict & { readonly row: RRsetRow })[] =>
+    [...byType.values()].flatMap(({ row, ...rest }) =>
+      row?.rdatas.length ? { ...rest, row } : [],
+    );
+
+  for (const { key, row } of past.staged.size > 0 ? listWithRecords() : []) {
+    if (!past.staged.has(key)) continue;
+    // ALIAS has a private type number. A file that has it beside addresses uses it for data of its own.
+    const clashes = (rrset: RRset): boolean =>
+      excludes(rrset.type, row.type) || (hasBlockedAlias([rrset, row]) && !hasBlockedAlias(inFile));
+    for (const { type } of inFile.filter(clashes)) merge(type, "deletion");
+  }
+
+  // A change that returns from the past also gives way to the stored rows, which were written without regard to it.
+  const served = listWithRecords();
+  const fromFile = inFile.filter(({ type }) => byType.get(type)?.row === undefined);
+  const fromStore = served.flatMap(({ stored, row }) => (stored ? row : []));
+  for (const { row, stored } of served) {
+    const rivals = stored ? fromFile : [...fromFile, ...fromStore];
+    if (rivals.some(({ type }) => excludes(type, row.type))) merge(row.type, "file");
+  }
+  return byType.values();
+}

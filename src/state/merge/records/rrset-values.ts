@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Converts the versions of one RRset to values of the merge, and back. An RRset has two fields, `ttl` and `data`. All records
+ * together are one field, since a mixture of two sets is a set that nobody wrote.
+ *
+ * The records before a change are never served again, only compared. So the store has just their TTL and a digest, the
+ * base. It stands for the same data as another version if that version, with the base's TTL, has the same digest.
+ */
+
+import type { RRset } from "../../../dns/zone/records.ts";
+import { type Base, baseOf, describeBase } from "../../store/zone-rows.ts";
+import type { Change } from "../changes.ts";
+
+/** `data` is a digest of the records, or the JSON of a base whose records are not known. Null: there is no such RRset. */
+export type RRsetValue = { readonly ttl: number; readonly data: string } | null;
+
+/** In the past of an RRset. `ttl` is that of the value, if it differs from that of the digest. */
+type StoredBefore = (Base & { readonly ttl?: number }) | null;
+type StoredAfter = readonly [ttl: number, ...rdatas: string[]] | null;
+
+/** They are tried for a base whose TTL was not recorded. The digest shows which is right. */
+const COMMON_TTLS = [
+  3600, 300, 86_400, 60, 0, 1, 5, 10, 15, 20, 30, 120, 180, 600, 900, 1200, 1800, 7200, 10_800,
+  14_400, 21_600, 28_800, 38_400, 43_200, 172_800, 259_200, 604_800,
+];
+
+export class RRsetValues {
+  readonly #name: Pick<RRset, "owner" | "type">;
+  readonly #byData = new Map<string, RRset["rdatas"]>();
+  readonly #ttls: number[] = [];
+
+  constructor({ owner, type }: Pick<RRset, "owner" | "type">) {
+    this.#name = { owner, type };
+  }
+
+  fromRRset({ ttl, rdatas }: Pick<RRset, "ttl" | "rdatas">): RRsetValue {
+    if (rdatas.length === 0) return null;
+
+    const data = baseOf({ ...this.#name, ttl: 0, rdatas });
+    this.#byData.set(data, rdatas);
+    this.#ttls.push(ttl);
+    return { ttl, data };
+  }
+
+  /** Call it when all versions with records have been converted. */
+  fromBase({ base, baseTtl }: Base): RRsetValue {
+    if (base === "") return null;
+
+    const ttls = baseTtl === undefined ? [...this.#ttls, ...COMMON_TTLS] : [baseTtl];
+    for (const [data, rdatas] of this.#byData) {
+      const ttl = ttls.find((one) => baseOf({ ...this.#name, ttl: one, rdatas }) === base);
+      if (ttl !== undefined) return { ttl, data };
+    }
+    return { ttl: baseTtl ?? 0, data: JSON.stringify({ base, baseTtl }) };
+  }
+
+  /** It has no records for null. */
+  toRRset(value: unknown): RRset {
+    const { ttl = 0, data = "" } = (value as RRsetValue) ?? {};
+    return { ...this.#name, ttl, rdatas: this.#byData.get(data) ?? [] };
+  }
+
+  fromStored(stored: readonly Change[]): Change[] {
+    const afters = stored.map(({ after }) => {
+      const [ttl = 0, ...texts] = (after as StoredAfter) ?? [];
+      return this.fromRRset({ ttl, rdatas: texts.map((text) => Buffer.from(text, "base64")) });
+    });
+    return stored.map((change, i) => {
+      const base = change.before as StoredBefore;
+      const before = base && this.fromBase(base);
+      return {
+        ...change,
+        before: before && { ...before, ttl: base!.ttl ?? before.ttl },
+        after: afters[i],
+      };
+    });
+  }
+
+  toStored(changes: readonly Change[]): Change[] {
+    return changes.map((change) => ({
+      ...change,
+      before: this.#toStoredBefore(change.before as RRsetValue),
+      after: change.after === null ? null : encodeAfter(this.toRRset(change.after)),
+    }));
+  }
+
+  #toStoredBefore(value: RRsetValue): StoredBefore {
+    if (value === null) return null;
+    if (this.#byData.has(value.data)) return describeBase(this.toRRset(value));
+
+    const base: Base = JSON.parse(value.data);
+    return value.ttl === (base.baseTtl ?? 0) ? base : { ...base, ttl: value.ttl };
+  }
+}
+
+export function encodeAfter({ ttl, rdatas }: RRset): StoredAfter {
+  if (rdatas.length === 0) return null;
+  return [ttl, ...rdatas.map((rdata) => Buffer.from(rdata).toString("base64"))];
+}

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Merges the changes of one steering resource with the next files. */
+
+import {
+  isChange,
+  type Override,
+  resourceKeyFromText,
+  resourceText,
+} from "../../../steering/resource/overlay/keys.ts";
+import { computeOverrideBase, type View } from "../../../steering/resource/overlay/view.ts";
+import { canonicalText } from "../../../steering/resource/written.ts";
+import { mergeItem } from "../changes.ts";
+import { type FieldPath, isSame, readField } from "../fields.ts";
+import { decodePast, type Past } from "../past.ts";
+import { type AtExport, isOmitted } from "./at-export.ts";
+import { describeRow, rowValueIn } from "./values.ts";
+
+/** All that is the same for each resource. */
+export interface SteeringStep {
+  readonly files: View;
+  readonly past: Past;
+  readonly atExport: ReadonlyMap<string, AtExport>;
+}
+
+export interface MergedResource {
+  /** Null if the resource is not served. A pool is without its endpoints. */
+  readonly value: unknown;
+  /** Absent if the files have all that is needed. */
+  readonly row: Override | undefined;
+  /** The past to store; null deletes it. Absent if it stays. */
+  readonly pastText?: string | null;
+  /** The message about a conflict. */
+  readonly conflict?: string;
+  /** The value has fields of the API and of the files, and nobody has checked that they fit. */
+  readonly isMixed: boolean;
+}
+
+/** A message shows this many characters of a value. */
+const SHOWN_MAX = 200;
+
+export function mergeResource(
+  { files, past, atExport }: SteeringStep,
+  text: string,
+  stored: Override | undefined,
+  pastText: string | null,
+  isOverridden = false,
+): MergedResource {
+  const key = resourceKeyFromText(text);
+  const inFile = rowValueIn(files, key);
+  const exported = atExport.get(text);
+  const restored =
+    exported?.inFiles === undefined
+      ? undefined
+      : { before: exported.inFiles, after: exported.inFiles };
+  const change = stored ? describeRow(key, stored) : restored;
+  const item = {
+    past: decodePast(pastText),
+    row: change,
+    inFile,
+    atExport: change && isOmitted(files, text) ? { value: change.before } : exported,
+  };
+  const outcome = mergeItem(past.step, item, { isOverridden, isAddedWhole: key.kind === "names" });
+
+  // A change during the rollout of these files is newer than they are, and has brought its own value for them.
+  const { revision = 0 } = files.state;
+  const { staged } = stored ?? {};
+  const isStaged = staged?.revision === revision && !isOverridden;
+  const value = isStaged ? staged.value : outcome.value;
+  const { wanted } = outcome;
+  const conflicts = outcome.conflicts.filter(
+    (path) =>
+      !isStaged ||
+      (path.length > 0 && !isSame(path.reduce(readField, value), path.reduce(readField, wanted))),
+  );
+
+  // The note of a client belongs to the value that it has set.
+  const note = value !== null && isSame(value, stored?.value) ? stored?.note : undefined;
+  const row: Override = {
+    value,
+    base: computeOverrideBase(files, key, value),
+    ...(note !== undefined && { note }),
+    ...(staged && staged.revision > revision && { staged }),
+  };
+  const nextText = past.encode(outcome.changes);
+  return {
+    value,
+    row: isChange(row) || row.note !== undefined || row.staged ? row : undefined,
+    ...(nextText !== pastText && { pastText: nextText }),
+    ...(conflicts.length > 0 && { conflict: describeConflict(text, wanted, value, conflicts) }),
+    isMixed: !isSame(value, inFile) && !isSame(value, wanted),
+  };
+}
+
+function describeConflict(
+  key: string,
+  wanted: unknown,
+  value: unknown,
+  conflicts: readonly FieldPath[],
+): string {
+  const text = canonicalText(wanted);
+  const shown = text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}…` : text;
+  const change = wanted === null ? "deleted by API" : `set by API to ${shown}`;
+  const fields = conflicts
+    .map((path) => path.join("."))
+    .sort()
+    .join(", ");
+  const whole = `is ${value === null ? "removed" : "replaced"} by the files`;
+  const subject = resourceText(resourceKeyFromText(key));
+  return `${subject}, ${change}, ${fields === "" ? whole : `gets ${fields} from the files`}`;
+}
