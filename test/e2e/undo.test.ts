@@ -37,6 +37,16 @@ test("changes are reviewed and can be undone", async (t) => {
   const latest = async () => JSON.parse(await run("changes --json"))[0];
   const FIRST = await www();
 
+  await t.test("a drain is listed, and undo names its command", async () => {
+    await run("drain fra --force --reason works");
+    assert.match(
+      await run("changes"),
+      /forced:pop:fra .* drained pop:fra: works +azimuth undrain pop:fra\n/,
+    );
+    assert.match(await run("undo --yes", 1), /Take it back with `azimuth undrain pop:fra`/);
+    await run("undrain pop:fra");
+  });
+
   await t.test("undos go back step by step, also over a restart", async () => {
     assert.match(await run("undo --yes", 1), /nothing to undo/);
     assert.equal(await dynamicZone(server.v4, "shops").update("www 60 A 192.0.2.2"), 0);

@@ -30,6 +30,6 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   "features/anycast": ["features/status"],
   // The dialect translates requests for zones, and hides the records of running challenges.
   "features/powerdns": ["features/acme", "features/zones"],
-  // An undo is an ordinary change of a zone.
-  "features/undo": ["features/zones"],
+  // An undo is an ordinary change of a zone, and its list has the revisions too.
+  "features/undo": ["features/zones", "features/cluster"],
 };

@@ -11,8 +11,8 @@ export const commands: Commands = {
   verbs: [
     {
       name: "changes",
-      summary: "list the changes that can be undone",
-      doc: "Lists the last changes of records, zones and steering by API, UPDATE or command, the latest first. `azimuth history` has the revisions of the files.",
+      summary: "list the last changes, and how to take each back",
+      doc: "Lists the changes by API, UPDATE or command, the revisions of a cluster, and the drains and forced states in effect, the latest first.",
       arguments: [],
       options: [
         { flags: "--zone <apex>", doc: "Only the changes of this zone.", check: nameCheck },
@@ -29,14 +29,17 @@ export const commands: Commands = {
     },
     {
       name: "undo",
-      summary: "revert a change made by API, UPDATE or command",
-      doc: "Shows what the change has replaced, asks, and restores it on all servers. Each further call goes one change back.",
+      summary: "take back the last change",
+      doc: "Shows what the change has replaced, asks, and restores it on all servers. Each further call goes one change back. For a revision, drain or forced state, it names the command that takes it back.",
       arguments: [
         {
           name: "change",
           required: false,
           doc: "Id from `azimuth changes`. Default: the last change.",
-          check: must((text) => /^\d+(\.\d+)?$/.test(text), "It is not the id of a change."),
+          check: must(
+            (text) => /^(\d+(\.\d+)?|(revision|forced):.+)$/.test(text),
+            "It is not the id of a change.",
+          ),
         },
       ],
       options: [

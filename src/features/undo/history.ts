@@ -40,8 +40,10 @@ export function* listChanges(reader: StoreReader): Generator<ListedChange> {
 /**
  * Whether a change is neither undone nor itself an undo. So repeated undos go back step by step.
  */
-export const isInEffect = ({ undoes, undoneBy }: ListedChange): boolean =>
-  (undoes ?? undoneBy) === undefined;
+export const isInEffect = ({
+  undoes,
+  undoneBy,
+}: Pick<PastChangeDocument, "undoes" | "undoneBy">): boolean => (undoes ?? undoneBy) === undefined;
 
 export function concernsZone({ apex, resources = [] }: PastChange, zone: string): boolean {
   return apex === zone || resources.some(({ kind, parent }) => kind === "names" && parent === zone);

@@ -14,9 +14,16 @@ import {
 } from "../../runtime/http/route.ts";
 import { readWholeChange } from "../../state/store/history-rows.ts";
 import { parseApex } from "../zones/requests.ts";
-import { changeToDocument, concernsZone, isInEffect, listChanges } from "./history.ts";
+import {
+  changeToDocument,
+  concernsZone,
+  isInEffect,
+  type ListedChange,
+  listChanges,
+} from "./history.ts";
 import { pastChangeShape } from "./schemas.ts";
 import { service } from "./service.ts";
+import { interleave, listRevisionsAndDrains } from "./timeline.ts";
 import { undo } from "./undo.ts";
 
 const route = routeOf(service);
@@ -37,6 +44,9 @@ export const routes: readonly RouteRow[] = [
     doc: "The last changes of records, zones and steering by API, UPDATE or command, the latest first.",
     query: deferStrictObject(() => ({
       zone: questionName.optional().describe("Only the changes of this zone."),
+      all: flag.describe(
+        "With the revisions, and the drains and forced states in effect. Ignored with `zone`.",
+      ),
       limit: z.coerce
         .number()
         .int()
@@ -46,14 +56,18 @@ export const routes: readonly RouteRow[] = [
         .describe("Maximum number of changes."),
     })),
     replies: [list(PAST_CHANGE, "The changes."), one("Problem", "The store cannot be read.", 503)],
-    handle({ host: { store } }, { zone, limit }) {
+    async handle({ host }, { zone, all, limit }) {
+      const { store } = host;
+      const others = all === "true" && !zone ? await listRevisionsAndDrains(host) : [];
       if (store.trouble() !== "")
         return problemReply(503, `The store cannot be read: ${store.trouble()}.`);
       const apex = zone && parseApex(zone);
       const changes = listChanges(store.reader).filter(
         (change) => !apex || concernsZone(change, apex),
       );
-      return jsonReply(Array.from(changes.take(limit), changeToDocument));
+      return jsonReply(
+        interleave(Array.from(changes.take(limit), changeToDocument), others).slice(0, limit),
+      );
     },
   }),
   route({
@@ -70,13 +84,26 @@ export const routes: readonly RouteRow[] = [
     replies: [
       one(PAST_CHANGE, "The change that is undone."),
       one("Problem", "The history has no such change.", 404),
-      one("Problem", "The change is already undone, or a later change would be overwritten.", 409),
+      one(
+        "Problem",
+        "The change is already undone, a later change would be overwritten, or it is a revision, drain or forced state.",
+        409,
+      ),
       one("Problem", "The earlier state is no longer valid, see `reasons`.", 422),
       one("Problem", "The undo cannot be stored, or a server does not serve it.", 503),
     ],
     handle: ({ host }, query, request) => answerUndo(host, query, request),
   }),
 ];
+
+/** Finds the revision, drain or forced state that `id` means. `latest` means it only if it is later than `stored`. */
+async function findOtherChange(host: Host, id: string, stored: ListedChange | undefined) {
+  const others = await listRevisionsAndDrains(host);
+  if (id !== "latest") return others.find((other) => other.id === id);
+
+  const last = others.find(isInEffect);
+  return last && Date.parse(last.at) > (stored?.atMs ?? 0) ? last : undefined;
+}
 
 async function answerUndo(
   host: Host,
@@ -95,6 +122,16 @@ async function answerUndo(
     return problemReply(503, `Nothing can be undone now: ${lookup.reason}.`);
 
   const listed = lookup.kind === "declined" ? lookup.value : undefined;
+  const other =
+    id === "latest" || listed === undefined ? await findOtherChange(host, id, listed) : undefined;
+  if (other !== undefined) {
+    const advice = listed ? ` For the change before it, run \`azimuth undo ${listed.id}\`.` : "";
+    const subject = id === "latest" ? "The last change is" : "That is";
+    return problemReply(
+      409,
+      `${subject} ${other.id} (${other.summary}). Take it back with \`${other.command}\`.${advice}`,
+    );
+  }
   if (listed === undefined)
     return problemReply(
       404,

@@ -13,7 +13,7 @@ const COLUMNS = ["id", "time", "by", "change", "note"].map((heading) => ({ headi
 
 export function runChanges(call: Call<{ zone?: string; limit?: string }>): Promise<Outcome> {
   const { zone, limit } = call.options;
-  const query = { zone, limit: limit === undefined ? undefined : Number(limit) };
+  const query = { zone, all: true, limit: limit === undefined ? undefined : Number(limit) };
   return withServer(call, (server) =>
     ask(server, apiCall("listChanges", { query }), {
       print: (changes, colour) =>
@@ -24,8 +24,10 @@ export function runChanges(call: Call<{ zone?: string; limit?: string }>): Promi
   );
 }
 
-function changeToCells({ id, at, by, summary, undoes, undoneBy }: PastChangeDocument) {
-  const note = [undoes && `undoes ${undoes}`, undoneBy && `undone by ${undoneBy}`].filter(Boolean);
+function changeToCells({ id, at, by, summary, undoes, undoneBy, command }: PastChangeDocument) {
+  const note = [undoes && `undoes ${undoes}`, undoneBy ? `undone by ${undoneBy}` : command].filter(
+    Boolean,
+  );
   return [id, at.replace(/\.\d+/, ""), by, summary, note.join(", ")].map((text) => cell(text));
 }
 

@@ -21,6 +21,10 @@ export const pastChangeShape = deferLooseObject(() => ({
     ),
   undoes: z.string().optional().describe("The change that this one reverted."),
   undoneBy: z.string().optional(),
+  command: z
+    .string()
+    .optional()
+    .describe("For a revision, drain or forced state: the command that takes it back."),
   warnings: z.array(z.string()).optional().describe("Warnings about the undo."),
 }));
 

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The tab "Undo", which lists the latest changes of records, zones and steering with a button to
- * undo each.
+ * The tab "Undo", which lists the latest changes, each with a button to undo it, or with the command that does.
  */
 
 import { useEffect, useState } from "preact/hooks";
@@ -34,6 +33,8 @@ const ACTIONS: Column<Change> = {
   cell: (pastChange) =>
     pastChange.undoneBy ? (
       `undone by ${pastChange.undoneBy}`
+    ) : pastChange.command ? (
+      <code>{pastChange.command}</code>
     ) : (
       <button
         type="button"
@@ -46,7 +47,7 @@ const ACTIONS: Column<Change> = {
 };
 
 export function Edits() {
-  const changes = useDocument(apiCall("listChanges", { query: { limit: 200 } }));
+  const changes = useDocument(apiCall("listChanges", { query: { all: true, limit: 200 } }));
   const mayUndo = useMay()("undoChange");
   return (
     <Await of={changes}>
@@ -56,7 +57,7 @@ export function Edits() {
           columns={[...COLUMNS, mayUndo && ACTIONS]}
           rows={rows}
           keyOf={({ id }) => id}
-          empty="Nothing was changed by API, UPDATE or command yet."
+          empty="Nothing was changed yet."
         />
       )}
     </Await>
