@@ -54,7 +54,7 @@ import type { ControlEvent, FilesChanged } from "./event.ts";
 import { onTurnEnded, publishIfReady } from "./publication.ts";
 import { commitOrAbortPlans, onPublicationDone } from "./publication-done.ts";
 import type { ControlCore } from "./state.ts";
-import { mustDelaySteering } from "./steering-waits.ts";
+import { findSteeringWait } from "./steering-waits.ts";
 import { onMapCompiled, requestMapCompilation } from "./wanted-maps.ts";
 import {
   compileZones,
@@ -84,8 +84,7 @@ export function createCore(): ControlCore {
     changedAccess: new Set(),
     accessChanges: 0,
     settleBy: null,
-    sourcesBy: null,
-    handoverBy: null,
+    waitsUntil: new Map(),
     isSteeringDelayed: false,
     policiesInForce: new Set(),
     publishing: null,
@@ -152,7 +151,7 @@ function publishDelayedChanges(
 ): readonly ControlEffect[] {
   if (core.refusal.length === 0) return publishIfReady(core, now, steer);
 
-  const hasDelayEnded = core.isSteeringDelayed && !mustDelaySteering(core, now);
+  const hasDelayEnded = core.isSteeringDelayed && findSteeringWait(core, now)?.endsBy !== "time";
   return hasDelayEnded ? publishIfReady(core, now, steer) : [];
 }
 

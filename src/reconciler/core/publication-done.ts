@@ -124,6 +124,5 @@ function markSteeringInForce(core: ControlCore): void {
   forgetShortages(core);
   core.steeringDirty = false;
   core.hasStarted = true;
-  core.sourcesBy = null;
-  core.handoverBy = null;
+  core.waitsUntil.clear();
 }

@@ -16,26 +16,19 @@
  * published `ahead`. The large zone and the policy follow together as `steering`.
  */
 
-import { isHidden } from "../../base/common/alias-id.ts";
 import { type Fault } from "../../base/common/faults.ts";
 import { buildPlansChange } from "../../steering/planning/plan-contents.ts";
 import type { ControlEffect, Steer } from "./effect.ts";
 import { findPlanLimitFault } from "./plan-limits.ts";
 import { listAccess } from "./private-zones.ts";
 import { listPlaceholders, requestPublication } from "./publish-request.ts";
-import {
-  chooseZonesToRetry,
-  coversServed,
-  findSigningObstacle,
-  hasPolicy,
-} from "./signed-zones.ts";
+import { chooseZonesToRetry, coversServed, findSigningFault } from "./signed-zones.ts";
 import type { ControlCore, CoreView, Publishing, ZoneRecord } from "./state.ts";
 import {
   areMapsComplete,
-  dropsPolicy,
+  findSteeringWait,
+  hasAliasPolicies,
   isAnyMapCompiling,
-  isSteeringHeldBack,
-  mustDelaySteering,
 } from "./steering-waits.ts";
 
 /** Whether any zone or map is being compiled. */
@@ -80,15 +73,17 @@ export function publishIfReady(core: ControlCore, now: number, steer: Steer): Co
   const isFirstTable = !core.hasStarted && !hasServedZones(core);
   if (isFirstTable && isCompiling(core)) return [];
 
-  // The new steering is not complete yet, so only zones that do not need it go ahead.
-  if (isSteeringHeldBack(core) || isAnyMapCompiling(core)) {
+  const wait = findSteeringWait(core, now);
+  if (wait?.endsBy === "compiler") {
     // `independent` lists the waiting zones that do not belong to the new steering.
     const publishable = core.zones.independent
       .values()
       .filter((zone) => needsNoNewSteering(core, zone));
     return publishAhead(core, now, publishable.toArray());
   }
-  return publishSteeringIfReady(core, now, steer);
+
+  core.isSteeringDelayed = wait?.endsBy === "time" && areMapsComplete(core);
+  return wait ? publishUnsteered(core, now) : publishOrRefuseSteering(core, now, steer);
 }
 
 /** Publishes the waiting zones when no new steering is wanted. */
@@ -108,27 +103,13 @@ function publishZones(core: ControlCore, now: number): ControlEffect[] {
     : publishUnsteered(core, now);
 }
 
-/**
- * Publishes new steering whose maps and zones are compiled. If it must wait or is refused, the
- * zones that do not need it are published.
- */
-function publishSteeringIfReady(core: ControlCore, now: number, steer: Steer): ControlEffect[] {
-  const waiting = [...core.zones.waiting.values()];
-  const signingObstacle = findSigningObstacle(core);
-  const ready = waiting.filter((record) => hasAliasPolicies(core, record));
-  // A zone that waits for its ALIAS policies stays in its served version. If the new steering
-  // removes a policy, that version may still name it, so the steering waits too.
-  const awaitsAliases = ready.length < waiting.length && dropsPolicy(core);
-
-  const mustDelay = mustDelaySteering(core, now);
-  const hasMaps = areMapsComplete(core);
-  core.isSteeringDelayed = mustDelay && hasMaps;
-  if (mustDelay || !hasMaps || signingObstacle === "signing" || awaitsAliases)
-    return publishUnsteered(core, now);
-
-  const refusal = findPlanLimitFault(core) ?? signingObstacle;
-  if (refusal === null) {
-    const put = ready.filter((record) => !mayBeLeftOut(core, record));
+/** If the steering is refused, the zones that do not need it are published. */
+function publishOrRefuseSteering(core: ControlCore, now: number, steer: Steer): ControlEffect[] {
+  const refusal = findPlanLimitFault(core) ?? findSigningFault(core);
+  if (refusal === undefined) {
+    const put = [...core.zones.waiting.values()].filter(
+      (record) => hasAliasPolicies(core, record) && !mayBeLeftOut(core, record),
+    );
     return publishSteering(core, now, put, steer);
   }
 
@@ -146,14 +127,6 @@ function publishSteeringIfReady(core: ControlCore, now: number, steer: Steer): C
 function mayBeLeftOut(core: ControlCore, { waiting, zone, isWithSteering }: ZoneRecord): boolean {
   if (!core.unfit.has(waiting!) || isWithSteering) return false;
   return zone.steered.length + waiting!.policies.length === 0;
-}
-
-/**
- * Whether the desired state has the hidden policies of the zone's ALIAS records
- * (alias-needs-policy).
- */
-function hasAliasPolicies({ desired }: ControlCore, { waiting }: ZoneRecord): boolean {
-  return waiting!.policies.every((id) => !isHidden(id) || hasPolicy(desired, id));
 }
 
 /**

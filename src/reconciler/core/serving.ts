@@ -20,7 +20,7 @@ import { findLeftOut } from "../../dns/zone/left-out.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
 import { isBusy } from "./publication.ts";
 import { judgeReadiness, type Readiness, type ReadinessFacts } from "./readiness.ts";
-import { findSigningObstacle, listUncoveredZones } from "./signed-zones.ts";
+import { awaitsSignatures, listUncoveredZones } from "./signed-zones.ts";
 import { type ControlCore, type CoreView, type ZoneRecord } from "./state.ts";
 import { areMapsComplete, isAnyMapCompiling, isSteeringHeldBack } from "./steering-waits.ts";
 
@@ -89,7 +89,7 @@ export function createServingView(core: ControlCore, jobs: Jobs): ServingView {
     },
     refusalOf: (apex) => listZoneRefusalFaults(core, apex),
     hasNewSteering: () => core.steeringDirty,
-    awaitsSources: () => core.sourcesBy !== null,
+    awaitsSources: () => core.waitsUntil.has("sources"),
     leaving: core.removed,
     awaitsVersion(apex) {
       const record = core.zones.get(apex);
@@ -191,7 +191,7 @@ function awaitsSigner(core: ControlCore, { isReceived }: Jobs): boolean {
   if (core.refusal.length === 0 || !isUntried || !areMapsComplete(core)) return false;
 
   const needsSigner = listUncoveredZones(core).some((apex) => isReceived(apex));
-  return needsSigner && findSigningObstacle(core) === "signing";
+  return needsSigner && awaitsSignatures(core);
 }
 
 function judgeMap({ maps }: CoreView, id: string): Serving {

@@ -99,18 +99,17 @@ export function canBeServed(
   );
 }
 
-/**
- * Returns the fault that refuses new steering (unsignable-refuses), "signing" if the steering must
- * wait for signatures (covers-new), or null if it can be published.
- */
-export function findSigningObstacle(core: CoreView): Fault | "signing" | null {
-  let obstacle: "signing" | null = null;
-  for (const apex of listUncoveredZones(core)) {
-    const fault = core.signingFaults.get(apex);
-    if (fault !== undefined) return fault;
-    obstacle = "signing";
-  }
-  return obstacle;
+/** Why a zone cannot be signed for the new steering, if there is such a zone. */
+export function findSigningFault(core: CoreView): Fault | undefined {
+  return listUncoveredZones(core)
+    .map((apex) => core.signingFaults.get(apex))
+    .find(Boolean);
+}
+
+/** Whether zones lack signatures for the new steering, and may still get them. */
+export function awaitsSignatures(core: CoreView): boolean {
+  const uncovered = [...listUncoveredZones(core)];
+  return uncovered.length > 0 && !uncovered.some((apex) => core.signingFaults.has(apex));
 }
 
 /**

@@ -155,20 +155,9 @@ export interface ControlCore extends SteeringCore {
    * The deadline for the first probe results (outcomes-first), or null if nothing waits for them.
    */
   settleBy: number | null;
-  /**
-   * The deadline for discovery sources and host names to answer (sources-first), or null if nothing
-   * waits for them.
-   */
-  sourcesBy: number | null;
-  /**
-   * The deadline for the first probes of endpoints that replace working ones
-   * (src/steering/planning/handover.ts), or null if nothing waits for them.
-   */
-  handoverBy: number | null;
-  /**
-   * New steering is ready, but one of the three deadlines above delays it. It has not been tried
-   * yet.
-   */
+  /** The deadlines of the other waits (steering-waits.ts), by reason. */
+  readonly waitsUntil: Map<string, number>;
+  /** New steering is ready, but waits for one of these deadlines. It has not been tried yet. */
   isSteeringDelayed: boolean;
 
   /** The ids of the policies in the table. A zone may name them without new steering. */

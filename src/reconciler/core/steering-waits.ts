@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The reasons why new steering (maps, pools and policies) is not published yet: zones and maps that
- * are being compiled, and three waits with a deadline. Labels such as sources-first refer to the
- * invariants of core.ts.
+ * The one list of reasons why new steering (maps, pools and policies) is not published yet. Labels such as sources-first
+ * refer to the invariants of core.ts.
  */
 
 import { isHidden } from "../../base/common/alias-id.ts";
+import { getOrCompute } from "../../base/common/remembered.ts";
 import { awaitsCluster } from "../../steering/planning/following.ts";
 import { HANDOVER_MS_MAX, isHandingOver } from "../../steering/planning/handover.ts";
 import { isAwaitingOutcomes } from "../../steering/planning/judge.ts";
@@ -13,11 +13,43 @@ import { servingConfiguration } from "../../steering/planning/state.ts";
 import { findResource } from "../../steering/resource/changes.ts";
 import { listPolicyKinds } from "../../steering/resource/equal-policies.ts";
 import type { Policy, Pool } from "../../steering/resource/types.ts";
-import { hasPolicy } from "./signed-zones.ts";
-import type { ControlCore, CoreView } from "./state.ts";
+import { awaitsSignatures, hasPolicy } from "./signed-zones.ts";
+import type { ControlCore, CoreView, ZoneRecord } from "./state.ts";
 
 /** sources-first: the longest wait for a source or a host name. Milliseconds. */
 export const SOURCES_MS_MAX = 10_000;
+
+export interface SteeringWait {
+  readonly reason: string;
+  /**
+   * `compiler`: a result will end it, and only zones that do not belong to the steering go ahead. `time`: it ends by a
+   * deadline at the latest. `change`: it may last until something else changes.
+   */
+  readonly endsBy: "compiler" | "time" | "change";
+  readonly holds: (core: ControlCore, now: number) => boolean;
+  /** The deadline, from the time at which it begins to hold. */
+  readonly msMax?: number;
+}
+
+const WAITS: readonly SteeringWait[] = [
+  { reason: "zones", endsBy: "compiler", holds: isSteeringHeldBack },
+  { reason: "maps", endsBy: "compiler", holds: isAnyMapCompiling },
+  { reason: "sources", endsBy: "time", holds: awaitsSources, msMax: SOURCES_MS_MAX },
+  { reason: "outcomes", endsBy: "time", holds: awaitsOutcomes },
+  // The first probes of endpoints that replace working ones.
+  { reason: "handover", endsBy: "time", holds: isHandingOver, msMax: HANDOVER_MS_MAX },
+  { reason: "invalid map", endsBy: "change", holds: (core) => !areMapsComplete(core) },
+  { reason: "signatures", endsBy: "change", holds: awaitsSignatures },
+  { reason: "aliases", endsBy: "change", holds: awaitsAliases },
+];
+
+/** Returns the first reason that holds. It sets and clears the deadlines of those that it tests. */
+export function findSteeringWait(core: ControlCore, now: number): SteeringWait | undefined {
+  return WAITS.find(({ reason, holds, msMax }) => {
+    if (!holds(core, now)) return void core.waitsUntil.delete(reason);
+    return msMax === undefined || now < getOrCompute(core.waitsUntil, reason, () => now + msMax);
+  });
+}
 
 /**
  * Whether new steering waits for zones that are still being compiled (whole-changes). Before the
@@ -38,7 +70,7 @@ export function isSteeringHeldBack(core: ControlCore): boolean {
 }
 
 /** The new steering removes a policy, which the served version of a zone may still name. */
-export function dropsPolicy({ desired, policiesInForce }: ControlCore): boolean {
+function dropsPolicy({ desired, policiesInForce }: ControlCore): boolean {
   return policiesInForce.keys().some((id) => !isHidden(id) && !hasPolicy(desired, id));
 }
 
@@ -56,19 +88,10 @@ export function areMapsComplete(core: ControlCore): boolean {
 }
 
 /**
- * Whether new steering must wait for discovery (sources-first), for the first probe results
- * (outcomes-first), or for a handover: the probes of endpoints that replace working ones. As a side
- * effect it sets and clears the deadlines of these waits.
- */
-export function mustDelaySteering(core: ControlCore, now: number): boolean {
-  return awaitsSources(core, now) || awaitsOutcomes(core, now) || awaitsHandover(core, now);
-}
-
-/**
  * Whether a policy in force would get a pool whose source or host name has not answered yet
  * (sources-first).
  */
-function awaitsSources(core: ControlCore, now: number): boolean {
+function awaitsSources(core: ControlCore): boolean {
   const { pools, policies } = core.desired;
   // True for a policy that waits for a lookup now, while its served version does not.
   const becomesPending = ({ id, isPending }: Policy): boolean => {
@@ -77,11 +100,7 @@ function awaitsSources(core: ControlCore, now: number): boolean {
   };
 
   // `isKept`: the pool uses its earlier endpoints until its first lookup succeeds.
-  const waits =
-    pools.some((pool) => pool.isKept || isUnknownPool(pool)) && policies.some(becomesPending);
-  // The deadline is set when the wait begins, and cleared when its cause is gone.
-  core.sourcesBy = waits ? (core.sourcesBy ?? now + SOURCES_MS_MAX) : null;
-  return core.sourcesBy !== null && now < core.sourcesBy;
+  return pools.some((pool) => pool.isKept || isUnknownPool(pool)) && policies.some(becomesPending);
 }
 
 /** Whether the pool still waits for its first lookup, and has no address until then. */
@@ -107,11 +126,15 @@ function awaitsOutcomes(core: ControlCore, now: number): boolean {
   return false;
 }
 
-/**
- * Whether a handover is under way, for at most HANDOVER_MS_MAX (make-before-break of
- * src/steering/planning/handover.ts).
- */
-function awaitsHandover(core: ControlCore, now: number): boolean {
-  core.handoverBy = isHandingOver(core) ? (core.handoverBy ?? now + HANDOVER_MS_MAX) : null;
-  return core.handoverBy !== null && now < core.handoverBy;
+/** A zone that waits for the policies of its ALIAS records stays in its served version, which may name a removed policy. */
+function awaitsAliases(core: ControlCore): boolean {
+  return (
+    core.zones.waiting.values().some((record) => !hasAliasPolicies(core, record)) &&
+    dropsPolicy(core)
+  );
+}
+
+/** Whether the desired state has the hidden policies of the zone's ALIAS records (alias-needs-policy). */
+export function hasAliasPolicies({ desired }: ControlCore, { waiting }: ZoneRecord): boolean {
+  return waiting!.policies.every((id) => !isHidden(id) || hasPolicy(desired, id));
 }
