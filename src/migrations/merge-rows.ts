@@ -4,6 +4,7 @@
  * azimuth.yaml, so a change that the file in force had is marked as seen by the first file that gets recorded.
  */
 
+import { sameValue } from "../base/common/same-value.ts";
 import { ZONES_SCOPE } from "../reconciler/desired/stored-zone-rows.ts";
 import type { Change } from "../state/merge/changes.ts";
 import { STEERING_PAST_SCOPE, ZONES_PAST_SCOPE } from "../state/merge/configuration.ts";
@@ -33,10 +34,8 @@ type OldFile = [digest: string, version: number, ...lacks: number[]];
 
 /** Returns the rows that replace one of a zone's scope; null if it stays. `text` is null for a deletion. */
 export function convertRecordsRow(scope: string, key: string, text: string | null): Put[] | null {
-  const removal = putText(scope, key, null);
-  if (key === "exports" || key.startsWith("ttl ")) return [removal];
-  if (key === "files")
-    return [removal, putText(scope, FILES_KEY, text && convertFiles(JSON.parse(text)))];
+  if (key === "exports" || key.startsWith("ttl ")) return [];
+  if (key === "files") return [putText(scope, FILES_KEY, text && convertFiles(JSON.parse(text)))];
   if (!key.startsWith("taken ")) return null;
 
   const rowKey = key.slice("taken ".length);
@@ -51,7 +50,7 @@ export function convertRecordsRow(scope: string, key: string, text: string | nul
       ...dated,
     };
   });
-  return [removal, putPast(scope, rowKey, toPastText(changes))];
+  return [putPast(scope, rowKey, toPastText(changes))];
 }
 
 /** A file had seen the changes up to its version, without those in `lacks`. Their versions serve as marks. */
@@ -148,6 +147,7 @@ export function convertZoneRow(apex: string, old: OldZoneRow): Put[] | null {
     isDeleted: deletedUntil === undefined ? undefined : true,
     wasInFiles: true,
   };
+  if (sameValue(row, old)) return null;
   return [
     putText(ZONES_SCOPE, apex, JSON.stringify(row)),
     putPast(ZONES_PAST_SCOPE, apex, toPastText(changes)),

@@ -32,7 +32,7 @@ const PAST_SCOPES = new Map([
   [ZONES_SCOPE, ZONES_PAST_SCOPE],
 ]);
 
-/** Returns the writes that replace the row; null if it needs no change, or is damaged. */
+/** Returns the rows that replace this one, perhaps under other keys; null if it needs no change, or is damaged. */
 export function convertRow({ scope, key, value }: Omit<Row, "version">): Put[] | null {
   const text = value && new TextDecoder().decode(value);
   try {

@@ -29,8 +29,13 @@ function listConvertedRows(draft: Draft, name: string): readonly Row[] {
     const connection = openForReading(draft.folder, name);
     try {
       const rows: Row[] = [];
-      for (const old of (connection?.sql(select).iterate() ?? []) as Iterable<Row>)
-        for (const put of convertRow(old) ?? []) rows.push({ ...put, version: old.version });
+      for (const old of (connection?.sql(select).iterate() ?? []) as Iterable<Row>) {
+        const puts = convertRow(old);
+        if (puts === null) continue;
+
+        if (!puts.some(({ key }) => key === old.key)) rows.push({ ...old, value: null });
+        for (const put of puts) rows.push({ ...put, version: old.version });
+      }
       return rows;
     } finally {
       connection?.close();

@@ -43,6 +43,8 @@ export interface Item {
 export interface Rules {
   /** The file wins, whatever it has. */
   readonly isOverridden?: boolean;
+  /** There is no file any more, so the changes win. */
+  readonly hasNoFile?: boolean;
   /** Whether a deletion still holds, although the item has changed so in the file. */
   readonly isSlight?: (edit: Difference) => boolean;
   /** Both sides must agree in all fields if they add the item. Otherwise the API may have more. */
@@ -66,7 +68,9 @@ export function mergeItem(step: Step, item: Item, rules: Rules = {}): Outcome {
 
   // A change that only the row needs stays open, so most items never get a past.
   const unseen = listUnseen(step.to, outcome.changes);
-  if (!unseen.every(({ version }) => version === OPEN)) return outcome;
+  const isInRow = ({ version, before }: Change) =>
+    version === OPEN && (before === null) === (item.inFile === null);
+  if (!unseen.every(isInRow)) return outcome;
   return { ...outcome, changes: outcome.changes.filter((change) => !unseen.includes(change)) };
 }
 
@@ -117,8 +121,11 @@ export function mergeChanges<C extends Change>(
   if (unseen.length === 0)
     return { value: inFile, wanted: inFile, conflicts: [], changes: limitPast(changes) };
 
-  const sum = sumDifferences(unseen);
+  const sum = chooseBase(unseen, inFile, rules);
   const { value, conflicts } = decide(inFile, sum, unseen[0]!.before, rules);
+
+  // No file contains changes that cancel each other. One of them may yet be overridden, and the others then count.
+  if (!isEffective(sum)) return { value, wanted: value, conflicts, changes: limitPast(changes) };
 
   // What the API has added is kept even if it is overridden, so that it returns with a file that lacks it.
   const isAdded = sum.before === null;
@@ -146,9 +153,35 @@ export const markSeen = <C extends Change>({ mark }: Step, change: C): C => ({
 
 const isEffective = ({ before, after }: Difference): boolean => !isSame(before, after);
 
+/**
+ * Joins the changes. If the file was edited between two of them, the later one was made on that edit, which is a base too.
+ * Example: the API sets 1 to 2, the file is edited to 5, and the API sets 3. Neither 1 nor 5 in a file is a conflict.
+ */
+function chooseBase(changes: readonly Change[], inFile: unknown, rules: Rules): Difference {
+  const sum = sumDifferences(changes);
+  const fits = (one: Difference): boolean =>
+    isEffective(one)
+      ? decide(inFile, one, one.before, rules).conflicts.length === 0
+      : isSame(inFile, one.after);
+  if (changes.length === 1 || fits(sum)) return sum;
+
+  const onEdits = changes.flatMap((change, i) => {
+    const { after } = sumDifferences(changes.slice(0, Math.max(1, i)));
+    if (i === 0 || isSame(applyDifference(after, reverse(change)), after)) return [];
+    return {
+      ...sum,
+      before: applyDifference(sum.before, reverse(sumDifferences(changes.slice(i)))),
+    };
+  });
+  // Changes that cancel each other beside one base do not hide a conflict beside another.
+  return onEdits.findLast(fits) ?? [sum, ...onEdits].find(isEffective) ?? sum;
+}
+
 /** `first` is the value before the first change. It differs from that in `sum` if the file was edited in between. */
 function decide(inFile: unknown, sum: Difference, first: unknown, rules: Rules) {
   const { before, after } = sum;
+  if (rules.hasNoFile && !rules.isOverridden) return { value: after, conflicts: [] };
+
   const isStandingDeletion =
     before !== null &&
     after === null &&

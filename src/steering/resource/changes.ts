@@ -21,6 +21,7 @@ export interface StateChanges {
   readonly zones: ListChanges<Zone>;
   readonly policies: ListChanges<Policy>;
   readonly written?: ListChanges<WrittenRow>;
+  readonly fileDigest?: string | undefined;
 }
 
 type Zones = Pick<DesiredState, "zones">;
@@ -55,13 +56,17 @@ export function createPolicyFilter(
  * object as before.
  */
 export function diffStates(before: DesiredState, after: DesiredState): StateChanges | null {
-  const { zones: _zones, policies: _policies, written = [], ...others } = after;
+  const { zones: _zones, policies: _policies, written = [], fileDigest, ...others } = after;
   const isRestUnchanged = Object.entries(others).every(([name, list]) => {
     return list === before[name as keyof typeof others];
   });
   if (!isRestUnchanged) return null;
 
-  const changes = { zones: diffZones(before, after), policies: diffPolicies(before, after) };
+  const changes = {
+    zones: diffZones(before, after),
+    policies: diffPolicies(before, after),
+    fileDigest,
+  };
   if (before.written === after.written) return changes;
   return { ...changes, written: diffSortedLists(before.written ?? [], written, idOf) };
 }
@@ -74,7 +79,15 @@ export function changeState(state: PlainState, changes: Partial<StateChanges>): 
   const written = state.written && arrayWithChanges(state.written, changes.written ?? none, idOf);
 
   const isSame = zones === state.zones && policies === state.policies && written === state.written;
-  return isSame ? state : { ...state, zones, policies, ...(written && { written }) };
+  const { fileDigest = state.fileDigest } = changes;
+  if (isSame && fileDigest === state.fileDigest) return state;
+  return {
+    ...state,
+    zones,
+    policies,
+    ...(written && { written }),
+    ...(fileDigest && { fileDigest }),
+  };
 }
 
 export function withZones(state: DesiredState, put: readonly Zone[]): DesiredState {

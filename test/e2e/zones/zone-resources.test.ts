@@ -299,10 +299,15 @@ test("zones can be created, changed and deleted by API", async (t) => {
       assert.deepEqual(await ask(server.v4, "two.example", "NS"), ["ns1.two.example."]);
       assert.ok((await server.api(`${ZONES}/two.example`)).body.serial > 2);
       const store = openStoreReader(site.path("state"));
-      await until("its settings are gone", () => store.list("zones", "two.").length === 0);
+      await until("its settings are gone", () =>
+        /"settings":null/.test(Buffer.from(store.list("zones", "two.")[0].value)),
+      );
       store.close();
-      await configure({});
+      await configure({ zones: { "other.example": { file: "two" } } });
       assert.ok(await isRefused(server, "two.example"));
+      await configure({});
+      assert.equal(await origin(), "api", "these files have never had the zone");
+      assert.deepEqual(await ask(server.v4, "www.two.example"), ["192.0.2.2"]);
     },
   );
 });

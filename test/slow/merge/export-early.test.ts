@@ -7,7 +7,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { exportFiles, exportWhenMerged } from "../../../src/features/export/export.ts";
 import { findServerPid } from "../../../src/runtime/threads/claim.ts";
 import { createNewcomer } from "../../support/cluster/newcomers.ts";
-import { createSite, until, zoneText } from "../../support/daemon.ts";
+import { createSite, zoneText } from "../../support/daemon.ts";
 
 /** The server is frozen when its zone file changes. `edit` puts the file's first address into the export. */
 async function freeze(t: TestContext) {
@@ -52,10 +52,10 @@ test("an export waits for the merge, so that its edits count", async (t) => {
   assert.deepEqual(await one.ask("a.example.org"), ["192.0.2.1"]);
 });
 
-test("an export that could not wait gets a warning", async (t) => {
+test("the edits of an export that could not wait count too", async (t) => {
   const { one, job, thaw, edit } = await freeze(t);
   assert.ok("config" in exportFiles(...job));
   await thaw();
   await edit();
-  await until("it warns", async () => /ZONE_EXPORT_STALE/.test(await one.run("zones")));
+  assert.deepEqual(await one.ask("a.example.org"), ["192.0.2.1"]);
 });

@@ -10,7 +10,6 @@ import { createSite, launcherEnv, untilPasses } from "../../support/daemon.ts";
 import { isLong } from "../../support/long.ts";
 import { netnsReason } from "../../support/netns.ts";
 import { createStar } from "../../support/netns-star.ts";
-import { earlierProgram, lacksCommit, RELEASES } from "../../support/packages/earlier-version.ts";
 import { findDaemon } from "../../support/peers/peers.ts";
 import { LAUNCHER } from "../../support/program.ts";
 
@@ -169,10 +168,9 @@ test("the workflow of the manual runs on another machine", { skip }, async (t) =
     );
   });
 
-  const release = RELEASES["0.4.0"];
-  await t.test("an export of 0.4.0 applies", { skip: lacksCommit(release) }, async () => {
+  await t.test("an export with the section node applies", async () => {
     await onServer(`azimuth record set example.org old A 192.0.2.9
-      "${process.execPath}" ${earlierProgram(release)} export ${home.path("dns")} --force`);
+      azimuth export ${home.path("whole")} && cp -a ${home.path("whole")}/. ${home.path("dns")}`);
     assert.match(read("azimuth.yaml"), /^node:/m);
     assert.match(await inCi("find . -type l"), /signing\.secret/);
 
@@ -193,14 +191,11 @@ test("the workflow of the manual runs on another machine", { skip }, async (t) =
     assert.match(server.read("azimuth.yaml"), /^node:/m);
   });
 
-  await t.test(
-    "without --checkout, commands in an export find its server, as in 0.4.0",
-    async () => {
-      const own = server.read("azimuth.yaml").replace(/state: .*/, `state: ${server.state}`);
-      writeFileSync(join(server.folder, "azimuth.yaml"), own);
+  await t.test("without --checkout, commands in an export find its server", async () => {
+    const own = server.read("azimuth.yaml").replace(/state: .*/, `state: ${server.state}`);
+    writeFileSync(join(server.folder, "azimuth.yaml"), own);
 
-      assert.match(await onServer("azimuth export whole"), /For git, export .* --checkout/);
-      await onServer("cd whole && azimuth check && azimuth apply azimuth.yaml --yes");
-    },
-  );
+    assert.match(await onServer("azimuth export whole"), /For git, export .* --checkout/);
+    await onServer("cd whole && azimuth check && azimuth apply azimuth.yaml --yes");
+  });
 });

@@ -106,7 +106,7 @@ test("a batch in pieces keeps its entries, an unfinished one goes, and a torn en
   const placeOf = ({ index, term }) => [index, term];
   assert.deepEqual(after.log.entries.map(placeOf), entries.slice(0, -2).map(placeOf));
   assert.deepEqual([after.log.hardState, after.isTorn], [log.hardState, true]);
-  const [zone, large] = after.transactions[0].writes;
+  const [zone, , large] = after.transactions[0].writes;
   assert.deepEqual(decodeStoredZone(zone.value), { settings: { notify: ["+defaults"] } });
   assert.ok(writes[1].value.equals(large.value));
 });

@@ -52,7 +52,6 @@ export function mergeRRset(
   let { value } = outcome;
   if (stagedBase && winner !== "file")
     value = applyDifference(value, { before: values.fromBase(stagedBase), after: current });
-  if (past.losesFile && winner !== "file") value = outcome.wanted;
   if (winner === "deletion") value = null;
 
   const wanted = values.toRRset(outcome.wanted);
@@ -104,8 +103,8 @@ function readItem(
 }
 
 /** If the records are overridden, so is their TTL. */
-function decide({ step }: ZonePast, item: Item, isOverridden: boolean): Outcome {
-  const outcome = mergeItem(step, item, { isSlight, isOverridden });
+function decide({ step, losesFile }: ZonePast, item: Item, isOverridden: boolean): Outcome {
+  const outcome = mergeItem(step, item, { isSlight, isOverridden, hasNoFile: losesFile });
   const hasLostData = outcome.conflicts.some(([field]) => field === "data");
   if (!hasLostData || isSame(outcome.value, item.inFile)) return outcome;
   return mergeItem(step, item, { isSlight, isOverridden: true });

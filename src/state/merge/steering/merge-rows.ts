@@ -133,13 +133,13 @@ function fitEndpoints(
   const poolKey = keyText(pool);
   const prefix = keyText({ kind: "endpoints", parent: id, id: "" });
   const inFiles = (key: string): unknown => rowValueIn(files, resourceKeyFromText(key));
-  const valueOf = (key: string): unknown => {
+  const readServed = (key: string): unknown => {
     const found = merged.get(key) ?? rows.get(key);
     return found === undefined ? inFiles(key) : found.value;
   };
   const isDeletionLost =
     merged.get(poolKey)?.conflict !== undefined && rows.get(poolKey)?.value === null;
-  if (valueOf(poolKey) !== null && !isDeletionLost) return;
+  if (readServed(poolKey) !== null && !isDeletionLost) return;
 
   const endpoints = new Set([
     ...readWrittenEndpoints(findValueInView(files, pool))
@@ -148,7 +148,7 @@ function fitEndpoints(
     ...Array.from(rows.others.entriesBelow(prefix), ([key]) => key),
     ...merged.keys().filter((key) => key.startsWith(prefix)),
   ]);
-  const living = [...endpoints].filter((key) => valueOf(key) !== null);
+  const living = [...endpoints].filter((key) => readServed(key) !== null);
   if (inFiles(poolKey) === null) {
     for (const key of living) override(key);
     return;
@@ -160,9 +160,9 @@ function fitEndpoints(
     const { conflict: _, ...rest } = merged.get(key)!;
     merged.set(key, rest);
   };
-  const isEdited = isDeletionLost || living.some((key) => isSame(valueOf(key), inFiles(key)));
+  const isEdited = isDeletionLost || living.some((key) => isSame(readServed(key), inFiles(key)));
   for (const key of endpoints) {
-    if (valueOf(key) === null) override(key);
+    if (readServed(key) === null) override(key);
     if (merged.has(key) && (rows.get(key)?.value ?? null) === null) silence(key);
   }
   override(poolKey);

@@ -33,13 +33,13 @@ test("secrets are left out and put back without another change", () => {
 });
 
 test("a secret with escapes or from a merge is left out too", () => {
-  const mark = "# azimuth export 4: keep this line.\n";
+  const mark = "# azimuth export: keep this line.\n";
   for (const row of [
     `{ secret: "${SECRET.replace("/", "\\/")}" }`,
     `{ <<: { secret: ${SECRET} } }`,
   ]) {
     const hidden = hide(`${mark}keys:\n  a: ${row}\n`);
-    assert.match(hidden, /^# azimuth export 4:.*\nkeys:\n {2}a:\n {4}secret: kept-on-servers\n$/);
+    assert.match(hidden, /^# azimuth export:.*\nkeys:\n {2}a:\n {4}secret: kept-on-servers\n$/);
   }
 });
 

@@ -121,7 +121,10 @@ export function createRecordEngine(store: Store, seed: number): Engine<ZoneSourc
 
   if (first.source === null) {
     const value = zoneValue(APEX, writeZoneFile(seed, first));
-    store.write(writesOfNewZone(APEX, [...iterateRRsets(value, indexZone(value))]));
+    store.write(writesOfNewZone(APEX, [...iterateRRsets(value, indexZone(value))]), {
+      by: "",
+      apex: APEX,
+    });
   } else {
     const head = { digest: file.digest, serial: 1, revision };
     store.write([putFile(SCOPE, head), putSerial(SCOPE, 1)]);

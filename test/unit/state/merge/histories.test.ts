@@ -23,7 +23,7 @@ const CHOSEN = (SEEDS.match(/[\d-]+/g) ?? []).flatMap((text) => {
 
 /** In the `hard` histories, files go back and forth between several exports. */
 const ENGINES = [
-  { name: "records", create: createRecordEngine, hard: [] },
+  { name: "records", create: createRecordEngine, hard: [180, 249, 888, 14_788, 15_869] },
   {
     name: "steering",
     create: createSteeringEngine,
