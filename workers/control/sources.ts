@@ -75,7 +75,7 @@ export function openSources(
   const canHold = (): boolean => Boolean(data.node.cluster) && currentRoot(memory.control) !== 0;
   const joining = createJoining({ stateFolder, now: nowMs, canHold });
   const review = createEditReview(
-    basics,
+    { ...basics, catalogs },
     () => host().loop,
     () => host().store.reader,
     storedZones,

@@ -26,6 +26,8 @@ export interface ListChanges<T> {
   readonly put: readonly T[];
 }
 
+export const NO_CHANGES: ListChanges<never> = { removed: [], put: [] };
+
 type Page<T> = readonly T[];
 
 /** A longer page is cut into pieces of about half of this. */

@@ -23,27 +23,17 @@ import {
 import { createScratch } from "../../reconciler/compile/revision-files.ts";
 import { addStoredLookups } from "../../reconciler/desired/stored-lookups.ts";
 import { applyStoredChanges } from "../../reconciler/desired/stored-steering.ts";
+import { listZonesToResend } from "../../reconciler/desired/wanted-transfers.ts";
 import { readLastGood } from "../../reconciler/reload/last-good.ts";
 import {
-  findLostAliasTargets,
-  listOwnersToLookUp,
-  reviewAddresses,
-  reviewRepointed,
-} from "../../reconciler/review/addresses.ts";
-import {
   createAliasEffects,
-  listAliasTargetsInZones,
+  indexAliasTargets,
   mergeAliasEffects,
-  warnOfStrandedAliases,
 } from "../../reconciler/review/aliases.ts";
-import { namesAtRoot } from "../../reconciler/review/served-names.ts";
-import { warnOfIneffectiveSettings } from "../../reconciler/review/zone-settings.ts";
+import { listFindings } from "../../reconciler/review/candidate.ts";
+import { beginReview } from "../../reconciler/review/review.ts";
 import { createZoneTree } from "../../reconciler/review/zone-tree.ts";
-import {
-  listZonesWithUnknownRecords,
-  reviewZones,
-  warnOfRemovedCatalogs,
-} from "../../reconciler/review/zones.ts";
+import { listZonesWithUnknownRecords } from "../../reconciler/review/zones.ts";
 import { createMemory } from "../../runtime/dataplane/memory.ts";
 import { readTable } from "../../runtime/dataplane/saved/read-table.ts";
 import { SAVED_TABLE_NAME } from "../../runtime/dataplane/saved/saved-name.ts";
@@ -154,23 +144,24 @@ function findHarms(
   [before, after]: readonly [DesiredState, DesiredState],
   sources: Sources,
 ): readonly string[] {
-  // Zones that are removed, or get other settings.
-  const served = namesAtRoot(table.views, table.root);
   const changes = diffZones(before, after);
-  const harms = [
-    ...reviewZones(before, changes, served),
-    /** The number of members of a catalog is not known here. */
-    ...warnOfRemovedCatalogs(before, changes, () => undefined),
-    ...warnOfIneffectiveSettings(before, changes.put, served),
-  ];
-
-  // Names whose answers must be known after the restore: steered names, and targets of ALIAS records.
-  const apexes = Array.from(after.zones, apexOf);
-  const lostAliases = findLostAliasTargets(before, changes, () =>
-    listAliasTargetsInZones(table, apexes),
-  );
-  const ownersToCheck = [...listOwnersToLookUp(before, after), ...lostAliases.owners];
-  const owners = Map.groupBy(ownersToCheck, (owner) => findEnclosingZone(after, owner)?.apex);
+  const aliasTargets = indexAliasTargets(table, Array.from(after.zones, apexOf));
+  const served = {
+    state: before,
+    nowMs: Date.now(),
+    readTable: () => table,
+    readHealth: () => ALL_UP,
+    forced: [],
+    listAliasTargets: () => aliasTargets,
+    countMembers: () => undefined,
+  };
+  const review = beginReview(served, {
+    zones: changes,
+    steering: [before, after],
+    catalogs: after.catalogs,
+    resent: listZonesToResend(before, after),
+  });
+  const owners = Map.groupBy(review.owners, (owner) => findEnclosingZone(after, owner)?.apex);
 
   // The zones as the backup has them. A CNAME may lead from one of them into another.
   const childZones = createZoneTree();
@@ -194,6 +185,7 @@ function findHarms(
   // (`repointed`).
   const types = new Map<string, readonly number[]>();
   const aliases = createAliasEffects();
+  const harms: string[] = [];
   const ends = new Map<string, ChainEnd>();
   const repointed: Repointed[] = [];
   for (const { apex } of changed) {
@@ -210,20 +202,9 @@ function findHarms(
     append(repointed, findings.repointed);
   }
 
-  const recordTypes = (owner: string) =>
-    types.get(owner) ?? (findEnclosingZone(after, owner) ? served.recordTypes(owner) : []);
-  mergeAliasEffects(aliases, lostAliases.effects(recordTypes));
-  harms.push(...warnOfStrandedAliases(table, () => apexes, aliases));
-
-  // Names that lose addresses.
-  addChainEnds(ends, ownersToCheck, zonesAfterRestore);
-  const oldNames = { ...served, state: before };
-  const newNames = { state: after, recordTypes, endOf: (owner: string) => ends.get(owner) };
-  return [
-    ...harms,
-    ...reviewRepointed(repointed, [before, after], () => ALL_UP, Date.now()),
-    ...reviewAddresses(oldNames, newNames, ALL_UP, Date.now()),
-  ];
+  addChainEnds(ends, review.owners, zonesAfterRestore);
+  const [endOf, outdated] = [(owner: string) => ends.get(owner), new Set(jobs.keys())];
+  return listFindings(review.finish({ harms, aliases, repointed, types, endOf, outdated }));
 }
 
 function listChangedZones(

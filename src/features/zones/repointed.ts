@@ -6,10 +6,10 @@
  * and the control thread reviews them here.
  */
 import type { Repointed } from "../../base/common/chain-end.ts";
-import { reviewRepointed } from "../../reconciler/review/addresses.ts";
+import { describeServed } from "../../reconciler/live-review/served.ts";
+import { review } from "../../reconciler/review/review.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { ZoneChange } from "../../runtime/dataplane/zone-change.ts";
-import { readPresentHealth } from "../../steering/planning/answer-sources.ts";
 import { findZoneByApex, withZones } from "../../steering/resource/changes.ts";
 import type { ReviewedResult } from "./changes/review.ts";
 
@@ -32,7 +32,7 @@ export async function submitReviewedChange(
   const after = zone && steered ? withZones(core.desired, [{ ...zone, steered }]) : core.desired;
   const warnings = [
     ...(result.warnings ?? []),
-    ...reviewRepointed(repointed, [before, after], () => readPresentHealth(core), Date.now()),
+    ...review(describeServed(host, core), {}, { repointed, states: [before, after] }).harms,
   ];
 
   if (warnings.length > 0) return { ...result, warnings: [...new Set(warnings)] };
@@ -42,12 +42,8 @@ export async function submitReviewedChange(
 }
 
 /** Logs the harms of a change that is already stored. */
-export function logRepointed(
-  { loop: { core }, log }: Host,
-  zone: string,
-  names: readonly Repointed[],
-): void {
-  const states = [core.desired, core.desired] as const;
-  for (const harm of reviewRepointed(names, states, () => readPresentHealth(core), Date.now()))
+export function logRepointed(host: Host, zone: string, repointed: readonly Repointed[]): void {
+  const { loop, log } = host;
+  for (const harm of review(describeServed(host, loop.core), {}, { repointed }).harms)
     log.warn({ zone, harm }, "a changed CNAME or ALIAS takes addresses away from clients");
 }

@@ -8,24 +8,13 @@ import { sameValue } from "../../base/common/same-value.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { lowerName, nameToText } from "../../dns/protocol/names.ts";
 import type { RRset } from "../../dns/zone/records.ts";
-import {
-  reviewAliasesOfZones,
-  reviewCnamesOfRemoval,
-} from "../../reconciler/live-review/aliases.ts";
 import type { Hidden } from "../../reconciler/live-review/rollout.ts";
+import { describeServed } from "../../reconciler/live-review/served.ts";
 import { createHiddenNames } from "../../reconciler/review/hidden-names.ts";
 import { NEEDS_FORCE } from "../../reconciler/review/records.ts";
+import { review } from "../../reconciler/review/review.ts";
 import { readServedNames } from "../../reconciler/review/served-names.ts";
-import {
-  warnOfDroppedMembers,
-  warnOfIneffectiveSettings,
-} from "../../reconciler/review/zone-settings.ts";
-import {
-  describeHiddenNames,
-  reviewZones,
-  warnOfParentsDs,
-  warnOfRemovedCatalogs,
-} from "../../reconciler/review/zones.ts";
+import { describeHiddenNames, warnOfParentsDs } from "../../reconciler/review/zones.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { createReadTest, type Holder, mayRead, refuseWrite } from "../../runtime/http/rights.ts";
 import { nameAuthor } from "../../runtime/http/route.ts";
@@ -87,15 +76,15 @@ export function reviewZoneChange(
     return makeZoneRefusal("The zone cannot be private yet", errors);
   }
 
-  const old = { zones: before ? [before] : [] };
-  const changes = after
+  const zones = after
     ? { removed: [], put: [{ ...after, steered: before?.steered ?? [] }] }
     : { removed: [apex], put: [] };
-  const review = { apex, old, changes, served, isShown };
-  const harms = listHarms(host, change, options, review);
-  if (!before && after && isParentShown(host, apex, holder))
-    harms.push(...findBrokenTrust(host, after, change.records));
-  const warnings = listWarnings(host, change, options, review);
+  // The targets of ALIAS records in a removed zone are found through all zones.
+  const old = after ? { zones: before ? [before] : [] } : host.configuration.desired();
+  const findings = review(describeServed(host, host.loop.core), { before: old, zones, isShown });
+
+  const harms = [...findings.harms, ...listOwnHarms(host, change, options)];
+  const warnings = [...listOwnWarnings(host, change, options), ...findings.warnings];
 
   const needsForce = harms.length > 0 && refusesHarm && !dryRun;
   if (!needsForce) return [...harms, ...warnings];
@@ -111,37 +100,26 @@ function needsCatalogChoice({ loop }: Host, before: Zone | undefined, after: Zon
   return catalogs.some((catalog) => findMembership(catalog, after) === "undecided");
 }
 
-/** One change of a zone in the form that the reviews of whole configurations take. */
-interface ZoneReview {
-  readonly apex: string;
-  /** The zone before the change; empty if it is created. */
-  readonly old: { readonly zones: readonly Zone[] };
-  readonly changes: { readonly removed: readonly string[]; readonly put: readonly Zone[] };
-  /** Reads the names that are served now. */
-  readonly served: ReturnType<typeof readServedNames>;
-  /** Whether the caller may read a zone, so that a warning may name it. */
-  readonly isShown: ReturnType<typeof createReadTest>;
-}
-
-/** Lists the effects that can make the change require `force`. */
-function listHarms(
-  { loop, catalogs }: Host,
-  { before, after, records, staged }: PlannedZoneChange,
-  { sets, restores }: ZoneOptions,
-  { apex, old, changes, served, isShown }: ZoneReview,
+/** The harms that only a request can do, since it brings the records or changes the role. */
+function listOwnHarms(
+  host: Host,
+  change: PlannedZoneChange,
+  { sets, restores, holder }: ZoneOptions,
 ): string[] {
+  const { before, after, records, staged } = change;
+  const [{ loop }, apex] = [host, change.resource.zone];
   const isPromoted = before && after && !isPrimary(before) && isPrimary(after);
   const isDemoted = before && after && isPrimary(before) && !isPrimary(after);
 
-  const harms = reviewZones(old, changes, served);
-  harms.push(...warnOfDroppedMembers(old, changes.put, loop.core.desired.catalogs));
+  const harms: string[] = [];
   if (before === undefined && records)
-    harms.push(...reviewHiddenRecords(loop.core.desired, apex, records, isShown));
+    harms.push(
+      ...reviewHiddenRecords(loop.core.desired, apex, records, createReadTest(holder ?? {})),
+    );
   if (staged && typeof staged !== "string")
     harms.push(`the revision that is being rolled out adds ${describeHiddenNames(apex, staged)}`);
-  harms.push(
-    ...warnOfRemovedCatalogs(old, changes, (name) => catalogs.statusOf(name)?.members ?? 0),
-  );
+  if (!before && after && isParentShown(host, apex, holder))
+    harms.push(...findBrokenTrust(host, after, records));
   if (isPromoted && (sets ?? restores) === undefined && !loop.core.zones.get(apex)?.inForce)
     harms.push(
       `${apex}: all names get NXDOMAIN, because no records were received from its primaries`,
@@ -153,31 +131,18 @@ function listHarms(
   return harms;
 }
 
-/** Lists the effects that never require `force`. */
-function listWarnings(
-  host: Host,
-  { before, after, records, staged, writes }: PlannedZoneChange,
-  { holder }: ZoneOptions,
-  { apex, old, changes, served, isShown }: ZoneReview,
-): string[] {
-  const { memory, loop, configuration } = host;
-  const isNewPrimary = before === undefined && after !== undefined && isPrimary(after);
+function listOwnWarnings(host: Host, change: PlannedZoneChange, { holder }: ZoneOptions): string[] {
+  const { before, after, records, staged, writes } = change;
+  if (after === undefined) return [];
 
+  const isNewPrimary = before === undefined && isPrimary(after);
   const hasKeys = records?.some(({ type }) => type === Type.DNSKEY) === true;
-  const warnings =
-    isNewPrimary && isParentShown(host, apex, holder)
-      ? warnOfParentsDs(after, hasKeys, served)
-      : [];
-  if (typeof staged === "string") warnings.push(staged);
-  warnings.push(...warnOfIneffectiveSettings(old, changes.put, served));
-  // A zone that stays may lose this change to a rollout. A deleted one may be the target of ALIAS
-  // and CNAME records.
-  if (after) warnings.push(...host.storedZones.lostToRollout({ before, after, writes }));
-  else {
-    warnings.push(...reviewAliasesOfZones(host, configuration.desired(), changes, isShown));
-    if (before) warnings.push(...reviewCnamesOfRemoval(memory, loop.core.desired, before, isShown));
-  }
-  return warnings;
+  const mayLackKey = isNewPrimary && isParentShown(host, after.apex, holder);
+  return [
+    ...(mayLackKey ? warnOfParentsDs(after, hasKeys, readServedNames(host.memory)) : []),
+    ...(typeof staged === "string" ? [staged] : []),
+    ...host.storedZones.lostToRollout({ before, after, writes }),
+  ];
 }
 
 /**

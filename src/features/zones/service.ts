@@ -8,9 +8,10 @@
 import type { AliasEffects } from "../../base/common/alias-id.ts";
 import { rowsAfter } from "../../base/common/sorted-list.ts";
 import { serialAdd } from "../../dns/zone/serial.ts";
-import { reviewAliases } from "../../reconciler/live-review/aliases.ts";
 import { listChangedTypes } from "../../reconciler/live-review/rollout.ts";
+import { describeServed } from "../../reconciler/live-review/served.ts";
 import { listAliasTargets } from "../../reconciler/review/aliases.ts";
+import { review } from "../../reconciler/review/review.ts";
 import { concernsSigning } from "../../reconciler/review/signed-zones.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
 import type { SecondaryStatus, SecondarySummary } from "../../runtime/dataplane/transfer-link.ts";
@@ -274,7 +275,10 @@ async function changeRecords(
   // The sources, in order: ALIAS records that lose their target, new ALIAS records, signing, and
   // the parts of the change that a running rollout would undo.
   const warnings = [
-    ...(result.aliases ? reviewAliases(host, result.aliases, isShown) : []),
+    ...(result.aliases
+      ? review(describeServed(host, host.loop.core), { isShown }, { aliases: result.aliases })
+          .warnings
+      : []),
     // A dangling target has a warning already, which this one would repeat.
     ...(isDone && !hasDanglingTarget ? checkNewAliases(host, zone, request, result) : []),
     ...(isDone ? listSigningWarnings() : []),
@@ -296,7 +300,8 @@ function checkNewAliases(
 }
 
 function logLostAliasTargets(host: Host, zone: string, effects: AliasEffects): void {
-  for (const harm of reviewAliases(host, effects))
+  for (const harm of review(describeServed(host, host.loop.core), {}, { aliases: effects })
+    .warnings)
     host.log.warn({ zone, harm }, "a change has removed the target of an ALIAS");
 }
 

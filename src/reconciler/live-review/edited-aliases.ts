@@ -13,15 +13,18 @@ import type { DesiredState } from "../../steering/resource/types.ts";
 import type { Loop } from "../jobs/loop.ts";
 import { findBrokenAliases, mergeAliasEffects, warnOfFailingAliases } from "../review/aliases.ts";
 import type { RecordHarms } from "../review/records.ts";
-import { type AliasSources, reviewAliases } from "./aliases.ts";
+import { review } from "../review/review.ts";
 import type { EditReport } from "./report.ts";
-import { reviewServedTargets } from "./targets.ts";
+import { describeServed, type Server } from "./served.ts";
+import { followTargets } from "./targets.ts";
 
-export interface AliasHost extends AliasSources {
+export interface AliasHost extends Server {
   /**
    * `zonePart` returns the status of a zone, with the present result of each of its ALIAS records.
    */
-  readonly services: AliasSources["services"] & { zonePart(apex: string): Partial<ZoneStatus> };
+  readonly services: NonNullable<Server["services"]> & {
+    zonePart(apex: string): Partial<ZoneStatus>;
+  };
 }
 
 export class EditedAliases {
@@ -77,12 +80,18 @@ export class EditedAliases {
    */
   reportHarms(): void {
     const report = this.#report;
+    const served = describeServed(this.#host, this.#loop().core);
     try {
-      for (const { apex, before, names } of this.#repointed.splice(0))
-        report.addHarms(reviewServedTargets(this.#loop(), before, names), apex);
+      for (const { apex, before, names } of this.#repointed.splice(0)) {
+        const repointed = followTargets(this.#loop(), names);
+        report.addHarms(
+          review(served, {}, { repointed, states: [before, served.state] }).harms,
+          apex,
+        );
+      }
 
       for (const [apex, effects] of this.#effects) {
-        report.addHarms(reviewAliases(this.#host, effects), apex);
+        report.addHarms(review(served, {}, { aliases: effects }).warnings, apex);
         const { aliases } = this.#host.services.zonePart(apex);
         report.addHarms(warnOfFailingAliases(effects.targets, aliases), apex);
         // These targets are reviewed now, so `reportBrokenTargets` skips them.

@@ -13,6 +13,7 @@
  */
 
 import type { Fault } from "../../base/common/faults.ts";
+import type { ListChanges } from "../../base/common/sorted-list.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import { digest } from "../../runtime/keys/key-pair.ts";
@@ -27,25 +28,23 @@ import type { StoreReader } from "../../state/store/reader.ts";
 import { isSameSteering } from "../../steering/planning/wanted.ts";
 import { diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
 import { placeNowhere } from "../../steering/resource/place.ts";
-import type { DesiredState } from "../../steering/resource/types.ts";
+import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import type { StoredZones } from "../desired/stored-zones.ts";
 import { listZonesToResend } from "../desired/wanted-transfers.ts";
 import { logFaults } from "../jobs/log-faults.ts";
 import type { Loop } from "../jobs/loop.ts";
 import type { EditedZone } from "../jobs/parts.ts";
-import { warnOfForcedStates } from "../review/changed-endpoints.ts";
+import { listFindings } from "../review/candidate.ts";
 import { createChildZoneView } from "../review/children.ts";
 import { isNoLongerHidden } from "../review/hidden-names.ts";
 import { readTypesInTable } from "../review/name-types.ts";
+import { beginReview, type Review } from "../review/review.ts";
 import { readServedNames } from "../review/served-names.ts";
 import { reviewAddedZones, reviewBuilt } from "../review/versions.ts";
-import { warnOfDroppedMembers, warnOfIneffectiveSettings } from "../review/zone-settings.ts";
-import { reviewZones, warnOfStaleSecondaries } from "../review/zones.ts";
 import { readStateBeforeStart, type StartHost } from "./before-start.ts";
-import { type ConfigEdit, prepareAddressReview, readFormerNames } from "./edited-addresses.ts";
 import { type AliasHost, EditedAliases } from "./edited-aliases.ts";
 import { EditReport } from "./report.ts";
-import { warnOfSteeredAwayRows } from "./rows.ts";
+import { describeServed, findRowsIn } from "./served.ts";
 import { type FinishReport, shareReport } from "./shared-report.ts";
 import { createSigningReview } from "./signing.ts";
 import { listSteeringFindings, type Steering, snapshotSteering } from "./steering.ts";
@@ -108,11 +107,8 @@ class EditReviewer {
   #isJoining = false;
   /** Resolves when all reviews that have begun are in the report. */
   #pending: Promise<unknown> = Promise.resolve();
-  /**
-   * The second step of the review of addresses, which runs once the edit is served. Null if none is
-   * open.
-   */
-  #findAddressHarms: (() => readonly string[]) | null = null;
+  /** The review of the last configuration, until that is served. */
+  #review: Review | null = null;
   /** The steering before the first edit that no reload has reported. */
   #formerSteering: Steering | null = null;
   /** The table before the first edit. It is held until all edits are served. */
@@ -169,7 +165,7 @@ class EditReviewer {
       if (isUnchanged) return;
 
       // The review of an earlier edit ends here, before this one changes the table.
-      this.#finishAddresses();
+      this.#finishConfiguration();
       this.#isJoining = !isOwnFiles;
       // The steering is compared only when a reload takes the report, so its former state is kept
       // until then.
@@ -177,36 +173,24 @@ class EditReviewer {
         this.#formerSteering ??= snapshotSteering(core);
         this.report.postponeExpiry();
       }
-      this.#compareStates({ before, after: state, changes });
+      this.#compareStates(before, state, changes);
     } catch (error) {
       this.report.logFailure(error);
     }
   }
 
-  /**
-   * Reports the harms that the two states show at once, and prepares the reviews that need the new
-   * table.
-   */
-  #compareStates(edit: ConfigEdit): void {
-    const { before, after, changes } = edit;
+  #compareStates(before: DesiredState, after: DesiredState, changes: ListChanges<Zone>): void {
     const { report } = this;
-    const served = readServedNames(this.#host.memory);
-
-    report.addHarms([
-      ...reviewZones(before, changes, served),
-      ...warnOfDroppedMembers(before, changes.put, after.catalogs),
-      ...warnOfIneffectiveSettings(before, changes.put, served),
-      ...warnOfStaleSecondaries(listZonesToResend(before, after), served),
-    ]);
-    report.addHarms(warnOfForcedStates([before, after], this.#loop().core.forced));
-
-    const formerNames = readFormerNames(edit, served);
+    const served = { ...describeServed(this.#host, this.#loop().core), state: before };
+    this.#review = beginReview(served, {
+      zones: changes,
+      steering: [before, after],
+      catalogs: after.catalogs,
+      resent: listZonesToResend(before, after),
+      findRows: findRowsIn(this.#reader()),
+    });
     this.#snapshot ??= takeSnapshot(this.#loop(), before);
-    this.#findAddressHarms = prepareAddressReview(this.#host, this.#loop, edit, formerNames);
 
-    report.addHarms([
-      ...warnOfSteeredAwayRows(this.#reader(), before, changes.put, served.recordTypes),
-    ]);
     for (const { apex, isFromApi } of changes.put) {
       const formerZone = findZoneByApex(before, apex);
       if (!isFromApi && !formerZone) {
@@ -259,9 +243,9 @@ class EditReviewer {
   }
 
   tick(): void {
-    const isDue = this.#findAddressHarms !== null || this.#signing.isDue();
+    const isDue = this.#review !== null || this.#signing.isDue();
     if (isDue && this.#isServed()) {
-      this.#finishAddresses();
+      this.#finishConfiguration();
       this.#finishSigning();
       this.#finishNewZones();
     }
@@ -274,7 +258,7 @@ class EditReviewer {
 
   /** Ends all open reviews, and returns the report's lines. The next report begins empty. */
   async takeReport(): Promise<readonly string[]> {
-    this.#finishAddresses();
+    this.#finishConfiguration();
     this.#finishSigning();
     this.#finishNewZones();
     this.#releaseSnapshot();
@@ -290,13 +274,14 @@ class EditReviewer {
     return omittedCount === 0 ? lines : [...lines, `and ${omittedCount} more: see the log`];
   }
 
-  #finishAddresses(): void {
+  #finishConfiguration(): void {
+    const { endOf } = readServedNames(this.#host.memory);
     try {
-      this.report.addHarms(this.#findAddressHarms?.() ?? []);
+      this.report.addHarms(this.#review ? listFindings(this.#review.finish({ endOf })) : []);
     } catch (error) {
       this.report.logFailure(error);
     }
-    this.#findAddressHarms = null;
+    this.#review = null;
     this.#isJoining = false;
   }
 

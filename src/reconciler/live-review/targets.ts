@@ -8,10 +8,8 @@
 import type { Repointed } from "../../base/common/chain-end.ts";
 import { isHeld, releaseHold, takeHold } from "../../runtime/dataplane/publisher.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
-import { readPresentHealth } from "../../steering/planning/answer-sources.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { Loop } from "../jobs/loop.ts";
-import { reviewRepointed } from "../review/addresses.ts";
 import type { Zones } from "../review/pointers.ts";
 import { readServedNames, zonesInTable } from "../review/served-names.ts";
 
@@ -36,22 +34,10 @@ export function takeSnapshot({ publisher }: Loop, state: DesiredState): Snapshot
   };
 }
 
-/**
- * Follows the new targets that were left unknown, and warns of the names that have lost addresses.
- */
-export function reviewServedTargets(
-  { core, publisher }: Loop,
-  before: DesiredState,
-  names: readonly Repointed[],
-): string[] {
+/** Follows the new targets that were left unknown, in the present table. */
+export function followTargets({ publisher }: Loop, names: readonly Repointed[]): Repointed[] {
   const { endOf } = readServedNames(publisher.memory);
-  const followed = names.map(({ ends: [oldEnd, newEnd], ...rest }): Repointed => {
+  return names.map(({ ends: [oldEnd, newEnd], ...rest }) => {
     return { ...rest, ends: [oldEnd, "unknown" in newEnd ? endOf(newEnd.unknown) : newEnd] };
   });
-  return reviewRepointed(
-    followed,
-    [before, core.desired],
-    () => readPresentHealth(core),
-    Date.now(),
-  );
 }

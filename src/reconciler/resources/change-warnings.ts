@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The warnings about a change of steering that need the running server: its rollout, its compiled
- * maps, and the records that point to steered names.
+ * The warnings about a change of steering that need the running server: its rollout, and its compiled maps.
  */
 
 import { findResource, findZoneByApex } from "../../steering/resource/changes.ts";
-import { reviewAliasesOfZones, reviewCnames } from "../live-review/aliases.ts";
 import type { ChangedType } from "../live-review/rollout.ts";
 import { listSteeredTypesAt } from "../review/addresses.ts";
 import type { Host } from "../service-host/service.ts";
@@ -60,21 +58,4 @@ export function warnOfFailedMaps(
     if (reason === null) return [];
     return `the policy ${id} uses the map ${map}, so clients may get a distant POP until this is corrected: ${reason}`;
   });
-}
-
-/** Warns of ALIAS and CNAME records that point to steered names which the change removes. */
-export function warnOfLostTargets(
-  host: Host,
-  { states: [before], steered: changed, resources }: Checked,
-): string[] {
-  // The zones whose steered names change, each with its new names.
-  const changedZones = [...changed].flatMap(([apex, steered]) => {
-    const zone = findZoneByApex(before, apex);
-    return zone ? { ...zone, steered } : [];
-  });
-  const owners = resources.filter(({ kind }) => kind === "names").map(({ id }) => id);
-  return [
-    ...reviewAliasesOfZones(host, before, { removed: [], put: changedZones }),
-    ...reviewCnames(host.memory, host.loop.core.desired, changedZones, owners),
-  ];
 }

@@ -12,7 +12,7 @@ import { type FormerResource, pendingEntry } from "../../state/store/history-row
 import { findValueInView } from "../../steering/resource/overlay/view.ts";
 import { explainSteeringShortage } from "../desired/steering-budget.ts";
 import type { Host } from "../service-host/service.ts";
-import { addRolloutWarnings, warnOfFailedMaps, warnOfLostTargets } from "./change-warnings.ts";
+import { addRolloutWarnings, warnOfFailedMaps } from "./change-warnings.ts";
 import { commitChange, raiseSerials } from "./commit.ts";
 import { prepareChange } from "./prepare.ts";
 import type { Checked, Present } from "./present.ts";
@@ -72,10 +72,14 @@ export function createChanges(host: Host, { present, nextRows }: ChangesOptions)
     if (current === null) return refused(503, `Nothing can be changed: ${NOT_COMBINED}.`);
 
     const refusesHarm = host.configuration.state.loaded.node.requireForce;
-    const checked = prepareWithOrphans({ ...current, expand: host.composer.preview }, changes, {
-      ...options,
-      refusesHarm,
-    });
+    const checked = prepareWithOrphans(
+      { ...current, expand: host.composer.preview, services: host.services },
+      changes,
+      {
+        ...options,
+        refusesHarm,
+      },
+    );
     if ("refusal" in checked) return checked;
 
     const shortage = explainSteeringShortage(...checked.states);
@@ -91,12 +95,7 @@ export function createChanges(host: Host, { present, nextRows }: ChangesOptions)
 
     return {
       ...checked,
-      warnings: [
-        ...checked.warnings,
-        ...warnOfFailedMaps(host, checked),
-        // With `replacesRecords` the same transaction may give a name records.
-        ...(options.replacesRecords ? [] : warnOfLostTargets(host, checked)),
-      ],
+      warnings: [...checked.warnings, ...warnOfFailedMaps(host, checked)],
       writes: [...checked.writes, ...history],
       base: store.head().version,
       ...revision,

@@ -5,18 +5,15 @@
  */
 
 import { Type } from "../../dns/protocol/iana.ts";
-import { readPresentHealth } from "../../steering/planning/answer-sources.ts";
-import { findLostAddresses, type Version } from "../../steering/planning/lost-addresses.ts";
 import { findEnclosingZone, findZoneByApex } from "../../steering/resource/changes.ts";
 import type { View } from "../../steering/resource/overlay/view.ts";
-import { applyPeriods } from "../../steering/resource/periods.ts";
-import type { DesiredState } from "../../steering/resource/types.ts";
-import type { CoreView } from "../core/state.ts";
-import { listSteeredTypesAt, reviewAddresses } from "../review/addresses.ts";
+import { describeServed } from "../live-review/served.ts";
+import { listSteeredTypesAt } from "../review/addresses.ts";
+import { type Findings } from "../review/candidate.ts";
 import { givesAddress, NEEDS_FORCE } from "../review/records.ts";
-import type { ServedNames } from "../review/served-names.ts";
-import { reviewZones } from "../review/zones.ts";
-import type { Checked } from "./present.ts";
+import { review } from "../review/review.ts";
+import { readServedNames } from "../review/served-names.ts";
+import type { Checked, Present } from "./present.ts";
 import { type ChangeOptions, type Refused, refused } from "./types.ts";
 
 /**
@@ -24,8 +21,7 @@ import { type ChangeOptions, type Refused, refused } from "./types.ts";
  * `node.requireForce`.
  */
 export function refuseWithoutForce(
-  lost: readonly string[],
-  harms: readonly string[],
+  { losses: lost, harms }: Findings,
   options: ChangeOptions,
 ): Refused | null {
   const reasons = options.refusesHarm ? [...lost, ...harms] : lost;
@@ -42,87 +38,34 @@ export function refuseWithoutForce(
   );
 }
 
-/**
- * Lists the steered names that lose addresses. A name or type that the request itself removes is
- * not listed, because that is intended. `hadRecords` answers whether a name had address records
- * before it was steered; by default none had.
- */
-export function listAddressLosses(
-  core: CoreView,
-  states: Checked["states"],
-  hadRecords: Version["answerOf"] = () => false,
-): readonly string[] {
-  const [before, after] = states.map((state) => applyPeriods(state, Date.now()).state);
-  // `answerOf` is asked about names that a version does not steer. Afterwards all of them count as
-  // answered, so only names that are still steered can lose addresses.
-  const losses = findLostAddresses(
-    { state: before!, answerOf: hadRecords },
-    { state: after!, answerOf: () => true },
-    readPresentHealth(core),
-  );
-  return losses.map(({ text }) => text);
-}
-
-/**
- * Reviews the zones whose steered names change. The states have only zones with steered names, so a
- * zone that one of them lacks is taken from the files.
- */
-export function listZoneHarms(
+/** `apexes` are the zones whose steered names change. The states lack a zone without such names, so `files` supply it. */
+export function reviewSteering(
+  present: Present,
   files: View,
-  states: Checked["states"],
+  steering: Checked["states"],
   apexes: readonly string[],
-  served: ServedNames,
-  desired: DesiredState,
-): string[] {
-  const [oldZones, newZones] = states.map((state) =>
+  { replacesRecords, setsRecords }: ChangeOptions,
+): Findings {
+  const [oldState, newState] = steering;
+  const listZones = (state: typeof oldState) =>
     apexes
       .toSorted()
-      .flatMap((apex) => findZoneByApex(state, apex) ?? findZoneByApex(files.state, apex) ?? []),
-  );
-  return reviewZones({ zones: oldZones! }, { removed: [], put: newZones! }, served, desired);
-}
+      .flatMap((apex) => findZoneByApex(state, apex) ?? findZoneByApex(files.state, apex) ?? []);
+  const zones = { removed: [], put: listZones(newState) };
+  const candidate = { before: { zones: listZones(oldState) }, zones, steering, isRequest: true };
 
-/**
- * Lists the names that lose addresses because their steering is removed, or because it replaces a
- * CNAME, ALIAS or wildcard. These count as ordinary harms. The change is not served yet, so both
- * versions are described with the records of the present table (`served`). `endOf` follows the
- * CNAME and ALIAS records of a name to the end of their chain. `replacesRecords` means that the
- * change deletes the records that conflict with its steered names.
- */
-export function listIndirectLosses(
-  core: CoreView,
-  [oldState, newState]: Checked["states"],
-  served: ServedNames,
-  replacesRecords: boolean,
-): string[] {
-  // Whether the change deletes the name's CNAME or ALIAS. An ALIAS is deleted only if addresses are
-  // steered in its place.
+  // Whether the change deletes the name's CNAME or ALIAS. An ALIAS is deleted only if addresses are steered in its place.
+  const names = readServedNames(present.memory);
   const isReplaced = (owner: string): boolean => {
-    const records = (replacesRecords && served.recordTypes(owner)) || [];
+    const records = (replacesRecords && names.recordTypes(owner)) || [];
     if (!records.includes(Type.ALIAS)) return records.includes(Type.CNAME);
     return listSteeredTypesAt(findEnclosingZone(newState, owner), owner).some(givesAddress);
   };
-  // Returns the steered names of a zone after the change. The states have only zones with steered
-  // names, so a zone that is in the old state alone has none left. Undefined keeps those of the
-  // table.
   const findNewSteering = (apex: string) =>
     findZoneByApex(newState, apex) ?? (findZoneByApex(oldState, apex) && { steered: [] });
+  const endOf = (owner: string) =>
+    isReplaced(owner) ? { types: [] } : names.endOf(owner, findNewSteering);
 
-  // If the chain of a name leads to an unknown end, as in a foreign zone, the name may have had no
-  // address anyway. Its types are given as null (unknown), so that no loss is reported.
-  const before = {
-    state: oldState,
-    recordTypes: (owner: string) =>
-      "unknown" in served.endOf(owner) ? null : served.recordTypes(owner),
-    endOf: served.endOf,
-  };
-  // The chain of a replaced name ends at once, without records. Other chains are followed through
-  // the new steered names.
-  const after = {
-    state: newState,
-    recordTypes: served.recordTypes,
-    endOf: (owner: string) =>
-      isReplaced(owner) ? { types: [] } : served.endOf(owner, findNewSteering),
-  };
-  return reviewAddresses(before, after, readPresentHealth(core), Date.now());
+  // If the same transaction sets records, their review reports what depends on them.
+  return review(describeServed(present, present.core), candidate, setsRecords ? null : { endOf });
 }

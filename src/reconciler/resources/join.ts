@@ -7,6 +7,7 @@
 
 import { type Merged, mergeSteering, planMergeWrites } from "../../state/merge/steering/merge.ts";
 import type { Put } from "../../state/store/steering-rows.ts";
+import { readPresentHealth } from "../../steering/planning/answer-sources.ts";
 import {
   isChange,
   type Override,
@@ -16,8 +17,8 @@ import {
 import { RowMap } from "../../steering/resource/overlay/row-map.ts";
 import { findValueInView } from "../../steering/resource/overlay/view.ts";
 import { canonicalText } from "../../steering/resource/written.ts";
+import { reviewSteeredNames } from "../review/addresses.ts";
 import { refuseFiles } from "./guards.ts";
-import { listAddressLosses } from "./harms.ts";
 import { extractSteeredState } from "./prepare.ts";
 import type { Present } from "./present.ts";
 
@@ -76,6 +77,10 @@ function tryMergingRows(cluster: Cluster, rows: Rows): Merged | null {
     next.suspended.size <= merged.suspended.size && next.held.size <= merged.held.size;
   const losses =
     breaksNothing &&
-    listAddressLosses(core, [extractSteeredState(merged), extractSteeredState(next)]);
+    reviewSteeredNames(
+      [extractSteeredState(merged), extractSteeredState(next)],
+      readPresentHealth(core),
+      Date.now(),
+    );
   return losses && losses.length === 0 ? next : null;
 }

@@ -20,8 +20,6 @@ import type { Range } from "../../state/store/transaction.ts";
 import { findZoneByApex, withZones } from "../../steering/resource/changes.ts";
 import type { View } from "../../steering/resource/overlay/view.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
-import { warnOfForcedStates } from "../review/changed-endpoints.ts";
-import { readServedNames } from "../review/served-names.ts";
 import { editResources } from "./edit.ts";
 import {
   findFamilyErrors,
@@ -30,12 +28,7 @@ import {
   findSteeredNameErrors,
 } from "./fit.ts";
 import { refuseFiles, refuseRequests } from "./guards.ts";
-import {
-  listAddressLosses,
-  listIndirectLosses,
-  listZoneHarms,
-  refuseWithoutForce,
-} from "./harms.ts";
+import { refuseWithoutForce, reviewSteering } from "./harms.ts";
 import { mergeEdit, NOT_VALID, warnOfRolloutLosses } from "./merge-edit.ts";
 import type { Checked, Present } from "./present.ts";
 import { readResource } from "./read.ts";
@@ -49,7 +42,7 @@ export function prepareChange(
   changes: readonly ResourceChange[],
   options: ChangeOptions,
 ): Checked | Refused {
-  const { merged, overrides, core } = present;
+  const { merged, overrides } = present;
   const files = withNewZones(merged.files, options.newZones ?? []);
   const edit = editResources({ ...present, ...merged, files }, changes);
   if ("refusal" in edit) return edit;
@@ -72,19 +65,10 @@ export function prepareChange(
   const uncompilable = refuseUncompilable(present, states, nameChanges, options);
   if (uncompilable !== null) return uncompilable;
 
-  const served = readServedNames(present.memory);
   const apexes = [...new Set(nameChanges.map(({ parent }) => parent))];
   const existingApexes = apexes.filter((apex) => !options.newZones?.includes(apex));
-  // `lost` has the names that stay steered and lose addresses, and `harms` all other damage.
-  const harms = listZoneHarms(files, states, existingApexes, served, core.desired);
-  const lost = listAddressLosses(core, states, served.hasAddress);
-  // With `setsRecords`, the same transaction also changes records. The table then does not show
-  // what these names will have, and the review of those records reports the losses instead.
-  if (nameChanges.length > 0 && !options.setsRecords) {
-    const indirect = listIndirectLosses(core, states, served, !!options.replacesRecords);
-    harms.push(...indirect.filter((loss) => !lost.includes(loss)));
-  }
-  const unforced = refuseWithoutForce(lost, harms, options);
+  const findings = reviewSteering(present, files, states, existingApexes, options);
+  const unforced = refuseWithoutForce(findings, options);
   if (unforced !== null) return unforced;
 
   // The rows of the names' zones count as read, so that the transaction conflicts with a deletion
@@ -100,9 +84,9 @@ export function prepareChange(
     keys: [...edit.rows.keys()],
     resources: changes.map((key) => readResource(next, key)),
     warnings: [
-      ...lost,
-      ...harms,
-      ...warnOfForcedStates(written, core.forced),
+      ...findings.losses,
+      ...findings.harms,
+      ...findings.warnings,
       ...warnOfRolloutLosses(present, changes, next, edit.rows),
       ...next.warnings.map(({ detail }) => detail).filter((detail) => !oldWarnings.has(detail)),
     ],

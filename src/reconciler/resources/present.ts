@@ -12,11 +12,12 @@ import type { StoreReader } from "../../state/store/reader.ts";
 import type { CombineContext } from "../../steering/resource/overlay/combine.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { CoreView } from "../core/state.ts";
+import type { Server } from "../live-review/served.ts";
 import type { EditInput } from "./edit-override.ts";
 import type { PreparedChange } from "./types.ts";
 
 /** The present state of the server, against which a change is checked. */
-export interface Present extends Pick<EditInput, "staged"> {
+export interface Present extends Pick<EditInput, "staged">, Pick<Server, "services"> {
   /** The files and the stored rows, merged into what is served. */
   readonly merged: Merged;
   /** The stored rows: the changes made through the API. */

@@ -83,8 +83,7 @@ function listNamesLosingWildcard(before: DesiredState, after: DesiredState): Set
  * `nowMs` is UNIX time.
  *
  * `isPlainOnly` leaves out the losses that show only at the end of a chain, such as that of a name
- * which becomes a CNAME to a name without addresses. The preview of a cluster uses it, because it
- * refuses a staged revision only for the plain losses (preview-losses.ts).
+ * which becomes a CNAME to a name without addresses.
  */
 export function reviewAddresses(
   before: Answering,
@@ -138,6 +137,22 @@ export function reviewAddresses(
     mayUncoverRecords(before.state, after.state, owner) ||
     (!unmatched.has(owner) && next.answerOf(owner, family));
   return findLostAddresses(old, { ...next, answerOf }, health, unmatched).map(({ text }) => text);
+}
+
+/** Like `reviewAddresses`, for the names that are steered afterwards. `hadRecords` tells whether one had addresses before that. */
+export function reviewSteeredNames(
+  states: readonly [DesiredState, DesiredState],
+  health: PresentHealth,
+  nowMs: number,
+  hadRecords: Version["answerOf"] = () => false,
+): string[] {
+  const [before, after] = states.map((state) => applyPeriods(state, nowMs).state);
+  const losses = findLostAddresses(
+    { state: before!, answerOf: hadRecords },
+    { state: after!, answerOf: () => true },
+    health,
+  );
+  return losses.map(({ text }) => text);
 }
 
 /**
@@ -227,7 +242,7 @@ export function findLostAliasTargets(
   return {
     owners: [...unsteered.keys()].flatMap((target) => [target, wildcardOf(target)]),
     effects(recordTypes) {
-      const effects = { ...createAliasEffects(), unserved };
+      const effects = { ...createAliasEffects(), unserved: new Set(unserved) };
       for (const [target, zone] of unsteered) {
         if (!listAnsweringTypes(target, recordTypes, () => zone).some(givesAddress))
           effects.ended.add(target);

@@ -8,6 +8,7 @@
 import { type AliasEffects, aliasOf } from "../../base/common/alias-id.ts";
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { listText } from "../../base/common/list-text.ts";
+import { getOrCompute } from "../../base/common/remembered.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { isAliasTarget } from "../../dns/zone/exclusion.ts";
@@ -85,19 +86,18 @@ export function warnOfStrandedAliases(
   }).sort();
 }
 
-/**
- * Yields the ALIAS targets of these zones. It is for callers without a running server, which would
- * have an index of them.
- */
-export function* listAliasTargetsInZones(
+/** Maps each ALIAS target of these zones to the apexes that point to it. A running server has such an index already. */
+export function indexAliasTargets(
   { views, root }: Table,
   apexes: Iterable<string>,
-): Generator<string> {
+): Map<string, Set<string>> {
+  const byTarget = new Map<string, Set<string>>();
   for (const apex of apexes)
     for (const id of sourceZone(views, root, nameFromText(apex)!)?.aliases ?? []) {
       const alias = aliasOf(id);
-      if (alias !== null) yield alias.target;
+      if (alias !== null) getOrCompute(byTarget, alias.target, () => new Set()).add(apex);
     }
+  return byTarget;
 }
 
 export type AliasTargets = readonly (readonly [owner: string, target: string])[];

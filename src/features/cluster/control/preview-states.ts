@@ -5,7 +5,6 @@
  */
 import { withChanges } from "../../../base/common/sorted-list.ts";
 import type { NextConfig } from "../../../reconciler/compile/revision-files.ts";
-import { findLostAliasTargets, listOwnersToLookUp } from "../../../reconciler/review/addresses.ts";
 import type { Host } from "../../../reconciler/service-host/service.ts";
 import type { ClusterQuestion, ClusterReply } from "../../../state/revision/documents.ts";
 import type { TreeChanges } from "../../../state/revision/revision.ts";
@@ -52,18 +51,13 @@ export function compareStates(
   const before = host.loop.core.desired;
   const after = stored ? addApiZones(host, stored, mergedSteering?.[1]) : before;
   const zoneDifferences = diffZones(before, after);
-  const lostAliases = findLostAliasTargets(before, zoneDifferences, () =>
-    host.services.aliasTargets().keys(),
-  );
-  // The names that begin or cease to be steered. Their record types must be looked up.
-  const owners = steering ? listOwnersToLookUp(...steering) : [];
   // The zones whose steered names change. `put` lists the zones that are new or changed.
   const resteered = zoneDifferences.put.filter(
     ({ apex, steered }) => !sameNames(findZoneByApex(before, apex)?.steered ?? [], steered),
   );
 
   const states = { next, stored, withApi, steering, before, after };
-  return { ...states, changed, zoneDifferences, lostAliases, owners, resteered };
+  return { ...states, changed, zoneDifferences, resteered };
 }
 
 /**

@@ -11,9 +11,11 @@ import {
   type RevisionZones,
   type RevisionZonesJob,
 } from "../../../reconciler/compile/revision-zones.ts";
+import { listZonesToResend } from "../../../reconciler/desired/wanted-transfers.ts";
+import { findRowsIn } from "../../../reconciler/live-review/served.ts";
 import { childZones } from "../../../reconciler/live-review/signing.ts";
 import { reviewInThread } from "../../../reconciler/live-review/thread.ts";
-import { readServedNames } from "../../../reconciler/review/served-names.ts";
+import type { Candidate } from "../../../reconciler/review/candidate.ts";
 import {
   isSigned,
   listSignedZonesToCheck,
@@ -21,21 +23,16 @@ import {
 } from "../../../reconciler/review/signed-zones.ts";
 import { findValidVersion } from "../../../reconciler/review/valid-version.ts";
 import {
-  warnOfDroppedMembers,
-  warnOfIneffectiveSettings,
-} from "../../../reconciler/review/zone-settings.ts";
-import {
   listZonesWithUnknownRecords,
-  reviewZones,
-  warnOfRemovedCatalogs,
   warnOfRemovedZones,
 } from "../../../reconciler/review/zones.ts";
-import type { Host, NextRevision } from "../../../reconciler/service-host/service.ts";
+import type { Host } from "../../../reconciler/service-host/service.ts";
 import { currentRoot } from "../../../serving/table/publish.ts";
 import { createRevisionBounds } from "../../../state/config/bounds.ts";
 import { zoneOfFiles } from "../../../state/merge/settings/zone-row.ts";
 import type { ClusterDocument } from "../../../state/revision/documents.ts";
 import type { TreeChanges } from "../../../state/revision/revision.ts";
+import { hasRRsetRows } from "../../../state/store/zone-rows.ts";
 import {
   apexOf,
   diffZones,
@@ -46,7 +43,7 @@ import { verifiesZonemd } from "../../../steering/resource/roles.ts";
 import { sameNames } from "../../../steering/resource/steered-names.ts";
 import type { DesiredState } from "../../../steering/resource/types.ts";
 import { type ChangedZone, listReconfiguredZones } from "./changed-zones.ts";
-import type { Comparison, Previewer, States, WithApi } from "./preview-states.ts";
+import type { Comparison, Previewer, States } from "./preview-states.ts";
 
 type ZoneFilesJob = Omit<RevisionZonesJob, "stateFolder" | "served" | "bounds">;
 
@@ -54,18 +51,18 @@ export function buildZoneFilesJob(
   host: Host,
   changes: TreeChanges,
   comparison: Comparison,
+  owners: readonly string[],
 ): ZoneFilesJob {
   const { next, withApi, steering, before, after } = comparison;
-  const { changed, zoneDifferences, lostAliases, owners, resteered } = comparison;
+  const { changed, zoneDifferences, resteered } = comparison;
   const zonesToRead = [
     ...keepServedZones(changed, before, after),
     ...listReconfiguredZones(host, changed, next, after),
   ];
-  const allOwners = [...owners, ...lostAliases.owners];
 
   return {
     changes,
-    zones: listNextZones(host, zonesToRead, [withApi ?? before, after], steering, allOwners),
+    zones: listNextZones(host, zonesToRead, [withApi ?? before, after], steering, owners),
     owners,
     steering: new Map(resteered.map(({ apex, steered }) => [apex, { steered }])),
     unknown: listZonesWithUnknownRecords(before, zoneDifferences),
@@ -173,57 +170,67 @@ export async function reviewZoneFiles(host: Host, job: ZoneFilesJob): Promise<Re
   return findings;
 }
 
-/**
- * Reviews the zones that are removed or get other settings. `state` is the new configuration, and
- * `steering` the same with the steered names of the API. In the result, `idle` has the warnings of
- * settings without an effect.
- */
-export async function reviewZoneList(
-  host: Previewer,
-  { state }: NextRevision,
-  withApi: WithApi,
-  steering: DesiredState,
-): Promise<{ readonly harms: readonly string[]; readonly idle: readonly string[] }> {
+/** A revision that changes only the contents of zone files has an empty candidate. */
+export function describeCandidate(host: Host, { next, stored, steering }: Comparison): Candidate {
+  if (next === null || stored === null || steering === null) return {};
   const { loaded } = host.configuration.state;
 
   // A zone that leaves the files is not lost if the API has deleted it already, or gets it back.
-  const ended = diffZones(loaded.state, state).removed.filter(
+  const ended = diffZones(loaded.state, next.state).removed.filter(
     (apex) =>
       zoneOfFiles(loaded.state, apex, host.storedZones.rowOf(apex)) &&
-      !findZoneByApex(withApi.state, apex),
+      !findZoneByApex(stored.state, apex),
   );
   const before = host.configuration.desired();
-  const served = readServedNames(host.memory);
-  const put = diffZones(before, withApi.state).put.map((zone) => ({
+  const put = diffZones(before, stored.state).put.map((zone) => ({
     ...zone,
-    steered: (findZoneByApex(steering, zone.apex) ?? zone).steered,
+    steered: (findZoneByApex(steering[1], zone.apex) ?? zone).steered,
   }));
-  const removed = [...new Set([...ended, ...withApi.ended])].sort();
-  const harmsHere = [
-    ...reviewZones(before, { removed, put }, served),
-    ...warnOfDroppedMembers(before, put, state.catalogs),
-    ...warnOfRemovedCatalogs(
-      before,
-      { removed, put },
-      (catalog) => host.catalogs.statusOf(catalog)?.members ?? 0,
-    ),
-  ];
+
+  // This adds what other services contribute, such as discovered endpoints.
+  const composed: States = [host.composer.preview(steering[0]), host.composer.preview(steering[1])];
+  return {
+    before,
+    zones: { removed: [...new Set([...ended, ...stored.ended])].sort(), put },
+    steering: composed,
+    catalogs: next.state.catalogs ?? [],
+    resent: listZonesToResend(...composed),
+    findRows: findRowsIn(host.store.reader),
+  };
+}
+
+export async function findZonesLostElsewhere(
+  host: Previewer,
+  state: DesiredState,
+): Promise<string[]> {
+  const { loaded } = host.configuration.state;
 
   // Before the first revision each server has its own files, and the revision replaces those of all
   // servers. So another server loses each of its `ownZones` that the new files lack. The zones that
-  // this server has too are covered above.
+  // this server has too are in the candidate.
   const fleet = loaded.revision === undefined ? await host.ask({ kind: "fleet" }) : null;
   const members = fleet?.kind === "answer" ? (fleet.value as ClusterDocument).members : [];
   const isLostElsewhere = (apex: string) =>
     !findZoneByApex(state, apex) && !findZoneByApex(loaded.state, apex);
-  const harmsElsewhere = members.flatMap(({ name, report }) =>
+  return members.flatMap(({ name, report }) =>
     warnOfRemovedZones(report?.ownZones?.filter(isLostElsewhere) ?? []).map(
       (line) => `${line} by ${name}`,
     ),
   );
+}
 
-  return {
-    harms: [...harmsHere, ...harmsElsewhere],
-    idle: warnOfIneffectiveSettings(before, put, served),
+/** Records that were changed at run time are lost with the file of their zone, unless the API has the zone. */
+export function findLostRows(host: Host, { changed, withApi }: Comparison): string[] {
+  const losesRows = ({ apex, path }: ChangedZone): boolean => {
+    if (path !== null) return false;
+    if (withApi && findZoneByApex(withApi, apex)?.isFromApi) return false;
+    if (findZoneByApex(host.loop.core.desired, apex)?.isFromApi) return false;
+    return hasRRsetRows(host.store.reader, apex);
   };
+  return changed
+    .filter(losesRows)
+    .map(
+      ({ apex }) =>
+        `all changed records of ${apex} are dropped, because the zone has no file any more`,
+    );
 }

@@ -21,10 +21,8 @@ import { treeDigest } from "../../../cluster/thread/files.ts";
 import { readLoadedTree } from "../../../reconciler/compile/revision-files.ts";
 import type { RevisionZones } from "../../../reconciler/compile/revision-zones.ts";
 import { faultLine } from "../../../reconciler/desired/unserved-text.ts";
-import { listZonesToResend } from "../../../reconciler/desired/wanted-transfers.ts";
-import { warnOfForcedStates } from "../../../reconciler/review/changed-endpoints.ts";
-import { readServedNames } from "../../../reconciler/review/served-names.ts";
-import { warnOfStaleSecondaries } from "../../../reconciler/review/zones.ts";
+import { describeServed } from "../../../reconciler/live-review/served.ts";
+import { beginReview } from "../../../reconciler/review/review.ts";
 import type { Host } from "../../../reconciler/service-host/service.ts";
 import { checkExportLine } from "../../../state/merge/configuration.ts";
 import type {
@@ -44,14 +42,14 @@ import { createFailedReview } from "../../../state/revision/rollout.ts";
 import type { DesiredState } from "../../../steering/resource/types.ts";
 import { loadNextConfig } from "./changed-zones.ts";
 import { reviewIgnoredZones } from "./ignored-zones.ts";
-import {
-  createTypeLookup,
-  findAddressLosses,
-  findOverriddenRows,
-  reviewLostAliasTargets,
-} from "./preview-losses.ts";
 import { type Comparison, compareStates, type Previewer, type States } from "./preview-states.ts";
-import { buildZoneFilesJob, reviewZoneFiles, reviewZoneList } from "./preview-zones.ts";
+import {
+  buildZoneFilesJob,
+  describeCandidate,
+  findLostRows,
+  findZonesLostElsewhere,
+  reviewZoneFiles,
+} from "./preview-zones.ts";
 import { reviewServerFiles } from "./server-files.ts";
 
 /**
@@ -121,66 +119,46 @@ async function reviewRevision(
   await turn();
   const serviceReview = next && (await services.previewRevision(next));
   const comparison = compareStates(host, changes, loaded.state, next, serviceReview?.steering);
-  const { stored, steering } = comparison;
+  const review = beginReview(
+    describeServed(host, host.loop.core),
+    describeCandidate(host, comparison),
+  );
 
-  const zones = await reviewZoneFiles(host, {
-    ...buildZoneFilesJob(host, changes, comparison),
-    isRollback,
-  });
+  const job = { ...buildZoneFilesJob(host, changes, comparison, review.owners), isRollback };
+  const zones = await reviewZoneFiles(host, job);
   if (zones.missing.length > 0) return { ...NO_FINDINGS, missing: zones.missing };
 
-  // Collect the harms. `compose` adds what other services contribute, such as discovered endpoints.
-  // `next`, `stored` and `steering` are all null if the configuration was not read.
-  const { preview: compose } = host.composer;
-  const composed: States | null = steering && [compose(steering[0]), compose(steering[1])];
-  const staleSecondaries = composed
-    ? warnOfStaleSecondaries(listZonesToResend(...composed), readServedNames(host.memory))
-    : [];
-  const zoneSettingsReview = next && (await reviewZoneList(host, next, stored!, steering![1]));
-  const zoneHarms = [
-    ...zones.rejected,
-    ...(zoneSettingsReview?.harms ?? []),
-    ...staleSecondaries,
-    ...zones.harms,
-  ];
-  // A warning if the files are an export that cannot be merged exactly with later changes by API.
-  const exportHarms = next ? checkExportLine(host.store.reader, next.state) : [];
+  const outdated = new Set(job.zones.map(({ apex }) => apex));
+  const findings = review.finish({ ...zones, endOf: (owner) => zones.ends.get(owner), outdated });
+  const { losses } = findings;
 
-  const typesAfter = createTypeLookup(host, comparison.withApi ?? comparison.before, zones);
-  const { losses, followed: lossesBehindCnames } = findAddressLosses(
-    host,
-    composed,
-    typesAfter,
-    zones,
-  );
+  // What only a revision can do.
   const ignored = isRollback ? null : findIgnoredZones(host, loaded.state, comparison);
   const { unusable = [], warnings: lackingFiles = [] } = next
     ? reviewServerFiles(host, next, nextFiles)
     : {};
-  const aliasWarnings = reviewLostAliasTargets(host, comparison, zones, typesAfter);
   const harms = [
-    ...zoneHarms,
-    ...exportHarms,
-    ...lossesBehindCnames,
+    ...zones.rejected,
+    ...findings.harms,
+    ...(next ? await findZonesLostElsewhere(host, next.state) : []),
+    ...(next ? checkExportLine(host.store.reader, next.state) : []),
     ...(ignored?.harms ?? []),
     ...unusable,
   ];
 
-  // With `node.requireForce`, harms and losses go into `broken`. Without it, harms are only
-  // warnings. The other findings below are always warnings.
+  // With `node.requireForce`, harms and losses go into `broken`. Without it, harms are only warnings.
   const needsForce = loaded.node.requireForce ? [...harms, ...losses] : [];
   const warnings = [
     ...(needsForce.length === 0 ? harms : []),
-    ...aliasWarnings,
-    ...(zoneSettingsReview?.idle ?? []),
+    ...findings.warnings,
     ...(ignored?.warnings ?? []),
     ...lackingFiles,
     ...(serviceReview?.warnings ?? []),
-    ...(steering ? warnOfForcedStates(steering, host.loop.core.forced) : []),
   ];
 
   const overridden = [
-    ...findOverriddenRows(host, comparison),
+    ...findLostRows(host, comparison),
+    ...findings.overridden,
     ...(serviceReview?.overridden ?? []),
     ...zones.overridden,
   ];
