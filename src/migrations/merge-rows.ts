@@ -9,7 +9,7 @@ import { ZONES_SCOPE } from "../reconciler/desired/stored-zone-rows.ts";
 import type { Change } from "../state/merge/changes.ts";
 import { STEERING_PAST_SCOPE, ZONES_PAST_SCOPE } from "../state/merge/configuration.ts";
 import { encodePast, FILES_KEY, putPast } from "../state/merge/past.ts";
-import { FIRST_MARK, type KnownFile } from "../state/merge/positions.ts";
+import { FIRST_EXPORT_MARK, FIRST_MARK, type KnownFile } from "../state/merge/positions.ts";
 import { encodeAfter } from "../state/merge/records/rrset-values.ts";
 import { describeRow } from "../state/merge/steering/values.ts";
 import { STEERING_SCOPE } from "../state/store/steering-rows.ts";
@@ -19,7 +19,12 @@ import { isChange, type Override, resourceKeyFromText } from "../steering/resour
 
 /** The version of a change that no known export has. The first export that has it lowers it. */
 const UNDATED = Number.MAX_SAFE_INTEGER;
-const SEEN = { version: UNDATED, seenBy: [FIRST_MARK] };
+
+/** Exports were numbered from 1. A change with 0 had come into the files by hand. */
+const seenSince = (exportNumber = 0) => ({
+  version: UNDATED,
+  seenBy: [exportNumber > 0 ? FIRST_EXPORT_MARK : FIRST_MARK],
+});
 
 const toPastText = (changes: readonly Change[]): string | null =>
   changes.length === 0 ? null : encodePast(changes, UNDATED);
@@ -67,7 +72,10 @@ interface OldOverride extends Omit<Override, "base"> {
   /** Null if the row was kept only for `taken`. */
   readonly base: string | null;
   readonly other?: { readonly from: number } & Partial<Override["staged"]>;
-  readonly taken?: readonly (Override & { readonly isAhead?: boolean })[];
+  readonly taken?: readonly (Override & {
+    readonly exportNumber: number;
+    readonly isAhead?: boolean;
+  })[];
   readonly revision?: number;
 }
 
@@ -93,7 +101,7 @@ export function convertSteeringRow(key: string, old: OldOverride): Put[] | null 
 
   const changes = (taken ?? []).map((change) => ({
     ...describeRow(resourceKeyFromText(key), change),
-    ...(change.isAhead && isServed ? { version: UNDATED } : SEEN),
+    ...(change.isAhead && isServed ? { version: UNDATED } : seenSince(change.exportNumber)),
   }));
   const put = putText(STEERING_SCOPE, key, isKept ? JSON.stringify(row) : null);
   return changes.length === 0
@@ -103,6 +111,7 @@ export function convertSteeringRow(key: string, old: OldOverride): Put[] | null 
 
 interface OldExported {
   readonly settings: object;
+  readonly exportNumber: number;
   /** Absent in the present form. */
   readonly changes?: readonly {
     readonly field: string;
@@ -134,10 +143,11 @@ export function convertZoneRow(apex: string, old: OldZoneRow): Put[] | null {
   const toBases = (list: typeof fields) =>
     Object.fromEntries(list.map(({ field, base }) => [field, base]));
   const taken = fields.filter(({ takenBy }) => takenBy !== undefined);
+  const seen = seenSince(source?.exportNumber);
   const changes = [
-    ...(wasDeleted ? [{ before: {}, after: null, ...SEEN }] : []),
-    ...(settings ? [{ before: null, after: settings, ...SEEN }] : []),
-    ...(settings && taken.length > 0 ? [{ before: toBases(taken), after: settings, ...SEEN }] : []),
+    ...(wasDeleted ? [{ before: {}, after: null, ...seenSince() }] : []),
+    ...(settings ? [{ before: null, after: settings, ...seen }] : []),
+    ...(settings && taken.length > 0 ? [{ before: toBases(taken), after: settings, ...seen }] : []),
   ];
 
   const bases = toBases(fields.filter((change) => !taken.includes(change)));

@@ -149,7 +149,9 @@ function mergeRow(cache: ZoneCache, files: DesiredState, apex: string): StoredZo
 export function prepareStep(cache: ZoneCache, files: DesiredState): Iterable<string> {
   cache.step = readZonesStep(files, cache.known ? cache.reader() : null, ZONES_SCOPE, cache.known);
   const { past, atExport } = cache.step;
-  return past.step.isEdit ? [] : [...cache.rows.keys(), ...atExport.keys()];
+  if (past.step.isEdit) return [];
+  if (past.step.exportedAt !== undefined) return [...cache.rows.keys(), ...atExport.keys()];
+  return cache.rows.keys().filter((apex) => cache.rows.get(apex)!.wasInFiles);
 }
 
 /**

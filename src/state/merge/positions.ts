@@ -63,9 +63,11 @@ export interface Step {
 /** One for each revision that a cluster keeps, and one for revision 0. */
 export const FILES_MAX = 101;
 
-/** The position of the file in force before any was recorded. */
+/** The marks of the file in force before any was recorded. The first file that is recorded gets the second only if it is an export. */
 export const FIRST_MARK = 1;
-const UNRECORDED: Position = { upTo: 0, marks: [[FIRST_MARK, FIRST_MARK]] };
+export const FIRST_EXPORT_MARK = 0;
+const UNRECORDED: Position = { upTo: 0, marks: [[FIRST_EXPORT_MARK, FIRST_MARK]] };
+const BEFORE_EXPORTS: Position = { upTo: 0, marks: [[FIRST_MARK, FIRST_MARK]] };
 
 const BEFORE_ALL: Position = { upTo: 0, marks: [] };
 
@@ -94,7 +96,7 @@ export function findStep(
   const earlier = findEarlierFile(files, file);
   const isNewExport = earlier === undefined && file.point !== undefined && isOwn(file.point);
   const exportedAt = isNewExport ? versionAt(file.point!) : undefined;
-  const inherited = earlier ?? (inForce && isOlder(files, file) ? BEFORE_ALL : from);
+  const inherited = earlier ?? findOlderPosition(files, file) ?? from;
   const source =
     exportedAt === undefined ? inherited : { upTo: exportedAt, marks: inForce ? [] : from.marks };
 
@@ -130,9 +132,14 @@ export function findEarlierFile(
     : files.findLast(hasLine);
 }
 
-/** If only exports are known, a file without an export line may be the one from before them. */
-function isOlder(files: readonly KnownFile[], { point, isRollback }: NextFile): boolean {
-  return isRollback || (point === undefined && files.every((known) => known.point !== undefined));
+/** For an unknown file that is no edit of the one in force. If only exports are known, one without a line is from before them. */
+function findOlderPosition(
+  files: readonly KnownFile[],
+  { point, isRollback }: NextFile,
+): Position | undefined {
+  const isBeforeExports = point === undefined && files.every((known) => known.point !== undefined);
+  if (files.length === 0) return isBeforeExports ? BEFORE_EXPORTS : undefined;
+  return isRollback || isBeforeExports ? BEFORE_ALL : undefined;
 }
 
 function addMark(marks: Position["marks"], mark: number): Position["marks"] {

@@ -99,7 +99,8 @@ export function mergeZone(
 ): MergedZone | null {
   const { past, readTexts } = step;
   const zone = findZoneByApex(files, apex);
-  if (past.step.isEdit && isUntouched(files, zone, row)) return null;
+  const needsPast = !past.step.isEdit && (row.wasInFiles || past.step.exportedAt !== undefined);
+  if (!needsPast && isUntouched(files, zone, row)) return null;
 
   const inFile = zone ? readFieldTexts(files, zone) : null;
   const found = step.atExport.get(apex);

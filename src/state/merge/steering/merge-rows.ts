@@ -104,7 +104,8 @@ export function mergeRows(
     merged.set(key, mergeResource(step, key, rows.get(key), pastText, isOverridden));
 
   for (const { key, text } of past.scan()) merge(key, undefined, text);
-  const others = past.step.isEdit ? listEditedRows(files, rows) : rows.keys();
+  // A new export gives every change its date. Otherwise a row without a past matters only if its base has changed.
+  const others = past.step.exportedAt === undefined ? listEditedRows(files, rows) : rows.keys();
   for (const keys of [others, step.keys, overridden]) {
     // A scan has found all that have a past.
     for (const key of keys)
