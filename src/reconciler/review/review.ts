@@ -8,14 +8,8 @@
 
 import { NO_CHANGES } from "../../base/common/sorted-list.ts";
 import { findZoneByApex, parentOf } from "../../steering/resource/changes.ts";
-import {
-  type Answering,
-  listOwnersToLookUp,
-  type RecordTypes,
-  reviewAddresses,
-  reviewRepointed,
-  reviewSteeredNames,
-} from "./addresses.ts";
+import { beginAddressReview } from "./address-review.ts";
+import type { RecordTypes } from "./addresses.ts";
 import type { Candidate, CandidateRecords, Findings, Served } from "./candidate.ts";
 import { warnOfForcedStates } from "./changed-endpoints.ts";
 import { findLostTargets } from "./lost-targets.ts";
@@ -55,44 +49,17 @@ export function beginReview(served: Served, candidate: Candidate): Review {
     ? [...warnOfSteeredAwayRows(findRows, before, zones.put, names.recordTypes)]
     : [];
 
-  const hasOtherZones = zones.removed.length + zones.put.length > 0;
-  const owners = steering && hasOtherZones ? listOwnersToLookUp(...steering) : [];
-  const former = copyNames(names, owners);
-  const requestLosses =
-    steering && isRequest
-      ? reviewSteeredNames(steering, served.readHealth(), served.nowMs, names.hasAddress)
-      : null;
-  const targets = findLostTargets(served, candidate, owners);
+  const addresses = beginAddressReview(served, candidate, names);
+  const targets = findLostTargets(served, candidate, addresses.owners);
 
   return {
-    owners: [...owners, ...targets.owners],
+    owners: [...addresses.owners, ...targets.owners],
     finish(records) {
       const recordTypes = createTypeLookup(served, candidate, records?.types);
-      const compare = (isPlainOnly: boolean): string[] => {
-        if (!steering) return [];
-        const after: Answering = {
-          state: steering[1],
-          recordTypes,
-          endOf: (owner) => records?.endOf?.(owner),
-        };
-        const old = {
-          ...former,
-          state: steering[0],
-          ...(!isPlainOnly && { recordTypes: former.knownTypes }),
-        };
-        return reviewAddresses(old, after, served.readHealth(), served.nowMs, isPlainOnly);
-      };
-      const losses = requestLosses ?? compare(true);
-      const behindChains = records && owners.length > 0 ? compare(false) : [];
-      const states = steering ?? records?.states ?? [served.state, served.state];
+      const { losses, harms } = addresses.finish(recordTypes, records);
       return {
         losses,
-        harms: [
-          ...zoneHarms,
-          ...(records?.harms ?? []),
-          ...reviewRepointed(records?.repointed ?? [], states, served.readHealth, served.nowMs),
-          ...behindChains.filter((line) => !losses.includes(line)),
-        ],
+        harms: [...zoneHarms, ...(records?.harms ?? []), ...harms],
         warnings: [...(records ? targets.warn(recordTypes, records) : []), ...warnings],
         overridden,
       };
@@ -105,23 +72,10 @@ function readNames(served: Served): ServedNames {
   return namesAtRoot(views, root);
 }
 
-/** Copies what the second step needs of the old table. */
-function copyNames(names: ServedNames, owners: readonly string[]) {
-  const copies = new Map(
-    owners.map((owner) => [owner, { types: names.recordTypes(owner), end: names.endOf(owner) }]),
-  );
-  return {
-    recordTypes: (owner: string) => copies.get(owner)?.types ?? null,
-    endOf: (owner: string) => copies.get(owner)?.end,
-    /** A name whose chain leaves this server may have had no address, so its types count as unknown. */
-    knownTypes(owner: string) {
-      const copy = copies.get(owner);
-      return copy === undefined || "unknown" in copy.end ? null : copy.types;
-    },
-  };
-}
-
-/** A name that is left without a zone has no records. */
+/**
+ * The record types of a name after the change: from `types`, or else from the table. After a reload that is the new table,
+ * and otherwise the old one, which is right for all names that the change leaves alone. A name without a zone has none.
+ */
 function createTypeLookup(
   served: Served,
   { zones = NO_CHANGES }: Candidate,

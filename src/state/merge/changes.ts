@@ -10,13 +10,14 @@
  * The first file returns, and has not seen it, so the row is made again.
  */
 
+import { type Decision, decide, type Rules } from "./decide.ts";
 import {
   applyDifference,
   type Difference,
   type FieldPath,
+  isEffective,
   isSame,
   keepFields,
-  mergeFields,
   readField,
   reverse,
   sumDifferences,
@@ -40,17 +41,6 @@ export interface Item {
   readonly atExport?: { readonly value: unknown } | undefined;
 }
 
-export interface Rules {
-  /** The file wins, whatever it has. */
-  readonly isOverridden?: boolean;
-  /** There is no file any more, so the changes win. */
-  readonly hasNoFile?: boolean;
-  /** Whether a deletion still holds, although the item has changed so in the file. */
-  readonly isSlight?: (edit: Difference) => boolean;
-  /** Both sides must agree in all fields if they add the item. Otherwise the API may have more. */
-  readonly isAddedWhole?: boolean;
-}
-
 export interface Outcome<C extends Change = Change> {
   /** What is to be served. */
   readonly value: unknown;
@@ -66,7 +56,8 @@ export function mergeItem(step: Step, item: Item, rules: Rules = {}): Outcome {
   const all = [...item.past, findOpenChange(step.from, item)];
   const outcome = mergeChanges(step, splitAtExport(step, all, item.atExport), item.inFile, rules);
 
-  // A change that only the row needs stays open, so most items never get a past.
+  // An unseen open change is not stored, since the new row shows it again. So most items never get a past. The exception
+  // is a change of an item whose file is gone: its row has no base, and looks like an addition.
   const unseen = listUnseen(step.to, outcome.changes);
   const isInRow = ({ version, before }: Change) =>
     version === OPEN && (before === null) === (item.inFile === null);
@@ -84,6 +75,7 @@ function findOpenChange(position: Position, { past, row, inFile }: Item): Change
   // The unseen changes had a row. If it is gone, the API has gone back to the file's value.
   const sum = sumDifferences(unseen);
   if (row === undefined) return { ...reverse(sum), version: OPEN };
+  // Otherwise the open change leads from their result to the served value.
   return { before: applyDifference(row.before, sum), after: row.after, version: OPEN };
 }
 
@@ -101,12 +93,17 @@ export function splitAtExport<C extends Change>(
   const date = (change: C): C => ({ ...change, version: Math.min(change.version, exportedAt) });
   if (atExport === undefined) return changes.map(date);
 
+  // If a stored change begins at the exported value, that is the first one after the export.
   const { value } = atExport;
   const first = changes.findIndex((change) => !hasSeen(to, change) && isSame(change.before, value));
   if (first >= 0) return [...changes.slice(0, first).map(date), ...changes.slice(first)];
 
   const open = changes.at(-1)!;
-  return [...changes.with(-1, { ...open, after: value }).map(date), { ...open, before: value }];
+  const [exported, later] = [
+    { ...open, after: value },
+    { ...open, before: value },
+  ];
+  return [...changes.with(-1, exported).map(date), later];
 }
 
 /** Merges the unseen changes with the file. Those that it contains are marked as seen, and those that it overrides dropped. */
@@ -121,81 +118,44 @@ export function mergeChanges<C extends Change>(
   if (unseen.length === 0)
     return { value: inFile, wanted: inFile, conflicts: [], changes: limitPast(changes) };
 
-  const sum = chooseBase(unseen, inFile, rules);
-  const { value, conflicts } = decide(inFile, sum, unseen[0]!.before, rules);
-
-  // No file contains changes that cancel each other. One of them may yet be overridden, and the others then count.
+  const decision = decide(unseen, inFile, rules);
+  const { sum, value, conflicts } = decision;
+  // Changes that cancel each other stay unseen. If a later file overrides one of them, the others must count again.
   if (!isEffective(sum)) return { value, wanted: value, conflicts, changes: limitPast(changes) };
-
-  // What the API has added is kept even if it is overridden, so that it returns with a file that lacks it.
-  const isAdded = sum.before === null;
-  const overlaps = (a: FieldPath, b: FieldPath) => a.every((name, i) => name === (b[i] ?? name));
-  const isLost = (path: FieldPath) => !isAdded && conflicts.some((other) => overlaps(path, other));
-  const isServed = (path: FieldPath): boolean =>
-    inFile === null || value === null
-      ? inFile !== value
-      : !isAdded && !isSame(path.reduce(readField, value), path.reduce(readField, inFile));
 
   const next = changes.flatMap((change) => {
     if (!unseen.includes(change)) return change;
 
-    const seen = keepFields(change, (path) => !isLost(path) && !isServed(path));
-    const served = keepFields(change, (path) => !isLost(path) && isServed(path));
-    return [markSeen(step, seen), served].filter(isEffective);
+    const select = (fate: Fate) =>
+      keepFields(change, (path) => findFate(decision, inFile, path) === fate);
+    return [markSeen(step, select("seen")), select("served")].filter(isEffective);
   });
   return { value, wanted: sum.after, conflicts, changes: limitPast(next) };
 }
+
+/** What becomes of one field of an unseen change: the file has it, it is served on top of the file, or it is overridden. */
+type Fate = "seen" | "served" | "dropped";
+
+function findFate({ sum, value, conflicts }: Decision, inFile: unknown, path: FieldPath): Fate {
+  // An addition is never dropped. Beside any file that has the item it counts as seen, so it returns with one that lacks it.
+  const isAddition = sum.before === null;
+  if (!isAddition && conflicts.some((conflict) => overlap(path, conflict))) return "dropped";
+
+  // The item is added or deleted as a whole.
+  if (inFile === null || value === null) return inFile === value ? "seen" : "served";
+  return isAddition || isSame(path.reduce(readField, value), path.reduce(readField, inFile))
+    ? "seen"
+    : "served";
+}
+
+/** Whether one path begins with the other. */
+const overlap = (a: FieldPath, b: FieldPath): boolean =>
+  a.every((name, i) => name === (b[i] ?? name));
 
 export const markSeen = <C extends Change>({ mark }: Step, change: C): C => ({
   ...change,
   seenBy: [...(change.seenBy ?? []), mark],
 });
-
-const isEffective = ({ before, after }: Difference): boolean => !isSame(before, after);
-
-/**
- * Joins the changes. If the file was edited between two of them, the later one was made on that edit, which is a base too.
- * Example: the API sets 1 to 2, the file is edited to 5, and the API sets 3. Neither 1 nor 5 in a file is a conflict.
- */
-function chooseBase(changes: readonly Change[], inFile: unknown, rules: Rules): Difference {
-  const sum = sumDifferences(changes);
-  const fits = (one: Difference): boolean =>
-    isEffective(one)
-      ? decide(inFile, one, one.before, rules).conflicts.length === 0
-      : isSame(inFile, one.after);
-  if (changes.length === 1 || fits(sum)) return sum;
-
-  const onEdits = changes.flatMap((change, i) => {
-    const { after } = sumDifferences(changes.slice(0, Math.max(1, i)));
-    if (i === 0 || isSame(applyDifference(after, reverse(change)), after)) return [];
-    return {
-      ...sum,
-      before: applyDifference(sum.before, reverse(sumDifferences(changes.slice(i)))),
-    };
-  });
-  // Changes that cancel each other beside one base do not hide a conflict beside another.
-  return onEdits.findLast(fits) ?? [sum, ...onEdits].find(isEffective) ?? sum;
-}
-
-/** `first` is the value before the first change. It differs from that in `sum` if the file was edited in between. */
-function decide(inFile: unknown, sum: Difference, first: unknown, rules: Rules) {
-  const { before, after } = sum;
-  if (rules.hasNoFile && !rules.isOverridden) return { value: after, conflicts: [] };
-
-  const isStandingDeletion =
-    before !== null &&
-    after === null &&
-    inFile !== null &&
-    (isSame(inFile, first) || rules.isSlight?.({ before, after: inFile }));
-  const merged = isStandingDeletion ? { value: null, conflicts: [] } : mergeFields(inFile, sum);
-  const overridden = { value: inFile, conflicts: [[]] };
-  if (rules.isOverridden && !isSame(merged.value, inFile)) return overridden;
-
-  // Both have added the item, so there is no base that shows who has changed a field.
-  if (before !== null || after === null || inFile === null) return merged;
-  if (isSame(rules.isAddedWhole ? inFile : merged.value, after)) return merged;
-  return merged.conflicts.length > 0 ? { ...merged, value: inFile } : overridden;
-}
 
 /** A file that has seen only a part of the joined changes gets a conflict, and loses nothing in silence. */
 function limitPast<C extends Change>(changes: readonly C[]): readonly C[] {

@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Connects the merge with azimuth.yaml, on which steering and the settings of zones both depend. */
+/**
+ * Connects the merge with azimuth.yaml, on which steering and the settings of zones both depend. `azimuth export` writes that
+ * file with the changes by API in it, and with an "export line": a comment that names the version of the store (`exportPoint`).
+ */
 
 import type { DesiredState } from "../../steering/resource/types.ts";
+import type { PastChange } from "../store/history-rows.ts";
 import type { StoreReader } from "../store/reader.ts";
 import {
   hasLostLine,
@@ -33,7 +37,7 @@ function describeFile({
   return { digest: fileDigest, point: exportPoint, isRollback: restores !== undefined, revision };
 }
 
-/** `known` are the files that the caller's copy of the rows belongs to. */
+/** A caller that keeps the rows in memory passes the list of files that it has read with them, since the store may be ahead. */
 export function readConfigPast(
   reader: StoreReader,
   scope: string,
@@ -43,18 +47,20 @@ export function readConfigPast(
   return readPast(reader, scope, describeFile(files), { known });
 }
 
-/** Returns a warning if it is not certain which changes these files have seen. */
+/**
+ * Returns a warning if it is not certain which changes these files have seen: somebody has deleted their export line, or
+ * they are an export that other files and further changes have overtaken.
+ */
 export function checkExportLine(reader: StoreReader, files: ConfigVersion): string[] {
   const lines = [STEERING_PAST_SCOPE, ZONES_PAST_SCOPE].flatMap((scope) => {
     const past = readConfigPast(reader, scope, files);
     if (hasLostLine(readKnownFiles(reader, scope), past, describeFile(files)))
       return lostLineText("the configuration");
 
-    const isOfSteering = scope === STEERING_PAST_SCOPE;
-    const isStale = isStaleExport(past, ({ zone, resources = [] }) =>
-      isOfSteering ? resources.length > 0 : zone !== undefined,
-    );
-    return isStale ? staleExportText("this export") : [];
+    // An entry of the history of undo has `resources` if it changed steering, and `zone` if it changed settings.
+    const concernsScope = ({ zone, resources = [] }: PastChange): boolean =>
+      scope === STEERING_PAST_SCOPE ? resources.length > 0 : zone !== undefined;
+    return isStaleExport(past, concernsScope) ? staleExportText("this export") : [];
   });
   return [...new Set(lines)];
 }

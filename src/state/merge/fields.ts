@@ -9,8 +9,10 @@
 
 import { canonicalText, isMapping } from "../../steering/resource/written.ts";
 
-/** The names that lead to a field. Empty for the whole value. */
+/** The names that lead to a field. */
 export type FieldPath = readonly string[];
+
+export const WHOLE_VALUE: FieldPath = [];
 
 export interface Difference {
   readonly before: unknown;
@@ -18,6 +20,8 @@ export interface Difference {
 }
 
 export const isSame = (a: unknown, b: unknown): boolean => canonicalText(a) === canonicalText(b);
+
+export const isEffective = ({ before, after }: Difference): boolean => !isSame(before, after);
 
 export const readField = (value: unknown, name: string): unknown =>
   (isMapping(value) && Object.hasOwn(value, name) ? value[name] : null) ?? null;
@@ -64,7 +68,7 @@ export interface MergedFields {
 export function mergeFields(inFile: unknown, { before, after }: Difference): MergedFields {
   if (isSame(before, after) || isSame(inFile, after)) return { value: inFile, conflicts: [] };
   if (isSame(inFile, before)) return { value: after, conflicts: [] };
-  if (!isMapping(inFile) || !isMapping(after)) return { value: inFile, conflicts: [[]] };
+  if (!isMapping(inFile) || !isMapping(after)) return { value: inFile, conflicts: [WHOLE_VALUE] };
 
   const fields = listFields(inFile, after).map((name) => {
     const difference = { before: readField(before, name), after: readField(after, name) };

@@ -13,7 +13,7 @@ import { type StorePoint, versionAt } from "../store/history-rows.ts";
 
 /** When a change was made, and which files have contained it. */
 export interface Dated {
-  /** The version of the store that had it. It may be too high while no known export lies in between. */
+  /** A version of the store that has it. Only its order among the versions of exports matters, so it need not be the first. */
   readonly version: number;
   readonly seenBy?: readonly number[] | undefined;
 }
@@ -26,7 +26,7 @@ export interface Position {
 
 export interface KnownFile extends Position {
   readonly digest: string;
-  /** From its export line. */
+  /** The version of the store that its export line names. Absent if it is no export. */
   readonly point?: StorePoint | undefined;
 }
 
@@ -42,7 +42,7 @@ export interface KnownFiles {
 export interface NextFile {
   readonly digest: string;
   readonly point: StorePoint | undefined;
-  /** A cluster has had this file before. If it is not known, it is from before the first change. */
+  /** A cluster has had this file before, even if it is not among the known ones. */
   readonly isRollback: boolean;
   readonly revision?: number | undefined;
 }
@@ -63,12 +63,17 @@ export interface Step {
 /** One for each revision that a cluster keeps, and one for revision 0. */
 export const FILES_MAX = 101;
 
-/** The marks of the file in force before any was recorded. The first file that is recorded gets the second only if it is an export. */
-export const FIRST_MARK = 1;
+/**
+ * A migrated store has changes, but knows no file yet. Those that its file in force contains have one of these two marks:
+ * the first if an export brought them into the file, the second if somebody copied them.
+ */
 export const FIRST_EXPORT_MARK = 0;
+export const FIRST_MARK = 1;
+/** The position of that file, and of one that has the copies but is no export. */
 const UNRECORDED: Position = { upTo: 0, marks: [[FIRST_EXPORT_MARK, FIRST_MARK]] };
 const BEFORE_EXPORTS: Position = { upTo: 0, marks: [[FIRST_MARK, FIRST_MARK]] };
 
+/** The position of a file that has seen no change. */
 const BEFORE_ALL: Position = { upTo: 0, marks: [] };
 
 export const NO_KNOWN_FILES: KnownFiles = { files: [], mark: FIRST_MARK };
@@ -93,16 +98,19 @@ export function findStep(
   const from = inForce ?? UNRECORDED;
   if (inForce?.digest === file.digest) return { from, to: from, mark, isEdit: true };
 
+  // The position is that of a known file, of a new export, of a file from before all known ones, or else of an edit.
   const earlier = findEarlierFile(files, file);
   const isNewExport = earlier === undefined && file.point !== undefined && isOwn(file.point);
   const exportedAt = isNewExport ? versionAt(file.point!) : undefined;
   const inherited = earlier ?? findOlderPosition(files, file) ?? from;
+  // An export needs no marks, unless it is the unrecorded file itself, whose changes have no versions yet.
   const source =
     exportedAt === undefined ? inherited : { upTo: exportedAt, marks: inForce ? [] : from.marks };
 
   const { digest, point, revision } = file;
   const to = { digest, point, upTo: source.upTo, marks: addMark(source.marks, mark + 1) };
   const others = files.filter((other) => other.digest !== digest);
+  // The second oldest makes room.
   if (others.length >= FILES_MAX) others.splice(-2, 1);
   return {
     from,
@@ -122,14 +130,16 @@ export function findEarlierFile(
   const itself = files.find((known) => known.digest === digest);
   if (itself !== undefined || point === undefined) return itself;
 
-  // The first file of a zone is recorded without its line.
+  // The file that a zone has at its first change is recorded without its export line, only with `upTo`. Any line up to
+  // that version may be its own.
   const [inForce] = files;
   const hasLine = (known: KnownFile): boolean =>
     known.point === undefined ? known.upTo === versionAt(point) : known.point === point;
-  const isBeforeRecord = inForce?.point === undefined && versionAt(point) <= (inForce?.upTo ?? -1);
-  return inForce && !isRollback && (hasLine(inForce) || isBeforeRecord)
-    ? inForce
-    : files.findLast(hasLine);
+  const mayHaveLine = inForce?.point === undefined && versionAt(point) <= (inForce?.upTo ?? -1);
+  if (inForce && !isRollback && (hasLine(inForce) || mayHaveLine)) return inForce;
+
+  // It may come from any file with this line. The oldest has seen the least, so no change is lost by taking that one.
+  return files.findLast(hasLine);
 }
 
 /** For an unknown file that is no edit of the one in force. If only exports are known, one without a line is from before them. */

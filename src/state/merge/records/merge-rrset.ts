@@ -3,7 +3,8 @@
 
 import type { RRset } from "../../../dns/zone/records.ts";
 import { baseOf, describeBase, type RRsetRow } from "../../store/zone-rows.ts";
-import { type Item, mergeItem, type Outcome, type Rules } from "../changes.ts";
+import { type Item, mergeItem, type Outcome } from "../changes.ts";
+import type { Rules } from "../decide.ts";
 import { applyDifference, isSame, readField } from "../fields.ts";
 import { decodePast } from "../past.ts";
 import type { RRsetRows } from "./owners.ts";

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Lists the changes of one zone of the API: its creation, changes of its settings, and its deletion. The value of a zone is
- * the text of each field's effect (fields.ts). That depends on the files, so the store has the settings as they were written
- * in the place of `after`.
+ * Lists the changes of one zone of the API: its creation, changes of its settings, and its deletion.
+ *
+ * Fields are compared by their effect, as a text (fields.ts): `allowTransfer: [second]` and the address of that remote give
+ * the same one. The effect depends on the files, so the store has the `settings` as written, and `after` is computed from them.
  */
 
 import type { ZoneSettings } from "../../../steering/resource/zone-settings.ts";
@@ -63,7 +64,10 @@ function listChangedFields({ before, after }: ZoneChange): readonly Field[] {
 export const listOfLastZone = (changes: readonly ZoneChange[]): readonly ZoneChange[] =>
   changes.slice(changes.findLastIndex(isDeletion) + 1);
 
-/** The settings after these changes, without the edits of files that their requests have repeated. */
+/**
+ * The settings after these changes. A request sends all settings, also those that come from an edit of the files. So each
+ * field is taken from the last request that has changed it.
+ */
 export function sumSettings(changes: readonly ZoneChange[]): ZoneSettings {
   const values = changes.flatMap((change) =>
     (isCreation(change) ? FIELDS : listChangedFields(change)).map(
@@ -86,6 +90,7 @@ export function listZoneChanges(
       ? []
       : [{ before: null, after: readTexts(settings), settings, version: OPEN }];
 
+  // The export has a zone that was deleted since, and perhaps created again.
   if (atExport?.wasDeleted) {
     const earlier = [
       ...past,
@@ -104,11 +109,16 @@ export function listZoneChanges(
   const whole = isDeletion(open)
     ? { ...open, before: texts ?? {} }
     : { ...open, before: complete(open.before), after: complete(open.after) };
+  // The part that the split makes end at `texts` gets the settings that the export had.
   return splitAtExport(step, changes.with(-1, whole), { value: texts }).map((change) =>
     change.after === texts ? { ...change, settings: atExport.settings } : change,
   );
 }
 
+/**
+ * Returns what the row has beyond the past. The row has `settings` for a zone of the API, `exported` for one that the files
+ * have from an export, and `isDeleted` if the API has deleted the zone of the files, with `settings` if it then made another.
+ */
 function listOpenChanges(
   { from }: Step,
   past: readonly ZoneChange[],
@@ -118,20 +128,22 @@ function listOpenChanges(
 ): ZoneChange[] {
   const unseen = listUnseen(from, past);
   const ofLastZone = listOfLastZone(unseen);
-  const hasNewDeletion =
-    isDeleted && (!unseen.some(isDeletion) || (settings === null && ofLastZone.length > 0));
+  const isDeletedAgain = settings === null && ofLastZone.length > 0;
+  const hasNewDeletion = isDeleted && (!unseen.some(isDeletion) || isDeletedAgain);
   if (hasNewDeletion) return [DELETION, ...create(settings)];
 
   const sum =
     ofLastZone.length === 0
       ? null
       : (sumDifferences(ofLastZone) as Pick<ZoneChange, "before" | "after">);
+  // If the past has the creation of this zone, only its settings can be new.
   if (settings !== null)
     return sum?.before === null
       ? [{ before: sum.after, after: readTexts(settings), settings, version: OPEN }]
       : create(settings);
   if (exported === undefined) return [];
 
+  // The open change begins where the past ends. A field that the row no longer changes has gone back to where the past began.
   const before = { ...exported.bases, ...sum?.after };
   const after = { ...sum?.before, ...pick(readTexts(exported.settings), changedFields(exported)) };
   return [{ before, after, settings: exported.settings, version: OPEN }];
