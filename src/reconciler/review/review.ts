@@ -33,7 +33,7 @@ export const review = (
 
 /** Call it while the table has the state before the change. */
 export function beginReview(served: Served, candidate: Candidate): Review {
-  const { before = served.state, zones = NO_CHANGES, steering, findRows, isRequest } = candidate;
+  const { before = served.state, zones = NO_CHANGES, steering, findRows } = candidate;
   const names = readNames(served);
   const zoneHarms = [
     ...reviewZones(before, zones, names, served.state),

@@ -123,11 +123,15 @@ export function mergeChanges<C extends Change>(
   // Changes that cancel each other stay unseen. If a later file overrides one of them, the others must count again.
   if (!isEffective(sum)) return { value, wanted: value, conflicts, changes: limitPast(changes) };
 
+  const lost = conflicts.filter((conflict) => !rules.isWon?.(conflict));
   const next = changes.flatMap((change) => {
     if (!unseen.includes(change)) return change;
 
     const select = (fate: Fate) =>
-      keepFields(change, (path) => findFate(decision, inFile, path) === fate);
+      keepFields(
+        change,
+        (path) => findFate({ ...decision, conflicts: lost }, inFile, path) === fate,
+      );
     return [markSeen(step, select("seen")), select("served")].filter(isEffective);
   });
   return { value, wanted: sum.after, conflicts, changes: limitPast(next) };

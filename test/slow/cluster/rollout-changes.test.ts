@@ -47,6 +47,17 @@ test("an API change that the staged files also make survives their rollback", as
   assert.match(await run("zone settings shop.example.org"), /192\.0\.2\.7/);
 });
 
+test("a change of the field that a rollout edits reaches all clients, and outlasts the rollback", async (t) => {
+  const { run, step, editZone, editConfig } = await createWorld(t, { isAlone: true });
+  editConfig(".", { "pools web endpoints a v4": ip(8), "pools web endpoints b": null });
+  editZone("zone", { old: 8 });
+  await run(stage("."));
+  assert.doesNotMatch(await run(`endpoint set web/a v4=${ip(9)}`), /rolled out/);
+  await step([set("old", 9), PROMOTE], { www: "9", old: "9" });
+  await step([rollback(1)], { old: "9" });
+  assert.match(await run("endpoint show web/a"), /192\.0\.2\.9/);
+});
+
 longTest("the reply names what the staged zones will not serve, and nothing else", async (t) => {
   const { run, serve, site, editZone, editConfig } = await createWorld(t, { isAlone: !isLong });
   await run(

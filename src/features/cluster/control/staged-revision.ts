@@ -214,7 +214,8 @@ function loadStagedRevision(
   // `share` is a fraction from 0 to 1. The table counts it in 256ths, and never as none or all of
   // the clients.
   const parts = Math.min(255, Math.max(1, Math.round(share * 256)));
-  return { order, staged: { revision, state: value.state, share: parts } };
+  // The merge finds the changes that were made during this rollout by its number.
+  return { order, staged: { revision, state: { ...value.state, revision }, share: parts } };
 }
 
 /**

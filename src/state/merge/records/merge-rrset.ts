@@ -5,7 +5,7 @@ import type { RRset } from "../../../dns/zone/records.ts";
 import { baseOf, describeBase, type RRsetRow } from "../../store/zone-rows.ts";
 import { type Item, mergeItem, type Outcome } from "../changes.ts";
 import type { Rules } from "../decide.ts";
-import { applyDifference, isSame, readField } from "../fields.ts";
+import { applyDifference, type FieldPath, isSame, readField } from "../fields.ts";
 import { decodePast } from "../past.ts";
 import type { RRsetRows } from "./owners.ts";
 import { RRsetValues } from "./rrset-values.ts";
@@ -47,12 +47,17 @@ export function mergeRRset(
   const values = new RRsetValues(inFile);
   const pastText = rows.pastText ?? (past.step.isEdit ? past.read(key) : null);
   const { item, current } = readItem(past, rows, inFile, values, pastText);
-  const outcome = decide(past, item, winner === "file");
 
   // A change during the rollout of the file is newer than that file, and wins.
-  let { value } = outcome;
-  if (stagedBase && winner !== "file")
-    value = applyDifference(value, { before: values.fromBase(stagedBase), after: current });
+  const staged =
+    stagedBase && winner !== "file"
+      ? { before: values.fromBase(stagedBase), after: current }
+      : null;
+  const isWon = (path: FieldPath): boolean =>
+    staged !== null &&
+    !isSame(path.reduce(readField, staged.before), path.reduce(readField, staged.after));
+  const outcome = decide(past, item, { isOverridden: winner === "file", isWon });
+  let value = staged ? applyDifference(outcome.value, staged) : outcome.value;
   if (winner === "deletion") value = null;
 
   const wanted = values.toRRset(outcome.wanted);
@@ -104,11 +109,11 @@ function readItem(
 }
 
 /** If the records are overridden, so is their TTL. */
-function decide({ step, losesFile }: ZonePast, item: Item, isOverridden: boolean): Outcome {
-  const outcome = mergeItem(step, item, { isSlight, isOverridden, hasNoFile: losesFile });
+function decide({ step, losesFile }: ZonePast, item: Item, rules: Rules): Outcome {
+  const outcome = mergeItem(step, item, { ...rules, isSlight, hasNoFile: losesFile });
   const hasLostData = outcome.conflicts.some(([field]) => field === "data");
   if (!hasLostData || isSame(outcome.value, item.inFile)) return outcome;
-  return mergeItem(step, item, { isSlight, isOverridden: true });
+  return mergeItem(step, item, { ...rules, isSlight, isOverridden: true });
 }
 
 /** Describes an overridden change as "name TYPE", with the TTL if only that is lost. */

@@ -59,19 +59,23 @@ export function mergeResource(
     inFile,
     atExport: change && isOmitted(files, text) ? { value: change.before } : exported,
   };
-  const outcome = mergeItem(past.step, item, { isOverridden, isAddedWhole: key.kind === "names" });
 
   // A change during the rollout of these files is newer than they are, and has brought its own value for them.
   const { revision = 0 } = files.state;
   const { staged } = stored ?? {};
   const isStaged = staged?.revision === revision && !isOverridden;
+  const isWon = (path: FieldPath): boolean =>
+    isStaged &&
+    (path.length === 0 ||
+      isSame(path.reduce(readField, staged.value), path.reduce(readField, stored!.value)));
+  const outcome = mergeItem(past.step, item, {
+    isOverridden,
+    isWon,
+    isAddedWhole: key.kind === "names",
+  });
   const value = isStaged ? staged.value : outcome.value;
   const { wanted } = outcome;
-  const conflicts = outcome.conflicts.filter(
-    (path) =>
-      !isStaged ||
-      (path.length > 0 && !isSame(path.reduce(readField, value), path.reduce(readField, wanted))),
-  );
+  const conflicts = outcome.conflicts.filter((path) => !isWon(path));
 
   // The note of a client belongs to the value that it has set.
   const note = value !== null && isSame(value, stored?.value) ? stored?.note : undefined;

@@ -106,3 +106,22 @@ test("settings: a change outlasts a rollback to files that happen to have it", (
   assert.equal(cluster.rollBack(2), 1);
   assert.equal(cluster.rollBack(3), 1);
 });
+
+for (const [create, item] of [
+  [createRecordEngine, "host1"],
+  [createSteeringEngine, "machine1"],
+]) {
+  test(`${item}: a change that has won against a rollout outlasts its rollback, and the way forward`, (t) => {
+    const engine = create(openTestStore(t), 1);
+    const { first } = engine;
+    const edited = { ...first, values: { ...first.values, [item]: 2 } };
+    engine.stage(edited, { revision: 2 });
+    assert.equal(engine.change(item, 3), "done");
+
+    for (const [i, files] of [edited, first, edited].entries()) {
+      assert.deepEqual(engine.load(files, { revision: i + 2, ...(i > 0 && { restores: i }) }), []);
+      engine.settle();
+      assert.equal(engine.read()[item], 3);
+    }
+  });
+}

@@ -62,7 +62,7 @@ test("a row of a later revision is neither served nor removed", (t) => {
   assert.deepEqual([rows.size, updates.size, early], [0, 0, [A]]);
 });
 
-test("a change during a rollout is ordered after the staged revision, but not after a rollback", (t) => {
+test("a change during a rollout wins against the staged revision, and outlasts its rollback", (t) => {
   const world = open(t, {}, 1);
   world.stage(weighs("a", 7));
   world.change(changeOf(A, { set: { weight: 5 } }));
@@ -70,7 +70,7 @@ test("a change during a rollout is ordered after the staged revision, but not af
   world.edit(weighs("a", 7));
   assert.deepEqual(world.value(A), a(5));
   world.edit({});
-  assert.deepEqual(world.value(A), a());
+  assert.deepEqual(world.value(A), a(5));
 });
 
 const endpoints = (rows: object) => ({ pools: { edge: { endpoints: rows } } });
