@@ -76,7 +76,7 @@ export const faults = {
   },
   CONFIG_OVERRIDE: {
     severity: "warning",
-    text: "the files should agree with the steering resources that were changed by API; if both changed the same field, the files win",
+    text: "the files should agree with what was changed by API; if both changed the same field, the files win",
     see: "docs/resources.md",
   },
   CONFIG_NOT_LOOKED_UP: {
@@ -881,6 +881,11 @@ export const faults = {
   ZONE_STEERED_STATIC: {
     severity: "error",
     text: "a name and type can be either steered or in the zone file, not both",
+  },
+  ZONE_CHANGE_RETURNS: {
+    severity: "warning",
+    text: "a zone file that equals an earlier version counts as a rollback; to remove a record of the API with an edit, also raise the serial",
+    see: "docs/changes.md",
   },
   ZONE_EXPORT_STALE: {
     severity: "warning",

@@ -23,10 +23,11 @@ const EXEMPT_WARNINGS: ReadonlySet<Fault["key"]> = new Set([
 ]);
 
 /**
- * Whether a finding fails a strict check. Those about merging an export with changes by API do not,
+ * Whether a finding fails a strict check. Those about merging a file with changes by API do not,
  * since the zone is not at fault.
  */
-export const failsStrictCheck = ({ key }: Fault): boolean => !key.startsWith("ZONE_EXPORT_");
+export const failsStrictCheck = ({ key }: Fault): boolean =>
+  key !== "ZONE_EXPORT_STALE" && key !== "ZONE_CHANGE_RETURNS" && key !== "CONFIG_OVERRIDE";
 
 export const refusesStrict = (fault: Fault): boolean =>
   failsStrictCheck(fault) && !EXEMPT_WARNINGS.has(fault.key);

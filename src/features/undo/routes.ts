@@ -124,6 +124,7 @@ async function answerUndo(
   const listed = lookup.kind === "declined" ? lookup.value : undefined;
   const other =
     id === "latest" || listed === undefined ? await findOtherChange(host, id, listed) : undefined;
+  if (other?.undoneBy) return problemReply(409, `${other.id} was undone by ${other.undoneBy}.`);
   if (other !== undefined) {
     const advice = listed ? ` For the change before it, run \`azimuth undo ${listed.id}\`.` : "";
     const subject = id === "latest" ? "The last change is" : "That is";

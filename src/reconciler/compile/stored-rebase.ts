@@ -6,10 +6,10 @@
 
 import type { FaultKey } from "../../base/common/faults.ts";
 import type { Rebase } from "../../runtime/dataplane/zone-change.ts";
-import { PAST_KEYS } from "../../state/merge/past.ts";
+import { PAST_KEYS, returnedText } from "../../state/merge/past.ts";
 import { describeOverride } from "../../state/merge/records/merge-rrset.ts";
 import { mergeZoneRows } from "../../state/merge/records/merge-zone.ts";
-import type { ScannedFile } from "../../state/merge/records/zone-file.ts";
+import { rrsetText, type ScannedFile } from "../../state/merge/records/zone-file.ts";
 import { type ChangedFile, readZonePast } from "../../state/merge/records/zone-past.ts";
 import { createPacker } from "../../state/store/packed-puts.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
@@ -44,8 +44,13 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
 
   const [newRows, pastRows] = [createPacker(), createPacker()];
   const [droppedKeys, rewrittenKeys, overridden]: [string[], string[], string[]] = [[], [], []];
+  // Deleting a line that was copied from the API gives the same file as going back does. The author may have meant either.
+  const isReturn =
+    !past.step.isEdit && past.step.from.upTo === past.step.to.upTo && !past.losesFile;
+  const returned: string[] = [];
   let [keptCount, writtenCount] = [0, 0];
   for (const { key, stored, row, lost, pastText } of mergeZoneRows(file, rows(), past)) {
+    if (row && !stored && isReturn) returned.push(rrsetText(row));
     if (lost) overridden.push(describeOverride(lost));
     if (pastText !== undefined && (!isFlushed || past.read(key) !== null))
       pastRows.add(PAST_KEYS + key, pastText === null ? null : Buffer.from(pastText));
@@ -69,12 +74,17 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
     for (const row of rows()) if (!replaced.has(rowKey(row))) yield row;
   }
 
+  const warnings: [FaultKey, string][] = [];
+  // A flush writes a file without an export line.
+  if (past.warning !== undefined && !isFlushed) warnings.push(["ZONE_EXPORT_STALE", past.warning]);
+  if (returned.length > 0) warnings.push(["ZONE_CHANGE_RETURNS", returnedText(returned)]);
+
   const puts = [...newRows.finish(), ...pastRows.finish()];
   const writeSize = [...puts, ...droppedKeys].reduce((sum, text) => sum + text.length, 0);
   return {
     servedRows: listServedRows(),
     overridden,
-    warnings: past.warning === undefined ? [] : [["ZONE_EXPORT_STALE", past.warning]],
+    warnings,
     dropped: keptCount + writtenCount === 0 ? "all" : droppedKeys,
     puts,
     isLarge: writeSize > LARGE_SIZE,

@@ -68,6 +68,7 @@ export function onPublicationDone(
   for (const apex of core.removed) noteSigned(core, apex, null);
   markPlaceholders(core, publishing.hold);
   if (hadSteering) markSteeringInForce(core);
+  // A request with placeholders or steering lists all zones, and the table drops the others (publish-request.ts).
   const hasDroppedUnlistedZones = core.needsPlaceholders || hadSteering;
   if (hasDroppedUnlistedZones) core.mayHaveUnwantedData = false;
   core.needsPlaceholders = false;
@@ -92,6 +93,7 @@ function keepShortageFaults(earlier: readonly Fault[], faults: readonly Fault[])
 function markZonesInForce(core: ControlCore, published: readonly ZoneRecord[]): void {
   for (const { zone, waiting: publishedVersion } of published) {
     noteSigned(core, zone.apex, publishedVersion);
+    // A zone that has no record of its own, only an entry in the columns of zone-table.ts, is done with this.
     if (publishRow(core.zones, zone.apex, publishedVersion!)) continue;
     // The zone may have been removed meanwhile.
     const record = core.zones.get(zone.apex);

@@ -53,6 +53,8 @@ import { type Snapshot, takeSnapshot } from "./targets.ts";
 export interface EditReview {
   /** Reviews a loaded configuration. Call it before `state` is fed to the loop. */
   configured(loaded: LastGood, state: DesiredState, faults: readonly Fault[]): void;
+  /** Adds lines about the merge of edited files, which are logged elsewhere. */
+  note(lines: readonly string[]): void;
   /** Reviews a changed zone file that is compiled, but not served yet. */
   edited(zone: EditedZone): void;
   /**
@@ -81,6 +83,7 @@ export function createEditReview(
   const reviewer = new EditReviewer(host, loop, reader, storedZones);
   return {
     configured: (loaded, state, faults) => reviewer.reviewConfiguration(loaded, state, faults),
+    note: (lines) => reviewer.note(lines),
     edited: (zone) => reviewer.reviewZoneFile(zone),
     tick: () => reviewer.tick(),
     beginReport: shareReport(() => reviewer.takeReport()),
@@ -240,6 +243,11 @@ class EditReviewer {
       this.report.addHarms(recordHarms.harms, apex);
       this.#aliases.addChanges(apex, before, recordHarms);
     });
+  }
+
+  /** `azimuth apply` reports them for a revision. */
+  note(lines: readonly string[]): void {
+    if (!this.#hasRevision()) for (const line of lines) this.report.addLine(line);
   }
 
   tick(): void {

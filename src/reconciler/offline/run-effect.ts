@@ -5,7 +5,8 @@
  */
 
 import { append } from "../../base/common/append.ts";
-import type { Fault } from "../../base/common/faults.ts";
+import { type Fault, fault } from "../../base/common/faults.ts";
+import { listText } from "../../base/common/list-text.ts";
 import { writePlans } from "../../runtime/dataplane/plan-writer.ts";
 import type { Publisher } from "../../runtime/dataplane/publisher.ts";
 import type { FileBounds } from "../../state/config/file-bounds.ts";
@@ -20,6 +21,8 @@ import type { ControlEffect } from "../core/effect.ts";
 import type { ControlEvent } from "../core/event.ts";
 import { type ControlCore, isAwaitingFirstTransfer } from "../core/state.ts";
 import { freeMaps, publishEffect } from "../jobs/publish.ts";
+
+const NAMED_MAX = 20;
 
 /** The inputs of the compilers that the core's effects do not carry. See also `CompileOptions`. */
 interface Sources {
@@ -56,6 +59,10 @@ export function runEffect(
         tableOctets: publisher.memory.shared.table.byteLength,
       });
       if (!isAwaitingFirstTransfer(core, result)) append(faults, result.faults);
+      if (result.overridden?.length) {
+        const detail = `the file overrides changes made at run time: ${listText(result.overridden, NAMED_MAX)}`;
+        faults.push(fault("CONFIG_OVERRIDE", { file: zone.file, line: 0, column: 0 }, detail));
+      }
       return { kind: "zone-compiled", now: 0, ...result };
     });
   }

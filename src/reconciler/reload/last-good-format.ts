@@ -7,8 +7,8 @@ import type { zonesToRuns } from "./zone-runs.ts";
 
 export interface Saved {
   /**
-   * With large folders: the zones, of which `lastGood` then has none. It is the first field, so
-   * that the start of the file shows it.
+   * With large zone folders, the zones are here in a compact form (zone-runs.ts), and not in `lastGood`. It is written first,
+   * so that `hadLargeFolders` need only read the start of the file.
    */
   readonly runs?: ReturnType<typeof zonesToRuns>;
   readonly configFile: string;
@@ -21,10 +21,10 @@ export interface Saved {
 
 /** A configuration as the changes to an earlier one, its base. */
 export interface SavedEdit {
-  /** The size of the packed base in octets. */
+  /** The size of the serialized base in octets. */
   readonly baseSize: number;
   readonly baseId: string;
   readonly changes: StateChanges;
-  /** What has changed with the text. */
+  /** The fields of `LastGood` that depend on the text of the file. */
   readonly text: Pick<LastGood, "digest" | "faults" | "nodes">;
 }

@@ -21,7 +21,7 @@ import { type ChangeOptions, type Refused, refused } from "./types.ts";
  * `node.requireForce`.
  */
 export function refuseWithoutForce(
-  { losses: lost, harms }: Findings,
+  { losses: lost, harms, warnings }: Findings,
   options: ChangeOptions,
 ): Refused | null {
   const reasons = options.refusesHarm ? [...lost, ...harms] : lost;
@@ -34,7 +34,7 @@ export function refuseWithoutForce(
   return refused(
     422,
     detail,
-    reasons.map((text) => ({ field: "force", detail: text })),
+    [...reasons, ...warnings].map((text) => ({ field: "force", detail: text })),
   );
 }
 

@@ -4,7 +4,7 @@
  * resources that were changed through the API: which changes it overrides, and which no longer fit.
  */
 
-import { listText } from "../../base/common/list-text.ts";
+import { returnedText } from "../../state/merge/past.ts";
 import {
   describeSteeringConflicts,
   listOverridden,
@@ -24,8 +24,6 @@ import { extractWrittenRows } from "../../steering/resource/written.ts";
 import type { NextRevision, RevisionEffects } from "../service-host/service.ts";
 import { extractSteeredState } from "./prepare.ts";
 import type { Present } from "./present.ts";
-
-const NAMED_MAX = 5;
 
 /** `loaded` is the state of the files in force, without the zones of the API and of catalogs. */
 export function previewRevision(
@@ -64,13 +62,13 @@ export function previewRevision(
  * Warns of changes by API that a rollback leaves in force. Removing an exported change from the
  * files again gives the same files as a rollback, and the author may expect the change to be gone.
  */
-function warnOfKeptChanges(present: Merged, { updates, files }: Merged): string[] {
+export function warnOfKeptChanges(present: Merged, { updates, files }: Merged): string[] {
   const kept = [...updates].flatMap(([text, row]) => {
     const isBackInForce = row !== null && isChange(row) && !present.rows.has(text);
     const hasSameLine = files.state.exportPoint === present.files.state.exportPoint;
     return isBackInForce && hasSameLine ? resourceText(resourceKeyFromText(text)) : [];
   });
-  const reason =
-    "the change made by API stays in force, because these files are older than it. Use `azimuth resource reset` to discard it";
-  return kept.length === 0 ? [] : [`${listText(kept, NAMED_MAX)}: ${reason}`];
+  return kept.length === 0
+    ? []
+    : [`${returnedText(kept)}. Use \`azimuth resource reset\` to discard it`];
 }

@@ -14,6 +14,7 @@ import {
 } from "../../state/merge/steering/merge.ts";
 import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
 import type { Host } from "../service-host/service.ts";
+import { warnOfKeptChanges } from "./preview.ts";
 import type { Stored } from "./stored.ts";
 
 export interface Upkeep {
@@ -27,7 +28,7 @@ export interface Upkeep {
 const RETRY_MS = 5000;
 
 export function createUpkeep(
-  { store, log, data, configuration, now }: Host,
+  { store, log, data, configuration, review, now }: Host,
   stored: Stored,
 ): Upkeep {
   const present = () => (stored.hasRows() ? stored.present() : null);
@@ -74,15 +75,19 @@ export function createUpkeep(
     if (!isRunning && now() >= dueAtMs && !configuration.state.isRefused) void commitUpkeep();
   };
 
-  let last: Pick<Merged, "rows" | "pastWrites"> | undefined;
+  let last: Merged | undefined;
   return {
     changed() {
       const merged = present()?.merged;
       if (merged?.rows === last?.rows && merged?.pastWrites === last?.pastWrites) return;
+      const hasOtherFiles =
+        last && merged && last.files.state.fileDigest !== merged.files.state.fileDigest;
+      const kept = hasOtherFiles ? warnOfKeptChanges(last!, merged) : [];
       last = merged;
 
       conflicts = merged === undefined ? [] : describeSteeringConflicts(merged);
-      const lines = [...listOverridden(merged), ...conflicts];
+      const lines = [...listOverridden(merged), ...kept, ...conflicts];
+      if (hasOtherFiles) review.note(lines.filter((line) => !logged.has(line)));
       for (const line of lines.filter((candidate) => !logged.has(candidate))) {
         // A deleted zone disappears a moment before its steered names, which looks like a conflict.
         // So a conflict is logged a moment later, and only if `logged` still has it.

@@ -7,6 +7,7 @@
  *   past <key>    the earlier changes of the item whose row has this key (changes.ts)
  */
 
+import { listText } from "../../base/common/list-text.ts";
 import {
   hasGapAfter,
   isOwnPoint,
@@ -177,6 +178,11 @@ export const putPast = (scope: string, key: string, text: string | null): Put =>
 
 export const staleExportText = (subject: string): string =>
   `${subject} cannot be merged exactly with the changes made at run time: items deleted since the export may return, and items that you removed from it may stay. Export again`;
+
+const NAMED_MAX = 20;
+
+export const returnedText = (items: readonly string[]): string =>
+  `${listText(items, NAMED_MAX)}: the change made by API stays in force, because these files are older than it`;
 
 export const lostLineText = (subject: string): string =>
   `${subject} has lost its export line, and counts as an edit of that export: changes made at run time that it lacks are removed. If it is older than the export, go back to the file from which the export was made`;

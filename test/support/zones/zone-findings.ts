@@ -196,6 +196,7 @@ export const CASES: Record<
   ZONE_BOGUS: "needs a valid version to replace",
   ZONE_RRSIG_EARLY: "depends on the clock",
   ZONE_SIGNED_SERIAL: "depends on the version before",
+  ZONE_CHANGE_RETURNS: "depends on earlier changes",
   ZONE_EXPORT_STALE: "depends on earlier changes",
   ZONE_STEERED_LEFT_OUT: "depends on earlier changes",
   ZONE_STEERED_OUTSIDE: "is refused in the configuration",

@@ -128,7 +128,7 @@ async function reviewRevision(
   const zones = await reviewZoneFiles(host, job);
   if (zones.missing.length > 0) return { ...NO_FINDINGS, missing: zones.missing };
 
-  const outdated = new Set(job.zones.map(({ apex }) => apex));
+  const outdated = new Set(job.zones.flatMap(({ apex, keepsFile }) => (keepsFile ? [] : apex)));
   const findings = review.finish({ ...zones, endOf: (owner) => zones.ends.get(owner), outdated });
   const { losses } = findings;
 
