@@ -56,6 +56,14 @@ export function mergeItem(step: Step, item: Item, rules: Rules = {}): Outcome {
   const all = [...item.past, findOpenChange(step.from, item)];
   const outcome = mergeChanges(step, splitAtExport(step, all, item.atExport), item.inFile, rules);
 
+  // A change that wins against the file is stored once more, as made on that file. So it shows if the API takes it back.
+  const won = outcome.conflicts.filter((conflict) => rules.isWon?.(conflict));
+  if (won.length > 0) {
+    const onFile = { before: item.inFile, after: outcome.wanted, version: OPEN };
+    const change = keepFields(onFile, (path) => won.some((conflict) => overlap(path, conflict)));
+    return { ...outcome, changes: [...outcome.changes, change] };
+  }
+
   // An unseen open change is not stored, since the new row shows it again. So most items never get a past. The exception
   // is a change of an item whose file is gone: its row has no base, and looks like an addition.
   const unseen = listUnseen(step.to, outcome.changes);
