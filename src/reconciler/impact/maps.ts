@@ -4,7 +4,7 @@
 import { sameValue } from "../../base/common/same-value.ts";
 import { type MapNetworks, readMapNetworks } from "../../serving/table/map-networks.ts";
 import { sameDigest } from "../../serving/table/patch-draft.ts";
-import { tableViews } from "../../serving/table/reader.ts";
+import { viewsOf } from "../../serving/table/reader.ts";
 import type { Pair } from "../../steering/planning/moves/compare.ts";
 import type { MapFacts } from "../../steering/planning/state.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
@@ -58,7 +58,7 @@ async function completeMaps(
       latencies: new Map(
         latencies.map(({ region, pop, ms }) => [`${regions[region]!.name} ${pop}`, ms]),
       ),
-      readNetworks: () => readMapNetworks(tableViews(built.octets.buffer), built.octets.byteOffset),
+      readNetworks: () => readMapNetworks(viewsOf(built.octets), 0),
     });
   }
   return prepared;

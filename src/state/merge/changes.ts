@@ -56,7 +56,8 @@ export function mergeItem(step: Step, item: Item, rules: Rules = {}): Outcome {
   const all = [...item.past, findOpenChange(step.from, item)];
   const outcome = mergeChanges(step, splitAtExport(step, all, item.atExport), item.inFile, rules);
 
-  // A change that wins against the file is stored once more, as made on that file. So it shows if the API takes it back.
+  // A change during the rollout of this file wins its conflicts (`Rules.isWon`). It is stored a second time, from the file's
+  // value to its own. If the API later returns to the file's value, `findOpenChange` can then record that too.
   const won = outcome.conflicts.filter((conflict) => rules.isWon?.(conflict));
   if (won.length > 0) {
     const onFile = { before: item.inFile, after: outcome.wanted, version: OPEN };
@@ -149,7 +150,7 @@ export function mergeChanges<C extends Change>(
 type Fate = "seen" | "served" | "dropped";
 
 function findFate({ sum, value, conflicts }: Decision, inFile: unknown, path: FieldPath): Fate {
-  // An addition is never dropped. Beside any file that has the item it counts as seen, so it returns with one that lacks it.
+  // An addition is never dropped. A file that has the item counts as having seen the addition, so the item returns with a file that lacks it.
   const isAddition = sum.before === null;
   if (!isAddition && conflicts.some((conflict) => overlap(path, conflict))) return "dropped";
 
@@ -174,6 +175,11 @@ function limitPast<C extends Change>(changes: readonly C[]): readonly C[] {
   const excess = changes.length - PAST_MAX;
   if (excess <= 0) return changes;
 
-  const joined = { ...changes[excess]!, ...sumDifferences(changes.slice(0, excess + 1)) };
+  const oldest = changes.slice(0, excess + 1);
+  const last = oldest.at(-1)!;
+  const seenBy = last.seenBy?.filter((mark) =>
+    oldest.every((change) => change.seenBy?.includes(mark)),
+  );
+  const joined = { ...last, ...sumDifferences(oldest), seenBy };
   return [joined, ...changes.slice(excess + 1)];
 }

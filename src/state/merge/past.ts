@@ -50,7 +50,7 @@ export interface Past {
   readonly later: readonly PastChange[] | null;
   /** The store has nothing of this file yet. */
   readonly isEmpty: boolean;
-  /** The rows belong to a later revision of the cluster than the file. */
+  /** The rows belong to a later revision of the cluster than the file, so the merge must not be stored. */
   readonly isBehind: boolean;
   read(key: string): string | null;
   /** The items that the step may concern even without a row, by key. An edit concerns none. */
@@ -72,6 +72,9 @@ export const NO_PAST: Past = {
   encode: () => null,
   fileWrites: [],
 };
+
+/** For a past that cannot be read. The rows are merged by their bases alone, and the result must not be stored. */
+export const UNREADABLE_PAST: Past = { ...NO_PAST, isBehind: true };
 
 export interface PastOptions {
   /** Those that the rows of the caller belong to. By default they are read. */

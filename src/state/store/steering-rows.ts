@@ -19,7 +19,7 @@ import type { Put, Row } from "./transaction.ts";
 
 export const STEERING_SCOPE = "steering";
 /** The prefix of the rows with copies of resources of the files that overrides depend on. */
-const COPY_PREFIX = "copy ";
+export const COPY_PREFIX = "copy ";
 
 export function readOverrides(reader: StoreReader): Overrides {
   return applySteeringRows(NO_OVERRIDES, readSteeringRows(reader));

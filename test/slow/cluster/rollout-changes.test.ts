@@ -53,8 +53,8 @@ test("a change of the field that a rollout edits reaches all clients, and outlas
   editZone("zone", { old: 8 });
   await run(stage("."));
   assert.doesNotMatch(await run(`endpoint set web/a v4=${ip(9)}`), /rolled out/);
-  await step([set("old", 9), PROMOTE], { www: "9", old: "9" });
-  await step([rollback(1)], { old: "9" });
+  await step([set("old", 7), PROMOTE], { www: "9", old: "7" });
+  await step([rollback(1)], { old: "7" });
   assert.match(await run("endpoint show web/a"), /192\.0\.2\.9/);
 });
 

@@ -77,12 +77,14 @@ export function readZonePast(
   const apex = apexOfScope(scope)!;
   const head = readZoneHead(reader, scope);
   const known = listKnownFiles(reader, scope, head);
+  // A zone without a file has seen no change, like the oldest file, so this counts as a rollback.
   const losesFile = digest === NO_FILE;
   const file = {
     digest: shortDigest(digest),
     point: exported?.point,
     isRollback: isRollback || losesFile,
   };
+  // An export line names the files that it was made from. If none is known, it comes from another store.
   const mayBeOwn = known.files.some((one) => exported?.sources.includes(one.digest));
   const past = readPast(reader, scope, file, { known, mayBeOwn, onMany });
 
@@ -107,7 +109,10 @@ export function readZonePast(
   };
 }
 
-/** The first change of a zone names its file only in the row `file`. That file has seen all changes before it. */
+/**
+ * The list of versions is written only by a merge, so it lacks the file that a zone had at its first change. The row `file`
+ * names that file, and it has seen all that the store had before that row.
+ */
 function listKnownFiles(reader: StoreReader, scope: string, { file, fileVersion }: ZoneHead) {
   const known = { ...readKnownFiles(reader, scope), mergedAt: fileVersion };
   const digest = file && shortDigest(file.digest);
@@ -121,7 +126,8 @@ function findRRsetsAtExport(reader: StoreReader, scope: string, { step, later, m
   const atExport = new Map<string, RRset | null>();
   if (step.exportedAt === undefined) return atExport;
 
-  // Some changes have no entry in the history. But a merge writes rows too, and changes nothing.
+  // Rows written after the export count as changed, since some changes have no entry in the history of undo (`later`). A
+  // merge writes rows too, so those up to the last merge are left to that history, unless it has a gap (null).
   const since = later === null ? step.exportedAt : Math.max(step.exportedAt, mergedAt);
   for (const key of reader.keysBetween(scope, RRSET_KEYS, since)) atExport.set(key, null);
 

@@ -13,7 +13,7 @@ import { decodeApiZoneSettings, hasPrimaries } from "../../../steering/resource/
 import type { StoreReader } from "../../store/reader.ts";
 import { listUnseen, markSeen, mergeChanges, OPEN, type Outcome } from "../changes.ts";
 import { readConfigPast, ZONES_PAST_SCOPE } from "../configuration.ts";
-import { NO_PAST, type Past, type StoredFiles } from "../past.ts";
+import { NO_PAST, type Past, type StoredFiles, UNREADABLE_PAST } from "../past.ts";
 import { hasSeen } from "../positions.ts";
 import { FIELDS, type FieldTexts, fieldText, readFieldTexts } from "./fields.ts";
 import {
@@ -85,8 +85,7 @@ export function readZonesStep(
     }
     return { past, atExport, readTexts };
   } catch {
-    // The error is reported where the rows are read.
-    return withoutStore;
+    return { ...withoutStore, past: UNREADABLE_PAST };
   }
 }
 

@@ -13,7 +13,7 @@ import {
 } from "../../../steering/resource/overlay/view.ts";
 import type { FormerResource } from "../../store/history-rows.ts";
 import type { StoreReader } from "../../store/reader.ts";
-import { STEERING_SCOPE } from "../../store/steering-rows.ts";
+import { COPY_PREFIX, STEERING_SCOPE } from "../../store/steering-rows.ts";
 import type { Past } from "../past.ts";
 import { rowValueIn } from "./values.ts";
 
@@ -36,7 +36,7 @@ export function findResourcesAtExport(
   const keys = reader.keysBetween(STEERING_SCOPE, "", exportedAt);
   // Without the history, the files stand in for the export as it was written, so all later changes stay.
   if (later === null) {
-    const resourceKeys = keys.filter((key) => !key.startsWith("copy "));
+    const resourceKeys = keys.filter((key) => !key.startsWith(COPY_PREFIX));
     return new Map(
       resourceKeys.map((key) => [key, { value: rowValueIn(files, resourceKeyFromText(key)) }]),
     );

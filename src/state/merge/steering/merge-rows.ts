@@ -18,11 +18,18 @@ import {
   type View,
 } from "../../../steering/resource/overlay/view.ts";
 import type { StoreReader } from "../../store/reader.ts";
-import { readOverrides, STEERING_SCOPE } from "../../store/steering-rows.ts";
+import { COPY_PREFIX, readOverrides, STEERING_SCOPE } from "../../store/steering-rows.ts";
 import type { Put } from "../../store/transaction.ts";
 import { readConfigPast, STEERING_PAST_SCOPE } from "../configuration.ts";
 import { isSame } from "../fields.ts";
-import { hasPast, NO_PAST, putPast, readKnownFiles, type StoredFiles } from "../past.ts";
+import {
+  hasPast,
+  NO_PAST,
+  putPast,
+  readKnownFiles,
+  type StoredFiles,
+  UNREADABLE_PAST,
+} from "../past.ts";
 import { findResourcesAtExport } from "./at-export.ts";
 import { listEditedRows } from "./edited-rows.ts";
 import { type MergedResource, mergeResource, type SteeringStep } from "./merge-resource.ts";
@@ -83,11 +90,10 @@ export function readSteeringStep(
     // A request that has deleted a row has taken back the unseen changes in its past.
     const hasNewFile = past.step.known !== undefined && past.mergedAt > 0;
     const deleted = hasNewFile ? reader.deletedAfter(STEERING_SCOPE, "", past.mergedAt) : [];
-    const keys = [...deleted.filter((key) => !key.startsWith("copy ")), ...atExport.keys()];
+    const keys = [...deleted.filter((key) => !key.startsWith(COPY_PREFIX)), ...atExport.keys()];
     return { files, past, atExport, keys };
   } catch {
-    // The error is reported where the rows are read.
-    return withoutStore;
+    return { ...withoutStore, past: UNREADABLE_PAST };
   }
 }
 
@@ -100,21 +106,22 @@ export function mergeRows(
   const { files, past } = step;
   const rows = RowMap.from(stored);
   const merged = new Map<string, MergedResource>();
-  const merge = (key: string, isOverridden = overridden.has(key), pastText = past.read(key)) =>
+  const merge = (key: string, pastText: string | null, isOverridden = overridden.has(key)) =>
     merged.set(key, mergeResource(step, key, rows.get(key), pastText, isOverridden));
 
-  for (const { key, text } of past.scan()) merge(key, undefined, text);
+  for (const { key, text } of past.scan()) merge(key, text);
   // A new export gives every change its date. Otherwise a row without a past matters only if its base has changed.
   const others = past.step.exportedAt === undefined ? listEditedRows(files, rows) : rows.keys();
   for (const keys of [others, step.keys, overridden]) {
-    // A scan has found all that have a past.
+    // The scan above is empty for an edit. Otherwise it has found all keys that have a past.
     for (const key of keys)
-      if (!merged.has(key)) merge(key, undefined, past.step.isEdit ? undefined : null);
+      if (!merged.has(key)) merge(key, past.step.isEdit ? past.read(key) : null);
   }
 
   const endpointKeys = [...merged.keys()].filter((key) => /^(endpoints|pools) /.test(key));
   const pools = new Set(endpointKeys.map((key) => toWholeResourceKey(resourceKeyFromText(key)).id));
-  for (const pool of pools) fitEndpoints(files, rows, merged, pool, (key) => merge(key, true));
+  for (const pool of pools)
+    fitEndpoints(files, rows, merged, pool, (key) => merge(key, past.read(key), true));
 
   return collectRows(step, rows, merged);
 }
@@ -156,11 +163,13 @@ function fitEndpoints(
   }
   if (living.length === 0 && !isDeletionLost) return;
 
-  // The pool reports for its endpoints. It has nothing to report if the API itself has changed one after the deletion.
+  // The API has deleted the pool, but the files have changed it, or one of its endpoints is to be served. So all of it
+  // returns, and only the pool's conflict is reported.
   const silence = (key: string): void => {
     const { conflict: _, ...rest } = merged.get(key)!;
     merged.set(key, rest);
   };
+  // If no living endpoint has the value of the files, the API itself has set one after the deletion. That is no conflict.
   const isEdited = isDeletionLost || living.some((key) => isSame(readServed(key), inFiles(key)));
   for (const key of endpoints) {
     if (readServed(key) === null) override(key);

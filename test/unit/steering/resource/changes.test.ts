@@ -18,7 +18,7 @@ test("changes of zones and policies are found and applied, and other changes giv
     policies: { removed: [], put: [policy] },
   };
   const next = changeState(state, changes);
-  assert.deepEqual(diffStates(state, next), changes);
+  assert.deepEqual(diffStates(state, next), { ...changes, fileDigest: state.fileDigest });
   assert.deepEqual(
     [findZoneByApex(next, "a.example."), findZoneByApex(next, "example.org.")],
     [zone, undefined],
