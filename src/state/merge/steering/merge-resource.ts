@@ -9,7 +9,7 @@ import {
 } from "../../../steering/resource/overlay/keys.ts";
 import { computeOverrideBase, type View } from "../../../steering/resource/overlay/view.ts";
 import { canonicalText } from "../../../steering/resource/written.ts";
-import { mergeItem } from "../changes.ts";
+import { listUnseen, mergeItem } from "../changes.ts";
 import { type FieldPath, isSame, readField } from "../fields.ts";
 import { decodePast, type Past } from "../past.ts";
 import { type AtExport, isOmitted } from "./at-export.ts";
@@ -33,6 +33,8 @@ export interface MergedResource {
   readonly conflict?: string;
   /** The value has fields of the API and of the files, and nobody has checked that they fit. */
   readonly isMixed: boolean;
+  /** The value is the result of changes that the files have not seen, even if they have it too. */
+  readonly isOfApi: boolean;
 }
 
 /** A message shows this many characters of a value. */
@@ -91,6 +93,9 @@ export function mergeResource(
     row: isChange(row) || row.note !== undefined || row.staged ? row : undefined,
     ...(nextText !== pastText && { pastText: nextText }),
     ...(conflicts.length > 0 && { conflict: describeConflict(text, wanted, value, conflicts) }),
+    isOfApi:
+      conflicts.length === 0 &&
+      (stored !== undefined || listUnseen(past.step.to, item.past).length > 0),
     isMixed: !isSame(value, inFile) && !isSame(value, wanted),
   };
 }

@@ -13,6 +13,7 @@ import {
 } from "../../../steering/resource/overlay/keys.ts";
 import { RowMap } from "../../../steering/resource/overlay/row-map.ts";
 import {
+  computeOverrideBase,
   findValueInView,
   readWrittenEndpoints,
   type View,
@@ -97,6 +98,35 @@ export function readSteeringStep(
   }
 }
 
+/**
+ * Returns the writes that record a request's return to the values of the files, whose rows it deletes. A later merge would
+ * know only the next files. `keys` are those rows, and the merge with `files` must be stored already.
+ */
+export function recordReturns(
+  files: View,
+  overrides: StoredOverrides,
+  reader: StoreReader | null,
+  keys: readonly string[],
+): Put[] {
+  if (keys.length === 0 || overrides.known === undefined) return [];
+
+  const step = readSteeringStep(files, overrides, reader);
+  return keys.flatMap((text) => {
+    const before = step.past.read(text);
+    if (before === null) return [];
+
+    const key = resourceKeyFromText(text);
+    const value = rowValueIn(files, key);
+    const { pastText } = mergeResource(
+      step,
+      text,
+      { value, base: computeOverrideBase(files, key, value) },
+      before,
+    );
+    return pastText === undefined ? [] : putPast(STEERING_PAST_SCOPE, text, pastText);
+  });
+}
+
 /** The files win for the keys in `overridden`. */
 export function mergeRows(
   step: StoredStep,
@@ -169,8 +199,10 @@ function fitEndpoints(
     const { conflict: _, ...rest } = merged.get(key)!;
     merged.set(key, rest);
   };
-  // If no living endpoint has the value of the files, the API itself has set one after the deletion. That is no conflict.
-  const isEdited = isDeletionLost || living.some((key) => isSame(readServed(key), inFiles(key)));
+  // It is no conflict if the API itself has set all living endpoints after the deletion.
+  const isOfFiles = (key: string): boolean =>
+    isSame(readServed(key), inFiles(key)) && !merged.get(key)?.isOfApi;
+  const isEdited = isDeletionLost || living.some(isOfFiles);
   for (const key of endpoints) {
     if (readServed(key) === null) override(key);
     if (merged.has(key) && (rows.get(key)?.value ?? null) === null) silence(key);

@@ -27,7 +27,7 @@ const ENGINES = [
   {
     name: "steering",
     create: createSteeringEngine,
-    hard: [909, 929, 952, 1008, 1412, 1725, 1845, 1948, 2209],
+    hard: [909, 929, 952, 1008, 1412, 1725, 1845, 1948, 2209, 5709, 7665, 8429, 10_528],
   },
   { name: "settings", create: createSettingsEngine, hard: [804, 1425, 2269] },
 ];
