@@ -227,7 +227,6 @@ export function makeHistoryEntry(
   // `properties` are those before the change, and `tag` and `serial` those after it. Null means
   // that the zone does not exist then.
   const zone = { properties, tag: after ? tag : null, serial };
-  // These identify the export that the configuration files come from.
   const by = holder ? nameAuthor(holder) : "";
   const entry = { by, undoes, apex, zone };
   if (before === undefined) return entry;

@@ -17,8 +17,8 @@ import {
   type FieldPath,
   isEffective,
   isSame,
+  isSameAt,
   keepFields,
-  readField,
   reverse,
   sumDifferences,
 } from "./fields.ts";
@@ -156,9 +156,7 @@ function findFate({ sum, value, conflicts }: Decision, inFile: unknown, path: Fi
 
   // The item is added or deleted as a whole.
   if (inFile === null || value === null) return inFile === value ? "seen" : "served";
-  return isAddition || isSame(path.reduce(readField, value), path.reduce(readField, inFile))
-    ? "seen"
-    : "served";
+  return isAddition || isSameAt(path, value, inFile) ? "seen" : "served";
 }
 
 /** Whether one path begins with the other. */

@@ -26,6 +26,9 @@ export const isEffective = ({ before, after }: Difference): boolean => !isSame(b
 export const readField = (value: unknown, name: string): unknown =>
   (isMapping(value) && Object.hasOwn(value, name) ? value[name] : null) ?? null;
 
+export const isSameAt = (path: FieldPath, a: unknown, b: unknown): boolean =>
+  isSame(path.reduce(readField, a), path.reduce(readField, b));
+
 const listFields = (...values: readonly unknown[]): string[] =>
   Object.keys(Object.assign({}, ...values));
 

@@ -5,7 +5,7 @@ import type { RRset } from "../../../dns/zone/records.ts";
 import { baseOf, describeBase, type RRsetRow } from "../../store/zone-rows.ts";
 import { type Item, mergeItem, type Outcome } from "../changes.ts";
 import type { Rules } from "../decide.ts";
-import { applyDifference, type FieldPath, isSame, readField } from "../fields.ts";
+import { applyDifference, type FieldPath, isSame, isSameAt, readField } from "../fields.ts";
 import { decodePast } from "../past.ts";
 import type { RRsetRows } from "./owners.ts";
 import { RRsetValues } from "./rrset-values.ts";
@@ -54,8 +54,7 @@ export function mergeRRset(
       ? { before: values.fromBase(stagedBase), after: current }
       : null;
   const isWon = (path: FieldPath): boolean =>
-    staged !== null &&
-    !isSame(path.reduce(readField, staged.before), path.reduce(readField, staged.after));
+    staged !== null && !isSameAt(path, staged.before, staged.after);
   const outcome = decide(past, item, { isOverridden: winner === "file", isWon });
   let value = staged ? applyDifference(outcome.value, staged) : outcome.value;
   if (winner === "deletion") value = null;

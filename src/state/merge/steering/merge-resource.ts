@@ -10,7 +10,7 @@ import {
 import { computeOverrideBase, type View } from "../../../steering/resource/overlay/view.ts";
 import { canonicalText } from "../../../steering/resource/written.ts";
 import { listUnseen, mergeItem } from "../changes.ts";
-import { type FieldPath, isSame, readField } from "../fields.ts";
+import { type FieldPath, isSame, isSameAt } from "../fields.ts";
 import { decodePast, type Past } from "../past.ts";
 import { type AtExport, isOmitted } from "./at-export.ts";
 import { describeRow, rowValueIn } from "./values.ts";
@@ -67,9 +67,7 @@ export function mergeResource(
   const { staged } = stored ?? {};
   const isStaged = staged?.revision === revision && !isOverridden;
   const isWon = (path: FieldPath): boolean =>
-    isStaged &&
-    (path.length === 0 ||
-      isSame(path.reduce(readField, staged.value), path.reduce(readField, stored!.value)));
+    isStaged && (path.length === 0 || isSameAt(path, staged.value, stored!.value));
   const outcome = mergeItem(past.step, item, {
     isOverridden,
     isWon,
