@@ -129,7 +129,7 @@ test("export", async (t) => {
     await send(SETTINGS, "PUT", { settings: changed });
     assert.deepEqual((await server.api(`/api/v1/${SETTINGS}`)).body.settings, changed);
     exportFiles(site.configFile, site.path("again"), true);
-    assert.match(read("again/azimuth.yaml"), /^# azimuth export 2:.*allowTransfer/s);
+    assert.match(read("again/azimuth.yaml"), /^# azimuth export: .*allowTransfer/s);
   });
 
   await t.test(

@@ -235,6 +235,8 @@ test("on one server, commands, UPDATE, the PowerDNS API, file edits and restore 
     watch: false,
     state: "state",
     api: "off",
+    // Each restore in this process reserves a table. With large ones, Linux would start no further program from it.
+    limits: { tableMiB: 16 },
     resolvers: [(await startAliasResolver(t, {})).address],
   };
   write(filesOf({}, node));

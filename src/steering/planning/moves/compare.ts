@@ -95,12 +95,15 @@ export class Comparer {
   /** A plan that is kept may still name a group whose endpoints have other weights or data now. Null if none can differ. */
   #findCandidates(a: PlanVector, b: PlanVector): ((position: number) => boolean) | null {
     if (a.fork === undefined || a.fork.branches.length !== b.fork?.branches.length) {
-      const isAffected = a.plans.map((plan) => this.#namesChangedGroup(plan));
-      if (a === b && !isAffected.includes(true)) return null;
+      if (a === b && !a.plans.some((plan) => this.#namesChangedGroup(plan))) return null;
 
-      return (position) =>
-        isAffected[a.planOf[position]!] ||
-        a.plans[a.planOf[position]!] !== b.plans[b.planOf[position]!];
+      // Only the groups of a kept plan exist on both sides.
+      const isAffected: boolean[] = [];
+      return (position) => {
+        const index = a.planOf[position]!;
+        if (a.plans[index] !== b.plans[b.planOf[position]!]) return true;
+        return (isAffected[index] ??= this.#namesChangedGroup(a.plans[index]!));
+      };
     }
 
     const branches = a.fork.branches.flatMap(

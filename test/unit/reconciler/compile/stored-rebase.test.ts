@@ -37,6 +37,14 @@ async function edit(server: RecordServer, serial: number, ...lines: string[]): P
   return server.served();
 }
 
+/** The RRsets that the log names as returned, for each of its lines. Any other line is an error. */
+const listReturned = ({ logged }: RecordServer): string[] =>
+  logged.map(({ msg }) =>
+    /^zone \S+ (.*): the change made by API stays/
+      .exec(String(msg))![1]!
+      .replaceAll(`.${APEX}`, ""),
+  );
+
 test("a new TTL in the file does not restore old data", async (t) => {
   const file = (ttl: number) => [a("www", 1, ttl), a("old", 9, ttl), `x ${ttl} TXT one`];
   const server = await startServer(t, createSharedStore(t), { lines: file(333) });
@@ -63,7 +71,7 @@ test("a rollback of exports takes back only what the files have changed", async 
   await server.put(a("app", 3));
   const all = [a("app", 3), a("gone", 1), a("new", 1), a("www", 1)];
   assert.deepEqual(await edit(server, 1, ...first), all);
-  assert.deepEqual(server.logged, []);
+  assert.deepEqual(listReturned(server), ["app A", "gone A, new A, old A"]);
 });
 
 test("an API zone is fully restored after a file that changed it is withdrawn", async (t) => {
@@ -135,7 +143,10 @@ test("later changes survive a rollback past an export and a roll forward", async
   // An edit of the older file has not seen the export, whatever its serial.
   assert.deepEqual(await edit(server, 11, ...first, a("x", 1)), [...wanted, a("x", 1)]);
   assert.deepEqual(await edit(server, 10, ...second), wanted);
-  assert.deepEqual(server.logged, []);
+  assert.deepEqual(listReturned(server).slice(0, 2), [
+    "between A, kept A",
+    "back A, before A, between A",
+  ]);
 });
 
 test("changes to an API zone also survive a rollback and a roll forward", async (t) => {
@@ -165,7 +176,7 @@ test("a file has the same effect when it is applied again, even without an expor
     assert.deepEqual(await edit(server, 10, ...both), both);
     assert.deepEqual(await edit(server, 20, a("x", 1)), [...both, a("x", 1)]);
   }
-  assert.deepEqual(server.logged, []);
+  assert.deepEqual(new Set(listReturned(server)), new Set(["gone A, moved A"]));
 });
 
 test("rolling forward takes back the TTL of the older file", async (t) => {
@@ -305,7 +316,7 @@ test("a deletion survives a rollback to before the record existed, and the retur
   await edit(server, 10, a("app", 2));
   await server.update("app 0 ANY A");
   await edit(server, 1);
-  assert.deepEqual([await edit(server, 10, a("app", 2)), server.logged], [[], []]);
+  assert.deepEqual([await edit(server, 10, a("app", 2)), listReturned(server)], [[], ["app A"]]);
 });
 
 test("an address that has replaced a CNAME gives way to an older file, and returns with the newer one", async (t) => {
