@@ -83,7 +83,7 @@ test("the commands of the routine tasks page run as written", { skip: noDig }, a
   await t.test("one undo reverts each task", async () => {
     for (const resources of earlier.toReversed()) {
       const { err } = await runVerbAt(site, {}, ["undo", "--dry-run"]);
-      const undrains = /Take it back with `(.*)`/.exec(err)?.[1].split("; ") ?? [];
+      const undrains = /Take it back with `(.*?)`/.exec(err)?.[1].split("; ") ?? [];
       for (const line of [...undrains, "azimuth undo"]) await run(line);
       assert.deepEqual(await listResources(), resources);
     }
