@@ -14,7 +14,6 @@
  * the files drop it. `listWantedCopies` lists those copies.
  */
 
-import { append } from "../../base/common/append.ts";
 import { type Merged, planMergeWrites } from "../../state/merge/steering/merge.ts";
 import { recordReturns } from "../../state/merge/steering/merge-rows.ts";
 import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
@@ -76,13 +75,8 @@ export function prepareChange(
   // The rows of the names' zones count as read, so that the transaction conflicts with a deletion
   // of such a zone. Otherwise the deleted zone would keep its names.
   const zoneReads = apexes.map((key): Range => ({ scope: "zones", key }));
-  const writes = planMergeWrites(overrides, merged, edit.rows, next);
-  if (merged.pastWrites.length === 0) {
-    const deleted = [...edit.rows.keys()].filter(
-      (key) => edit.rows.get(key) === null && overrides.rows.has(key),
-    );
-    append(writes, recordReturns(merged.files, overrides, present.reader, deleted));
-  }
+  const pastWrites = recordReturns(merged, overrides, present.reader, edit.rows);
+  const writes = planMergeWrites(overrides, { ...merged, pastWrites }, edit.rows, next);
   const oldWarnings = new Set(merged.warnings.map(({ detail }) => detail));
   return {
     states,

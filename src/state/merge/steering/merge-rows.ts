@@ -26,6 +26,7 @@ import { isSame } from "../fields.ts";
 import {
   hasPast,
   NO_PAST,
+  PAST_KEYS,
   putPast,
   readKnownFiles,
   type StoredFiles,
@@ -99,33 +100,44 @@ export function readSteeringStep(
 }
 
 /**
- * Returns the writes that record a request's return to the values of the files, whose rows it deletes. A later merge would
- * know only the next files. `keys` are those rows, and the merge with `files` must be stored already.
+ * A request that goes back to the value of the files deletes its row. A later merge would know only the next files, so that
+ * return is put into the past now. Returns `merged.pastWrites` with these writes. `edited` are the rows of the request.
  */
 export function recordReturns(
-  files: View,
+  merged: MergedRows & Pick<SteeringStep, "files">,
   overrides: StoredOverrides,
   reader: StoreReader | null,
-  keys: readonly string[],
-): Put[] {
-  if (keys.length === 0 || overrides.known === undefined) return [];
+  edited: ReadonlyMap<string, Override | null>,
+): readonly Put[] {
+  const { files, updates, pastWrites } = merged;
+  const hasRow = (text: string) =>
+    updates.has(text) ? updates.get(text) : overrides.rows.get(text);
+  const deleted = [...edited.keys()].filter((text) => edited.get(text) === null && hasRow(text));
+  if (deleted.length === 0) return pastWrites;
 
-  const step = readSteeringStep(files, overrides, reader);
-  return keys.flatMap((text) => {
-    const before = step.past.read(text);
-    if (before === null) return [];
+  // The merge with `files` may be stored by the same transaction, so the request starts from its result.
+  const { past } = readSteeringStep(files, overrides, reader);
+  const { to, mark } = past.step;
+  const step = { from: to, to, mark, isEdit: true };
+  const afterMerge = { files, past: { ...past, step }, atExport: new Map() };
+  const writes = new Map(pastWrites.map((put) => [put.key, put]));
+
+  for (const text of deleted) {
+    const pending = writes.get(PAST_KEYS + text)?.value;
+    const before = pending === undefined ? past.read(text) : pending && decoder.decode(pending);
+    if (before === null) continue;
 
     const key = resourceKeyFromText(text);
     const value = rowValueIn(files, key);
-    const { pastText } = mergeResource(
-      step,
-      text,
-      { value, base: computeOverrideBase(files, key, value) },
-      before,
-    );
-    return pastText === undefined ? [] : putPast(STEERING_PAST_SCOPE, text, pastText);
-  });
+    const row = { value, base: computeOverrideBase(files, key, value) };
+    const { pastText } = mergeResource(afterMerge, text, row, before);
+    if (pastText !== undefined)
+      writes.set(PAST_KEYS + text, putPast(STEERING_PAST_SCOPE, text, pastText));
+  }
+  return [...writes.values()];
 }
+
+const decoder = new TextDecoder();
 
 /** The files win for the keys in `overridden`. */
 export function mergeRows(

@@ -268,6 +268,19 @@ function readResource(item: string, value: unknown): number {
   return joinFields(findHost(value), text.includes("weight")) || EMPTY_POOL;
 }
 
+/** Like `createSteeringEngine`, but the first request after new files comes before their merge is stored. */
+export function createHastySteeringEngine(store: Store, seed: number): Engine<ExportMark> {
+  const engine = createSteeringEngine(store, seed);
+  const afterSettling =
+    (step) =>
+    (...args) => {
+      engine.settle();
+      return step(...args);
+    };
+  const [load, stage] = [afterSettling(engine.load), afterSettling(engine.stage)];
+  return { ...engine, load, stage, export: afterSettling(engine.export), settle() {} };
+}
+
 /** Its items are endpoints, pools with one endpoint, and steered names. */
 export function createSteeringEngine(store: Store, seed: number): Engine<ExportMark> {
   const items = Object.keys(RESOURCES);

@@ -9,7 +9,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { createFolder } from "../../../support/control.ts";
 import { rounds } from "../../../support/long.ts";
-import { createRecordEngine, createSettingsEngine, createSteeringEngine } from "./engines.ts";
+import {
+  createHastySteeringEngine,
+  createRecordEngine,
+  createSettingsEngine,
+  createSteeringEngine,
+} from "./engines.ts";
 import { type Engine, History } from "./history.ts";
 import { openStore, openTestStore } from "./store.ts";
 
@@ -28,6 +33,11 @@ const ENGINES = [
     name: "steering",
     create: createSteeringEngine,
     hard: [909, 929, 952, 1008, 1412, 1725, 1845, 1948, 2209, 5709, 7665, 8429, 10_528],
+  },
+  {
+    name: "hasty",
+    create: createHastySteeringEngine,
+    hard: [2209, 5709, 7665, 8429, 10_528],
   },
   { name: "settings", create: createSettingsEngine, hard: [804, 1425, 2269] },
 ];
@@ -99,3 +109,14 @@ for (const [create, item, afterRollback] of [
     assert.equal(engine.read()[item], afterRollback);
   });
 }
+
+test("a return to the value of the files joins the past, also before their merge is stored", (t) => {
+  const engine = createHastySteeringEngine(openTestStore(t), 1);
+  engine.change("machine1", 2);
+  engine.load({ values: engine.read(), source: engine.export() }, {});
+  engine.load(engine.first, {});
+  engine.change("machine1", 1);
+
+  const [past] = /past endpoints spare machine1.*/.exec(engine.dump())!;
+  assert.deepEqual(past.match(/(?<=192\.0\.2\.)\d/g), ["1", "2", "2", "1"]);
+});
