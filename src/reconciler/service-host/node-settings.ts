@@ -26,6 +26,7 @@ import { version } from "../../base/system/version.ts";
 import { lowerName, nameFromText } from "../../dns/protocol/names.ts";
 import {
   type LimitValues,
+  readCookieSecretsInForce,
   type SettingsValues,
   settingsOff,
   writeSettings,
@@ -81,7 +82,9 @@ export function createRandomCookieSecret(): Uint8Array {
  * configured.
  */
 export function createNodeSettings(words: Int32Array, randomSecret: Uint8Array): NodeSettings {
-  let inForce: readonly Uint8Array[] = [randomSecret];
+  // Another thread may have written the secrets of a file that this one cannot read (N2).
+  const written = readCookieSecretsInForce(words);
+  let inForce: readonly Uint8Array[] = written.length > 0 ? written : [randomSecret];
   const keys = deriveHashKeys(randomSecret);
   return {
     apply(node, zones = { secondary: true, forwarded: true, privateSent: true }) {

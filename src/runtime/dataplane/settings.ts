@@ -116,6 +116,15 @@ export function writeSettings(words: Int32Array, values: SettingsValues): void {
   });
 }
 
+/** Returns copies of the cookie secrets in force. Only the writer may call it, since it takes no lock. */
+export function readCookieSecretsInForce(words: Int32Array): Uint8Array[] {
+  const octets = new Uint8Array(words.buffer, words.byteOffset, at.SETTINGS_SIZE);
+  return Array.from({ length: octets[at.SETTINGS_COOKIE_SECRET_COUNT]! }, (_, i) => {
+    const start = at.SETTINGS_COOKIE_SECRETS + i * COOKIE_SECRET_SIZE;
+    return octets.slice(start, start + COOKIE_SECRET_SIZE);
+  });
+}
+
 /**
  * Records since when the table is stale, or 0 if it is current. `writeSettings` leaves this word
  * alone.

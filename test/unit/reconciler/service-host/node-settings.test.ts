@@ -21,8 +21,7 @@ import { placeNowhere } from "../../../../src/steering/resource/place.ts";
 const A = "00112233445566778899aabbccddeeff";
 const B = "ffeeddccbbaa99887766554433221100";
 
-function setUp() {
-  const words = new Int32Array(SETTINGS_WORDS);
+function setUp(words = new Int32Array(SETTINGS_WORDS)) {
   const settings = createSettings(words);
   const chance = createRandomCookieSecret();
   const keeper = createNodeSettings(words, chance);
@@ -41,7 +40,7 @@ function setUp() {
     const all = settings.u8.subarray(at.SETTINGS_COOKIE_SECRETS).slice(0, 16 * count);
     return Buffer.from(all).toString("hex");
   };
-  return { apply, text, secrets, settings, chance: Buffer.from(chance).toString("hex") };
+  return { words, apply, text, secrets, settings, chance: Buffer.from(chance).toString("hex") };
 }
 
 test("kernels get the settings of the configuration", () => {
@@ -83,7 +82,7 @@ test("N1, N2: secrets are read from a file, and an invalid one changes nothing a
   const folder = mkdtempSync(join(tmpdir(), "azimuth-secrets-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const secretFile = join(folder, "secrets");
-  const { apply, secrets, chance } = setUp();
+  const { words, apply, secrets, chance } = setUp();
   const cookies = { secretFile };
   assert.match(apply({ cookies })!, /are unchanged/);
   assert.equal(secrets(), chance);
@@ -96,6 +95,10 @@ test("N1, N2: secrets are read from a file, and an invalid one changes nothing a
     assert.ok(said.includes(secretFile) && !said.includes(A), said);
     assert.equal(secrets(), A + B);
   }
+
+  const restarted = setUp(words);
+  assert.match(restarted.apply({ cookies })!, /are unchanged/);
+  assert.equal(restarted.secrets(), A + B);
 });
 
 test("rate limits pass on their modes, rates and allow list, and keep their keys across a reload", () => {
