@@ -146,12 +146,33 @@ test("export", async (t) => {
     },
   );
 
+  await t.test(
+    "an edit of the files from before the export keeps its zones, after a restart too",
+    async () => {
+      exportFiles(site.configFile, site.folder, true);
+      await reload();
+      await exportWhenMerged(site.configFile, site.path("again"), true);
+      const exported = read("azimuth.yaml");
+      site.replace("azimuth.yaml", `${new Map(before).get("azimuth.yaml")}# edited\n`);
+      const isRefused = async () =>
+        /changes by API: zone api\.example.*name api\.example/.test(
+          (await server.api("/api/v1/status")).text,
+        );
+      await until("the edit is refused", isRefused);
+      await server.stop();
+      server = await startTestDaemon(site);
+      assert.deepEqual(await answers(), expected);
+      assert.ok(await isRefused());
+      site.replace("azimuth.yaml", exported);
+      await reload();
+    },
+  );
+
   await t.test("an exported zone can be deleted, and made again", async () => {
-    exportFiles(site.configFile, site.folder, true);
-    await reload();
     const deleted = await server.api("/api/v1/zones/api.example", "DELETE");
     assert.ok(deleted.status < 300, deleted.text);
-    await reload();
+    const reloaded = await server.api("/api/v1/reload", "POST");
+    assert.match(reloaded.text, /api\.example\.: its file and settings are ignored/);
     assert.deepEqual(await ask(server.v4, "api.example", "NS"), []);
     exportFiles(site.configFile, site.path("again"), true);
     assert.doesNotMatch(read("again/azimuth.yaml"), /api\.example/);

@@ -69,6 +69,11 @@ export const faults = {
     text: "a change that removes most of the zones, or all of a folder, is not applied automatically; use `azimuth reload --force` to apply it",
     see: "docs/run.md",
   },
+  CONFIG_EXPORT_LINE_LOST: {
+    severity: "error",
+    text: "a file without the first line of the export that it replaces would take back changes by API; use `azimuth reload --force` to apply it",
+    see: "docs/changes.md",
+  },
   CONFIG_SHARED: {
     severity: "warning",
     text: "in a cluster, only the section `node` of this file is used; `azimuth apply` changes the other sections on all servers",

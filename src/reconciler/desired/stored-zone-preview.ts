@@ -30,15 +30,11 @@ export interface ZonesPreview {
 }
 
 /** A cache for other files. It shares the rows, and leaves the results for the files in force alone. */
-function copyForFiles(cache: ZoneCache, files: DesiredState): ZoneCache {
+export function copyForFiles(cache: ZoneCache, files: DesiredState): ZoneCache {
   const copy = { ...cache, decoded: new Map(), unsettled: new Map(), broken: new Map() };
   prepareStep(copy, files);
   return copy;
 }
-
-/** The zone as it would be with these files; undefined if there would be none. */
-export const previewZone = (cache: ZoneCache, files: DesiredState, apex: string) =>
-  resolveZone(copyForFiles(cache, files), files, apex);
 
 /** Resolves the zones that the files `next` can affect, and lists what the API would lose. */
 export function previewZones(cache: ZoneCache, next: DesiredState): ZonesPreview {

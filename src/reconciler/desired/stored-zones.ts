@@ -34,14 +34,15 @@ import {
   createStandIn,
   locateCopy,
   prepareStep,
+  resolveZone,
   resolveZones,
   type UnsettledZone,
   type ZoneCache,
 } from "./stored-zone-cache.ts";
 import {
+  copyForFiles,
   listBrokenZones,
   listRolloutLosses,
-  previewZone,
   previewZones,
   type ZoneRequest,
   type ZonesPreview,
@@ -71,6 +72,8 @@ export interface StoredZones {
    * having seen it is left out unless `mayAdopt` agrees.
    */
   listMergeWrites(mayAdopt: (apex: string) => boolean): Put[];
+  /** The zones that the files in force name in vain, because the API has deleted them. */
+  listDeleted(): readonly string[];
   /** False until the API creates its first zone. Until then the store records no files. */
   isUsed(): boolean;
   /** Predicts the effect of other configuration files on these zones. */
@@ -137,20 +140,31 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
     broken: new Map(),
     unusedCopies: [],
   };
+  const rowOf = (apex: string) => cache.unsettled.get(apex)?.row ?? cache.rows.get(apex);
   let staged: DesiredState | null = null;
+  /** For `staged`, until the store changes. */
+  let stagedCache: ZoneCache | null = null;
 
   return {
     extend: (files) => applyStoredZones(cache, files),
-    take: (changes) => takeChanges(cache, changes),
-    rowOf: (apex) => cache.unsettled.get(apex)?.row ?? cache.rows.get(apex),
+    take(changes) {
+      stagedCache = null;
+      return takeChanges(cache, changes);
+    },
+    rowOf,
     unsettled: cache.unsettled,
     listMergeWrites: (mayAdopt) => listMergeWrites(cache, mayAdopt),
+    listDeleted: () => [...cache.rows.keys().filter((apex) => rowOf(apex)!.isDeleted)],
     isUsed: () => cache.rows.size > 0 || !cache.step.past.isEmpty,
     preview: (next) => previewZones(cache, next),
     stage(files) {
-      staged = files;
+      [staged, stagedCache] = [files, null];
     },
-    stagedZone: (apex) => (staged ? previewZone(cache, staged, apex) : undefined),
+    stagedZone(apex) {
+      if (staged === null) return undefined;
+      stagedCache ??= copyForFiles(cache, staged);
+      return resolveZone(stagedCache, staged, apex);
+    },
     lostToRollout: (request) => (staged ? listRolloutLosses(cache, staged, request) : []),
     handedOn: () => cache.unusedCopies.splice(0),
     brokenBy: (next) => listBrokenZones(cache, next),

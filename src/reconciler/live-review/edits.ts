@@ -24,6 +24,7 @@ import { currentRoot } from "../../serving/table/publish.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
 import type { Loaded } from "../../state/config/load.ts";
 import { checkExportLine } from "../../state/merge/configuration.ts";
+import { deletedZoneText } from "../../state/merge/settings/zone-row.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import { isSameSteering } from "../../steering/planning/wanted.ts";
 import { diffZones, findZoneByApex } from "../../steering/resource/changes.ts";
@@ -72,7 +73,7 @@ export interface EditReview {
 }
 
 type Host = AliasHost & StartHost & { readonly log: Log };
-type ZoneRows = Pick<StoredZones, "unsettled">;
+type ZoneRows = Pick<StoredZones, "unsettled" | "listDeleted">;
 
 export function createEditReview(
   host: Host,
@@ -275,6 +276,8 @@ class EditReviewer {
     this.#aliases.reportHarms();
     this.#aliases.reportBrokenTargets();
     this.#finishSteering();
+    // The files of such zones are not watched, so any reload may follow an edit of them.
+    this.note(this.#storedZones.listDeleted().map(deletedZoneText));
 
     const lines = this.report.listLines().filter((line) => !isNoLongerHidden(line, this.#isZone));
     const { omittedCount } = this.report;

@@ -22,6 +22,7 @@ import {
 import { refuseEmptiedFolder } from "./emptied-folder.ts";
 import { refuseEndOfSavedTransfers } from "./ended-transfers.ts";
 import { openLastGood, readLastGood } from "./last-good.ts";
+import { refuseLostExportLine } from "./lost-export-line.ts";
 
 interface FirstChoice {
   readonly first: ReturnType<ReturnType<typeof createConfigReader>>;
@@ -43,8 +44,11 @@ export function chooseFirst(
 
   // After a reboot, a zone folder may not be mounted yet.
   const findSaved = () => (servesSaved ? readSaved(options)?.state : undefined);
-  const emptied = first.value && refuseEmptiedFolder(findSaved, first.value, first.faults);
-  const harm = emptied ?? (first.value && refuseEndOfSavedTransfers(first.value, data.configFile));
+  const harm =
+    first.value &&
+    (refuseEmptiedFolder(findSaved, first.value, first.faults) ??
+      refuseLostExportLine(findSaved, first.value, data.configFile) ??
+      refuseEndOfSavedTransfers(first.value, data.configFile));
   if (harm) return { good: readSaved(options), first, refusal: harm };
 
   // After a restart of this thread alone, no operator has asked for the present file, so it may not

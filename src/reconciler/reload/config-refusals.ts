@@ -18,19 +18,24 @@ import { explainSteeringShortage } from "../desired/steering-budget.ts";
 import { type ConfigurationOptions, findPlaces } from "./config-state.ts";
 import { refuseEmptiedFolder } from "./emptied-folder.ts";
 import { refuseEndOfTransfers } from "./ended-transfers.ts";
+import { refuseLostExportLine } from "./lost-export-line.ts";
 
-/**
- * Returns the fault for which a configuration without errors is refused, or null. The checks
- * include what catalogs and the API add to it. In this order: it removes most zones unconfirmed, it
- * ends transfers as a side effect, a catalog lacks `includePrivate`, its plans or its new zones do not
- * fit into memory, or its steered answers need too many signatures.
- */
+/** The configuration in force: its files alone, and with all that the API and catalogs add. */
+export interface InForce {
+  readonly files: DesiredState;
+  desired(): DesiredState;
+}
+
+/** Returns the fault for which a configuration without errors is refused, or null. `isConfirmed` allows it to remove things. */
 export function findRefusal(
   { composer, data }: ConfigurationOptions,
-  desired: () => DesiredState,
+  { files, desired }: InForce,
   next: LastGood,
   isConfirmed: boolean,
 ): Fault | null {
+  const lostLine = isConfirmed ? null : refuseLostExportLine(() => files, next, data.configFile);
+  if (lostLine !== null) return lostLine;
+
   const [before, after] = [desired(), composer.extend(next.state)];
   // The members of catalogs count too: removing a catalog removes them, and their saved data.
   const removal = isConfirmed

@@ -134,9 +134,10 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       state.isHeld = next.value !== null && holdForJoining(options, next.value);
       if (state.isHeld) return true;
 
+      const inForce = { files: state.loaded.state, desired };
       const refusal =
         next.value &&
-        findRefusal(options, desired, { ...next.value, faults: next.faults }, isConfirmed);
+        findRefusal(options, inForce, { ...next.value, faults: next.faults }, isConfirmed);
       state.faults = refusal === null ? next.faults : [...next.faults, refusal];
       for (const fault of state.faults) log.warn(faultLine(fault));
       state.isRefused = next.value === null || refusal !== null;

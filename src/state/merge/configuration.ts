@@ -47,20 +47,26 @@ export function readConfigPast(
   return readPast(reader, scope, describeFile(files), { known });
 }
 
+/** Whether these files replace an export, are new to the store, and have no export line. */
+export function lacksExportLine(reader: StoreReader, scope: string, files: ConfigVersion): boolean {
+  if (files.exportPoint !== undefined) return false;
+  const known = readKnownFiles(reader, scope);
+  return hasLostLine(known, readConfigPast(reader, scope, files, known), describeFile(files));
+}
+
 /**
  * Returns a warning if it is not certain which changes these files have seen: somebody has deleted their export line, or
  * they are an export that other files and further changes have overtaken.
  */
 export function checkExportLine(reader: StoreReader, files: ConfigVersion): string[] {
   const lines = [STEERING_PAST_SCOPE, ZONES_PAST_SCOPE].flatMap((scope) => {
-    const past = readConfigPast(reader, scope, files);
-    if (hasLostLine(readKnownFiles(reader, scope), past, describeFile(files)))
-      return lostLineText("the configuration");
+    if (lacksExportLine(reader, scope, files)) return lostLineText("the configuration");
 
     // An entry of the history of undo has `resources` if it changed steering, and `zone` if it changed settings.
     const concernsScope = ({ zone, resources = [] }: PastChange): boolean =>
       scope === STEERING_PAST_SCOPE ? resources.length > 0 : zone !== undefined;
-    return isStaleExport(past, concernsScope) ? staleExportText("this export") : [];
+    const isStale = isStaleExport(readConfigPast(reader, scope, files), concernsScope);
+    return isStale ? staleExportText("this export") : [];
   });
   return [...new Set(lines)];
 }

@@ -4,7 +4,7 @@
  * zone or created it again.
  */
 import { sameValue } from "../../../base/common/same-value.ts";
-import { ignoredZoneText } from "../../../state/merge/settings/zone-row.ts";
+import { deletedZoneText, ignoredZoneText } from "../../../state/merge/settings/zone-row.ts";
 import { findZoneByApex } from "../../../steering/resource/changes.ts";
 import { sameNames } from "../../../steering/resource/steered-names.ts";
 import type { DesiredState } from "../../../steering/resource/types.ts";
@@ -52,6 +52,3 @@ export function reviewIgnoredZones(
   }
   return { harms, warnings };
 }
-
-const deletedZoneText = (apex: string): string =>
-  `${apex}: its file and settings in the new revision are ignored, because the zone was deleted by API. To get it back, run \`azimuth export\` again and add the zone to that export`;

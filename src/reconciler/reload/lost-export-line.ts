@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Keeps what the API has made if azimuth.yaml replaces an export, and has no export line. It may be an edit of that export,
+ * which removes these things. Or it is an edit of an older file, whose author has never seen them. Only an operator can tell.
+ */
+import { type Fault, fault } from "../../base/common/faults.ts";
+import { listText } from "../../base/common/list-text.ts";
+import type { LastGood } from "../../runtime/threads/messages.ts";
+import {
+  lacksExportLine,
+  STEERING_PAST_SCOPE,
+  ZONES_PAST_SCOPE,
+} from "../../state/merge/configuration.ts";
+import { isSame } from "../../state/merge/fields.ts";
+import { PAST_KEYS } from "../../state/merge/past.ts";
+import { rowValueIn } from "../../state/merge/steering/values.ts";
+import { openStoreReader, type StoreReader } from "../../state/store/reader.ts";
+import { readInPages } from "../../state/store/zone-rows.ts";
+import { resourceKeyFromText, resourceText } from "../../steering/resource/overlay/keys.ts";
+import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
+import { HOW_TO_CONFIRM, listRemovedApexes } from "../core/removals.ts";
+import { decodeStoredZone, ZONES_SCOPE } from "../desired/stored-zone-rows.ts";
+
+const NAMED_MAX = 5;
+
+/**
+ * `findBefore` returns the files in force, and is called only if the line is lost. A cluster is exempt, because `apply`
+ * reviews its files.
+ */
+export function refuseLostExportLine(
+  findBefore: () => DesiredState | undefined,
+  { node, state }: LastGood,
+  file: string,
+): Fault | null {
+  if (node.cluster || state.exportPoint !== undefined) return null;
+
+  const reader = openStoreReader(node.stateFolder);
+  try {
+    const forZones = lacksExportLine(reader, ZONES_PAST_SCOPE, state);
+    const forSteering = lacksExportLine(reader, STEERING_PAST_SCOPE, state);
+    const before = forZones || forSteering ? findBefore() : undefined;
+    if (before === undefined) return null;
+
+    const lost = [
+      ...(forZones ? listLostZones(reader, before, state) : []),
+      ...(forSteering ? listLostSteering(reader, before, state) : []),
+    ];
+    if (lost.length === 0) return null;
+
+    const detail = `this file lacks the first line of the export that it replaces, and changes by API: ${listText(lost, NAMED_MAX)}. If it is an edit of an older file, bring that back unchanged first. ${HOW_TO_CONFIRM}`;
+    return fault("CONFIG_EXPORT_LINE_LOST", { file, line: 1, column: 1 }, detail);
+  } catch {
+    // While the store cannot be read, no merge is stored, so nothing is lost for good.
+    return null;
+  } finally {
+    reader.close();
+  }
+}
+
+function listLostZones(reader: StoreReader, before: DesiredState, next: DesiredState): string[] {
+  const wasExported = (apex: string): boolean => {
+    const row = reader.get({ scope: ZONES_SCOPE, key: apex })?.value;
+    return row ? decodeStoredZone(row).exported !== undefined : false;
+  };
+  return listRemovedApexes(before, next)
+    .filter(wasExported)
+    .map((apex) => `zone ${apex}`);
+}
+
+/** Only a resource that the API has changed has a past. */
+function listLostSteering(reader: StoreReader, before: DesiredState, next: DesiredState): string[] {
+  const [exported, edited] = [viewOfFiles(before), viewOfFiles(next)];
+  return readInPages(reader, STEERING_PAST_SCOPE, PAST_KEYS)
+    .map(({ key }) => resourceKeyFromText(key.slice(PAST_KEYS.length)))
+    .filter((key) => !isSame(rowValueIn(exported, key), rowValueIn(edited, key)))
+    .map(resourceText)
+    .toArray();
+}
