@@ -60,7 +60,6 @@ function createHeldCompilers(jobs: Jobs, patience: Map<string, number>) {
       }),
     interrupt: (apex, afterMs) => patience.set(apex, afterMs),
     retainMaps() {},
-    isBusy: () => false,
     close: async () => {},
   };
 }

@@ -9,7 +9,13 @@ export function openCompilers(t: TestContext, entry: URL, jobMs?: number) {
   const compilers = createCompilers(entry, jobMs);
   t.after(() => compilers.close());
   const jobOf = (zone: Zone) => ({ ...zone, known: null });
-  const usual = { isUrgent: true, backlog: 0, ownSizeMax: 0, common: {}, isCommon: () => true };
+  const usual = {
+    isUrgent: true,
+    backlog: 0,
+    ownSizeMax: 0,
+    common: () => ({}),
+    isCommon: () => true,
+  };
   const buildAll = (zones: readonly Zone[], options = {}): Promise<ZoneResult[]> => {
     const builds = [];
     const results = zones.map((zone) => new Promise((done) => builds.push({ zone, done })));

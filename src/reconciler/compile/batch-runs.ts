@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs batches of zones (batches.ts) in the calling thread or in the pool. It enforces their
- * deadlines, and starts the remaining zones again when a thread is lost. The invariants that the
- * comments cite are listed in compilers.ts.
+ * Runs a batch of zones in the calling thread or in the pool, for batcher.ts, and enforces the deadline of each zone.
+ * The invariants that the comments cite are listed in compilers.ts.
  */
 
 import { MessageChannel, receiveMessageOnPort } from "node:worker_threads";
@@ -10,22 +9,13 @@ import type { Piscina } from "piscina";
 import { Breach } from "../../base/common/assert.ts";
 import { estimateJob } from "../../base/system/budget/estimates.ts";
 import type { WorkName } from "../../base/system/budget/ledger.ts";
-import { listSetbacks } from "../../base/system/budget/setbacks.ts";
 import type { RunningWork } from "../../base/system/budget/work.ts";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { collectIfLarge } from "../../base/system/garbage.ts";
 import { trimMemory } from "../../runtime/dataplane/spare-memory.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import {
-  type Batch,
-  type Build,
-  groupIntoBatches,
-  isWorthMoreThreads,
-  measureInput,
-  type ZoneToCompile,
-} from "./batches.ts";
-import type { PackOptions } from "./bulk.ts";
+import { type Batch, type Build, measureInput, type ZoneToCompile } from "./batches.ts";
 import { compilerFault } from "./job-faults.ts";
 import { callHelper, followSignal, growLater, growPool, type Pools, THREADS } from "./pool.ts";
 import { createWorkLinks } from "./shared-work.ts";
@@ -33,7 +23,7 @@ import { compileQuick, estimateWrittenSize, type ZoneBatch, type ZoneResult } fr
 import type { ZoneJob } from "./zone-job.ts";
 import { withSteered } from "./zone-source.ts";
 
-export interface BuildOptions extends PackOptions {
+export interface JobOptions {
   readonly isUrgent: boolean;
   /** The largest size of zones, in octets, that may be compiled in the calling thread. */
   readonly ownSizeMax: number;
@@ -71,43 +61,13 @@ export interface BatchState {
   isClosed: boolean;
 }
 
-export function buildBatches(
-  state: BatchState,
-  builds: readonly Build[],
-  options: BuildOptions,
-): void {
-  if (state.isClosed) return;
-  // A zone whose earlier build did not finish (a setback) is built alone, so that another failure
-  // is blamed on the right zone.
-  const setbackApexes = new Set(listSetbacks().map(({ subject }) => subject));
-  const { usual = [], alone = [] } = Object.groupBy(builds, ({ zone }) =>
-    setbackApexes.has(zone.apex) ? "alone" : "usual",
-  );
-  for (const build of alone)
-    for (const batch of groupIntoBatches([build]))
-      void buildInPool(state, batch, options, { shouldGrowPool: false });
-
-  const usualBatches = [...groupIntoBatches(usual)];
-  const shouldGrowPool = isWorthMoreThreads(usualBatches, builds.length);
-  for (const batch of usualBatches) {
-    // This thread tries a lone batch while the pool has no thread yet, and urgent work while the
-    // pool is occupied.
-    const runsInThisThread =
-      (usualBatches.length === 1 && !state.pools.hasThreads()) ||
-      (options.isUrgent && state.pools.isOccupied());
-    const buildsForPool = runsInThisThread ? buildInThisThread(batch, options) : batch.builds;
-    if (buildsForPool.length > 0)
-      void buildInPool(state, { ...batch, builds: buildsForPool }, options, { shouldGrowPool });
-  }
-}
-
 /**
  * Builds small zones in the calling thread (small-at-once). Returns the rest, from the first zone
  * that may take long.
  */
-function buildInThisThread(
+export function runBatchHere(
   { builds, size }: Batch,
-  { ownSizeMax, jobOf }: BuildOptions,
+  { ownSizeMax, jobOf }: JobOptions,
 ): readonly Build[] {
   if (size > ownSizeMax) return builds;
 
@@ -122,14 +82,14 @@ function buildInThisThread(
 
 /**
  * Runs a batch in the pool. If the run ends early, by a deadline or a lost thread, the zone that
- * was being compiled gets a failure, or null if it was interrupted. The zones after it start again.
+ * was being compiled gets a failure, or null if it was interrupted. The result has the builds after it.
  */
-async function buildInPool(
+export async function runBatchInPool(
   state: BatchState,
   batch: Batch,
-  options: BuildOptions,
-  { shouldGrowPool }: { readonly shouldGrowPool: boolean },
-) {
+  options: JobOptions,
+  needsMoreThreads: boolean,
+): Promise<readonly Build[]> {
   const { builds, size, isLarge } = batch;
   const deadlineMs = state.jobMs + Math.ceil(size / OCTETS_PER_MS);
   const abort = new AbortController();
@@ -149,7 +109,7 @@ async function buildInPool(
     const name = builds.length === 1 ? nameBuild(builds[0]!.zone) : undefined;
     const task = { name, need: estimateJob(size), isLarge, isUrgent: options.isUrgent };
     await state.pools.run({ ...task, signal: abort.signal }, (pool, work) => {
-      if (shouldGrowPool) growPool(pool);
+      if (needsMoreThreads) growPool(pool);
       const jobs = run.left.map(({ zone }) => options.jobOf(zone));
       return runBatch(state, { pool, work, run, jobs, isLarge });
     });
@@ -161,12 +121,12 @@ async function buildInPool(
   clearTimeout(run.timer);
   for (const { zone } of run.left) state.runs.delete(zone.apex);
   // A job that was cut off by `close` is not a fault of the zone.
-  if (state.isClosed || run.left.length === 0) return;
+  if (state.isClosed || run.left.length === 0) return [];
 
   // A zone that ran out of time may have delivered its result after all. Then no zone is blamed.
   const isFirstToBlame = run.timedOut === undefined || run.timedOut === run.left[0];
   if (isFirstToBlame) endFirstBuild(run, failure);
-  buildBatches(state, run.left, options);
+  return run.left;
 }
 
 function endFirstBuild(run: Run, threadFailure: Error): void {

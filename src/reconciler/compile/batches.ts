@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Groups the zones that are to be compiled into batches. Small zones share a batch, because a job
- * and its message cost more than compiling a hundred records.
+ * Describes the zones that are to be compiled, and cuts them into batches for batcher.ts.
  *
  * This file imports little, because a starting server looks at its zones before it has loaded the
  * rest of the program.
@@ -25,12 +24,10 @@ const BATCH_OCTETS_MAX = 512 * 1024;
  */
 export const MANY_ZONES = BATCH_FILES_MAX;
 
-/**
- * More threads (pool.ts) are started only if the zones have GROW_OCTETS_MIN octets in total, and
- * GROW_ZONE_OCTETS on average. A zone of that size takes twice as long to compile as an empty one.
- */
-const GROW_OCTETS_MIN = 8 * 1024 * 1024;
-const GROW_ZONE_OCTETS = 4 * 1024;
+/** A pack is not worth its cost for fewer zones. */
+export const PACK_ZONES_MIN = 256;
+/** The control thread needs some milliseconds for the results of a pack of this size. */
+export const PACK_ZONES_MAX = 1024;
 
 /** A zone to be compiled: from its file, or from a received version that is to be checked. */
 export type ZoneToCompile = Zone & {
@@ -89,11 +86,6 @@ export function isOneBatch(zones: readonly Zone[], sizeMax: number): boolean {
   // The generator is lazy, so only two batches are made.
   const [first, second] = groupIntoBatches(zones.values().map((zone) => ({ zone })));
   return second === undefined && (first?.size ?? 0) <= sizeMax;
-}
-
-export function isWorthMoreThreads(all: readonly Batch[], count: number): boolean {
-  const size = all.reduce((sum, batch) => sum + batch.size, 0);
-  return size >= Math.max(GROW_OCTETS_MIN, GROW_ZONE_OCTETS * count);
 }
 
 /** Returns the version of a secondary that is to be compiled in the place of the saved one. */

@@ -5,8 +5,8 @@
  * zone is compiled twice.
  *
  * Invariants
- *   P1  A result is used only if the records, the settings and the version in force are still those of the
- *       check. Otherwise the zone is compiled like any other.
+ *   P1  A result is used only if the zone's key and the version in force are still those of the check.
+ *       Otherwise the zone is compiled like any other.
  *   P2  A result that is not used within KEEP_MS is dropped: its version was not accepted.
  *   P3  The received records are taken out of their job after the check, to free their memory. The
  *       listener of a closed port may keep the job alive beyond the next garbage collection, and an
@@ -16,8 +16,8 @@ import { sameOctets } from "../../base/common/octets.ts";
 import { collectIfLarge } from "../../base/system/garbage.ts";
 import { trimMemory } from "../../runtime/dataplane/spare-memory.ts";
 import { readSavedStamp, stampOfVersion } from "../../state/store/saved-zones.ts";
-import { verifiesZonemd } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
+import { isUpToDate } from "../core/zone-key.ts";
 import type { CompiledZone, ZoneToCompile } from "./batches.ts";
 import type { ZoneJob } from "./zone-job.ts";
 import type { ZoneInForce } from "./zone-source.ts";
@@ -30,7 +30,7 @@ export interface CheckedZones {
    * Keeps the result of a check. The result lacks the shards (parts of a compiled zone) that the
    * table had at that time. `job.known` has their digests.
    */
-  keep(job: ZoneJob, result: CompiledZone): void;
+  keep(zone: Zone, job: ZoneJob, result: CompiledZone): void;
   /** The result for a zone whose latest version is the one that was checked; null if there is none. */
   take(zone: ZoneToCompile, inForce: () => ZoneInForce | null): CompiledZone | null;
   has(apex: string): boolean;
@@ -38,6 +38,7 @@ export interface CheckedZones {
 }
 
 interface Cached {
+  readonly zone: Zone;
   readonly job: ZoneJob;
   readonly result: CompiledZone;
   readonly timer: NodeJS.Timeout;
@@ -50,7 +51,7 @@ export function createCheckedZones(): CheckedZones {
     cache.delete(apex);
   };
   return {
-    keep(job, result) {
+    keep(zone, job, result) {
       if (job.received !== undefined) collectIfLarge(job.received.wire.length, trimMemory);
       job.received = undefined;
 
@@ -58,19 +59,16 @@ export function createCheckedZones(): CheckedZones {
       if (result.built === null) return;
       const timer = setTimeout(() => drop(job.apex), KEEP_MS);
       timer.unref();
-      cache.set(job.apex, { job, result, timer });
+      cache.set(job.apex, { zone, job, result, timer });
     },
     take(zone, inForce) {
       const cached = cache.get(zone.apex);
       if (cached === undefined) return null;
 
       const stamp = zone.unsaved ? stampOfVersion(zone.unsaved) : readSavedStamp(zone.file);
-      // The result is usable if the records, the settings and the served version are those of the
-      // check (P1), and the check has verified the ZONEMD if the zone asks for that.
+      const checked = { settings: cached.zone, files: cached.result.files };
       const isUsable =
-        cached.result.files[0]?.stamp === stamp &&
-        serializeSettings(cached.job) === serializeSettings(zone) &&
-        (cached.job.verifiesZonemd === true || !verifiesZonemd(zone)) &&
+        isUpToDate(checked, { settings: zone, files: [{ file: zone.file, stamp }] }) &&
         areDigestsEqual(cached.job.known, inForce()?.header.shardDigests ?? null);
       drop(zone.apex);
       return isUsable ? cached.result : null;
@@ -80,14 +78,6 @@ export function createCheckedZones(): CheckedZones {
       for (const apex of [...cache.keys()]) drop(apex);
     },
   };
-}
-
-function serializeSettings({
-  file,
-  steered,
-  strict = false,
-}: Pick<Zone, "file" | "steered" | "strict">) {
-  return JSON.stringify([file, steered, strict]);
 }
 
 function areDigestsEqual(a: Uint8Array | null, b: Uint8Array | null): boolean {

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Runs the jobs that compile zones and maps, edit rows and sign. A job runs in the calling thread
- * or in the pool of worker threads. Zones go alone, in a batch of up to 64 (batch-runs.ts) or in a
- * pack of up to 1,024 (bulk.ts). Maps go to map-runs.ts. `pools.run` starts a task when the memory
+ * or in the pool of worker threads. Zones go to batcher.ts, and maps to map-runs.ts. `pools.run` starts a task when the memory
  * budget has room for its `need`, an estimate in octets. The compilers keep no state about a zone:
  * src/reconciler/jobs/queue.ts decides what is to be done.
  *
@@ -22,17 +21,11 @@ import { collectIfLarge } from "../../base/system/garbage.ts";
 import { trimMemory } from "../../runtime/dataplane/spare-memory.ts";
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import {
-  type BatchState,
-  type BuildOptions,
-  buildBatches,
-  setDeadlineTimer,
-} from "./batch-runs.ts";
+import { type BatchState, setDeadlineTimer } from "./batch-runs.ts";
+import { Batcher, type BuildOptions, type OnPack } from "./batcher.ts";
 import type { Build } from "./batches.ts";
-import { buildPacks, type PackOptions, runPack } from "./bulk.ts";
 import type { MapJob, MapResult } from "./map.ts";
 import { type MapState, runMap, tryMap } from "./map-runs.ts";
-import type { PackedZones } from "./pack-zones.ts";
 import { createPools } from "./pool.ts";
 import type { RowEdit, RowsJob } from "./row-edit.ts";
 import type { SignJob } from "./sign-job.ts";
@@ -41,8 +34,8 @@ import { estimateWrittenSize } from "./zone.ts";
 
 export interface Compilers {
   build(builds: readonly Build[], options: BuildOptions): void;
-  /** Compiles one pack, whose zones must be packable. Null if that has failed. */
-  pack(zones: readonly Zone[], options: PackOptions): Promise<PackedZones | null>;
+  /** Like `build`, for packable zones whose results are wanted as whole packs. */
+  pack(zones: readonly Zone[], options: BuildOptions, onPack: OnPack): void;
   interrupt(apex: string, afterMs: number): void;
   /** Compiles a map. The result is null if a later job for the same map has replaced this one. */
   map(job: MapJob): Promise<MapResult | null>;
@@ -67,7 +60,6 @@ export interface Compilers {
   ): Promise<Result<BuiltZone>>;
   /** Starts a thread early, because a large zone will soon have to be checked. */
   expectLarge(): void;
-  isBusy(): boolean;
   close(): Promise<void>;
 }
 
@@ -83,10 +75,10 @@ export function createCompilers(entry: URL, jobMs = JOB_MS): Compilers {
     maps: new Map(),
     isClosed: false,
   };
+  const batcher = new Batcher(state);
   return {
-    build: (builds, options) =>
-      buildPacks(state, builds, options, (others) => buildBatches(state, others, options)),
-    pack: (zones, options) => runPack(state, zones, options),
+    build: (builds, options) => batcher.build(builds, options),
+    pack: (zones, options, onPack) => batcher.pack(zones, options, onPack),
     interrupt(apex, afterMs) {
       const run = state.runs.get(apex);
       if (run?.interruptAfterMs.set(apex, afterMs)) setDeadlineTimer(run);
@@ -110,7 +102,6 @@ export function createCompilers(entry: URL, jobMs = JOB_MS): Compilers {
         signInPool(pool, job, onProgress, signal),
       ),
     expectLarge: pools.warmUp,
-    isBusy: () => pools.isBusy() || state.maps.size > 0,
     close() {
       state.isClosed = true;
       return pools.close();

@@ -5,9 +5,7 @@
  */
 
 import { hash } from "node:crypto";
-import type { Piscina } from "piscina";
 import { estimateMap } from "../../base/system/budget/estimates.ts";
-import type { RunningWork } from "../../base/system/budget/work.ts";
 import { sizeOf } from "../../base/system/file.ts";
 import { readFileStamp } from "../../base/system/file-stamp.ts";
 import { isQuickMap } from "./folded-file.ts";
@@ -36,16 +34,8 @@ export async function runMap(
   // The timer starts before the job does, so it includes time for the jobs that are queued before
   // it.
   const timer = setTimeout(() => abort.abort(), 3 * jobMs);
-  const compile = (pool: Piscina, { signal }: RunningWork): Promise<MapResult> => {
-    growPool(pool);
-    return pool.run(kept, { name: "map", signal });
-  };
-
-  // A small map is compiled here (small-at-once). Any other is urgent, since all changes of
-  // steering wait for it.
-  const compiling = isQuickMap(job.map)
-    ? compileMapHere(kept)
-    : pools.run({ ...describeMap(job), isUrgent: true, signal: abort.signal }, compile);
+  // All changes of steering wait for the map, so it is urgent.
+  const compiling = compileMap(pools, kept, { isUrgent: true, signal: abort.signal });
   const result = await compiling.catch((error: Error) => {
     const [faults, files] = [[compilerFault(id, error)], stampMapFiles(job)];
     return { id, built: null, regions: [], latencies: [], faults, files, networkCount: 0 };
@@ -59,16 +49,21 @@ export async function runMap(
 }
 
 /** Compiles a map that is not going to be served, so it replaces no job and saves no list. */
-export async function tryMap(
-  { pools }: MapState,
-  job: MapJob,
-  signal: AbortSignal,
-): Promise<MapResult> {
-  if (isQuickMap(job.map)) return compileMapHere(job);
+export function tryMap({ pools }: MapState, job: MapJob, signal: AbortSignal): Promise<MapResult> {
+  return compileMap(pools, job, { isUrgent: false, signal });
+}
 
-  return pools.run({ ...describeMap(job), isUrgent: false, signal }, (pool, running) => {
+/** A small map is compiled in this thread (small-at-once). */
+async function compileMap(
+  pools: Pools,
+  job: MapJob,
+  task: Pick<Task, "isUrgent" | "signal">,
+): Promise<MapResult> {
+  if (isQuickMap(job.map)) return (await import("./map.ts")).compileMap(job);
+
+  return pools.run({ ...describeMap(job), ...task }, (pool, { signal }) => {
     growPool(pool);
-    return pool.run(job, { name: "map", signal: running.signal });
+    return pool.run(job, { name: "map", signal });
   });
 }
 
@@ -84,9 +79,4 @@ function stampMapFiles({ map }: MapJob): FileStamp[] {
   const { cityFile, countryFile, asnFile, latencyFile, resolverFile, feedFiles = [] } = map;
   const files = [cityFile, countryFile, asnFile, latencyFile, resolverFile, ...feedFiles];
   return files.flatMap((file) => (file ? { file, stamp: readFileStamp(file) } : []));
-}
-
-async function compileMapHere(job: MapJob): Promise<MapResult> {
-  const { compileMap } = await import("./map.ts");
-  return compileMap(job);
 }

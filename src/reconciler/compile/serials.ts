@@ -2,7 +2,6 @@
 /** Finds a new version of a zone that secondaries would not fetch, because its serial has not risen. */
 import { serialNewer } from "../../dns/zone/serial.ts";
 import { type ReadyZone, shardDigestsOf } from "../../serving/table/packed-zone.ts";
-import type { FileStamp } from "./stamps.ts";
 
 /** The previous version of a zone, which is in force or about to be. */
 export interface ZoneVersion {
@@ -14,11 +13,4 @@ export interface ZoneVersion {
 export function lacksNewSerial(before: ZoneVersion, built: ReadyZone): boolean {
   if (serialNewer(built.serial, before.serial)) return false;
   return Buffer.compare(before.digests, shardDigestsOf(built)) !== 0;
-}
-
-export function sameFiles(a: readonly FileStamp[], b: readonly FileStamp[]): boolean {
-  return (
-    a.length === b.length &&
-    a.every(({ file, stamp }, i) => file === b[i]!.file && stamp === b[i]!.stamp)
-  );
 }

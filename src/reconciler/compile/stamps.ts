@@ -18,8 +18,12 @@ export function readFileStamps(files: readonly string[]): string[] {
   return files.map((file, i) => nativeStamps?.[i] || readZoneStamp(file));
 }
 
+/** Returns the same files with the stamps that they have now. */
+export const restampFiles = (files: readonly FileStamp[]): FileStamp[] =>
+  files.map(({ file }) => ({ file, stamp: readZoneStamp(file) }));
+
 /** Returns the stamp of a zone's file, or of the saved version of a secondary. */
-export function readZoneStamp(file: string): string {
+function readZoneStamp(file: string): string {
   return isSavedZonePath(file) ? readSavedStamp(file) : readFileStamp(file);
 }
 

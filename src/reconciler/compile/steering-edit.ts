@@ -18,8 +18,9 @@ import type { Children } from "../../serving/table/edit/edit-tree.ts";
 import { editZone } from "../../serving/table/edit/edit-zone.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
+import { isUpToDate } from "../core/zone-key.ts";
 import type { ZoneToCompile } from "./batches.ts";
-import { readZoneStamp } from "./stamps.ts";
+import { restampFiles } from "./stamps.ts";
 import { listSteeringEdits } from "./steering-diff.ts";
 import type { ZoneResult } from "./zone.ts";
 import type { ZoneInForce } from "./zone-source.ts";
@@ -88,12 +89,12 @@ export function createSteeringEditor(): SteeringEditor {
       const { apex } = zone;
       const last = kept.get(apex);
       // A strict zone must be checked as a whole.
-      if (last === undefined || last.zone.file !== zone.file || zone.strict) return null;
+      if (last === undefined || zone.strict || zone.unsaved !== undefined) return null;
 
       const { files, recordCount } = last;
-      const hasChangedFile = files.some(({ file, stamp }) => readZoneStamp(file) !== stamp);
-      if (hasChangedFile || zone.unsaved !== undefined) return null;
-      const inForce = inForceNow();
+      const edited = { settings: { ...last.zone, steered: zone.steered }, files };
+      const differsOnlyInNames = isUpToDate(edited, { settings: zone, files: restampFiles(files) });
+      const inForce = differsOnlyInNames ? inForceNow() : null;
       if (inForce === null) return null;
 
       const edits = listSteeringEdits(last.zone.steered, zone.steered, inForce.policies);

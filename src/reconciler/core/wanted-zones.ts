@@ -26,7 +26,8 @@ import type {
 } from "./event.ts";
 import { schedulePublication } from "./publication.ts";
 import type { ControlCore, ZoneRecord } from "./state.ts";
-import { dropZone, finishRows, isSameZone, putForwarded, putZone } from "./zone-table.ts";
+import { sameSettings } from "./zone-key.ts";
+import { dropZone, finishRows, putForwarded, putZone } from "./zone-table.ts";
 
 /** By apex: the zones in a table that already serves at a start. */
 type SavedZones = Configured["zonesInForce"];
@@ -52,7 +53,7 @@ export function applyZoneListChanges(
   // compiled.
   const changed = put.filter((zone) => {
     const old = core.zones.get(zone.apex);
-    if (old === undefined || !isSameZone(old.zone, zone)) return true;
+    if (old === undefined || !sameSettings(old.zone, zone)) return true;
     // `dnssec` admits an unsigned file in the place of one that was signed elsewhere.
     const gainsDnssec = old.zone.dnssec === undefined && zone.dnssec !== undefined;
     if (gainsDnssec && old.faults.some(({ key }) => key === "ZONE_BOGUS")) return true;

@@ -13,12 +13,9 @@
  */
 
 import type { Fault } from "../../base/common/faults.ts";
-import { sameValue } from "../../base/common/same-value.ts";
 import { SortedKeys } from "../../base/common/sorted-keys.ts";
 import type { ReadyZone } from "../../serving/table/packed-zone.ts";
 import { findQueryRules } from "../../steering/resource/query-rules.ts";
-import { isSecondary } from "../../steering/resource/roles.ts";
-import { sameNames } from "../../steering/resource/steered-names.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { RowsKnown } from "./event.ts";
 import {
@@ -407,17 +404,4 @@ export function putForwarded(
   core.needsPlaceholders = true;
   core.mayHaveUnwantedData = true;
   return true;
-}
-
-/** Whether both settings would give the same compiled zone. */
-export function isSameZone(a: Zone, b: Zone): boolean {
-  if (a === b) return true;
-  if (a.file !== b.file || (a.strict === true) !== (b.strict === true)) return false;
-  if (a.transfer.zonemd !== b.transfer.zonemd) return false;
-  // The same file may belong to a secondary before and to a primary after, so the role is compared
-  // too.
-  if (isSecondary(a) !== isSecondary(b)) return false;
-  // A forwarded zone and a zone of the API both have no file, so the file does not tell them apart.
-  if ((a.forward === undefined) !== (b.forward === undefined)) return false;
-  return sameNames(a.steered, b.steered) && sameValue(a.aliases, b.aliases);
 }

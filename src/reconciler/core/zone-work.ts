@@ -12,11 +12,11 @@ export interface ZoneWork {
   readonly apex: string;
   /** The job that runs now, or null. */
   running: Running | null;
-  /** Its files or settings have changed since they were last read. */
+  /** The files or settings of its key (zone-key.ts) differ from those that were last read, or must be read again. */
   isOutdated: boolean;
   /** The change cannot be put into the served version, so the zone is built as a whole. */
   isEditRefused: boolean;
-  /** Null if all changes in the store are served. */
+  /** The rows of the wanted key. Null if the served key includes them. */
   rows: WantedRows | null;
   /** Zone texts received by transfer that wait to be checked. */
   checks: readonly unknown[];

@@ -12,13 +12,12 @@ import { TICK_MS } from "../../runtime/failover/runner.ts";
 import { PackedZone, type ReadyZone, unpackZone } from "../../serving/table/packed-zone.ts";
 import { sourceOf } from "../../serving/table/table-image.ts";
 import { hasOwnFile, isPrimary } from "../../steering/resource/roles.ts";
-import type { CompiledZone } from "../compile/batches.ts";
-import { type ZoneToCompile } from "../compile/batches.ts";
-import { lacksNewSerial, sameFiles } from "../compile/serials.ts";
+import type { CompiledZone, ZoneToCompile } from "../compile/batches.ts";
+import { lacksNewSerial } from "../compile/serials.ts";
 import { isPlaceholder, isSourceOf } from "../core/next-signing.ts";
 import { isAwaitingFirstTransfer } from "../core/state.ts";
+import { sameFiles, sameSettings } from "../core/zone-key.ts";
 import { findZoneLack } from "../core/zone-lack.ts";
-import { isSameZone } from "../core/zone-table.ts";
 import { type Blocked, NEVER } from "../core/zone-work.ts";
 import { uncompiledText } from "../desired/unserved-text.ts";
 import { logFaults, logOverridden } from "./log-faults.ts";
@@ -62,7 +61,7 @@ export function takeBuildResult(
     // core waits for the next one. That happens at most SUPERSEDED_MAX times in a row.
     const latestSettings = work.isOutdated ? parts.core.zones.get(apex)?.zone : undefined;
     const isSuperseded =
-      !!latestSettings && !isSameZone(latestSettings, zone) && work.superseded < SUPERSEDED_MAX;
+      !!latestSettings && !sameSettings(latestSettings, zone) && work.superseded < SUPERSEDED_MAX;
     work.superseded = isSuperseded ? work.superseded + 1 : 0;
 
     const outcome = {

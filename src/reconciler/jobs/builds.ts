@@ -32,9 +32,13 @@ import {
   verifiesZonemd,
 } from "../../steering/resource/roles.ts";
 import { type Zone } from "../../steering/resource/types.ts";
-import type { BuildOptions } from "../compile/batch-runs.ts";
-import type { CompiledZone } from "../compile/batches.ts";
-import { type Build, findReceived, type ZoneToCompile } from "../compile/batches.ts";
+import type { BuildOptions } from "../compile/batcher.ts";
+import {
+  type Build,
+  type CompiledZone,
+  findReceived,
+  type ZoneToCompile,
+} from "../compile/batches.ts";
 import { createCheckedZones } from "../compile/checked.ts";
 import { HELPER_SIZE_MIN } from "../compile/pool.ts";
 import { compileUnreceived } from "../compile/secondary-zone.ts";
@@ -151,7 +155,7 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
       parts.queue.begin(work, "check");
       // A check is never interrupted, and never in a pack. It has no `job` if its thread was lost.
       const done: Build["done"] = (result, job) => {
-        if (parts.queue.end(work) && job !== undefined) checkResults.keep(job, result!);
+        if (parts.queue.end(work) && job !== undefined) checkResults.keep(zone, job, result!);
         zone.check!.done(result!);
       };
       gatheredBuilds.push({ zone, done });
@@ -220,7 +224,7 @@ export function makeBuildOptions(
     // nothing else to do, so the limit is higher.
     ownSizeMax: currentRoot(control) === 0 ? HELPER_SIZE_MIN - 1 : QUICK_SIZE_MAX,
     jobOf: (zone) => makeZoneJob(parts, zone),
-    common: { ...commonStoreJob(parts), tableOctets: shared.table.byteLength },
+    common: () => ({ ...commonStoreJob(parts), tableOctets: shared.table.byteLength }),
     // Whether the zone can be built in a pack, with the settings in `common`. It cannot if it needs
     // its own store settings or has a ZONEMD or signatures to check. A
     // pack does not check file bounds either, and leaves zones with includes to their own jobs.

@@ -12,15 +12,10 @@ import { PackedZone } from "../../serving/table/packed-zone.ts";
 import { viewsOf } from "../../serving/table/reader.ts";
 import { generatesZonemd, hasOwnFile } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import {
-  BULK_ZONES_MIN,
-  ENDS_LINE,
-  isPackable,
-  PACK_ZONES_MAX,
-  type PackOptions,
-} from "../compile/bulk.ts";
-import { createEmptyPack, type PackedZones } from "../compile/pack-zones.ts";
-import { THREADS } from "../compile/pool.ts";
+import { type BuildOptions, isPackable } from "../compile/batcher.ts";
+import { PACK_ZONES_MIN } from "../compile/batches.ts";
+import { ENDS_LINE } from "../compile/pack-runs.ts";
+import type { PackedZones } from "../compile/pack-zones.ts";
 import type { ZoneColumns } from "../compile/stamp-rows.ts";
 import { makeBuildOptions } from "./builds.ts";
 import type { LoopState } from "./loop-state.ts";
@@ -35,43 +30,26 @@ export function packFirstZones(
   onPacked: (columns: ZoneColumns, built: readonly PackedZone[]) => void,
   onOthers: (zones: readonly Zone[]) => void,
 ): void {
-  if (loop.publisher.image.zoneCount > 0 || zones.length < BULK_ZONES_MIN)
+  if (loop.publisher.image.zoneCount > 0 || zones.length < PACK_ZONES_MIN)
     return void onOthers(zones);
 
-  const makeOptions = (backlog: number): PackOptions => makeBuildOptions(loop, false, backlog);
-  const firstOptions = makeOptions(0);
+  const options = makeBuildOptions(loop, false, zones.length);
   const { plain = [], other = [] } = Object.groupBy(zones, (zone) =>
-    isOrdinary(loop, zone, firstOptions) ? "plain" : "other",
+    isOrdinary(loop, zone, options) ? "plain" : "other",
   );
-  if (plain.length < BULK_ZONES_MIN) return void onOthers(zones);
+  if (plain.length < PACK_ZONES_MIN) return void onOthers(zones);
   onOthers(other);
 
-  let next = 0;
-  const take = (count: number): Zone[] => plain.slice(next, (next += count));
-  const packAll = async (): Promise<void> => {
-    while (next < plain.length && !loop.isClosed) {
-      const options = makeOptions(plain.length - next);
-      const pack = take(PACK_ZONES_MAX);
-      const packed = await loop.compilers.pack(pack, options);
-      if (loop.isClosed) return;
-
-      const { columns, built, declined } = splitPack(
-        loop,
-        pack,
-        packed ?? createEmptyPack(pack.length),
-        options,
-      );
-      loop.last.compilations += built.length;
-      onPacked(columns, built);
-      const isWasteful = declined.length > DECLINED_SHARE_MAX * pack.length;
-      onOthers(isWasteful ? [...declined, ...take(plain.length)] : declined);
-    }
-  };
-  // One more pack than threads, so that none waits while this thread takes a result.
-  for (let i = 0; i <= THREADS; i += 1) void packAll();
+  loop.compilers.pack(plain, options, (pack, packed) => {
+    const { columns, built, declined } = splitPack(loop, pack, packed, options);
+    loop.last.compilations += built.length;
+    onPacked(columns, built);
+    onOthers(declined);
+    return declined.length <= DECLINED_SHARE_MAX * pack.length;
+  });
 }
 
-function isOrdinary({ signing }: LoopState, zone: Zone, options: PackOptions): boolean {
+function isOrdinary({ signing }: LoopState, zone: Zone, options: BuildOptions): boolean {
   if (!hasOwnFile(zone) || generatesZonemd(zone) || !isPackable(zone, options)) return false;
   const order = signing.orderOf(zone);
   return order.kind === "plain" && !order.ifNewlyUnsigned;
@@ -81,7 +59,7 @@ function splitPack(
   loop: LoopState,
   zones: readonly Zone[],
   packed: PackedZones,
-  options: PackOptions,
+  options: BuildOptions,
 ) {
   const { at, more } = packed;
   const views = viewsOf(packed.octets);

@@ -43,6 +43,7 @@ import { type FileStamp, readFileStamps, sizeOfStamp } from "../compile/stamps.t
 import { steeringKey } from "../compile/steering-diff.ts";
 import { SOURCE_SIZE_MIN } from "../compile/zone-source.ts";
 import type { ZoneRecord } from "../core/state.ts";
+import { describeOptions } from "../core/zone-key.ts";
 import { takeTouched } from "../core/zone-table.ts";
 import type { Loop } from "./loop.ts";
 import type { UnchangedZone, UnchangedZones } from "./loop-state.ts";
@@ -184,7 +185,7 @@ function findUnchanged(search: Search, rows: readonly KnownZone[]): readonly Unc
     if (zone?.apex !== row.apex || row.digest !== readZoneDigest(image(), zone.apex)) return [];
 
     const basis = head && isPrimary(zone) ? storedBasis(head, resets) : undefined;
-    if (row.settings !== serializeSettings(zone, basis, row)) return [];
+    if (row.settings !== formatKey(zone, basis, row)) return [];
 
     const files = row.files.map((stamp) => replacePath(stamp, "", zone.file));
     return [
@@ -263,7 +264,7 @@ function* listKnownZoneRows(
     if (!zone.isFromStore && !areSmall(files)) continue;
 
     const storedFiles = files.map((stamp) => replacePath(stamp, zone.file, ""));
-    const settings = serializeSettings(zone, basis, { files, faults });
+    const settings = formatKey(zone, basis, { files, faults });
     yield { apex, digest, settings, files: storedFiles, owners, faults };
   }
 }
@@ -271,7 +272,7 @@ function* listKnownZoneRows(
 const ONE_FILE = { files: [{ file: "", stamp: "" }], faults: [] };
 
 function describeColumns({ zones, ...columns }: ZoneColumns): KnownColumns {
-  const settings = zones.map((zone) => serializeSettings(zone, undefined, ONE_FILE));
+  const settings = zones.map((zone) => formatKey(zone, undefined, ONE_FILE));
   return { apexes: zones.map(apexOf), settings, ...columns };
 }
 
@@ -285,19 +286,18 @@ function areSmall(files: KnownZone["files"]): boolean {
 }
 
 /**
- * Serializes all settings that affect the compiled zone. A stamp identifies its file, so the path
- * matters only for included files, and for the places of warnings.
+ * The zone's key (zone-key.ts) as text, apart from the stamps. A stamp identifies its file, so the path matters only for
+ * included files, and for the places of warnings.
  */
-function serializeSettings(
-  { file, strict = false, steered, aliases, transfer }: Zone,
+function formatKey(
+  zone: Zone,
   basis: ZoneBasis | undefined,
   { files, faults }: Pick<KnownZone, "files" | "faults">,
 ): string {
-  const storeState = basis?.version ? ` ${basis.resets} ${basis.version} ${basis.serial}` : "";
-  const path = files.length === 1 && faults.length === 0 ? "" : ` ${file}`;
-  const zonemd = transfer.zonemd === undefined ? "" : ` zonemd ${transfer.zonemd}`;
-  const regions = aliases === undefined ? "" : JSON.stringify(aliases);
-  return `${steered.length === 0 ? "" : steeringKey(steered)}${regions}${strict ? " strict" : ""}${zonemd}${path}${storeState}`;
+  const names = zone.steered.length === 0 ? "" : steeringKey(zone.steered);
+  const path = files.length === 1 && faults.length === 0 ? "" : ` ${zone.file}`;
+  const rows = basis?.version ? ` ${basis.resets} ${basis.version} ${basis.serial}` : "";
+  return `${names}${describeOptions(zone)}${path}${rows}`;
 }
 
 /** The basis of a version that has all rows of the zone, and the file that they belong to. */

@@ -17,10 +17,9 @@ import { EMPTY_HEAD } from "../../state/store/database.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
 import type { ZoneVersion } from "../../state/store/saved-zones.ts";
 import { type ForcedState } from "../../steering/health/verdict.ts";
-import { apexOf } from "../../steering/resource/changes.ts";
 import { placeNowhere } from "../../steering/resource/place.ts";
 import type { Zone } from "../../steering/resource/types.ts";
-import { createCheckQueue } from "../compile/check-queue.ts";
+import type { CompiledZone, VersionCheck } from "../compile/batches.ts";
 import { type Compilers, createCompilers } from "../compile/compilers.ts";
 import { fitsPacked, readPack } from "../compile/secondary-zone.ts";
 import type { ZoneInForce } from "../compile/zone-source.ts";
@@ -97,13 +96,6 @@ export function createLoop(options: LoopOptions): Loop {
   const { core, queue, signing, received, builds, compilers } = loop;
   queue.use(createRunner(loop));
 
-  const checks = createCheckQueue((zones) => {
-    const byApex = Map.groupBy(zones, apexOf);
-    queue.want([...byApex.keys()], (work) => {
-      work.checks = [...work.checks, ...byApex.get(work.apex)!];
-    });
-  }, compilers.isBusy);
-
   return {
     core,
     signing,
@@ -123,7 +115,7 @@ export function createLoop(options: LoopOptions): Loop {
     }),
     expectLarge: compilers.expectLarge,
     tryMap: compilers.tryMap,
-    check: async (zone, version) => (await checks.add(zone, version)).faults,
+    check: (zone, version) => checkReceived(loop, zone, version),
     editAhead: loop.edits.ahead,
     watchZones(onZone, admit) {
       loop.onZone = onZone;
@@ -135,12 +127,25 @@ export function createLoop(options: LoopOptions): Loop {
     setUnsaved: (apex, version) =>
       void (version ? builds.unsaved.set(apex, version) : builds.unsaved.delete(apex)),
     close() {
-      for (const part of [loop.failover, loop.adviser, checks, builds]) part.close();
+      for (const part of [loop.failover, loop.adviser, builds]) part.close();
       loop.isClosed = true;
       queue.use(null);
       return compilers.close();
     },
   };
+}
+
+async function checkReceived({ queue }: LoopState, zone: Zone, version: ZoneVersion) {
+  const { promise, resolve: done } = Promise.withResolvers<CompiledZone>();
+  const check: VersionCheck = { version, done };
+  queue.want([zone.apex], (work) => {
+    work.checks = [...work.checks, { ...zone, check }];
+  });
+
+  const { faults } = await promise;
+  // Releases the records of the transfer, which the job might keep alive (P3 of checked.ts).
+  check.version = undefined;
+  return faults;
 }
 
 function loadSaved(loop: LoopState, apexes: readonly string[], pack?: ReceivedPack): void {

@@ -18,8 +18,7 @@ import { collectWhenCalm } from "../../base/system/garbage.ts";
 import { trimSoon } from "../../runtime/dataplane/spare-memory.ts";
 import type { ReadyZone } from "../../serving/table/packed-zone.ts";
 import type { Row } from "../../state/store/transaction.ts";
-import type { ZoneToCompile } from "../compile/batches.ts";
-import { BULK_ZONES_MIN, PACK_ZONES_MAX } from "../compile/bulk.ts";
+import { PACK_ZONES_MAX, PACK_ZONES_MIN, type ZoneToCompile } from "../compile/batches.ts";
 import { THREADS } from "../compile/pool.ts";
 import { requestDueRetries } from "../core/next-job.ts";
 import {
@@ -185,7 +184,7 @@ export function createQueue(): Queue {
     works,
     want: (apexes, update) => addWork(state, apexes, update),
     outdate(apexes) {
-      const isMany = apexes.length >= BULK_ZONES_MIN;
+      const isMany = apexes.length >= PACK_ZONES_MIN;
       // Of very many zones, those without work only go into the backlog (bounded-backlog).
       if (isMany) for (const apex of apexes) if (!works.has(apex)) state.backlog.add(apex);
       state.hasGarbage ||= apexes.length >= COLLECT_ZONES_MIN;

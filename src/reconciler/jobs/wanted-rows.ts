@@ -8,7 +8,6 @@
  * replaces the whole store by a copy.
  */
 
-import { readFileStamp } from "../../base/system/file-stamp.ts";
 import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
 import type { Row } from "../../state/store/transaction.ts";
 import {
@@ -25,10 +24,12 @@ import {
 import { isRollback } from "../../steering/resource/changes.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
+import { restampFiles } from "../compile/stamps.ts";
 import type { SettledBasis } from "../compile/steering-edit.ts";
 import type { StoreJob } from "../compile/stored-rows.ts";
 import type { ZoneJob } from "../compile/zone-job.ts";
 import type { RowFacts } from "../core/next-job.ts";
+import { includesRows, sameFiles } from "../core/zone-key.ts";
 import type { ControlStore, StoreChanges } from "../desired/store.ts";
 import { type LoopParts } from "./parts.ts";
 import type { ChangedRows, Work } from "./queue.ts";
@@ -161,18 +162,13 @@ function readZoneVersions({ store, bases, core }: RowParts): Map<string, number>
   return versions;
 }
 
-/**
- * Whether the basis includes the rows up to version `wanted`. Versions count anew after a reset of
- * the store, so a basis from before that does not.
- */
+/** Whether the basis includes the rows up to this version of the present store. */
 export function isBasisCurrent(
-  parts: RowParts,
+  { store }: RowParts,
   basis: ZoneBasis | undefined,
-  wanted: number,
+  version: number,
 ): boolean {
-  // A basis without rows is current only if none are wanted.
-  if (basis === undefined || basis.version === 0) return wanted === 0;
-  return basis.resets >= parts.store.head().resets && basis.version >= wanted;
+  return includesRows(basis, { resets: store.head().resets, version });
 }
 
 /** Whether the zone has a basis, or needs one because of changed rows or a waiting change. */
@@ -198,9 +194,8 @@ export function tryReadZoneHead({ store }: RowParts, apex: string): ZoneHead | n
 
 /** Whether the files of a zone are those that its last job has read. */
 export function areFilesUnchanged({ filesRead }: LoopParts, apex: string): boolean {
-  return (filesRead.zones.get(apex) ?? []).every(
-    ({ file, stamp }) => readFileStamp(file) === stamp,
-  );
+  const files = filesRead.zones.get(apex) ?? [];
+  return sameFiles(files, restampFiles(files));
 }
 
 /** Creates the answers about rows that next-job.ts needs to choose the job of a zone. */

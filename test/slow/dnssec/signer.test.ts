@@ -141,7 +141,6 @@ for (const denial of ["nsec", "nsec3"] as const) {
       compilers.sign(job, false, () => {}),
       /private key/,
     );
-    assert.equal(compilers.isBusy(), false);
     assert.equal((await inPool(table, { nowSecs })).signing!.made, 0, "the pool goes on");
   });
 }

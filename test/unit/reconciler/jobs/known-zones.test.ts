@@ -4,7 +4,7 @@ import { readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { indexZone, iterateRRsets } from "../../../../src/dns/zone/owner-index.ts";
-import { BULK_ZONES_MIN } from "../../../../src/reconciler/compile/bulk.ts";
+import { PACK_ZONES_MIN } from "../../../../src/reconciler/compile/batches.ts";
 import { createKnownZones } from "../../../../src/reconciler/jobs/known-zones.ts";
 import { createLoop } from "../../../../src/reconciler/jobs/loop.ts";
 import { type UnchangedZones } from "../../../../src/reconciler/jobs/loop-state.ts";
@@ -83,7 +83,7 @@ test("changes-win: at a first start only zones with a finding or a change get a 
   };
   const apexes = [
     ...Object.keys(files),
-    ...Array.from({ length: BULK_ZONES_MIN }, (_, i) => `z${i}.`),
+    ...Array.from({ length: PACK_ZONES_MIN }, (_, i) => `z${i}.`),
   ];
   const zones = apexes
     .sort()
@@ -109,7 +109,7 @@ test("changes-win: at a first start only zones with a finding or a change get a 
 
 test("an unchanged zone of a folder is a row, from the first start through the next", async (t) => {
   const { folder, write } = createFolder(t);
-  for (let i = 0; i < BULK_ZONES_MIN; i += 1) write(`z/z${i}.example`, zoneText(1));
+  for (let i = 0; i < PACK_ZONES_MIN; i += 1) write(`z/z${i}.example`, zoneText(1));
   const { zones } = desiredState(folder, "zoneFolders: [z]\n");
   const first = await startOn(t, folder, zones);
   assert.equal(first.loop.core.zones.individual.size, 0);

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { fault } from "../../../../src/base/common/faults.ts";
-import { PACK_ZONES_MAX } from "../../../../src/reconciler/compile/bulk.ts";
+import { PACK_ZONES_MAX } from "../../../../src/reconciler/compile/batches.ts";
 import { THREADS } from "../../../../src/reconciler/compile/pool.ts";
 import { PackBuilder } from "../../../../src/reconciler/compile/secondary-zone.ts";
 import { compileZone } from "../../../../src/reconciler/compile/zone.ts";
