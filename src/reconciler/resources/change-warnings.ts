@@ -27,13 +27,8 @@ export async function addRolloutWarnings<T extends Pick<Changed, "resources" | "
         type,
         change: "steer",
       }));
-    warnings.push(
-      ...(await rollout.losses(
-        apex,
-        () => zoneNames.flatMap(({ id }) => listSteeredTypes(id)),
-        isCommitted,
-      )),
-    );
+    const listChangedTypes = () => zoneNames.flatMap(({ id }) => listSteeredTypes(id));
+    warnings.push(...(await rollout.losses(apex, listChangedTypes, isCommitted)));
   }
   return { ...result, warnings };
 }

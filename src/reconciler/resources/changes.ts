@@ -2,8 +2,7 @@
 /**
  * Carries out changes of steering resources (POPs, pools, policies and so on) for the API.
  * `prepare` checks a change and builds its transaction, `change` also commits it, and `dryRun` only
- * reports its effects. The module is imported at the first change. In a cluster, a *rollout* serves
- * a new revision of the files, the *staged* one, to a part of the clients.
+ * reports its effects. The module is imported at the first change.
  */
 
 import { createTurns } from "../../runtime/http/turns.ts";
@@ -58,96 +57,30 @@ export interface ChangesOptions {
 }
 
 export function createChanges(host: Host, { present, nextRows }: ChangesOptions): Changes {
-  const { store, data } = host;
-  // `inTurn(name, work)` runs the work of one name one at a time, in order.
   const inTurn = createTurns();
-
-  // Checks a change against the present state. The result has `states` (before and after), and the
-  // reads and writes of the transaction, including an entry for the history.
-  const prepare = (
-    changes: readonly ResourceChange[],
-    options: ChangeOptions = {},
-  ): (Checked & PreparedChange) | Refused => {
-    const current = present();
-    if (current === null) return refused(503, `Nothing can be changed: ${NOT_COMBINED}.`);
-
-    const refusesHarm = host.configuration.state.loaded.node.requireForce;
-    const checked = prepareWithOrphans(
-      { ...current, expand: host.composer.preview, services: host.services },
-      changes,
-      {
-        ...options,
-        refusesHarm,
-      },
-    );
-    if ("refusal" in checked) return checked;
-
-    const shortage = explainSteeringShortage(...checked.states);
-    if (shortage !== null)
-      return refused(422, `Nothing has changed: to plan the policies, ${shortage}.`);
-
-    const revision = data.node.cluster ? { revision: current.revision ?? 0 } : {};
-    // An undo gets an entry in the history even if it writes nothing else.
-    const needsHistory = checked.writes.length > 0 || options.author?.undoes !== undefined;
-    const resources = listFormerResources(current, checked);
-    const entry = { by: "", ...options.author, resources };
-    const history = needsHistory ? [pendingEntry(entry)] : [];
-
-    return {
-      ...checked,
-      warnings: [...checked.warnings, ...warnOfFailedMaps(host, checked)],
-      writes: [...checked.writes, ...history],
-      base: store.head().version,
-      ...revision,
-    };
-  };
 
   return {
     async prepare(changes, options) {
-      const prepared = prepare(changes, options);
+      const prepared = prepareTransaction(host, present(), changes, options);
       return "refusal" in prepared ? prepared : addRolloutWarnings(host, prepared.states, prepared);
     },
-    // Changes run one at a time, because any two conflict in the store. Each is committed, gets the
-    // warnings of a rollout, and then raises serials. The caller waits for all of that. The next
-    // change waits only until this one is stored.
-    change: (changes, options) =>
-      new Promise((resolve) => {
-        void inTurn("change", async () => {
-          // The states before and after the change, from the last attempt.
-          let states: Checked["states"] | undefined;
-          const prepareAgain = () => {
-            const prepared = prepare(changes, options);
-            if (!("refusal" in prepared)) states = prepared.states;
-            return prepared;
-          };
-
-          const committing = options?.replacesRecords
-            ? commitReplacing(host, changes, prepareAgain, () =>
-                commitChange(host, prepareAgain, present),
-              )
-            : commitChange(host, prepareAgain, present);
-          resolve(
-            committing.then(async (result) => {
-              if ("refusal" in result) return result;
-              return raiseSerials(
-                host,
-                states!,
-                await addRolloutWarnings(host, states!, result, { isCommitted: true }),
-              );
-            }),
-          );
-
-          // The next change may begin as soon as the store delivers rows, or the commit ends. A
-          // failure is ignored here, because it reaches the caller through `resolve`.
-          await Promise.race([committing, nextRows()]).catch(() => {});
-        });
-      }),
+    // Changes run one at a time, because any two conflict in the store. The caller waits until its change is served,
+    // but the next change only until this one is stored.
+    change(changes, options) {
+      const reply = Promise.withResolvers<Changed | Refused>();
+      void inTurn("change", async () => {
+        const { committed, finished } = startChange(host, present, changes, options);
+        reply.resolve(finished);
+        // A failure reaches the caller through `reply`.
+        await Promise.race([committed, nextRows()]).catch(() => {});
+      });
+      return reply.promise;
+    },
     async dryRun(changes, options) {
       let states: Checked["states"] | undefined;
       const result = await inTurn("dry run", async () => {
-        // Takes in the latest rows of the store first.
-        store.poll();
-        const prepared = prepare(changes, options);
+        host.store.poll();
+        const prepared = prepareTransaction(host, present(), changes, options);
         if ("refusal" in prepared) return prepared;
         states = prepared.states;
 
@@ -162,6 +95,66 @@ export function createChanges(host: Host, { present, nextRows }: ChangesOptions)
       // dry run.
       return "refusal" in result ? result : withTriedProbes(host, result, states!, options);
     },
+  };
+}
+
+/** `finished` follows `committed`, once the warnings of a rollout are added and the serials are raised. */
+function startChange(
+  host: Host,
+  present: ChangesOptions["present"],
+  changes: readonly ResourceChange[],
+  options?: ChangeOptions,
+) {
+  let lastStates: Checked["states"] | undefined;
+  const prepareAttempt = () => {
+    const prepared = prepareTransaction(host, present(), changes, options);
+    if (!("refusal" in prepared)) lastStates = prepared.states;
+    return prepared;
+  };
+
+  const commitAlone = () => commitChange(host, prepareAttempt, present);
+  const committed = options?.replacesRecords
+    ? commitReplacing(host, changes, prepareAttempt, commitAlone)
+    : commitAlone();
+  const finished = committed.then(async (result) => {
+    if ("refusal" in result) return result;
+    const warned = await addRolloutWarnings(host, lastStates!, result, { isCommitted: true });
+    return raiseSerials(host, lastStates!, warned);
+  });
+  return { committed, finished };
+}
+
+/** Checks a change against the present state, and builds its transaction, with an entry for the history. */
+function prepareTransaction(
+  host: Host,
+  current: Present | null,
+  changes: readonly ResourceChange[],
+  options: ChangeOptions = {},
+): (Checked & PreparedChange) | Refused {
+  if (current === null) return refused(503, `Nothing can be changed: ${NOT_COMBINED}.`);
+
+  const refusesHarm = host.configuration.state.loaded.node.requireForce;
+  const present = { ...current, expand: host.composer.preview, services: host.services };
+  const checked = prepareWithOrphans(present, changes, { ...options, refusesHarm });
+  if ("refusal" in checked) return checked;
+
+  const shortage = explainSteeringShortage(...checked.states);
+  if (shortage !== null)
+    return refused(422, `Nothing has changed: to plan the policies, ${shortage}.`);
+
+  const revision = host.data.node.cluster ? { revision: current.revision ?? 0 } : {};
+  // An undo gets an entry in the history even if it writes nothing else.
+  const needsHistory = checked.writes.length > 0 || options.author?.undoes !== undefined;
+  const resources = listFormerResources(current, checked);
+  const entry = { by: "", ...options.author, resources };
+  const history = needsHistory ? [pendingEntry(entry)] : [];
+
+  return {
+    ...checked,
+    warnings: [...checked.warnings, ...warnOfFailedMaps(host, checked)],
+    writes: [...checked.writes, ...history],
+    base: host.store.head().version,
+    ...revision,
   };
 }
 

@@ -7,7 +7,7 @@
 import { getOrCompute, indexById } from "../../base/common/remembered.ts";
 import { sameLargeValues } from "../../base/common/same-value.ts";
 import type { Pair } from "../../steering/planning/moves/compare.ts";
-import type { SteeringCore } from "../../steering/planning/state.ts";
+import type { PlanSet, SteeringCore } from "../../steering/planning/state.ts";
 import { collectPolicyReach, findChangedPolicies } from "../../steering/resource/chain.ts";
 import { findResource } from "../../steering/resource/changes.ts";
 import { applyPeriods } from "../../steering/resource/periods.ts";
@@ -40,6 +40,7 @@ const CASES_MAX = 20;
  * steering.
  */
 const ALIKE_MAX = 10_000;
+
 /** `shownPolicy` is the policy whose destinations the report is to show. Throws if a map cannot be read. */
 export function compareAnswers(
   { versions }: Affected,
@@ -56,24 +57,7 @@ export function compareAnswers(
   const sets = [plan(0), plan(1)] as const;
   const compare = createCaseComparer(sets);
 
-  const known = new Map<PreparedMap, Map<PreparedMap, readonly Clients[]>>();
-  const findClients = ({ names }: Case): readonly Clients[] => {
-    const used = names.flatMap((name, i) =>
-      name ? maps[i]!.get(sets[i]!.policies.get(name.policy)!.structure.policy.map)! : [],
-    );
-    const [old, next] = [used[0]!, used.at(-1)!];
-    if (old === next) return weighRegions(old.regions);
-
-    return getOrCompute(
-      getOrCompute(known, old, () => new Map()),
-      next,
-      () => {
-        const samples = sampleClients([old.readNetworks(), next.readNetworks()], 0);
-        return groupClients(samples, ({ regions }) => regions);
-      },
-    );
-  };
-
+  const findClients = createClientFinder(sets, maps);
   return {
     gone: listSteeredOnlyIn(versions[0], versions[1]),
     added: listSteeredOnlyIn(versions[1], versions[0]),
@@ -82,21 +66,29 @@ export function compareAnswers(
   };
 }
 
-/** Returns null if no steered name is affected. */
-export function findAffectedNames(states: Pair<DesiredState>): Affected | null {
-  // One function for the state before the change, and one for the state after it.
-  const extractors = states.map(createStateExtractor);
-  // If POPs, maps or loads differ, any policy may be affected, and `changedPolicies` is null.
-  const [old, next] = states.map(({ pops, maps, loads = [] }) => [pops, maps, loads]);
-  const changedPolicies = sameLargeValues(old!, next!) ? findChangedPolicies(...states) : null;
-  // A zone may have a huge number of names, so a sample is taken: all names whose steering changes,
-  // and some of those that use a changed policy, which the callback selects. `sample.names` has two
-  // lists: before and after. `sample.more` counts, for a sampled owner, the further names that it
-  // stands for.
-  const sample = sampleNames(states[0].zones, states[1].zones, ALIKE_MAX, (steering) =>
-    steering.some(({ policy }) => changedPolicies?.has(policy) ?? true),
-  );
+/** Returns a function that gives the clients of a case, by their regions in its old and its new map. */
+function createClientFinder(sets: Pair<PlanSet>, maps: Pair<PreparedMaps>) {
+  const byOldMap = new Map<PreparedMap, Map<PreparedMap, readonly Clients[]>>();
+  const findMap = (side: 0 | 1, name: SteeredName | null) =>
+    name && maps[side].get(sets[side].policies.get(name.policy)!.structure.policy.map)!;
 
+  return ({ names }: Case): readonly Clients[] => {
+    const [old, next] = [findMap(0, names[0]), findMap(1, names[1])];
+    if (old === null || next === null || old === next) return weighRegions((old ?? next)!.regions);
+
+    const byNewMap = getOrCompute(byOldMap, old, () => new Map());
+    return getOrCompute(byNewMap, next, () => {
+      // A count of 0 gives one sample for each pair of regions.
+      const samples = sampleClients([old.readNetworks(), next.readNetworks()], 0);
+      return groupClients(samples, ({ regions }) => regions);
+    });
+  };
+}
+
+/** Returns null if no steered name is affected. Each list of two has the side before the change, and that after it. */
+export function findAffectedNames(states: Pair<DesiredState>): Affected | null {
+  const extractors = states.map(createStateExtractor);
+  const sample = sampleCandidateNames(states);
   const byOwner = sample.names.map((names) => Map.groupBy(names, ({ owner }) => owner));
   const listNameVersions = (owner: string) => byOwner.map((names) => names.get(owner) ?? []);
   const owners = [...new Set(byOwner.flatMap((names) => [...names.keys()]))];
@@ -125,15 +117,24 @@ export function findAffectedNames(states: Pair<DesiredState>): Affected | null {
       .flatMap((owner): readonly SteeredName[] => byOwner[side]!.get(owner) ?? []);
     return { names, state: extractors[side]!(names), resolve: () => ({ data: [] }) };
   };
+  // A sampled owner may stand for `more` names.
   const affectedCount = affectedCases
     .flat()
     .reduce((sum, owner) => sum + 1 + (sample.more.get(owner) ?? 0), 0);
   return { versions: [excerpt(0), excerpt(1)], leftOut: affectedCount - compared.length };
 }
 
-/**
- * Returns a function that extracts from a state the resources that some steered names depend on.
- */
+/** A zone may have a huge number of names. This takes all whose steering changes, and some that use a changed policy. */
+function sampleCandidateNames(states: Pair<DesiredState>) {
+  // If POPs, maps or loads differ, any policy may be affected.
+  const [old, next] = states.map(({ pops, maps, loads = [] }) => [pops, maps, loads]);
+  const changedPolicies = sameLargeValues(old!, next!) ? findChangedPolicies(...states) : null;
+  return sampleNames(states[0].zones, states[1].zones, ALIKE_MAX, (steering) =>
+    steering.some(({ policy }) => changedPolicies === null || changedPolicies.has(policy)),
+  );
+}
+
+/** Returns a function that extracts from a state the resources that some steered names depend on. */
 function createStateExtractor(
   state: DesiredState,
 ): (names: readonly SteeredName[]) => DesiredState {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Builds the row for the new value of one resource, from the files and the stored row. During a
- * rollout the row also gets a value for the staged revision. edit.ts explains the terms.
+ * rollout the row also gets a value for the staged revision.
  */
 
 import { applyDifference, isSame } from "../../state/merge/fields.ts";
@@ -68,6 +68,9 @@ interface Request {
 /**
  * Applies the same change to the staged revision. The change is newer than that revision, so it wins conflicts. Returns
  * undefined without a rollout, or if the merge is certain to give the same value.
+ *
+ * Example: a weight is 1 in force and 5 in the staged revision. A request for 2 gives 2 in both. A later request that
+ * replaces the resource with its first value is an undo: the weights are 1 and 5 again.
  */
 function applyToStagedRevision(
   { files, view, staged }: EditInput,
@@ -78,16 +81,18 @@ function applyToStagedRevision(
 
   const { revision } = staged;
   const [inForce, stagedValue] = [rowValueIn(view, key), rowValueIn(staged.readView(), key)];
-  const isAlike =
+  const revisionsAgree =
     staged.files.state.exportPoint === files.state.exportPoint &&
     isSame(inForce, stagedValue) &&
     computeOverrideBase(staged.files, key, value) === computeOverrideBase(files, key, value);
-  if (isAlike && old?.staged === undefined) return undefined;
+  if (revisionsAgree && old?.staged === undefined) return undefined;
 
-  const began =
-    (old?.staged?.revision === revision && old.staged.began) || ([inForce, stagedValue] as const);
-  const isUndo = set === undefined && isSame(value, began[0]) && !isSame(value, inForce);
-  if (isUndo || value === null) return { revision, began, value: isUndo ? began[1] : null };
+  const beganEarlier = old?.staged?.revision === revision ? old.staged.began : undefined;
+  const began = beganEarlier ?? ([inForce, stagedValue] as const);
+  const [firstInForce, firstStaged] = began;
+  const isUndo = set === undefined && isSame(value, firstInForce) && !isSame(value, inForce);
+  if (isUndo) return { revision, began, value: firstStaged };
+  if (value === null) return { revision, began, value: null };
 
   // A field that the patch names is set in the staged value too, even if the revision in force already has that value.
   const merged = applyDifference(stagedValue, { before: inForce, after: value });

@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Finds the rows that a request writes or deletes, from the values after its changes. edit.ts
- * explains the terms.
- */
+/** Finds the rows that a request writes or deletes, from the draft of edit.ts: the values after its changes. */
 
 import {
   keyText,
@@ -25,13 +22,13 @@ import { createOverride, type EditInput } from "./edit-override.ts";
 import { listResourceKeys } from "./read.ts";
 import type { ResourceChange } from "./types.ts";
 
+/** In place of a value: the resource needs no row. A value of null is a deletion, which does need one. */
+const NO_ROW = undefined;
+
 export interface Edit {
   /** By key; null deletes a row. */
   readonly rows: ReadonlyMap<string, Override | null>;
-  /**
-   * The held resources that remain: copies that are served because a row needs a resource that the
-   * files have removed or changed.
-   */
+  /** The resources that are still held afterwards. */
   readonly held: ReadonlyMap<string, unknown>;
 }
 
@@ -45,24 +42,24 @@ export function deriveRows(
   const rows = new Map<string, Override | null>();
   const held = new Map(input.held);
   // A changed endpoint is handled with its whole pool, so each resource is visited once.
-  for (const resourceKeyText of new Set(
-    changes.map((change) => keyText(toWholeResourceKey(change))),
-  )) {
-    const key = resourceKeyFromText(resourceKeyText);
-    const poolValues = key.kind === "pools" ? listPoolValues(input, draft, key, requested) : null;
-    const values = poolValues ?? [[key, normalizeValue(input, draft, key)] as const];
+  const wholeKeys = new Set(changes.map((change) => keyText(toWholeResourceKey(change))));
+  for (const wholeKey of wholeKeys) {
+    const key = resourceKeyFromText(wholeKey);
+    const values =
+      key.kind === "pools"
+        ? listPoolValues(input, draft, key, requested)
+        : [[key, normalizeValue(input, draft, key)] as const];
 
     for (const [rowKey, value] of values) {
       const change = requested.get(keyText(rowKey));
-      // A reset returns to the value of the files, so it deletes the row. The reset of a pool
-      // covers its endpoints. A value of null is a deletion, which needs a row.
-      const isReset = (change ?? requested.get(resourceKeyText))?.reset === true;
-      const needsRow = !isReset && value !== undefined;
+      // A reset returns to the value of the files, so it deletes the row. That of a pool covers its endpoints.
+      const isReset = (change ?? requested.get(wholeKey))?.reset === true;
+      const needsRow = !isReset && value !== NO_ROW;
       rows.set(keyText(rowKey), needsRow ? createOverride(input, rowKey, value, change) : null);
     }
 
     // A resource that the request changes is no longer served from a held copy.
-    held.delete(resourceKeyText);
+    held.delete(wholeKey);
   }
   return { rows, held };
 }
@@ -81,16 +78,12 @@ function normalizeValue({ files }: EditInput, draft: Values, key: ResourceKey): 
   if (written !== null && valueAt(written, ["map"]) === undefined) return value;
   // If there is only one map, it is written into the policy, which must stay valid when more maps
   // are added.
-  const [soleMap] = [files, draft].flatMap(({ sections: { maps } }) =>
-    maps.size === 1 ? [...maps.keys()] : [],
-  );
+  const soleMaps = [files.sections.maps, draft.sections.maps].find(({ size }) => size === 1);
+  const [soleMap] = soleMaps?.keys() ?? [];
   return soleMap === undefined ? value : { map: soleMap, ...value };
 }
 
-/**
- * Returns the values of those settings and endpoints of a pool whose row changes. A value of null
- * is a deletion, and undefined means that no row is needed.
- */
+/** Returns the values of those settings and endpoints of a pool whose row changes. */
 function listPoolValues(
   input: EditInput,
   draft: Values,
@@ -117,12 +110,11 @@ function listPoolValues(
       findValueInView(input.files, endpoint) !== null ||
       readWrittenEndpoints(stagedPool).has(endpoint.id);
     const rows = endpoints.map(
-      (endpoint) => [endpoint, isInFiles(endpoint) ? null : undefined] as const,
+      (endpoint) => [endpoint, isInFiles(endpoint) ? null : NO_ROW] as const,
     );
     return [[key, null], ...rows];
   }
 
-  // All rows are written if the pool is new, is served only as a held copy, or is reset.
   const rewritesAllRows =
     before === null || input.held.has(keyText(key)) || requested.get(keyText(key))?.reset;
   // The first entry is for the settings of the pool, without its endpoints.

@@ -5,8 +5,7 @@
  * settings, and one for each endpoint.
  *
  * The changes are first applied to a draft of the served values, and the rows are derived from
- * that (edit-rows.ts). prepare.ts checks whether the result is valid. A *rollout* serves a new
- * revision of the files, the *staged* one, beside the one in force.
+ * that (edit-rows.ts). prepare.ts checks whether the result is valid.
  */
 import { parseEntityTags } from "../../runtime/http/condition.ts";
 import { ID_PATTERN } from "../../steering/resource/decode/sections.ts";
@@ -52,11 +51,8 @@ export function editResources(
     state: view.state,
     edited,
     sections: view.sections,
-    /**
-     * Names are not copied. A name is looked up among this request's edits, or else in the served
-     * values.
-     */
-    names: { get: (text) => (edited.has(text) ? edited : view.names).get(text) },
+    // There may be millions of names, so they are not copied.
+    names: { get: (text) => (edited.has(text) ? edited.get(text) : view.names.get(text)) },
   };
 
   const requested = new Map<string, ResourceChange>();
@@ -65,7 +61,9 @@ export function editResources(
   for (const change of changes.toSorted((a, b) => isEndpoint(a) - isEndpoint(b))) {
     const refusal =
       refuseKey(change, requested) ?? refuseCondition(change, findValueInView(view, change));
-    const next = refusal ?? computeNextValue(input, draft, change);
+    if (refusal !== null) return refusal;
+
+    const next = computeNextValue(input, draft, change);
     if ("refusal" in next) return next;
     putIntoDraft(draft, change, next.value);
     requested.set(keyText(change), change);
@@ -111,11 +109,9 @@ function refuseCondition(change: ResourceChange, value: unknown): Refused | null
     return refused(412, `${subject} exists already.`);
   if (ifMatch === undefined) return null;
   if (value === null) return refused(412, `${subject} does not exist.`);
-  if (tags.includes(computeResourceEtag(value))) return null;
-  return refused(
-    412,
-    `${subject} has changed since you read it: its ETag is ${computeResourceEtag(value)} now.`,
-  );
+  const etag = computeResourceEtag(value);
+  if (tags.includes(etag)) return null;
+  return refused(412, `${subject} has changed since you read it: its ETag is ${etag} now.`);
 }
 
 /** The most ids that are searched for a suggestion, if an id is mistyped. */
@@ -126,17 +122,11 @@ export function refuseMissingResource(merged: Readable, key: ResourceKey): Refus
     (other) => other.id !== key.id,
   );
   const suggestion = suggestionText(key.id, new Set(known.take(SUGGESTED_MAX).map(({ id }) => id)));
-  return fieldRefusal(
-    404,
-    key,
-    `There is no ${resourceText(key)}${suggestion || (key.id.endsWith(".") ? "" : ".")}`,
-  );
+  const fullStop = key.id.endsWith(".") ? "" : ".";
+  return fieldRefusal(404, key, `There is no ${resourceText(key)}${suggestion || fullStop}`);
 }
 
-/**
- * Returns the value of a resource after one change. A change has `set` (a merge patch), `reset`
- * (back to the files), or a whole `value`. Null deletes the resource.
- */
+/** Returns the value of a resource after one change. Null deletes the resource. */
 function computeNextValue(
   input: EditInput,
   draft: Draft,
@@ -146,8 +136,8 @@ function computeNextValue(
   const current = findValueInView(draft, change);
   const value = set === undefined ? (change.value ?? null) : mergePatch(current, set);
 
-  const isStored = [input.rows, input.suspended].some((rows) => rows.has(keyText(change)));
-  const isKnown = current !== null || input.suspended.has(keyText(change)) || (reset && isStored);
+  const hasRowToReset = reset && input.rows.has(keyText(change));
+  const isKnown = current !== null || input.suspended.has(keyText(change)) || hasRowToReset;
   const patchesNothing = set !== undefined && current === null;
   const removesNothing = set === undefined && value === null && !isKnown;
   const isMissing = patchesNothing || (removesNothing && !ifExists);
@@ -161,11 +151,8 @@ function computeNextValue(
 
   if (kind === "names") {
     if (set === undefined || !Array.isArray(current)) return { value };
-    return fieldRefusal(
-      400,
-      change,
-      `${change.id} has a list of policies, so single fields cannot be changed: replace the whole list.`,
-    );
+    const detail = `${change.id} has a list of policies, so single fields cannot be changed: replace the whole list.`;
+    return fieldRefusal(400, change, detail);
   }
   return refuseShape(input.view, change, value) ?? { value };
 }
@@ -187,12 +174,8 @@ function refuseShape(view: View, key: ResourceKey, value: unknown): Refused | nu
   }
 
   if (!lacksLoad(view, value)) return null;
-  return fieldRefusal(
-    400,
-    key,
-    `There is no load ${JSON.stringify(load)} in the section \`loads\` of the configuration.`,
-    "load",
-  );
+  const detail = `There is no load ${JSON.stringify(load)} in the section \`loads\` of the configuration.`;
+  return fieldRefusal(400, key, detail, "load");
 }
 
 /**

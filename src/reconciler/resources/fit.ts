@@ -51,13 +51,13 @@ export function findSteeredNameErrors(
   const header = sourceZone(table, currentRoot(control), nameFromText(key.parent)!);
   if (header === null) return [];
 
-  const rrsets: RRset[] = [];
   const owner = nameFromText(key.id)!;
-  const dropsAlias =
-    replacesRecords &&
-    replacesAlias(findSteeredRows(findZoneByApex(states[1], key.parent)?.steered ?? [], key.id));
-  // Collects the RRsets of the name and of its ancestors up to the apex, except an ALIAS that the
-  // change deletes. Each step drops the first label of the name, which is in wire format.
+  const findSteering = (state: DesiredState) =>
+    findSteeredRows(findZoneByApex(state, key.parent)?.steered ?? [], key.id);
+  const dropsAlias = replacesRecords && replacesAlias(findSteering(states[1]));
+
+  // The RRsets of the name and of its ancestors up to the apex. Each step drops the first label.
+  const rrsets: RRset[] = [];
   for (let name = owner; name.length >= header.apex.length; name = name.subarray(1 + name[0]!)) {
     const node = zoneNode(table, header, name);
     const isKept = ({ type }: RRset): boolean =>
@@ -76,17 +76,13 @@ export function findSteeredNameErrors(
   if (!rrsets.some(mayConflict)) return [];
 
   const octets = Buffer.from([...generateMasterFile(zoneSoa(table, header), rrsets)].join(""));
-  // The small zone is checked with the old steering and with the new. Line numbers are removed from
-  // the messages, because they refer to no real file.
+  const isReplaced = (fault: Fault) => replacesRecords && REPLACEABLE_FAULTS.includes(fault.key);
   const [before, after] = states.map((state) => {
-    const steered = findSteeredRows(findZoneByApex(state, key.parent)?.steered ?? [], key.id);
+    const steered = findSteering(state);
     const { faults } = readZone({ apex: key.parent, file: "zone", octets, steered });
-    return faults
-      .filter(
-        (finding) =>
-          isError(finding) && !(replacesRecords && REPLACEABLE_FAULTS.includes(finding.key)),
-      )
-      .map(({ detail }) => detail.replace(/( file)? at zone:\d+/, ""));
+    const errors = faults.filter((fault) => isError(fault) && !isReplaced(fault));
+    // The line numbers refer to no real file.
+    return errors.map(({ detail }) => detail.replace(/( file)? at zone:\d+/, ""));
   });
 
   const field = pathText(pathOfKey(key));

@@ -47,7 +47,7 @@ export function refuseFiles(
     const key = resourceKeyFromText(text);
     if (key.kind === "probes" && isCommand(row?.value)) {
       const detail = `The probe ${key.id} runs a command, so it can be defined and changed only in the files of the configuration.`;
-      return refused(403, detail, [{ field: pathText([...pathOfKey(key), "command"]), detail }]);
+      return forbid(pathText([...pathOfKey(key), "command"]), detail);
     }
 
     for (const fileKey of FILE_KEYS[key.kind] ?? []) {
@@ -60,11 +60,14 @@ export function refuseFiles(
 
       const field = pathText([...pathOfKey(key), fileKey]);
       const detail = `${field} names a file on the server. The API accepts only files that the configuration already uses as ${fileKey}. Add a new one in the configuration files.`;
-      return refused(403, detail, [{ field, detail }]);
+      return forbid(field, detail);
     }
   }
   return null;
 }
+
+const forbid = (field: string, detail: string): Refused =>
+  refused(403, detail, [{ field, detail }]);
 
 function isCommand(probe: unknown): boolean {
   return valueAt(probe, ["kind"]) === "command" || valueAt(probe, ["command"]) !== undefined;
@@ -87,7 +90,7 @@ export function refuseRequests(role: Role, before: Requests, after: Requests): R
   const probe = after.probes.find((candidate) => !knownProbes.has(JSON.stringify(candidate)));
   if (probe !== undefined) {
     const detail = `The role admin is needed for the probe ${probe.id}, because a probe can read from any service that the server reaches.`;
-    return refused(403, detail, [{ field: pathText(["probes", probe.id]), detail }]);
+    return forbid(pathText(["probes", probe.id]), detail);
   }
 
   return (
@@ -102,7 +105,7 @@ function refuseProbeUses(before: Requests, after: Requests): Refused | null {
     if (known.has(useKey)) continue;
     const field = pathText(path);
     const detail = `The role admin is needed for ${field}, because ${why}.`;
-    return refused(403, detail, [{ field, detail }]);
+    return forbid(field, detail);
   }
   return null;
 }
@@ -171,48 +174,47 @@ function addEndpointUses(
  * any address later, so it is guarded like a new endpoint.
  */
 function refuseSourceUses(before: Requests, after: Requests): Refused | null {
-  // Lists each pair of a discovery source and a secret. The text `why` also identifies the pair.
-  const listSecretUses = ({ pools, probes, loads = [] }: Requests) =>
-    pools.flatMap(({ id: pool, discover = [], probes: poolProbes, load }) => {
-      if (discover.length === 0) return [];
-      const secrets = [
-        ...probes
-          .filter(({ id, secrets }) => poolProbes.includes(id) && secrets)
-          .map(({ id }) => `probe ${id}`),
-        /** A load has credentials if it names a token file or a key. */
-        ...loads
-          .filter(({ id, tokenFile, key }) => id === load && tokenFile + key !== "")
-          .map(({ id }) => `load ${id}`),
-      ];
-      return discover.flatMap((source) =>
-        secrets.map((secretOwner) => ({
-          pool,
-          why: `the secrets of the ${secretOwner} to the targets of the source ${source}`,
-        })),
-      );
-    });
-
   const known = new Set(listSecretUses(before).map(({ why }) => why));
   const use = listSecretUses(after).find(({ why }) => !known.has(why));
   if (use === undefined) return null;
 
   const field = pathText(["pools", use.pool, "discover"]);
   const detail = `The role admin is needed for ${field}, because the server would send ${use.why}.`;
-  return refused(403, detail, [{ field, detail }]);
+  return forbid(field, detail);
 }
+
+/** Lists each pair of a discovery source and a secret. The text `why` also identifies the pair. */
+function listSecretUses({ pools, probes, loads = [] }: Requests) {
+  return pools.flatMap((pool) => {
+    if (!pool.discover?.length) return [];
+
+    const secretProbes = probes.filter(({ id, secrets }) => pool.probes.includes(id) && secrets);
+    const secretLoads = loads.filter((load) => load.id === pool.load && hasCredentials(load));
+    const owners = [
+      ...secretProbes.map(({ id }) => `probe ${id}`),
+      ...secretLoads.map(({ id }) => `load ${id}`),
+    ];
+    return pool.discover.flatMap((source) =>
+      owners.map((owner) => ({
+        pool: pool.id,
+        why: `the secrets of the ${owner} to the targets of the source ${source}`,
+      })),
+    );
+  });
+}
+
+const hasCredentials = (load: { tokenFile: string; key: string }): boolean =>
+  load.tokenFile !== "" || load.key !== "";
 
 /**
  * Refuses endpoints that would make the server send the credentials of a `loads` entry to a new
  * address.
  */
 function refuseLoads(before: Requests, after: Requests): Refused | null {
-  // "" means no file, so the joined names are empty only if both files are unset.
-  const hasSecret = after.loads?.some(({ tokenFile, key }) => tokenFile + key !== "");
-  if (!hasSecret) return null;
+  if (!after.loads?.some(hasCredentials)) return null;
 
   const [knownTargets, newPlan] = [planLoads([before]).targets, planLoads([after])];
-  // A target is an address and port from which load is read. Only a new target whose load has
-  // credentials is refused.
+  // A target is an address and port from which load is read.
   for (const [id, use] of newPlan.endpoints) {
     const target = newPlan.targets.get(use.key ?? "");
     if (target === undefined || target.address === "" || knownTargets.has(target.key)) continue;
@@ -220,9 +222,7 @@ function refuseLoads(before: Requests, after: Requests): Refused | null {
 
     const [pool, endpoint] = id.split("/") as [string, string];
     const detail = `The role admin is needed for the endpoint ${id}, because the server would send the credentials of its load to ${target.address}, port ${target.port}.`;
-    return refused(403, detail, [
-      { field: pathText(["pools", pool, "endpoints", endpoint]), detail },
-    ]);
+    return forbid(pathText(["pools", pool, "endpoints", endpoint]), detail);
   }
   return null;
 }

@@ -16,26 +16,20 @@ import { readServedNames } from "../review/served-names.ts";
 import type { Checked, Present } from "./present.ts";
 import { type ChangeOptions, type Refused, refused } from "./types.ts";
 
-/**
- * Lost addresses always need `force`. Other harms need it only with `refusesHarm`, which is
- * `node.requireForce`.
- */
+/** Lost addresses always need `force`. Other harms need it only with `refusesHarm`. */
 export function refuseWithoutForce(
-  { losses: lost, harms, warnings }: Findings,
+  { losses, harms, warnings }: Findings,
   options: ChangeOptions,
 ): Refused | null {
-  const reasons = options.refusesHarm ? [...lost, ...harms] : lost;
+  const reasons = options.refusesHarm ? [...losses, ...harms] : losses;
   if (reasons.length === 0 || options.force) return null;
 
   const detail =
-    lost.length > 0
+    losses.length > 0
       ? "Names would lose addresses. If this is intended, use --force, or force=true in the API."
       : `${NEEDS_FORCE}.`;
-  return refused(
-    422,
-    detail,
-    [...reasons, ...warnings].map((text) => ({ field: "force", detail: text })),
-  );
+  const errors = [...reasons, ...warnings].map((text) => ({ field: "force", detail: text }));
+  return refused(422, detail, errors);
 }
 
 /** `apexes` are the zones whose steered names change. The states lack a zone without such names, so `files` supply it. */
@@ -54,18 +48,29 @@ export function reviewSteering(
   const zones = { removed: [], put: listZones(newState) };
   const candidate = { before: { zones: listZones(oldState) }, zones, steering, isRequest: true };
 
-  // Whether the change deletes the name's CNAME or ALIAS. An ALIAS is deleted only if addresses are steered in its place.
-  const names = readServedNames(present.memory);
-  const isReplaced = (owner: string): boolean => {
-    const records = (replacesRecords && names.recordTypes(owner)) || [];
-    if (!records.includes(Type.ALIAS)) return records.includes(Type.CNAME);
+  const chains = { endOf: createChainEndFinder(present, steering, replacesRecords) };
+  // If the same transaction sets records, their review reports what depends on them.
+  return review(describeServed(present, present.core), candidate, setsRecords ? null : chains);
+}
+
+/** Returns a function that finds where the CNAMEs and ALIAS records of a name will lead after the change. */
+function createChainEndFinder(
+  { memory }: Present,
+  [oldState, newState]: Checked["states"],
+  replacesRecords = false,
+) {
+  const names = readServedNames(memory);
+  // An ALIAS is deleted only if addresses are steered in its place.
+  const deletesCnameOrAlias = (owner: string): boolean => {
+    if (!replacesRecords) return false;
+    const types = names.recordTypes(owner) ?? [];
+    if (!types.includes(Type.ALIAS)) return types.includes(Type.CNAME);
     return listSteeredTypesAt(findEnclosingZone(newState, owner), owner).some(givesAddress);
   };
+  // A zone that only the old state has loses all its steered names.
   const findNewSteering = (apex: string) =>
     findZoneByApex(newState, apex) ?? (findZoneByApex(oldState, apex) && { steered: [] });
-  const endOf = (owner: string) =>
-    isReplaced(owner) ? { types: [] } : names.endOf(owner, findNewSteering);
 
-  // If the same transaction sets records, their review reports what depends on them.
-  return review(describeServed(present, present.core), candidate, setsRecords ? null : { endOf });
+  return (owner: string) =>
+    deletesCnameOrAlias(owner) ? { types: [] } : names.endOf(owner, findNewSteering);
 }

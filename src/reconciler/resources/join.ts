@@ -35,13 +35,13 @@ export function joinRows(
   isClosed: (key: string) => boolean,
 ): { readonly writes: readonly Put[]; readonly lost: readonly string[] } {
   const { merged, overrides } = cluster;
-  const differs = ([text, { value, base }]: Rows[number]): boolean => {
+  const differsFromCluster = ([text, { value, base }]: Rows[number]): boolean => {
     const served =
       overrides.rows.get(text)?.value ?? findValueInView(merged.view, resourceKeyFromText(text));
     return isChange({ value, base }) && canonicalText(served) !== canonicalText(value);
   };
 
-  const wanted = [...joiningRows].filter(differs);
+  const wanted = [...joiningRows].filter(differsFromCluster);
   const candidates = wanted
     .filter(([text]) => !overrides.rows.has(text) && !isClosed(text))
     .filter((row) => refuseFiles([merged.files, merged.view], new Map([row])) === null)
@@ -53,7 +53,7 @@ export function joinRows(
   const taken = new Map(candidates.filter(([text]) => next.rows.has(text)));
   return {
     writes: taken.size === 0 ? [] : planMergeWrites(overrides, merged, taken, next),
-    lost: wanted.flatMap(([text]) => (taken.has(text) ? [] : text)),
+    lost: wanted.filter(([text]) => !taken.has(text)).map(([text]) => text),
   };
 }
 
@@ -73,14 +73,11 @@ function tryMergingRows(cluster: Cluster, rows: Rows): Merged | null {
   const applicable = rows.filter(([text]) => next.rows.has(text) && !next.conflicts.has(text));
   if (applicable.length < rows.length) return tryMergingRows(cluster, applicable);
 
-  const breaksNothing =
-    next.suspended.size <= merged.suspended.size && next.held.size <= merged.held.size;
-  const losses =
-    breaksNothing &&
-    reviewSteeredNames(
-      [extractSteeredState(merged), extractSteeredState(next)],
-      readPresentHealth(core),
-      Date.now(),
-    );
-  return losses && losses.length === 0 ? next : null;
+  const breaksResource =
+    next.suspended.size > merged.suspended.size || next.held.size > merged.held.size;
+  if (breaksResource) return null;
+
+  const states = [extractSteeredState(merged), extractSteeredState(next)] as const;
+  const losses = reviewSteeredNames(states, readPresentHealth(core), Date.now());
+  return losses.length === 0 ? next : null;
 }

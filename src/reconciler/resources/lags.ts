@@ -117,25 +117,14 @@ export class SteeringLags {
   #listPendingLags(merged: MergedRows): Lag[] {
     const verdict = judgeRows(merged, this.#pendingVersions, this.#serving);
     const failed = findFailedChanges(this.#pendingVersions, verdict);
-    // The keys that have a version which has not failed, each with the last such version.
-    // `firstUnfailed` and `lastUnfailed` are the range of all these versions.
-    const unfailed = new Map<string, number>();
-    let [firstUnfailed, lastUnfailed] = [Number.POSITIVE_INFINITY, 0];
-    for (const [key, versions] of this.#pendingVersions) {
-      for (const version of versions) {
-        if (failed.has(version)) continue;
-        unfailed.set(key, version);
-        firstUnfailed = Math.min(firstUnfailed, version);
-        lastUnfailed = Math.max(lastUnfailed, version);
-      }
-    }
+    const unfailed = findUnfailedChanges(this.#pendingVersions, failed);
 
-    // The latest failures share one open-ended lag. That fits any number of them.
     const ordered = [...failed.values()].sort((a, b) => a.version - b.version);
     // A failure is overtaken if a newer change has not failed. It leaves the shared lag, which
     // would make that change look failed too. With too many failures for separate lags, all stay in
     // the shared one, because a false failure is better than a false success.
-    const overtakenCount = ordered.findLastIndex(({ version }) => version < lastUnfailed) + 1;
+    const overtakenCount =
+      ordered.findLastIndex(({ version }) => version < unfailed.lastVersion) + 1;
     if (ordered.length <= OWN_FAILURES_MAX)
       this.#moveToEarlierFailures(ordered.splice(0, overtakenCount));
     this.#lastFailures = ordered;
@@ -146,9 +135,9 @@ export class SteeringLags {
 
     // If some changes have failed, the others are judged again without them.
     const hasPendingChanges =
-      unfailed.size > 0 &&
-      (failed.size === 0 ? verdict : judgeRows(merged, unfailed, this.#serving)).isLate;
-    if (hasPendingChanges) lags.push({ scope: STEERING_SCOPE, since: firstUnfailed });
+      unfailed.keys.size > 0 &&
+      (failed.size === 0 ? verdict : judgeRows(merged, unfailed.keys, this.#serving)).isLate;
+    if (hasPendingChanges) lags.push({ scope: STEERING_SCOPE, since: unfailed.firstVersion });
     else this.#stopTracking((version) => !failed.has(version));
 
     // The lowest version comes last, because `narrowed` of src/cluster/publish/follower-progress.ts
@@ -209,4 +198,23 @@ function findFailedChanges(
   for (const [key, reason] of reasons) add(key, reason);
   if (reasonForAll !== null) for (const key of pendingVersions.keys()) add(key, reasonForAll);
   return failed;
+}
+
+/** Returns the range of the pending versions that have not failed, and the keys that they change. */
+function findUnfailedChanges(
+  pendingVersions: ReadonlyMap<string, readonly number[]>,
+  failed: ReadonlyMap<number, FailedChange>,
+) {
+  const keys = new Set<string>();
+  let firstVersion = Number.POSITIVE_INFINITY;
+  let lastVersion = 0;
+  for (const [key, versions] of pendingVersions) {
+    for (const version of versions) {
+      if (failed.has(version)) continue;
+      keys.add(key);
+      firstVersion = Math.min(firstVersion, version);
+      lastVersion = Math.max(lastVersion, version);
+    }
+  }
+  return { keys, firstVersion, lastVersion };
 }

@@ -27,9 +27,8 @@ import { type Refused, type ResourceChange, refused } from "./types.ts";
 export const NOT_VALID = "The change is not valid. Nothing has changed.";
 
 /**
- * Merges the edited rows into what will be served. An edit of the files can make resources held
- * (served from a copy, because a row needs them) or suspended (stored, but not served). A change by
- * API that would need this is refused.
+ * Merges the edited rows into what will be served. Only an edit of the files may make resources held or rows suspended: a
+ * change by API that would need this is refused.
  */
 export function mergeEdit(
   present: Present,
@@ -43,9 +42,8 @@ export function mergeEdit(
   const suspended = new Map(merged.suspended);
   for (const text of edited.keys()) suspended.delete(text);
 
-  const combined = combineView(files, withOverrides(files, rows, held), context, [
-    ...edited.keys(),
-  ]);
+  const view = withOverrides(files, rows, held);
+  const combined = combineView(files, view, context, [...edited.keys()]);
   if (combined.errors.length > 0) {
     const status = combined.errors.some(({ isShape }) => isShape) ? 400 : 422;
     const errors = combined.errors.map(({ path, detail }) => ({ field: pathText(path), detail }));
@@ -129,15 +127,9 @@ export function warnOfRolloutLosses(
 
   const writes = planSteeringWrites(overrides, rows, listWantedCopies(next));
   const written = { ...overrides, ...applySteeringRows(overrides, writes) };
-  const after = mergeSteering(
-    staged.files,
-    written,
-    { ...context, cache: new CombineCache() },
-    reader,
-  );
+  const ownContext = { ...context, cache: new CombineCache() };
+  const after = mergeSteering(staged.files, written, ownContext, reader);
 
-  // The staged revision undoes a change in three ways: it restores a deleted resource, removes the
-  // resource, or replaces its value because the row conflicts or cannot be served.
   return keys.flatMap((key) => {
     const subject = `the ${resourceText(key)}`;
     const willExist = findValueInView(after.view, key) !== null;

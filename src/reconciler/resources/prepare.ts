@@ -10,8 +10,7 @@
  *   merged.updates   rewrites and deletions of stored rows that an edit of the files has made necessary
  *   edit.rows        the rows that this request writes or deletes
  *
- * Beside the rows, the store keeps a copy of each resource of the files that a row needs, in case
- * the files drop it. `listWantedCopies` lists those copies.
+ * Beside the rows, the store keeps a copy of each resource of the files that a row needs, in case the files drop it.
  */
 
 import { type Merged, planMergeWrites } from "../../state/merge/steering/merge.ts";
@@ -48,15 +47,15 @@ export function prepareChange(
   const edit = editResources({ ...present, ...merged, files }, changes);
   if ("refusal" in edit) return edit;
 
-  // `next` is what will be served after the change.
-  const next =
-    refuseFiles([files, merged.view], edit.rows) ?? mergeEdit(present, files, edit, changes);
+  const forbiddenFile = refuseFiles([files, merged.view], edit.rows);
+  if (forbiddenFile !== null) return forbiddenFile;
+
+  const next = mergeEdit(present, files, edit, changes);
   if ("refusal" in next) return next;
 
   // The steering before and after, as it is written. `states` below also has the endpoints from
   // outside.
   const written = [extractSteeredState(merged), extractSteeredState(next)] as const;
-  // Only an admin may make the server send new probes, or send secrets to new addresses.
   const forbidden = refuseRequests(options.role ?? "operate", ...written);
   if (forbidden !== null) return forbidden;
 

@@ -39,15 +39,8 @@ export function previewRevision(
   const files = { ...next.state, written: extractWrittenRows(next.raw) };
   const state = withZones(files, zonesOutsideFiles);
 
-  const after = mergeSteering(
-    viewOfFiles(state),
-    overrides,
-    {
-      ...context,
-      cache: new CombineCache(),
-    },
-    reader,
-  );
+  const ownContext = { ...context, cache: new CombineCache() };
+  const after = mergeSteering(viewOfFiles(state), overrides, ownContext, reader);
 
   const oldConflicts = new Set(describeSteeringConflicts(merged));
   return {
@@ -63,12 +56,12 @@ export function previewRevision(
  * files again gives the same files as a rollback, and the author may expect the change to be gone.
  */
 export function warnOfKeptChanges(present: Merged, { updates, files }: Merged): string[] {
+  if (files.state.exportPoint !== present.files.state.exportPoint) return [];
+
   const kept = [...updates].flatMap(([text, row]) => {
     const isBackInForce = row !== null && isChange(row) && !present.rows.has(text);
-    const hasSameLine = files.state.exportPoint === present.files.state.exportPoint;
-    return isBackInForce && hasSameLine ? resourceText(resourceKeyFromText(text)) : [];
+    return isBackInForce ? resourceText(resourceKeyFromText(text)) : [];
   });
-  return kept.length === 0
-    ? []
-    : [`${returnedText(kept)}. Use \`azimuth resource reset\` to discard it`];
+  if (kept.length === 0) return [];
+  return [`${returnedText(kept)}. Use \`azimuth resource reset\` to discard it`];
 }

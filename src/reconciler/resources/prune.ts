@@ -64,7 +64,7 @@ const toKey = (kind: Kind, id: string): ResourceKey => ({ kind, parent: "", id }
  */
 function listUsed(state: DesiredState, deleted: ReadonlySet<string>): ReadonlySet<string> {
   const used = new Set<string>();
-  const markUsed = (kind: Kind, id: string): void => void used.add(keyText(toKey(kind, id)));
+  const markUsed = (kind: Kind, id: string) => used.add(keyText(toKey(kind, id)));
   // Whether the references of a resource count. Those of the hidden resources of an ALIAS do not,
   // because they only repeat those of its target.
   const stays = (kind: Kind) => (resource: Policy | Pool) =>

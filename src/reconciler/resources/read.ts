@@ -24,11 +24,7 @@ import { toPackedNames } from "../../steering/resource/steered-names.ts";
 import { canonicalText } from "../../steering/resource/written.ts";
 import type { Resource } from "./types.ts";
 
-/**
- * `files` has the values of the configuration files, and `view` the served ones. `rows` has the
- * changes by API that are served, and `suspended` those that cannot be. `held` has copies of
- * resources that the files have dropped or changed, which are served because a row needs them.
- */
+/** `files` is the view of the files, and `view` the served one. `rows` has the overrides that are served. */
 export type Readable = Pick<Merged, "files" | "view" | "rows" | "held" | "suspended">;
 
 export const computeResourceEtag = (value: unknown): string => digestTag(canonicalText(value));
@@ -48,10 +44,7 @@ export function differsFromFiles(merged: Readable, key: ResourceKey): boolean {
   return determineSource(merged, key) !== "file" || merged.suspended.has(keyText(key));
 }
 
-/**
- * Returns "held" for a copy that is served because a row needs it, "api" for a value that differs
- * from the files, and else "file". A pool also differs if only one of its endpoints does.
- */
+/** A pool comes from the API even if only one of its endpoints differs from the files. */
 function determineSource(
   { files, view, rows, held }: Readable,
   key: ResourceKey,

@@ -47,7 +47,6 @@ export async function commitReplacing(
 
     const { base, reads, writes, resources, warnings } = prepared;
     const zones = listReplacedRecords(host, changes, prepared);
-    // Covered records are on a secondary. Steering hides them, so they need no deletion.
     const covered = zones.filter(({ isCovered }) => isCovered).map(describeReplacement);
     const [zone, secondZone] = zones.filter(({ isCovered }) => !isCovered);
     if (zone === undefined) {
@@ -61,8 +60,7 @@ export async function commitReplacing(
       return replaceRefusal("One change can replace records of one zone only.");
 
     const { apex, steered, sets } = zone;
-    // `sets` has the RRsets to delete, which have no RDATA. `steered` has the zone's new steered
-    // names.
+    // An RRset without RDATA in `sets` is a deletion.
     const change = {
       steered,
       sets,

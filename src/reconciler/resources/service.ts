@@ -49,17 +49,13 @@ export function createResourceService(host: Host): Resources {
   const { configuration, loop } = host;
   const stored = createStoredSteering(host);
   const upkeep = createUpkeep(host, stored);
-  // A copy of the rows on disk, for a start at which the store cannot be read.
   const lastRows = createLastRows(host.stateFolder, stored.rows);
 
   // Resolves when the store next delivers steering rows, and is then replaced.
   let nextArrival = Promise.withResolvers<void>();
   let changes: Promise<Changes> | undefined;
   const loadChanges = (): Promise<Changes> => {
-    const options = {
-      present: stored.present,
-      nextRows: () => nextArrival.promise,
-    };
+    const options = { present: stored.present, nextRows: () => nextArrival.promise };
     changes ??= import("./changes.ts").then(({ createChanges }) => createChanges(host, options));
     return changes;
   };
@@ -68,11 +64,12 @@ export function createResourceService(host: Host): Resources {
   const readExisting = (merged: Readable, keys: readonly ResourceKey[]): Resource[] =>
     keys.map((key) => readResource(merged, key)).filter(({ value }) => value !== null);
 
-  // New rows arrive in two steps. The composer, which builds the desired state from all sources,
-  // calls `takeRows` before it builds. `onStore` follows afterwards. `takeRows` returns whether
-  // steering rows have changed, and also notes that in `hasNewRows`.
+  // New rows arrive in two steps: `takeRows` before the desired state is composed, and `onStore` after it.
   let hasNewRows = false;
-  const takeRows = (rows: StoreChanges): boolean => (hasNewRows = stored.take(rows));
+  const takeRows = (rows: StoreChanges): boolean => {
+    hasNewRows = stored.take(rows);
+    return hasNewRows;
+  };
   const onStore = (): void => {
     if (!hasNewRows) return;
     hasNewRows = false;
@@ -96,15 +93,16 @@ export function createResourceService(host: Host): Resources {
       upkeep.tick();
       lastRows.tick();
     },
-    /** If the store itself reports a trouble, that of the rows is left out. */
-    warnings: () =>
-      [(host.store.trouble() ? null : stored.trouble()) ?? [], upkeep.warnings()].flat(),
+    warnings() {
+      // If the store itself reports a trouble, that of the rows is left out.
+      const trouble = host.store.trouble() ? null : stored.trouble();
+      return trouble === null ? [...upkeep.warnings()] : [trouble, ...upkeep.warnings()];
+    },
     symptoms() {
       return symptomsFromWarnings("stored-changes", this.warnings!());
     },
     onStore,
     storeLags: stored.lags,
-    /** Reports which changes by API the revision `next` would override or break. */
     previewRevision(next) {
       const present = stored.hasRows() ? stored.present() : null;
       if (present === null) return { overridden: [], broken: [] };
@@ -119,9 +117,8 @@ export function createResourceService(host: Host): Resources {
     findEndpointsAt: (address) => findEndpointsAt(loop.core.desired, address),
     async list(kind, parent) {
       const merged = served();
-      return merged === null
-        ? []
-        : readExisting(merged, [...listResourceKeys(merged, kind, parent)]);
+      if (merged === null) return [];
+      return readExisting(merged, [...listResourceKeys(merged, kind, parent)]);
     },
     async read(key) {
       const merged = served();

@@ -23,6 +23,7 @@ export function showPolicy(core: SteeringCore, policy: string): ShownPolicy | nu
   const regionGroups = groupRegionsByDestination(core, policy);
   if (regionGroups === null) return null;
 
+  // AN is Antarctica.
   const rows = [...continents]
     .filter(([code]) => code !== "AN")
     .map(([code, { name }]) => ({
@@ -43,8 +44,8 @@ function computeContinentShares(
   { regions, groups }: RegionGroups,
   continent: string,
 ): ContinentRow["pops"] {
-  const sized = groups.map(({ of, pops }) => {
-    const continentRegions = of
+  const sized = groups.map(({ of: regionIndices, pops }) => {
+    const continentRegions = regionIndices
       .map((i) => regions[i]!)
       .filter(({ name, parent }) => (parent ?? name).split("/")[0] === continent);
     return { pops, size: continentRegions.reduce((sum, { addresses = 1 }) => sum + addresses, 0) };
@@ -54,10 +55,12 @@ function computeContinentShares(
     ({ pops, size }) => size > 0 && pops.some(({ family }) => family),
   );
 
-  return (differsByFamily ? (["IPv4", "IPv6"] as const) : [null]).flatMap((family) => {
+  // A family of null stands for both.
+  const families = differsByFamily ? (["IPv4", "IPv6"] as const) : [null];
+  return families.flatMap((family) => {
     const parts = new Map<string, number>();
     for (const { pops, size } of sized) {
-      for (const { pop, part } of pops.filter((entry) => (entry.family ?? family) === family))
+      for (const { pop, part } of pops.filter((entry) => !entry.family || entry.family === family))
         parts.set(pop, (parts.get(pop) ?? 0) + (part * size) / total);
     }
     return [...parts]

@@ -61,41 +61,8 @@ export interface Stored {
   present(): Present | null;
 }
 
-/**
- * Applies rows to `before`, and notes them in `lags`. Returns `before` itself if there is nothing
- * new. `isWhole` means that `rows` are all rows of the store.
- */
-function applyNewRows(
-  before: Overrides,
-  rows: Iterable<Row>,
-  isWhole: boolean,
-  lags: SteeringLags,
-): Overrides {
-  let count = 0;
-  // The rows may be read only once, so they are counted and noted while `applySteeringRows`
-  // consumes them.
-  const noted = Iterator.from(rows).map((row) => {
-    count += 1;
-    lags.note([row]);
-    return row;
-  });
-  const next = applySteeringRows(isWhole ? NO_OVERRIDES : before, noted);
-
-  const replacedCount = isWhole ? before.rows.size : 0;
-  // After a full read, any former row may have been deleted at an unknown version. So all are noted
-  // at version 1, the earliest.
-  if (replacedCount > 0) lags.note(before.rows.keys().map((key) => ({ key, version: 1 })));
-  return count + replacedCount === 0 ? before : next;
-}
-
-export function createStoredSteering({
-  configuration,
-  data,
-  store,
-  loop,
-  memory,
-  now,
-}: Host): Stored {
+export function createStoredSteering(host: Host): Stored {
+  const { configuration, data, store, loop, memory, now } = host;
   const createContext = () =>
     createCombineContext(data.configFile, () => configuration.state.loaded.node);
   const context = createContext();
@@ -116,24 +83,22 @@ export function createStoredSteering({
       const isWhole = changes === null || trouble !== null;
       try {
         const steeringChanges = changes?.filter(({ scope }) => scope === STEERING_SCOPE) ?? [];
+        // This row records which versions of the files have been merged (src/state/merge/past.ts).
         const filesRow = changes?.findLast(
           ({ scope, key }) => scope === STEERING_PAST_SCOPE && key === FILES_KEY,
         );
         if (!isWhole && steeringChanges.length === 0 && !filesRow) return false;
 
         const { reader } = store;
-        const [next, known] = isWhole
-          ? reader.consistently(
-              () =>
-                [
-                  applyNewRows(overrides, readSteeringRows(reader), true, lags),
-                  readSteeringFiles(reader),
-                ] as const,
-            )
-          : [
-              applyNewRows(overrides, steeringChanges, false, lags),
-              filesRow ? decodeKnownFiles(filesRow) : overrides.known,
-            ];
+        const readAll = () => ({
+          next: applyNewRows(overrides, readSteeringRows(reader), true, lags),
+          known: readSteeringFiles(reader),
+        });
+        const readChanged = () => ({
+          next: applyNewRows(overrides, steeringChanges, false, lags),
+          known: filesRow ? decodeKnownFiles(filesRow) : overrides.known,
+        });
+        const { next, known } = isWhole ? reader.consistently(readAll) : readChanged();
         trouble = null;
         if (next === overrides && known?.mergedAt === overrides.known?.mergedAt) return false;
         overrides = { ...next, known };
@@ -169,6 +134,7 @@ export function createStoredSteering({
 
       const { revision } = loaded;
       const merged = overlay.merged(files, overrides);
+      // `readView` runs later, when the variables may have changed.
       const [next, rows] = [staged, overrides];
       const stagedInput = next && {
         revision: next.revision,
@@ -184,4 +150,31 @@ export function createStoredSteering({
   stored.take(null);
   if (trouble !== null) overrides = readLastRows(data.node.stateFolder);
   return stored;
+}
+
+/**
+ * Applies rows to `before`, and notes them in `lags`. Returns `before` itself if there is nothing
+ * new. `isWhole` means that `rows` are all rows of the store.
+ */
+function applyNewRows(
+  before: Overrides,
+  rows: Iterable<Row>,
+  isWhole: boolean,
+  lags: SteeringLags,
+): Overrides {
+  let count = 0;
+  // The rows may be read only once, so they are counted and noted while `applySteeringRows`
+  // consumes them.
+  const noted = Iterator.from(rows).map((row) => {
+    count += 1;
+    lags.note([row]);
+    return row;
+  });
+  const next = applySteeringRows(isWhole ? NO_OVERRIDES : before, noted);
+
+  const replacedCount = isWhole ? before.rows.size : 0;
+  // After a full read, any former row may have been deleted at an unknown version. So all are noted
+  // at version 1, the earliest.
+  if (replacedCount > 0) lags.note(before.rows.keys().map((key) => ({ key, version: 1 })));
+  return count + replacedCount === 0 ? before : next;
 }

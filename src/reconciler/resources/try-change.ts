@@ -12,9 +12,6 @@ import type { Checked } from "./present.ts";
 import { tryProbes } from "./probe-trial.ts";
 import { type ChangeOptions, type DryRun, type Refused, refused } from "./types.ts";
 
-/**
- * Runs the two comparisons of a dry run: the impact on traffic, and the answers that clients get.
- */
 export async function tryChange(
   host: Host,
   { resources, warnings, states }: Checked,
@@ -24,13 +21,15 @@ export async function tryChange(
   const predicted = await impact.predict({ states });
 
   const affected = findAffectedNames(states);
-  const report =
-    affected &&
-    (await impact
+  let report: DryRun["report"] = null;
+  if (affected !== null) {
+    const compared = await impact
       .prepareMaps(states)
       .then((maps) => compareAnswers(affected, maps, host.loop.core, host.now(), shownPolicy))
-      .catch(reasonOf));
-  if (typeof report === "string") return refused(503, `The dry run failed: ${report}.`);
+      .catch(reasonOf);
+    if (typeof compared === "string") return refused(503, `The dry run failed: ${compared}.`);
+    report = compared;
+  }
 
   const omittedWarnings = affected?.leftOut
     ? [`${affected.leftOut} more names were not compared`]
@@ -51,9 +50,8 @@ export async function withTriedProbes(
   { role = "operate", author }: ChangeOptions = {},
 ): Promise<DryRun> {
   const { probes, failing } = await tryProbes(states, role);
-  const addresses = probes.flatMap(({ outcome, address }) =>
-    outcome === "untried" ? [] : address,
-  );
+  const sent = probes.filter(({ outcome }) => outcome !== "untried");
+  const addresses = sent.map(({ address }) => address);
   if (addresses.length > 0) log.info({ by: author?.by, addresses }, "a dry run has sent probes");
   if (failing.size === 0) return probes.length === 0 ? dryRun : { ...dryRun, probes };
 

@@ -55,15 +55,11 @@ export function createUpkeep(
     const result = await store.commit(() => {
       const writes = computeWrites();
       if (writes.length === 0) return { declined: null };
-      const revision = data.node.cluster && { revision: configuration.state.loaded.revision ?? 0 };
-      return {
-        transaction: {
-          reads: [{ scope: STEERING_SCOPE, prefix: "" }],
-          writes,
-          isIndivisible: true,
-          ...revision,
-        },
-      };
+      const revision = data.node.cluster
+        ? { revision: configuration.state.loaded.revision ?? 0 }
+        : {};
+      const reads = [{ scope: STEERING_SCOPE, prefix: "" }];
+      return { transaction: { reads, writes, isIndivisible: true, ...revision } };
     });
     isRunning = false;
     if (result.kind === "unavailable") dueAtMs = Math.min(dueAtMs, now() + RETRY_MS);
@@ -74,6 +70,12 @@ export function createUpkeep(
     // rows, so it must not remove any.
     if (!isRunning && now() >= dueAtMs && !configuration.state.isRefused) void commitUpkeep();
   };
+
+  // A deleted zone disappears a moment before its steered names, which looks like a conflict.
+  const logIfLasting = (conflict: string): void =>
+    queueMicrotask(() => {
+      if (logged.has(conflict)) log.warn(conflict);
+    });
 
   let last: Merged | undefined;
   return {
@@ -87,11 +89,10 @@ export function createUpkeep(
 
       conflicts = merged === undefined ? [] : describeSteeringConflicts(merged);
       const lines = [...listOverridden(merged), ...kept, ...conflicts];
-      if (hasOtherFiles) review.note(lines.filter((line) => !logged.has(line)));
-      for (const line of lines.filter((candidate) => !logged.has(candidate))) {
-        // A deleted zone disappears a moment before its steered names, which looks like a conflict.
-        // So a conflict is logged a moment later, and only if `logged` still has it.
-        if (conflicts.includes(line)) queueMicrotask(() => logged.has(line) && log.warn(line));
+      const newLines = lines.filter((line) => !logged.has(line));
+      if (hasOtherFiles) review.note(newLines);
+      for (const line of newLines) {
+        if (conflicts.includes(line)) logIfLasting(line);
         else log.warn(line);
       }
       logged = new Set(lines);

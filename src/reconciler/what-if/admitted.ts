@@ -38,10 +38,10 @@ export function createAdmittedFinder(
   };
 }
 
-/** Returns the index of the trial that refuses a client whom the other admits, or -1. */
-export function findRefusingTrial(admitted: Admitted, client: Uint8Array): number {
-  const verdicts = admitted.map(
-    (list) => list?.some((network) => contains(network, client)) ?? true,
+/** Returns the index of the trial that refuses a client whom the other admits, or null. */
+export function findRefusingTrial(admitted: Admitted, client: Uint8Array): number | null {
+  const admits = admitted.map(
+    (list) => list === null || list.some((network) => contains(network, client)),
   );
-  return verdicts.includes(true) ? verdicts.indexOf(false) : -1;
+  return admits.includes(true) && admits.includes(false) ? admits.indexOf(false) : null;
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Measures and names the difference between the answers that a set of clients gets before and after a change. */
+/**
+ * Turns the answers that some clients get before and after a change into moves, such as "30 % from fra to ams".
+ * Example: if the shares fra 50 %, ams 50 % become fra 20 %, ams 60 %, lon 20 %, then 10 % move from fra to ams, and 20 % to lon.
+ */
 
 import { addressFromText, addressText } from "../../base/common/address.ts";
 import { listText } from "../../base/common/list-text.ts";
@@ -56,6 +59,19 @@ function formatEndpointData({ v4, v6, target, records = [] }: Endpoint, type: st
 export const sumPresence = (parts: readonly AnswerPart[]): number =>
   parts.reduce((sum, { presence }) => sum + presence, 0);
 
+/** The endpoints or records at one place, and the fraction of the clients that has yet to leave it, or to arrive. */
+interface Place {
+  readonly parts: readonly AnswerPart[];
+  clients: number;
+}
+
+/** Each move that is added takes its clients from a loser and from a gainer. */
+interface Matching {
+  readonly losers: ReadonlyMap<string, Place>;
+  readonly gainers: ReadonlyMap<string, Place>;
+  readonly moves: PartialMove[];
+}
+
 /**
  * A client that gets one of its two addresses replaced counts as half a client. `staying` has, by endpoint, the fraction of
  * the answers that has it both times (staying.ts). Without it, no more clients move than the new shares need.
@@ -65,42 +81,64 @@ export function listAnswerMoves(
   next: readonly AnswerPart[],
   staying?: ReadonlyMap<string, number>,
 ): PartialMove[] {
-  const [lost, gained] = [subtractKept(old, next, staying), subtractKept(next, old, staying)];
-  const longer = Math.max(sumPresence(old), sumPresence(next));
-  const moved = Math.max(sumPresence(lost), sumPresence(gained)) / longer;
-  if (!(moved > PART_MIN)) return [];
+  const lost = subtractKept(old, next, staying);
+  const gained = subtractKept(next, old, staying);
+  const answerSize = Math.max(sumPresence(old), sumPresence(next));
+  const moved = Math.max(sumPresence(lost), sumPresence(gained)) / answerSize;
+  if (Number.isNaN(moved) || moved <= PART_MIN) return [];
 
   // An answer that only grows or shrinks is named as a whole.
   const losers = groupByPlace(lost.length > 0 ? lost : old, moved);
   const gainers = groupByPlace(gained.length > 0 ? gained : next, moved);
-  const moves: PartialMove[] = [];
-  const move = (from: string, to: string, part: number): void => {
-    const [loser, gainer] = [losers.get(from)!, gainers.get(to)!];
-    loser.part -= part;
-    gainer.part -= part;
-    const names = from === to ? nameMoveWithinPlace(loser.parts, gainer.parts) : { from, to };
-    if (part > PART_MIN) moves.push({ ...names, part });
-  };
+  const matching: Matching = { losers, gainers, moves: [] };
+  addMovesWithinPlaces(matching, old, next);
+  addRemainingMoves(matching);
+  return matching.moves;
+}
 
-  // Clients stay at their place if some of its endpoints shrink and others grow.
-  const shrunk = groupByPlace(subtractKept(old, next), null);
-  for (const [place, grown] of groupByPlace(subtractKept(next, old), null)) {
-    const parts = [grown, shrunk.get(place), losers.get(place), gainers.get(place)];
-    if (parts.every(Boolean)) move(place, place, Math.min(...parts.map((side) => side!.part)));
+/** Clients stay at their place if some of its endpoints shrink and others grow. */
+function addMovesWithinPlaces(
+  matching: Matching,
+  old: readonly AnswerPart[],
+  next: readonly AnswerPart[],
+): void {
+  const { losers, gainers } = matching;
+  const shrunk = groupByPlace(subtractKept(old, next));
+  for (const [place, grown] of groupByPlace(subtractKept(next, old))) {
+    const limits = [grown, shrunk.get(place), losers.get(place), gainers.get(place)];
+    if (limits.every((limit) => limit !== undefined))
+      addMove(matching, place, place, Math.min(...limits.map(({ clients }) => clients)));
   }
+}
 
-  // The others go to other places, in proportion to their gains. Places that gain too have the fewest to go to.
+/** Sends the other clients to other places, in proportion to their gains. Those that find no room move within their place. */
+function addRemainingMoves(matching: Matching): void {
+  const { losers, gainers, moves } = matching;
+  // Places that gain too come first, because they have the fewest others to go to.
   const gainsToo = (place: string): number => Number(gainers.has(place));
   for (const [from, loser] of [...losers].sort(([a], [b]) => gainsToo(b) - gainsToo(a))) {
-    const others = [...gainers].filter(([to, { part }]) => to !== from && part > PART_MIN);
-    const room = others.reduce((sum, [, { part }]) => sum + part, 0);
-    const scale = Math.min(1, loser.part / room);
+    const others = [...gainers].filter(([to, { clients }]) => to !== from && clients > PART_MIN);
+    const room = others.reduce((sum, [, { clients }]) => sum + clients, 0);
+    const scale = Math.min(1, loser.clients / room);
+
     const first = moves.length;
-    for (const [to, { part }] of others) move(from, to, scale * part);
+    for (const [to, { clients }] of others) addMove(matching, from, to, scale * clients);
     if (moves.length - first > NAMED_MAX) moves.push(joinMoves(moves.splice(first)));
-    if (gainers.has(from)) move(from, from, loser.part);
+    if (gainers.has(from)) addMove(matching, from, from, loser.clients);
   }
-  return moves;
+}
+
+function addMove(
+  { losers, gainers, moves }: Matching,
+  from: string,
+  to: string,
+  part: number,
+): void {
+  const [loser, gainer] = [losers.get(from)!, gainers.get(to)!];
+  loser.clients -= part;
+  gainer.clients -= part;
+  const names = from === to ? nameMoveWithinPlace(loser.parts, gainer.parts) : { from, to };
+  if (part > PART_MIN) moves.push({ ...names, part });
 }
 
 /** A pool that is shared by weight may have hundreds of POPs. */
@@ -110,7 +148,7 @@ function joinMoves(moves: readonly PartialMove[]): PartialMove {
   return { from: moves[0]!.from, to: listText(places, NAMED_MAX), part };
 }
 
-/** Endpoints with the same address may be at different POPs, so they must have the same id too. */
+/** Returns what `parts` has beyond `others`. Two endpoints must agree in data and id, since one address may be at several POPs. */
 function subtractKept(
   parts: readonly AnswerPart[],
   others: readonly AnswerPart[],
@@ -127,15 +165,15 @@ function subtractKept(
   });
 }
 
-/** Divides `total` among the places of the parts. With null, each place gets the sum of its parts. */
-function groupByPlace(parts: readonly AnswerPart[], total: number | null) {
-  if (parts.length === 0) return new Map([["nobody", { parts, part: total ?? 0 }]]);
+/** Divides `total` among the places of the parts. Without it, each place gets the sum of its parts. */
+function groupByPlace(parts: readonly AnswerPart[], total?: number): ReadonlyMap<string, Place> {
+  if (parts.length === 0) return new Map([["nobody", { parts, clients: total ?? 0 }]]);
 
-  const scale = total === null ? 1 : total / sumPresence(parts);
+  const scale = total === undefined ? 1 : total / sumPresence(parts);
   return new Map(
     Map.groupBy(parts, ({ place }) => place)
       .entries()
-      .map(([place, here]) => [place, { parts: here, part: scale * sumPresence(here) }]),
+      .map(([place, here]) => [place, { parts: here, clients: scale * sumPresence(here) }]),
   );
 }
 

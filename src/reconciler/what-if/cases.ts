@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Groups the steered names of two configurations into cases: names whose clients fare alike. */
+/**
+ * Groups the steered names of two configurations into cases, so that names whose clients fare alike are compared only once.
+ * Example: a thousand names whose A records go from the policy `web` to `cdn` are one case.
+ */
 
 import { getOrCompute } from "../../base/common/remembered.ts";
 import type { Pair } from "../../steering/planning/moves/compare.ts";
@@ -34,37 +37,43 @@ export function findCases(
   versions: Pair<NamedVersion>,
   findAdmitted: (owner: string) => Admitted | undefined = () => undefined,
 ): readonly Case[] {
-  const accessNumbers = new Map<Admitted | undefined, number>();
+  const admittedIds = new Map<Admitted | undefined, number>();
   const steered = versions.map(({ names }) => Map.groupBy(names, ({ owner }) => owner));
   const cases = new Map<string, Case & { readonly owners: string[] }>();
 
   for (const owner of new Set(steered.flatMap((byOwner) => [...byOwner.keys()]))) {
     const rows = steered.map((byOwner) => byOwner.get(owner) ?? []);
-    const findName = (side: number, type: string): SteeredName | null =>
-      rows[side]!.find(({ types }) => types.includes(type)) ?? null;
-
-    const types = [...new Set(rows.flat().flatMap((name) => name.types))].flatMap((type) => {
-      const names = [findName(0, type), findName(1, type)] as const;
-      const old = names[0] ?? versions[0].resolve(owner, type);
-      // No client can lose a type that had no answer.
-      if ("data" in old && old.data.length === 0) return [];
-
-      const sources = [old, names[1] ?? versions[1].resolve(owner, type)] as const;
-      const key = JSON.stringify(sources.map((source, i) => names[i]?.policy ?? source));
-      return { type, names, sources, key };
-    });
-
+    const typeSources = listSourcesOfTypes(versions, owner, rows);
     const admitted = findAdmitted(owner);
-    const access = getOrCompute(accessNumbers, admitted, () => accessNumbers.size);
-    for (const [key, alike] of Map.groupBy(types, (entry) => entry.key)) {
+    const admittedId = getOrCompute(admittedIds, admitted, () => admittedIds.size);
+
+    for (const [sourcesKey, alike] of Map.groupBy(typeSources, ({ key }) => key)) {
       const { names, sources } = alike[0]!;
-      const empty = { names, sources, types: alike.map(({ type }) => type), owners: [], admitted };
-      getOrCompute(cases, `${key} ${empty.types} ${access}`, () => empty).owners.push(owner);
+      const types = alike.map(({ type }) => type);
+      const newCase = { names, sources, types, owners: [], admitted };
+      getOrCompute(cases, `${sourcesKey} ${types} ${admittedId}`, () => newCase).owners.push(owner);
     }
   }
 
   const isSteeredOnOneSide = ({ names }: Case): number => Number(names.includes(null));
   return [...cases.values()].sort((a, b) => isSteeredOnOneSide(a) - isSteeredOnOneSide(b));
+}
+
+/** `rows` has the owner's steering in each version. Types with the same sources get the same `key`. */
+function listSourcesOfTypes(versions: Pair<NamedVersion>, owner: string, rows: SteeredName[][]) {
+  const findName = (side: 0 | 1, type: string): SteeredName | null =>
+    rows[side]!.find(({ types }) => types.includes(type)) ?? null;
+
+  return [...new Set(rows.flat().flatMap((name) => name.types))].flatMap((type) => {
+    const names = [findName(0, type), findName(1, type)] as const;
+    const old = names[0] ?? versions[0].resolve(owner, type);
+    // No client can lose a type that had no answer.
+    if ("data" in old && old.data.length === 0) return [];
+
+    const sources = [old, names[1] ?? versions[1].resolve(owner, type)] as const;
+    const key = JSON.stringify(sources.map((source, i) => names[i]?.policy ?? source));
+    return { type, names, sources, key };
+  });
 }
 
 /** The names that only the first version steers. */

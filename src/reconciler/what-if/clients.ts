@@ -7,13 +7,12 @@ import { listAllRegions, type Pair } from "../../steering/planning/moves/compare
 import { type Admitted, findRefusingTrial } from "./admitted.ts";
 import type { SampleClient } from "./samples.ts";
 
-/** An index into its lists stands for all clients with these two regions. */
+/** Parallel lists: `parts[i]` of all clients are in the region `regions[0][i]` before, and in `regions[1][i]` after. */
 export interface Clients {
   readonly regions: Pair<ArrayLike<number>>;
-  /** The fraction of all clients. */
   readonly parts: ArrayLike<number>;
-  /** The side whose `allowQuery` refuses them, or -1. */
-  readonly refusing: number;
+  /** 0 if `allowQuery` refuses them before the change, 1 if after it. */
+  readonly refusingSide: number | null;
 }
 
 export function groupClients<C extends SampleClient>(
@@ -22,17 +21,20 @@ export function groupClients<C extends SampleClient>(
   admitted?: Admitted,
 ): readonly Clients[] {
   const bySide = Map.groupBy(clients, ({ address }) =>
-    admitted === undefined ? -1 : findRefusingTrial(admitted, address),
+    admitted === undefined ? null : findRefusingTrial(admitted, address),
   );
-  return Array.from(bySide, ([refusing, alike]) => {
-    const [before, after, parts]: [number[], number[], number[]] = [[], [], []];
+  return Array.from(bySide, ([refusingSide, alike]) => {
+    const regions: Pair<number[]> = [[], []];
+    const parts: number[] = [];
     const indexOf = new Map<string, number>();
     for (const client of alike) {
       const [old, next] = locate(client);
       const index = getOrCompute(indexOf, `${old} ${next}`, () => indexOf.size);
-      [before[index], after[index], parts[index]] = [old, next, (parts[index] ?? 0) + client.part];
+      regions[0][index] = old;
+      regions[1][index] = next;
+      parts[index] = (parts[index] ?? 0) + client.part;
     }
-    return { regions: [before, after] as const, parts, refusing };
+    return { regions, parts, refusingSide };
   });
 }
 
@@ -41,5 +43,5 @@ export const weighRegions = remembered((regions: readonly Region[]): readonly Cl
   const total = regions.reduce((sum, { addresses = 1 }) => sum + addresses, 0);
   const all = listAllRegions(regions);
   const parts = regions.map(({ addresses = 1 }) => addresses / total);
-  return [{ regions: [all, all], parts, refusing: -1 }];
+  return [{ regions: [all, all], parts, refusingSide: null }];
 });

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reports on one case: the share of each POP before and after a change, and the moves between them. The figures come from
- * the plans, so they are those that many clients get on average.
+ * Reports on one case (cases.ts): the share of each POP before and after a change, and the moves between them. The figures
+ * come from the plans, so they are averages over many clients. Side 0 is before the change, and side 1 after it.
  */
 
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
@@ -12,6 +12,7 @@ import {
   type Outcome,
   type Scene,
   selectBalancedPlans,
+  UNSTEERED,
 } from "../../steering/planning/moves/scene.ts";
 import { addToKeyedSum, type Choice } from "../../steering/planning/moves/spread.ts";
 import type { PlanSet } from "../../steering/planning/state.ts";
@@ -37,9 +38,10 @@ export type ComparedCase = Omit<WhatIfCase, "scopeBits">;
 
 type Figures = Pick<WhatIfCase, "moved" | "pops" | "moves" | "moreMoves">;
 
-/** A cohort with its fraction of all clients. */
-interface Weighed extends Cohort {
-  readonly of: Clients;
+/** Clients with the same outcome before the change, and the same after it. `clients` are indices into `group`. */
+interface WeightedCohort extends Cohort {
+  readonly group: Clients;
+  /** The fraction of all clients. */
   readonly part: number;
 }
 
@@ -55,34 +57,33 @@ export function createCaseComparer(
   const findKnownFigures = remembered((_: readonly Clients[]) => new Map<string, Figures>());
   const knownMoves = new Map<string, Map<string, readonly PartialMove[]>>();
 
-  return (compared, clients) => {
+  return (compared, groups) => {
     const { names, sources, types, owners } = compared;
     const policies = [policyOf(sources[0]), policyOf(sources[1])] as const;
-    const cohorts = clients.flatMap((of) =>
-      comparer.follow(policies, of.regions).map((cohort) => weigh(cohort, of)),
+    const cohorts = groups.flatMap((group) =>
+      comparer.follow(policies, group.regions).map((cohort) => weighCohort(cohort, group)),
     );
-
     const hashing = findHashing(comparer.scenes, policies);
+
+    // The keys of the caches: all that a result depends on.
     const records = sources.map((source) => ("data" in source ? source.data : null));
-    const kind = JSON.stringify([types, records, hashing, names.includes(null)]);
-    const movesOfKind = getOrCompute(knownMoves, kind, () => new Map());
-    const findMoves = (cohort: Weighed): readonly PartialMove[] => {
-      const { before, after, of } = cohort;
-      if (before === after && before.id >= 0 && hashing !== "new" && of.refusing < 0) return [];
-      return getOrCompute(movesOfKind, `${before.id} ${after.id} ${of.refusing}`, () =>
-        compareTypes(compared, cohort, hashing),
-      );
+    const caseKey = JSON.stringify([types, records, hashing, names.includes(null)]);
+    const cohortKeys = cohorts.map(
+      ({ before, after, clients }) => `${before.id} ${after.id} ${clients}`,
+    );
+    const figuresKey = `${caseKey} ${cohortKeys.join(";")}`;
+
+    const movesByOutcomes = getOrCompute(knownMoves, caseKey, () => new Map());
+    const findMoves = (cohort: WeightedCohort): readonly PartialMove[] => {
+      if (keepsAnswers(cohort, hashing)) return [];
+      const key = `${cohort.before.id} ${cohort.after.id} ${cohort.group.refusingSide}`;
+      return getOrCompute(movesByOutcomes, key, () => listCohortMoves(compared, cohort, hashing));
     };
 
-    // The regions are named as they are after the change, unless the name is no longer steered.
-    const side = policies[1] === null ? 0 : 1;
-    const nameRegion = ({ of }: Weighed, client: number): string =>
-      comparer.scenes[side].find(policies[side]!).structure.regions[of.regions[side][client]!]!
-        .name;
-
-    const key = cohorts.map((cohort) => `${cohort.before.id} ${cohort.after.id} ${cohort.clients}`);
-    const figures = getOrCompute(findKnownFigures(clients), `${kind} ${key.join(";")}`, () => ({
-      ...sumMoves(cohorts, findMoves, nameRegion),
+    const figures = getOrCompute(findKnownFigures(groups), figuresKey, () => ({
+      ...sumMoves(cohorts, findMoves, (cohort) =>
+        listRegionNames(comparer.scenes, policies, cohort),
+      ),
       pops: listPopShares(cohorts, types, fullness),
     }));
     return {
@@ -93,10 +94,24 @@ export function createCaseComparer(
   };
 }
 
-function weigh({ before, after, clients }: Cohort, of: Clients): Weighed {
+function weighCohort({ before, after, clients }: Cohort, group: Clients): WeightedCohort {
   let part = 0;
-  for (const client of clients) part += of.parts[client]!;
-  return { before, after, clients, of, part };
+  for (const client of clients) part += group.parts[client]!;
+  return { before, after, clients, group, part };
+}
+
+const keepsAnswers = ({ before, after, group }: WeightedCohort, hashing: Hashing): boolean =>
+  before === after && before !== UNSTEERED && hashing !== "new" && group.refusingSide === null;
+
+/** The regions are named as they are after the change, unless the name is no longer steered. */
+function listRegionNames(
+  scenes: Pair<Scene>,
+  policies: Pair<string | null>,
+  { clients, group }: WeightedCohort,
+): string[] {
+  const side = policies[1] === null ? 0 : 1;
+  const { regions } = scenes[side].find(policies[side]!).structure;
+  return clients.map((client) => regions[group.regions[side][client]!]!.name);
 }
 
 function findHashing([old, next]: Pair<Scene>, [from, to]: Pair<string | null>): Hashing {
@@ -105,22 +120,22 @@ function findHashing([old, next]: Pair<Scene>, [from, to]: Pair<string | null>):
 }
 
 /** A client counts once, with the type whose answer changes most. */
-function compareTypes(
+function listCohortMoves(
   { names, sources, types }: Case,
-  { before, after, of }: Weighed,
+  { before, after, group }: WeightedCohort,
   hashing: Hashing,
 ): readonly PartialMove[] {
   const listParts = (side: 0 | 1, { spread }: Outcome, type: string): readonly AnswerPart[] => {
     const source = sources[side];
-    if (of.refusing === side) return listRecordParts(["refused"]);
+    if (group.refusingSide === side) return listRecordParts(["refused"]);
     return "data" in source ? listRecordParts(source.data) : listEndpointParts(spread, type);
   };
 
   const byType = types.map((type) => {
     const old = listParts(0, before, type);
-    const isMain = type === types[0] && !names.includes(null);
+    const isMainType = type === types[0] && !names.includes(null);
     // Getting an answer of a further type, such as AAAA, is not a move.
-    if (old.length === 0 && !isMain) return [];
+    if (old.length === 0 && !isMainType) return [];
 
     const family = toFamily(type);
     const staying = findStaying(
@@ -128,7 +143,7 @@ function compareTypes(
       hashing,
     );
     const moves = listAnswerMoves(old, listParts(1, after, type), staying);
-    return isMain ? moves : moves.map((move) => ({ ...move, from: `${move.from} (${type})` }));
+    return isMainType ? moves : moves.map((move) => ({ ...move, from: `${move.from} (${type})` }));
   });
   return byType.reduce((most, moves) => (sumParts(moves) > sumParts(most) + 1e-9 ? moves : most));
 }
@@ -137,11 +152,11 @@ const sumParts = (moves: readonly { readonly part: number }[]): number =>
   moves.reduce((sum, { part }) => sum + part, 0);
 
 function sumMoves(
-  cohorts: readonly Weighed[],
-  findMoves: (cohort: Weighed) => readonly PartialMove[],
-  nameRegion: (cohort: Weighed, client: number) => string,
+  cohorts: readonly WeightedCohort[],
+  findMoves: (cohort: WeightedCohort) => readonly PartialMove[],
+  listRegions: (cohort: WeightedCohort) => readonly string[],
 ): Omit<Figures, "pops"> {
-  const sums = new Map<string, WhatIfMove & { part: number; readonly movers: Weighed[] }>();
+  const sums = new Map<string, WhatIfMove & { part: number; readonly movers: WeightedCohort[] }>();
   for (const cohort of cohorts) {
     for (const { from, to, part } of findMoves(cohort)) {
       const sum = getOrCompute(sums, `${from} ${to}`, () => ({ from, to, part: 0, movers: [] }));
@@ -152,7 +167,7 @@ function sumMoves(
 
   const sorted = [...sums.values()].sort((a, b) => b.part - a.part || (a.from < b.from ? -1 : 1));
   const moves = sorted.slice(0, MOVES_MAX).map(({ movers, ...move }) => {
-    const regions = movers.flatMap((cohort) => cohort.clients.map((i) => nameRegion(cohort, i)));
+    const regions = movers.flatMap(listRegions);
     return { ...move, regions: [...new Set(regions)].sort() };
   });
   // Rounding may make the sum slightly more than 1.
@@ -161,7 +176,7 @@ function sumMoves(
 
 /** The shares are those of the first type that any client gets an endpoint for. */
 function listPopShares(
-  cohorts: readonly Weighed[],
+  cohorts: readonly WeightedCohort[],
   types: readonly string[],
   fullness: ReadonlyMap<string, number>,
 ): WhatIfCase["pops"] {
@@ -176,10 +191,14 @@ function listPopShares(
   return [];
 }
 
-function sumByPop(cohorts: readonly Weighed[], side: 0 | 1, type: string): Map<string, number> {
+function sumByPop(
+  cohorts: readonly WeightedCohort[],
+  side: 0 | 1,
+  type: string,
+): Map<string, number> {
   const shares = new Map<string, number>();
-  for (const { before, after, of, part } of cohorts) {
-    if (of.refusing === side) continue;
+  for (const { before, after, group, part } of cohorts) {
+    if (group.refusingSide === side) continue;
 
     for (const share of (side === 0 ? before : after).spread.choicesIn(toFamily(type))) {
       for (const [pop, popPart] of sumChoiceByPop(share.choice))

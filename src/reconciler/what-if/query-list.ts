@@ -60,30 +60,26 @@ export function parseQueryList(text: string): QueryList {
   const counter = createCounter();
   let skipped = 0;
   for (const line of text.split(/\r\n|\r|\n/)) {
-    // In a quoted number, the separators of thousands become points, which `parseCount` ignores:
-    // "1,234" gives 1.234.
-    const words = line
-      // A comma within quotes does not separate fields. In a number, it groups digits.
-      .replace(/"([^"]*)"/g, (_, field: string) =>
-        /^[\d.,\s']+$/.test(field) ? ` ${field.replace(/[,\s']/g, ".")} ` : ` ${field} `,
-      )
-      .split(/[\s,;"']+/)
-      .filter((word) => word !== "");
+    const words = splitIntoWords(line);
     if (words.length === 0) continue;
 
-    const addressIndex = words.findIndex((word) => parseAddressOrPrefix(word) !== null);
-    const address = addressIndex < 0 ? null : parseAddressOrPrefix(words[addressIndex]!)!;
-    // The count is the word before the address, or else the one after it. Without one, the line
-    // counts as one query.
-    const adjacentCount = [words[addressIndex - 1], words[addressIndex + 1]]
-      .map(parseCount)
-      .find((count) => count !== null);
-    const weight = adjacentCount ?? 1;
-    if (address === null) skipped += 1;
-    if (address === null || weight === 0) continue;
-    counter.add(address.octets, weight);
+    const at = words.findIndex((word) => parseAddressOrPrefix(word) !== null);
+    if (at < 0) {
+      skipped += 1;
+      continue;
+    }
+    const count = parseCount(words[at - 1]) ?? parseCount(words[at + 1]) ?? 1;
+    if (count !== 0) counter.add(parseAddressOrPrefix(words[at]!)!.octets, count);
   }
   return { clients: counter.clients(), skipped };
+}
+
+/** A quoted number stays one word, with points between its thousands: "1,234" gives 1.234. */
+function splitIntoWords(line: string): string[] {
+  const unquoted = line.replace(/"([^"]*)"/g, (_, field: string) =>
+    /^[\d.,\s']+$/.test(field) ? ` ${field.replace(/[,\s']/g, ".")} ` : ` ${field} `,
+  );
+  return unquoted.split(/[\s,;"']+/).filter((word) => word !== "");
 }
 
 /** Parses a count. Points that group thousands, as in 1.234.567, are ignored. */

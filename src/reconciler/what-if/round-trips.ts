@@ -4,6 +4,7 @@
  * client networks to POPs.
  */
 
+import { getOrCompute } from "../../base/common/remembered.ts";
 import { readTextFile } from "../../base/system/text-file.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import type { RoundTrips } from "../../state/documents/databases.ts";
@@ -28,27 +29,20 @@ export function readRoundTrips(file: string, pops: ReadonlySet<string>) {
   const byNetwork = new Map<string, { address: Uint8Array; byPop: Map<string, number[]> }>();
   const { skipped, firstSkipped, why } = readMeasurements(text, pops, (octets, pop, ms) => {
     const address = networkAround({ family: octets.length === 4 ? 4 : 6, octets }).octets;
-    const network = byNetwork.get(address.join()) ?? {
-      address,
-      byPop: new Map<string, number[]>(),
-    };
-    byNetwork.set(address.join(), network);
-    // Appends to the POP's list, or starts that list.
-    if (!network.byPop.get(pop)?.push(ms)) network.byPop.set(pop, [ms]);
+    const network = getOrCompute(byNetwork, address.join(), () => ({ address, byPop: new Map() }));
+    getOrCompute(network.byPop, pop, () => []).push(ms);
   });
 
   const firstProblem = `line ${firstSkipped}: ${why}`;
-  if (byNetwork.size === 0)
-    return {
-      error: `${file} has no line with an address, a POP and milliseconds${skipped > 0 ? `; ${firstProblem}` : ""}`,
-    };
+  if (byNetwork.size === 0) {
+    const error = `${file} has no line with an address, a POP and milliseconds`;
+    return { error: skipped > 0 ? `${error}; ${firstProblem}` : error };
+  }
 
-  const networks = Array.from(byNetwork.values(), ({ address, byPop }): MeasuredNetwork => {
-    return {
-      address,
-      ms: new Map([...byPop].map(([pop, ms]) => [pop, computePercentile(ms, 0.5)])),
-    };
-  });
+  const networks: MeasuredNetwork[] = Array.from(byNetwork.values(), ({ address, byPop }) => ({
+    address,
+    ms: new Map([...byPop].map(([pop, ms]) => [pop, computePercentile(ms, 0.5)])),
+  }));
   return {
     networks,
     warnings: skipped === 0 ? [] : [`${file}: lines left out: ${skipped}; ${firstProblem}`],
@@ -84,10 +78,8 @@ export function compareRoundTrips(
 
     count += 1;
     for (const [i, { pops }] of sides.entries()) {
-      const best = Math.min(
-        meanMs[i]!,
-        ...[...ms].flatMap(([pop, popMs]) => (pops.has(pop) ? popMs : [])),
-      );
+      let best = meanMs[i]!;
+      for (const [pop, popMs] of ms) if (pops.has(pop)) best = Math.min(best, popMs);
       sums.ms[i]! += meanMs[i]!;
       sums.lostMs[i]! += meanMs[i]! - best;
     }

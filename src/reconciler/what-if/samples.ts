@@ -27,10 +27,7 @@ export interface MappedClient extends SampleClient {
   readonly regions: readonly [number, number];
 }
 
-/**
- * The addresses that have the same region in each of the maps: with two maps, one pair of old and
- * new region.
- */
+/** All addresses with one pair of old and new region. */
 interface Cell {
   /** The number of its addresses that are in use, that is, likely to have clients. */
   size: number;
@@ -59,26 +56,26 @@ export function createSampler(
 
 type Partition = Pick<MapNetworks, "starts" | "leaves">;
 
-/**
- * Picks about `count` clients. A first walk measures the cells, and a second picks addresses from
- * them.
- */
+/** A leaf is a map's entry for a network. Its low 16 bits are the region, and the others the source of that region. */
+const regionOfLeaf = (leaf: number): number => leaf & 0xffff;
+
+/** Picks about `count` clients. A first walk measures the cells, and a second picks addresses from them. */
 export function sampleClients(
-  placing: readonly MapNetworks[],
+  geoMaps: readonly MapNetworks[],
   count: number,
   admitted: Admitted = [],
 ): readonly MappedClient[] {
-  // A leaf is a map's entry for a network, with its region and the source of that region.
-  const isUsedLeaf = createUsedLeafTest(placing.map(({ leaves }) => leaves));
-  const listed = partitionByLists(admitted);
-  const maps = listed === null ? placing : [...placing, listed];
+  const isUsedLeaf = createUsedLeafTest(geoMaps.map(({ leaves }) => leaves));
+  // The `allowQuery` lists of a private zone act as one more map. Only the addresses in them count as used then.
+  const accessMap = partitionByLists(admitted);
+  const maps = accessMap === null ? geoMaps : [...geoMaps, accessMap];
   const isUsed = (leaves: readonly number[]): boolean =>
-    listed === null ? leaves.some(isUsedLeaf) : leaves.at(-1) !== 0;
+    accessMap === null ? leaves.some(isUsedLeaf) : leaves.at(-1) !== 0;
 
   const cells = new Map<number, Cell>();
   let usedCount = 0;
   walkRanges(maps, (_, size, key, leaves) => {
-    if (listed !== null && !isUsed(leaves)) return;
+    if (accessMap !== null && !isUsed(leaves)) return;
     const cell = cells.get(key) ?? { size: 0, passed: 0, picked: 0, wanted: 1 };
     cells.set(key, cell);
     if (!isUsed(leaves)) return;
@@ -103,12 +100,12 @@ export function sampleClients(
     // that lie in this range.
     while (cell.picked < cell.wanted && (cell.picked + 0.5) * spacing < cell.passed + size) {
       const address = start + Math.floor((cell.picked + 0.5) * spacing - cell.passed);
-      const regions = [leaves[0]! & 0xffff, leaves[placing.length - 1]! & 0xffff] as const;
-      samples.push({
-        address: v4Octets(address),
-        part: cell.size / usedCount / cell.wanted,
-        regions,
-      });
+      const regions = [
+        regionOfLeaf(leaves[0]!),
+        regionOfLeaf(leaves[geoMaps.length - 1]!),
+      ] as const;
+      const part = cell.size / usedCount / cell.wanted;
+      samples.push({ address: v4Octets(address), part, regions });
       cell.picked += 1;
     }
     cell.passed += size;
@@ -160,8 +157,7 @@ function walkRanges(
     for (let i = 0; i < maps.length; i += 1) {
       end = Math.min(end, findEnd(i));
       leaves[i] = maps[i]!.leaves[positions[i]!]!;
-      // The low 16 bits of a leaf are its region. The key joins the regions of all maps.
-      key = key * 0x10000 + (leaves[i]! & 0xffff);
+      key = key * 0x10000 + regionOfLeaf(leaves[i]!);
     }
 
     visit(start, end - start, key, leaves);

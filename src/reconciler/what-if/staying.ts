@@ -1,71 +1,84 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Computes how many clients the picker `rendezvous` keeps on their endpoints when the candidates or their weights change. */
+/**
+ * Computes how many clients stay on their endpoint after a change, with the picker `rendezvous`. That picker ranks the
+ * endpoints by a hash of the client, so clients can move although the shares stay the same.
+ *
+ * Example: the endpoints {a, b} become {b, c}, with equal weights. b has half of the clients both times, but not the same
+ * half. It keeps those that rank it first of all three: a third. If the hash changes too, it keeps ½ × ½, a quarter.
+ */
 
 import type { Pair } from "../../steering/planning/moves/compare.ts";
 import { addToKeyedSum, type Choice, type Choices } from "../../steering/planning/moves/spread.ts";
 import type { Policy } from "../../steering/resource/types.ts";
 
-/** `same`: each client keeps its hash. `new`: it gets another. `none`: no hash decides. */
+/** Whether a client's hash is the same after the change, is a new one, or is not used by either policy. */
 export type Hashing = "same" | "new" | "none";
+
+/** By endpoint id: a fraction of the clients. */
+type Fractions = ReadonlyMap<string, number>;
 
 export function compareHashing([old, next]: Pair<Policy>): Hashing {
   if (old.picker !== "rendezvous" && next.picker !== "rendezvous") return "none";
 
-  // The id is the seed.
-  const isSame = (["id", "picker", "stickyV4Bits"] as const).every((key) => old[key] === next[key]);
+  // The id of the policy is the seed of the hash.
+  const isSame =
+    old.id === next.id && old.picker === next.picker && old.stickyV4Bits === next.stickyV4Bits;
   return isSame ? "same" : "new";
 }
 
-/** By endpoint id: the fraction of the answers that has it before and after. Undefined if only the shares limit that. */
-export function findStaying(
-  [old, next]: Pair<Choices>,
-  hashing: Hashing,
-): ReadonlyMap<string, number> | undefined {
-  if (hashing === "new") {
-    const after = sumById(next);
-    return new Map(
-      sumById(old)
-        .entries()
-        .map(([id, part]) => [id, part * (after.get(id) ?? 0)]),
-    );
-  }
+/** Returns the clients that get each endpoint both before and after, or undefined if there is no formula for them. */
+export function findStaying([old, next]: Pair<Choices>, hashing: Hashing): Fractions | undefined {
+  if (hashing === "none") return undefined;
+  if (hashing === "new") return findStayingByChance(sumShares(old), sumShares(next));
+  if (old.length !== next.length || ![...old, ...next].every(picksOneEndpoint)) return undefined;
 
-  const isSingle = ({ choice }: Choices[number]): boolean => choice.size < 1.001;
-  if (hashing === "none" || old.length !== next.length || ![...old, ...next].every(isSingle))
-    return undefined;
-
-  // With shares, a client stays in its branch as far as the shares allow.
+  // A plan may first divide its clients among branches, such as 90 % and 10 %. Each has its own choice of endpoints.
   const staying = new Map<string, number>();
-  old.forEach(({ choice, part }, i) => {
-    for (const [id, kept] of listWinnersOfBoth(choice, next[i]!.choice))
-      addToKeyedSum(staying, id, kept * Math.min(part, next[i]!.part));
-  });
+  for (const [branch, before] of old.entries()) {
+    const after = next[branch]!;
+    const partInBranch = Math.min(before.part, after.part);
+    for (const [id, kept] of findStayingWithSameHash(before.choice, after.choice))
+      addToKeyedSum(staying, id, kept * partInBranch);
+  }
   return staying;
 }
 
-function sumById(choices: Choices): Map<string, number> {
-  const sums = new Map<string, number>();
-  for (const { choice, part } of choices) {
-    for (const [{ id }, presence] of choice.presence) addToKeyedSum(sums, id, part * presence);
-  }
-  return sums;
+/** `size` is the mean number of endpoints in an answer, with errors of rounding. */
+const picksOneEndpoint = ({ choice }: Choices[number]): boolean => choice.size < 1.001;
+
+function findStayingByChance(oldShares: Fractions, newShares: Fractions): Fractions {
+  return new Map(oldShares.entries().map(([id, share]) => [id, share * (newShares.get(id) ?? 0)]));
 }
 
 /**
- * With shares p before and q after, endpoint i wins both times with the probability 1 / Σ max(pⱼ / pᵢ, qⱼ / qᵢ)
- * (Moulton and Jiang 2018). Example: if {a, b} becomes {b, c}, b keeps a third of the clients, although it has half of them
- * both times. In the order of q / p, the maximum is the first term up to i, and the second after it.
+ * An endpoint keeps 1 / S of the clients (Moulton and Jiang 2018). S has one term for each endpoint, itself included: the
+ * larger of `other's old share / own old share` and `other's new share / own new share`. For b in the example above, the
+ * terms are max(1, 0) for a, max(1, 1) for b and max(0, 1) for c, so S is 3.
+ *
+ * The old ratio is the larger one if the other endpoint grows less. So in the order of growth, two running sums give S.
  */
-function listWinnersOfBoth(old: Choice, next: Choice): [string, number][] {
-  const [p, q] = [sumById([{ choice: old, part: 1 }]), sumById([{ choice: next, part: 1 }])];
-  const growth = (id: string): number => (q.get(id) ?? 0) / p.get(id)!;
+function findStayingWithSameHash(old: Choice, next: Choice): [id: string, kept: number][] {
+  const oldShares = sumShares([{ choice: old, part: 1 }]);
+  const newShares = sumShares([{ choice: next, part: 1 }]);
+  const growthOf = (id: string): number => (newShares.get(id) ?? 0) / oldShares.get(id)!;
+  const byGrowth = [...oldShares.keys()].sort((a, b) => growthOf(a) - growthOf(b));
 
-  let [sumOfP, restOfQ] = [0, 1];
-  return [...p.keys()]
-    .sort((a, b) => growth(a) - growth(b))
-    .map((id) => {
-      sumOfP += p.get(id)!;
-      restOfQ -= q.get(id) ?? 0;
-      return [id, q.has(id) ? 1 / (sumOfP / p.get(id)! + restOfQ / q.get(id)!) : 0];
-    });
+  let oldSharesSoFar = 0;
+  let newSharesOfRest = 1;
+  return byGrowth.map((id) => {
+    oldSharesSoFar += oldShares.get(id)!;
+    newSharesOfRest -= newShares.get(id) ?? 0;
+    if (!newShares.has(id)) return [id, 0];
+
+    const sum = oldSharesSoFar / oldShares.get(id)! + newSharesOfRest / newShares.get(id)!;
+    return [id, 1 / sum];
+  });
+}
+
+function sumShares(choices: Choices): Fractions {
+  const shares = new Map<string, number>();
+  for (const { choice, part } of choices) {
+    for (const [{ id }, presence] of choice.presence) addToKeyedSum(shares, id, part * presence);
+  }
+  return shares;
 }

@@ -15,32 +15,13 @@ const NAMES_MAX = 3;
 const REGIONS_MAX = 4;
 
 export function formatWhatIfReport(report: WhatIfReport, colour: boolean): string {
-  const notes = [
-    ...(report.warnings ?? []).map((line) => `warning: ${line}`),
-    ...(report.skippedLines === 0
-      ? []
-      : [`Skipped lines without an IP address: ${report.skippedLines}.`]),
-    ...(report.added.length === 0
-      ? []
-      : [`Newly steered: ${formatFirstNames(report.added, NAMES_MAX)}`]),
-    ...(report.gone.length === 0
-      ? []
-      : [`No longer steered: ${formatFirstNames(report.gone, NAMES_MAX)}`]),
-  ].map((line) => `${printable(line)}\n`);
-
-  /**
-   * Cases that share their samples may have the same results. They then have the same `pops`
-   * object, and get one table.
-   */
+  // Cases with the same results have the same `pops` object, and share one table.
   const byResult = new Map<WhatIfCase["pops"], WhatIfCase[]>();
   const headingsWithoutTable: string[] = [];
   const shownPops = new Set<string>();
-  // Cases in which clients move come first.
-  for (const whatIfCase of report.cases.toSorted(
-    (a, b) => Number(b.moved > 0) - Number(a.moved > 0),
-  )) {
-    // A POP's utilisation (`filled`: load divided by capacity, or null if unknown) deserves a table
-    // even if no client moves, but only once.
+  const movingFirst = report.cases.toSorted((a, b) => Number(b.moved > 0) - Number(a.moved > 0));
+  for (const whatIfCase of movingFirst) {
+    // A POP's utilisation (`filled`) deserves a table even if no client moves, but only once.
     const hasNewFullness = whatIfCase.pops.some(
       ({ pop, filled }) => filled !== null && !shownPops.has(pop),
     );
@@ -50,15 +31,20 @@ export function formatWhatIfReport(report: WhatIfReport, colour: boolean): strin
     else headingsWithoutTable.push(formatHeading(whatIfCase, colour));
   }
 
-  const tables = byResult
-    .values()
-    .map(
-      (cases) =>
-        cases.map((whatIfCase) => formatHeading(whatIfCase, colour)).join("") +
-        formatCaseTables(cases[0]!, colour),
-    );
-  const parts = [notes.join(""), ...tables, headingsWithoutTable.join("")];
+  const tables = byResult.values().map((cases) => {
+    const headings = cases.map((whatIfCase) => formatHeading(whatIfCase, colour));
+    return headings.join("") + formatCaseTables(cases[0]!, colour);
+  });
+  const parts = [formatNotes(report), ...tables, headingsWithoutTable.join("")];
   return parts.filter((part) => part !== "").join("\n");
+}
+
+function formatNotes({ warnings, skippedLines, added, gone }: WhatIfReport): string {
+  const notes = (warnings ?? []).map((line) => `warning: ${line}`);
+  if (skippedLines !== 0) notes.push(`Skipped lines without an IP address: ${skippedLines}.`);
+  if (added.length > 0) notes.push(`Newly steered: ${formatFirstNames(added, NAMES_MAX)}`);
+  if (gone.length > 0) notes.push(`No longer steered: ${formatFirstNames(gone, NAMES_MAX)}`);
+  return notes.map((line) => `${printable(line)}\n`).join("");
 }
 
 function formatHeading(whatIfCase: WhatIfCase, colour: boolean): string {

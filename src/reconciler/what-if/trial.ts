@@ -74,8 +74,7 @@ export interface Trial {
   /**
    * Sets up a scenario: the POPs, pools and endpoints in `down` have failed, and everything else is
    * up. `loads` is the load of each endpoint before the failure; without it, no clients are moved
-   * because of load. A load may have further measures, such as bandwidth, which are called
-   * resources. `mix` has the use of each for one unit of load (fullness.ts).
+   * because of load. `mix` adds further measures of load, such as bandwidth (fullness.ts).
    */
   setScene(
     down: readonly string[],
@@ -158,9 +157,12 @@ interface TrialSettings {
 
 function createTrial(compiled: Compiled, { refusesFailedStrategy, homes }: TrialSettings): Trial {
   const { core, loaded } = compiled;
-  // The simulated time, in milliseconds.
   let now = 0;
   const strategies = createScorer(compiled, () => now);
+  const letTimePass = (ms: number): void => {
+    now += ms;
+    compiled.feed({ kind: "tick", now });
+  };
 
   /** Runs the strategies, as a server does every few seconds. */
   const score = async (): Promise<Refused | null> => {
@@ -168,8 +170,7 @@ function createTrial(compiled: Compiled, { refusesFailedStrategy, homes }: Trial
     const refusal = await strategies.score();
     // Without new scores, no time has to pass. New ones take effect at the next tick.
     if (core.scores === before) return refusesFailedStrategy ? refusal : null;
-    now += STEP_MS;
-    compiled.feed({ kind: "tick", now });
+    letTimePass(STEP_MS);
     return refusal;
   };
 
@@ -194,14 +195,12 @@ function createTrial(compiled: Compiled, { refusesFailedStrategy, homes }: Trial
       // First, reset: all endpoints have been up for a day, and no load is reported.
       core.loads = new Map();
       compiled.feed({ kind: "forced", now, unixMs: now, states: [], why: null });
-      now += DAY_MS;
-      compiled.feed({ kind: "tick", now });
+      letTimePass(DAY_MS);
       const resetRefusal = await score();
 
       // Then report the loads, and let load sharing react.
       core.loads = createLoadReports(loaded.state, loads, mix);
-      now += STEP_MS;
-      compiled.feed({ kind: "tick", now });
+      letTimePass(STEP_MS);
       const loadRefusal = resetRefusal ?? (await score());
 
       // Last, let the failure happen.
@@ -279,10 +278,6 @@ function createLoadReports(
   );
 }
 
-/**
- * Returns a function that selects endpoints with the kernel, from the table that is in force at
- * each call.
- */
 function createSelect(
   { memory, loaded }: Compiled,
   zones: readonly SigningZone[],
@@ -317,9 +312,7 @@ function createRecords({ memory, loaded }: Compiled): Trial["records"] {
   };
 }
 
-/**
- * Returns a forced state "down" for each POP, pool or endpoint, as a command ("verb") would set it.
- */
+/** Forces the POPs, pools or endpoints down, as a command ("verb") would. */
 function createDownStates({ loaded }: Compiled, down: readonly string[]): ForcedState[] | Refused {
   const configured = listConfiguredSubjects(loaded.state);
   const states: ForcedState[] = [];

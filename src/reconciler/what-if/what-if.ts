@@ -79,31 +79,28 @@ export async function whatIf(request: WhatIfRequest): Promise<WhatIfReport | Ref
   const isServed = databases !== undefined;
   // Both sides get the same changes made through the API: those in the state folder of `before`.
   const stateFolder = before.trial?.compiled.loaded.node.stateFolder;
-  return compareTried(
-    before,
-    tryConfig(request.after, atMs, { served: isServed, databases, stateFolder, distrust }),
-    request,
-  );
+  const after = tryConfig(request.after, atMs, {
+    served: isServed,
+    databases,
+    stateFolder,
+    distrust,
+  });
+
+  if (before.trial === null)
+    return { error: `${request.before} has errors`, faults: before.faults };
+  if (after.trial === null) return { error: `${request.after} has errors`, faults: after.faults };
+  return compareTried(before, after, request);
 }
 
-/**
- * Compares two compiled configurations: it groups their names into cases, picks the clients of
- * each, simulates the outage and the load in both, and compares the answers.
- */
 async function compareTried(
   before: Tried,
   after: Tried,
   request: WhatIfRequest,
 ): Promise<WhatIfReport | Refusal> {
-  for (const { trial, faults } of [before, after]) {
-    const file = trial === before.trial ? request.before : request.after;
-    if (trial === null) return { error: `${file} has errors`, faults };
-  }
   const trials = [before.trial!, after.trial!] as const;
-
   const inputs = readInputs(trials, request);
   if ("error" in inputs) return inputs;
-  const { queryList, trips: roundTrips } = inputs;
+  const { queryList, roundTrips } = inputs;
 
   const [old, next] = trials.map(({ compiled }) => compiled.loaded.state);
   const versions = [toNamedVersion(trials[0]), toNamedVersion(trials[1])] as const;
@@ -113,21 +110,20 @@ async function compareTried(
   const mapRefusal = refuseUnbuiltMaps([before, after], cases, request);
   if (mapRefusal !== null) return mapRefusal;
 
-  // Both trials get the outage and the load. The report shows the utilisation of the second.
   const findClients = createClientFinder(trials, queryList?.clients);
-  const loaded = new Map(
-    cases.flatMap((one) => (one.names.includes(null) ? [] : [[one, findClients(one).grouped]])),
+  const steeredInBoth = cases.filter(({ names }) => !names.includes(null));
+  const clientsByCase = new Map(
+    steeredInBoth.map((compared) => [compared, findClients(compared).grouped]),
   );
+  // Both trials get the outage and the load. The report shows the utilisation of the second.
   let popFullness: ReadonlyMap<string, number> = new Map();
   for (const side of [0, 1] as const) {
     const trial = trials[side];
-    const down = request.down.filter((subject) => hasSubject(trial, subject));
-    const divide = (load: number) => divideLoad(trial.compiled.core, side, loaded, load);
-    const result = await simulateOutage(trial, divide, request, down);
+    const divide = (load: number) => divideLoad(trial.compiled.core, side, clientsByCase, load);
+    const result = await simulateOutage(trial, divide, request);
     await trial.close();
-    if ("refusal" in result)
-      return { error: `${[request.before, request.after][side]}: ${result.refusal}` };
-    popFullness = result.full;
+    if ("refusal" in result) return { error: `${fileOfSide(request, side)}: ${result.refusal}` };
+    popFullness = result.fullness;
   }
 
   const { warnings: lookupLines = [] } = pickLookupWarnings([...before.faults, ...after.faults]);
@@ -140,7 +136,7 @@ async function compareTried(
     popFullness,
   );
   const scopeQueries = Math.max(SCOPE_QUERIES_MIN, Math.ceil(SCOPE_QUERIES / cases.length));
-  const findFew = remembered((all: readonly SampleClient[]) => thinOut(all, scopeQueries));
+  const pickScopeClients = remembered((all: readonly SampleClient[]) => thinOut(all, scopeQueries));
   return {
     clients: queryList === null ? "networks" : "list",
     skippedLines: queryList?.skipped ?? 0,
@@ -150,7 +146,7 @@ async function compareTried(
       const { all, grouped } = findClients(compared);
       return {
         ...compare(compared, grouped),
-        scopeBits: measureScopes(trials, compared, findFew(all)),
+        scopeBits: measureScopes(trials, compared, pickScopeClients(all)),
         ...compareSitePops(trials, compared),
         ...compareCaseRoundTrips(trials, compared, roundTrips?.networks),
       };
@@ -158,6 +154,9 @@ async function compareTried(
     ...(warnings.length > 0 && { warnings }),
   };
 }
+
+const fileOfSide = ({ before, after }: WhatIfRequest, side: number): string =>
+  side === 0 ? before : after;
 
 const toNamedVersion = (trial: Trial): NamedVersion => ({
   names: trial.names,
@@ -201,7 +200,7 @@ const hasSubject = (trial: Trial, subject: string): boolean => trial.refuse(subj
 
 interface Inputs {
   readonly queryList: Exclude<ReturnType<typeof readQueryList>, Refusal> | null;
-  readonly trips: ReturnType<typeof readRoundTrips> | null;
+  readonly roundTrips: ReturnType<typeof readRoundTrips> | null;
 }
 
 /** Reads the files that the request names, and checks its subjects in `down`. */
@@ -212,16 +211,17 @@ function readInputs(trials: Pair<Trial>, request: WhatIfRequest): Inputs | Refus
   const pops = new Set(
     trials.flatMap(({ compiled }) => compiled.loaded.state.pops.map(({ id }) => id)),
   );
-  const trips = request.roundTrips === undefined ? null : readRoundTrips(request.roundTrips, pops);
-  if (trips !== null && trips.error !== undefined) return { error: trips.error };
+  const roundTrips =
+    request.roundTrips === undefined ? null : readRoundTrips(request.roundTrips, pops);
+  if (roundTrips !== null && roundTrips.error !== undefined) return { error: roundTrips.error };
 
   // A subject in `down` need only exist in one of the two configurations.
-  const unknown = request.down.filter((subject) =>
-    trials.every((trial) => !hasSubject(trial, subject)),
+  const unknown = request.down.find(
+    (subject) => !trials.some((trial) => hasSubject(trial, subject)),
   );
-  if (unknown.length > 0) return { error: trials[1].refuse(unknown[0]!)! };
+  if (unknown !== undefined) return { error: trials[1].refuse(unknown)! };
 
-  return { queryList, trips };
+  return { queryList, roundTrips };
 }
 
 /** Refuses the comparison if a policy of either configuration has a map that cannot be built. */
@@ -233,8 +233,7 @@ function refuseUnbuiltMaps(
   for (const [i, { trial, faults }] of sides.entries()) {
     const policies = cases.flatMap(({ sources }) => policyOf(sources[i]!) ?? []);
     const isBuilt = policies.every((policy) => trial!.networks(policy) !== null);
-    const file = [request.before, request.after][i]!;
-    if (!isBuilt) return { error: `${file}: a map cannot be built`, faults };
+    if (!isBuilt) return { error: `${fileOfSide(request, i)}: a map cannot be built`, faults };
   }
   return null;
 }
@@ -247,9 +246,9 @@ function refuseUnbuiltMaps(
 async function simulateOutage(
   trial: Trial,
   divide: (load: number) => ReadonlyMap<string, number>,
-  { load, resources }: WhatIfRequest,
-  down: readonly string[],
-): Promise<{ readonly full: ReadonlyMap<string, number> } | Refused> {
+  { load, resources, down: subjects }: WhatIfRequest,
+): Promise<{ readonly fullness: ReadonlyMap<string, number> } | Refused> {
+  const down = subjects.filter((subject) => hasSubject(trial, subject));
   const mix = computeResourceMix(load, resources);
   const refused = await trial.setScene([]);
   if (refused !== null) return refused;
@@ -257,5 +256,5 @@ async function simulateOutage(
   const loadsBeforeOutage = load === null ? undefined : divide(load);
   const refusedInOutage = await trial.setScene(down, loadsBeforeOutage, mix);
   if (refusedInOutage !== null) return refusedInOutage;
-  return { full: load === null ? new Map() : computePopFullness(trial, divide(load), mix) };
+  return { fullness: load === null ? new Map() : computePopFullness(trial, divide(load), mix) };
 }
