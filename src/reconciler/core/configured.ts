@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Handles a new desired state, for `step` of core.ts, whose invariants the labels name. The first
- * one, at a start, is also compared with the saved table: the one from before the restart.
- * "Steering" means the maps, pools and policies.
+ * Takes a new desired state: passes it to the planning of health and plans (`steer`), requests the
+ * compilation of the maps and zones that differ, and publishes what is ready. The first state of a
+ * run is compared with the saved table, and each later one with the state before it.
  */
 
 import { noteEffect } from "../../steering/planning/effect.ts";
+import type { Wanted } from "../../steering/planning/event.ts";
 import { findRetimedPolicies } from "../../steering/planning/retime.ts";
 import { RULE_PARTS } from "../../steering/planning/state.ts";
 import { computeSettleTime, isSameSteering } from "../../steering/planning/wanted.ts";
@@ -20,126 +21,129 @@ import type { ControlCore } from "./state.ts";
 import { compileChangedMaps } from "./wanted-maps.ts";
 import { applyZoneListChanges, tieCompilingZonesToSteering } from "./wanted-zones.ts";
 
-/**
- * Takes a new desired state: passes it on to steering, requests the compilation of changed maps and
- * zones, and publishes what is ready.
- */
 export function onConfigured(
   core: ControlCore,
   event: Configured,
   steer: Steer,
 ): readonly ControlEffect[] {
-  const { state, now } = event;
+  const effects = core.isConfigured
+    ? takeLaterState(core, event, steer)
+    : takeFirstState(core, event, steer);
+  if (core.changedAccess.size === 0) return [...effects, ...publishIfReady(core, event.now, steer)];
+
+  // A changed `allowQuery` is published at once, before all else (access-first).
+  core.accessChanges += 1;
+  return [...effects, ...publishAccess(core, event.now)];
+}
+
+function takeLaterState(core: ControlCore, event: Configured, steer: Steer): ControlEffect[] {
   const previous = core.desired;
-  const isFirst = !core.isConfigured;
-
-  // If only the TTLs of some policies differ, they need new plans but no publication.
-  const steeringDiffers = isFirst || (previous !== state && !isSameSteering(previous, state));
-  const mayDifferInTtlsOnly = steeringDiffers && !isFirst && !core.steeringDirty;
-  const retimedPolicies = mayDifferInTtlsOnly ? findRetimedPolicies(core, state) : null;
-  const hasNewSteering = steeringDiffers && retimedPolicies === null;
-
-  // "structure" makes the planning start afresh. A list names the policies with a new TTL.
-  const change = hasNewSteering ? "structure" : (retimedPolicies ?? []);
+  const change = classifySteeringChange(core, event.state);
   const effects = [...setDesiredState(core, event, change, steer)];
 
-  core.isConfigured = true;
-  if (isFirst && event.tableInForce) adoptSavedTable(core, event);
-  core.steeringDirty ||= hasNewSteering;
-  // Steering that follows a refusal, or comes at a start, may combine several changes. A zone or
-  // map that does not fit may then be left out (shortage.ts).
-  core.hasSeveralChanges ||= isFirst || (hasNewSteering && core.steeringRefusal.length > 0);
+  const hasNewSteering = change === "structure";
+  if (hasNewSteering) {
+    core.steeringDirty = true;
+    // The new steering may still contain the change that was refused.
+    if (core.steeringRefusal.length > 0) core.hasSeveralChanges = true;
+  }
   core.steeringRefusal = [];
 
   effects.push(...compileChangedMaps(core));
-  if (!isFirst) effects.push(...noteEffect(noteRemovals(previous, state)));
-  const bringsNewSteering = hasNewSteering && !isFirst;
-  const changes = diffZones(previous, state);
-  if (!isFirst) noteChangedAccess(core, changes.put);
-  effects.push(...applyZoneListChanges(core, changes, event.zonesInForce, bringsNewSteering));
-
-  if (isFirst) prepareFirstPublication(core, previous, event);
-  if (core.changedAccess.size === 0) return [...effects, ...publishIfReady(core, now, steer)];
-
-  core.accessChanges += 1;
-  return [...effects, ...publishAccess(core, now)];
+  effects.push(...noteEffect(noteRemovals(previous, event.state)));
+  const zoneChanges = diffZones(previous, event.state);
+  noteChangedAccess(core, zoneChanges.put);
+  effects.push(...applyZoneListChanges(core, zoneChanges, event.zonesInForce, hasNewSteering));
+  return effects;
 }
 
-type PlanningChange = Extract<Parameters<Steer>[0], { kind: "wanted" }>["change"];
+/**
+ * Returns "structure" if the steering needs a publication. Otherwise it returns the policies in which
+ * only TTLs differ, if any: their plans are rewritten in place.
+ */
+function classifySteeringChange(core: ControlCore, state: DesiredState): Wanted["change"] {
+  if (core.desired === state || isSameSteering(core.desired, state)) return [];
+  if (core.steeringDirty) return "structure";
+  return findRetimedPolicies(core, state) ?? "structure";
+}
 
 /**
- * Passes the new desired state on to steering. A change of zones alone is not sent to the failover
- * thread, because zones come and go by the thousand.
+ * The planning sets `core.desired`, and may run in the failover thread. A change of zones alone is
+ * not sent there, because zones come and go by the thousand.
  */
 function setDesiredState(
   core: ControlCore,
-  event: Configured,
-  change: PlanningChange,
+  { state, now, ends = new Map() }: Configured,
+  change: Wanted["change"],
   steer: Steer,
 ): readonly ControlEffect[] {
-  const { state, now, ends = new Map(), saved = null, earlier = [], recalled = null } = event;
-  const isFirst = !core.isConfigured;
-  // `ends` has the times at which schedules take endpoints out of service. While there are any, in
-  // the event or in the core, even a change of zones alone is passed on.
-  if (!isFirst && differsInZonesOnly(core.desired, state) && ends.size + core.ends.size === 0) {
-    core.desired = state;
-    return [];
-  }
+  const hasScheduledEnds = ends.size > 0 || core.ends.size > 0;
+  if (hasScheduledEnds || !differsInZonesOnly(core.desired, state))
+    return steer({ kind: "wanted", now, state, ends, change });
 
-  // At a start, steering also gets what was saved: its configuration (`saved`), the health of probe
-  // targets (`earlier`), and statuses and loads (`recalled`).
-  const restored = isFirst ? { saved, earlier, recalled } : {};
-  return steer({ kind: "wanted", now, state, ends, change, ...restored });
+  core.desired = state;
+  return [];
 }
 
-/** `RULE_PARTS` names the parts of the state that health and plans depend on. */
 function differsInZonesOnly(before: DesiredState, state: DesiredState): boolean {
   return before.zones !== state.zones && RULE_PARTS.every((part) => before[part] === state[part]);
 }
 
-/** Records the policies and the revision of the table that already serves at a start. */
+function takeFirstState(core: ControlCore, event: Configured, steer: Steer): ControlEffect[] {
+  const { state, now, ends = new Map(), saved = null, earlier = [], recalled = null } = event;
+  // Until now, `core.desired` has had no more than the steering of the saved table.
+  const savedState = core.desired;
+  const restored = { saved, earlier, recalled };
+  const effects: ControlEffect[] = [
+    ...steer({ kind: "wanted", now, state, ends, change: "structure", ...restored }),
+  ];
+
+  core.isConfigured = true;
+  if (event.tableInForce) adoptSavedTable(core, event);
+  core.steeringDirty = true;
+  // The files may have been edited many times while the server was stopped.
+  core.hasSeveralChanges = true;
+  core.steeringRefusal = [];
+
+  effects.push(...compileChangedMaps(core));
+  effects.push(...applyZoneListChanges(core, diffZones(savedState, state), event.zonesInForce));
+
+  const isTableEmpty = event.apexesInForce?.size === 0;
+  if (isTableEmpty) core.mayHaveUnwantedData = false;
+  core.hasStarted = canReplaceZonesOneByOne(core, savedState, event);
+  if (!core.hasStarted && hasServedZones(core)) tieCompilingZonesToSteering(core);
+  for (const apex of event.findOtherAccess?.() ?? []) core.changedAccess.add(apex);
+  return effects;
+}
+
 function adoptSavedTable(core: ControlCore, event: Configured): void {
+  // New plans wait for the first probe results (outcomes-first).
   core.settleBy = computeSettleTime(core, event.now);
   core.policiesInForce = new Set(event.policiesInForce);
   core.revision = event.revisionInForce ?? 0;
 }
 
 /**
- * Decides whether the zones wait for the first steering (`hasStarted` is false) or not. Notes those
- * whose `allowQuery` differs from that of the saved table.
- */
-function prepareFirstPublication(core: ControlCore, saved: DesiredState, event: Configured): void {
-  if (event.apexesInForce?.size === 0) core.mayHaveUnwantedData = false;
-  core.hasStarted = continuesSavedTable(core, saved, event);
-  if (!core.hasStarted && hasServedZones(core)) tieCompilingZonesToSteering(core);
-  for (const apex of event.findOtherAccess?.() ?? []) core.changedAccess.add(apex);
-}
-
-/**
- * Whether, at a start, the zones may replace those of the saved table one by one (whole-changes).
- * `saved` is the desired state that holds the steering of that table.
+ * Whether each zone may replace its version in the saved table as soon as it is compiled. That needs
+ * the same steering, and no name may have moved to another zone (whole-changes).
  *
  * Example: sub.example.org was split off from example.org while the server was stopped. If the parent were published
- * first, it would deny the names that have moved. So the result is false, and both zones are published together.
+ * first, it would deny the names that have moved. So both zones are published together.
  */
-function continuesSavedTable(
+function canReplaceZonesOneByOne(
   { zones, policiesInForce }: ControlCore,
-  saved: DesiredState,
-  { state, apexesInForce }: Configured,
+  savedState: DesiredState,
+  { state, apexesInForce: savedApexes }: Configured,
 ): boolean {
-  if (apexesInForce === undefined || !hasServedZones({ zones })) return false;
+  if (savedApexes === undefined || !hasServedZones({ zones })) return false;
 
-  // `absent` lists the configured zones for which the core knows of no data in the table.
-  const added = [...zones.absent.keys().filter((apex) => !apexesInForce.has(apex))];
-  // The saved zones and the added ones make up all configured zones, unless a saved one was
-  // removed.
-  const hasRemovedZone = apexesInForce.size + added.length !== zones.size;
+  const added = [...zones.absent.keys().filter((apex) => !savedApexes.has(apex))];
+  const hasRemovedZone = savedApexes.size + added.length !== zones.size;
   if (hasRemovedZone) return false;
-  const hasAddedChild = added.some(
-    (apex) => findEnclosingZone(state, parentOf(apex)) !== undefined,
-  );
-  if (hasAddedChild) return false;
 
-  const hasNoPolicies = policiesInForce.size + state.policies.length === 0;
-  return hasNoPolicies || isSameSteering(saved, state);
+  const hasParentZone = (apex: string) => findEnclosingZone(state, parentOf(apex)) !== undefined;
+  if (added.some(hasParentZone)) return false;
+
+  const hasNoPolicies = policiesInForce.size === 0 && state.policies.length === 0;
+  return hasNoPolicies || isSameSteering(savedState, state);
 }

@@ -2,15 +2,12 @@
 /**
  * The state machine of the reconciler, which brings the table that answers queries in line with the
  * configuration. `step` takes an event, updates the state (`ControlCore`), and returns the effects
- * to carry out. Events about health and plans go on to src/steering/planning/core.ts. "Steering"
- * means the maps, pools and policies. A plan is the answer of one policy for one region. A
- * publication switches the server to a new table, whose contents are then "in force". The saved
- * table is the one from before a restart. An outcome is the result of a health probe, and a
- * follower is a server that takes health from its cluster. A turn is one turn of the event loop.
+ * to carry out. Events about health and plans go on to src/steering/planning/core.ts.
  *
  * Example: an edited zone file takes four steps.
  *   files-changed     -> compile-zones   The zone counts as compiling.
- *   zone-compiled     -> call-again      The new version waits, so that other results of this turn can join it.
+ *   zone-compiled     -> call-again      The new version waits, so that other results of this turn of the
+ *                                        event loop can join it.
  *   turn-ended        -> publish         `core.publishing` records what was asked for.
  *   publication-done                     The version is in force, or `core.refusal` has the reason why not.
  *
@@ -25,10 +22,10 @@
  *   unsteered-goes-on    Steering that was refused, or lacks a map that was never valid, delays only steered names.
  *   room-for-steering    A zone or map that does not fit refuses only the change that it came with. The next change of
  *                        steering is published without it (shortage.ts).
- *   outcomes-first       While a good table serves, new plans wait for the first outcomes, at most as long as a round
+ *   outcomes-first       While a good table serves, new plans wait for the first probe results, at most as long as a round
  *                        of probes can take and never longer than five seconds: a restart must not answer with
  *                        endpoints it knows nothing of. Zones wait only if they name a policy that is not in force.
- *                        A follower waits for a table of health, and without one for the first outcomes of its own probes.
+ *                        A server that takes health from its cluster waits for that, or else for its own probes.
  *   one-publication      Results that arrive together are published together: the first one schedules a call for the
  *                        end of the turn, and while more are expected, publications are at least PUBLISH_INTERVAL_MS
  *                        apart. A single result is published at the end of its turn.
@@ -40,8 +37,7 @@
  *                        reported valid again, or is no secondary any more. Then it is compiled again.
  *   access-first         A changed `allowQuery` is published at once and by itself. Otherwise a zone would stay public
  *                        for as long as its file has an error or new steering is refused.
- *   alias-needs-policy   A zone with a new ALIAS waits until the desired state has the hidden policies of that
- *                        record: those that Azimuth generates to answer it.
+ *   alias-needs-policy   A zone with a new ALIAS waits until the desired state has the hidden policies of that record.
  *   sources-first        If a policy in force gets a pool whose source or host name has not answered yet, the new
  *                        steering waits for that, at most SOURCES_MS_MAX. So a pool changes over to discovery without
  *                        a gap, and a saved table serves on while a lost store is fetched.
@@ -52,7 +48,7 @@ import { onConfigured } from "./configured.ts";
 import type { ControlEffect, Steer } from "./effect.ts";
 import type { ControlEvent, FilesChanged } from "./event.ts";
 import { onTurnEnded, publishIfReady } from "./publication.ts";
-import { commitOrAbortPlans, onPublicationDone } from "./publication-done.ts";
+import { onPublicationDone } from "./publication-done.ts";
 import type { ControlCore } from "./state.ts";
 import { findSteeringWait } from "./steering-waits.ts";
 import { onMapCompiled, requestMapCompilation } from "./wanted-maps.ts";
@@ -127,7 +123,7 @@ export function step(
       core.heldBack = event.states;
       return [];
     case "publication-done":
-      return [...commitOrAbortPlans(core, event, steer), ...onPublicationDone(core, event, steer)];
+      return onPublicationDone(core, event, steer);
     case "turn-ended":
       return onTurnEnded(core, event.now, steer);
     case "tick":

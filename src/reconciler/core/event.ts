@@ -74,7 +74,7 @@ export interface ZonesKnown {
   }[];
 }
 
-/** The same in columns, for zones without faults. */
+/** Like `ZonesKnown`, for many zones without faults. The arrays have one entry for each zone. */
 export interface RowsKnown {
   readonly kind: "rows-known";
   readonly now: number;

@@ -2,9 +2,7 @@
 /**
  * Chooses the next job of a zone from its outstanding work (zone-work.ts).
  * src/reconciler/jobs/queue.ts calls it whenever work is added or a job ends. The order is:
- * signing, changed files, checks of zone texts received by transfer, and rows. Rows are the record
- * changes that the API and UPDATE have written to the store. A draft is a new version of a zone
- * that has not been signed yet.
+ * signing, changed files, checks of zone texts received by transfer, and rows.
  *
  * Example: the API changes three records while the zone is being built. No second job begins. When the new version
  * is published, one `edit-rows` job adds the rows that it lacks.
@@ -78,7 +76,6 @@ export function chooseNextJob(core: ControlCore, work: ZoneWork, facts: ZoneFact
   if (work.rows !== null && areRowsDone(core, work, record, facts)) work.rows = null;
 
   const job = work.running === null ? chooseJob(core, work, record, facts) : null;
-  // "Exhausted" means that no job is left that could bring the rows into service.
   if (work.rows !== null) work.rows.isExhausted = job === null && !isWorking(work);
   return job;
 }
@@ -94,8 +91,6 @@ export function requestDueRetries(work: ZoneWork, now: number): boolean {
   else if (isWorking(work)) return false;
   else if (work.deferredTo === "tick") work.needsReview = true;
 
-  // `blocked` records a failed build that may succeed later without a change of the zone, for
-  // example after a lack of file descriptors.
   const mayRetryBuild = blocked !== null && blocked.retryAt <= now;
   return work.needsReview || work.rows !== null || mayRetryBuild;
 }
@@ -112,13 +107,11 @@ function chooseJob(
 ): Job | null {
   const { apex, blocked, rows } = work;
 
-  // `needsReview` means that the signatures must be compared with keys, policies and time. A draft
-  // is signed before any other job begins (drafts-first).
+  // A draft is signed before any other job begins (drafts-first).
   if (work.needsReview) return chooseSigningJob(core, work, record, facts);
   // The draft has had its review, and waits for keys or a retry. No other job may overtake it.
   if (work.draft !== null) return null;
 
-  // The zone's files or settings have changed since they were last read.
   if (work.isOutdated) {
     const canEdit = !work.isEditRefused && facts.canEditFiles(apex);
     return { kind: canEdit ? "edit-files" : "build" };

@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Chooses the next signing job of a zone, for next-job.ts. A zone can have three versions: the
- * "draft" is new and unsigned, the "waiting" one is finished but not published, and the "served"
- * one is in the table. The "source" of a signed version is its unsigned form. Each draft is signed.
- * The served version is signed again when its signatures are due for renewal, or keys or policies
- * have changed. src/features/dnssec supplies a `SigningOrder`, which specifies whether and how the
- * zone is signed.
+ * Chooses the next signing job of a zone, for next-job.ts. A zone can have three versions at once: a
+ * draft, a waiting one and the served one. Each draft is signed. The served version is signed again,
+ * from its unsigned form (the "source"), when its signatures are due for renewal, or keys or policies
+ * have changed. The `SigningOrder` of src/features/dnssec specifies whether and how the zone is signed.
  *
  * Invariants
  *   always-renewed   The served version is renewed even if later versions or new steering are stuck.
@@ -114,10 +112,7 @@ const DIGEST_ONLY: SignOrder = {
   variantsMax: 0,
 };
 
-/**
- * Chooses the step for the order that the zone has. A "plain" zone with a ZONEMD goes through the
- * signer too. `renewAfterSecs` in the result is the time until the next renewal of signatures.
- */
+/** `renewAfterSecs` in the result is the time until the next renewal of signatures. */
 export function chooseNextSigningStep(
   core: ControlCore,
   work: ZoneWork,
@@ -125,15 +120,10 @@ export function chooseNextSigningStep(
   requestedOrder: SigningOrder,
   facts: SigningFacts,
 ): SigningJob {
-  const refusal = requestedOrder.kind === "plain" && requestedOrder.ifNewlyUnsigned;
-  if (refusal && isNewlyUnsigned(work, record, facts.zoneOf(work.apex)))
-    return { kind: "blocked", fault: refusal };
-
-  const needsDigest =
-    requestedOrder.kind === "plain" &&
-    (generatesZonemd(record.zone) || hasDoubtfulZonemd(work, record.zone, facts));
-  const signingOrder = needsDigest ? DIGEST_ONLY : requestedOrder;
-  if (signingOrder.kind === "plain") return { kind: "pass" };
+  const signingOrder =
+    requestedOrder.kind === "plain"
+      ? resolvePlainOrder(work, record, requestedOrder.ifNewlyUnsigned, facts)
+      : requestedOrder;
   if (signingOrder.kind !== "sign") return signingOrder;
 
   const served = facts.zoneOf(work.apex);
@@ -160,6 +150,20 @@ export function chooseNextSigningStep(
   return { ...step, renewAfterSecs };
 }
 
+/** A zone that is not signed here goes through the signer all the same if it needs a ZONEMD. */
+function resolvePlainOrder(
+  work: ZoneWork,
+  record: ZoneRecord,
+  ifNewlyUnsigned: Fault | undefined,
+  facts: SigningFacts,
+): SignOrder | Extract<Step, { readonly kind: "blocked" | "pass" }> {
+  if (ifNewlyUnsigned && isNewlyUnsigned(work, record, facts.zoneOf(work.apex)))
+    return { kind: "blocked", fault: ifNewlyUnsigned };
+
+  const needsDigest = generatesZonemd(record.zone) || hasDoubtfulZonemd(work, record.zone, facts);
+  return needsDigest ? DIGEST_ONLY : { kind: "pass" };
+}
+
 /**
  * Whether the draft has a ZONEMD that may be that of other records, so that it is made anew. It is
  * kept only in a zone that is served as it was verified, received or signed elsewhere.
@@ -169,13 +173,15 @@ function hasDoubtfulZonemd({ apex, draft }: ZoneWork, zone: Zone, facts: Signing
   if (draft === null || draft.built instanceof PackedZone) return false;
 
   const { built, hasRows } = draft;
-  const isChanged = built.policies.length > 0 || (isPrimary(zone) && (hasRows || built.hinted));
-  const isVouchedFor = built.signed || (!isChanged && (!isPrimary(zone) || verifiesZonemd(zone)));
-  return !isVouchedFor && hasZonemd(built, () => facts.zoneOf(apex));
+  if (built.signed) return false;
+
+  const isChangedHere = built.policies.length > 0 || (isPrimary(zone) && (hasRows || built.hinted));
+  const isUnverifiedFile = isPrimary(zone) && !verifiesZonemd(zone);
+  return (isChangedHere || isUnverifiedFile) && hasZonemd(built, () => facts.zoneOf(apex));
 }
 
 function isNewlyUnsigned({ draft }: ZoneWork, record: ZoneRecord, served: ZoneInTable | null) {
-  const servedHeader = served === null || isPlaceholder(served) ? null : served.header;
+  const servedHeader = findHeaderWithData(served);
   const latest = record.waiting ? unpackZone(record.waiting) : servedHeader;
   if (draft === null) return latest === null;
   return !unpackZone(draft.built).signed && (latest === null || latest.signed);
@@ -193,50 +199,29 @@ interface SigningSituation {
 
 const DEFER_TO_TICK: Step = { kind: "defer", to: "tick" };
 
-/**
- * Decides which version of the zone, if any, has to be signed now. "Due" means that its signatures
- * need renewal. The first case that applies wins: (1) the served version, if it is due and a
- * version with other records waits; (2) the draft; (3) the latest version, waiting or served, if it
- * is due, unsigned, or signed for other policy versions. Otherwise the latest version is fine. If
- * the served one is due all the same, its renewal is the waiting version, which is offered to the
- * table again.
- */
+/** Decides which version of the zone, if any, has to be signed now. "Due" means due for renewal. */
 function reviewSignatures(core: ControlCore, work: ZoneWork, situation: SigningSituation): Step {
-  const { record, signingOrder, forcedStates, served, waiting, isPaused } = situation;
-  const createSignJob = (of: Sign["of"], source: BuiltZone | null): Sign => {
-    const { policies } = source ?? served!;
-    const isFlattened = sendsFlattened(record.zone, policies);
-    const states = listStatesToSignFor(core, work, policies);
-    const wantsZonemd = generatesZonemd(record.zone) || signingOrder === DIGEST_ONLY;
-    return {
-      ...signingOrder,
-      of,
-      inForce: served,
-      source,
-      states,
-      isFlattened,
-      wantsZonemd,
-      orders: forcedStates,
-    };
-  };
+  const { record, signingOrder, served, waiting, isPaused } = situation;
+  const sign = (of: Sign["of"], source: BuiltZone | null): Sign =>
+    createSignJob(core, work, situation, of, source);
   const needsRenewal = ({ signing, apex, ownerCount }: BuiltZone | ZoneInTable["header"]) =>
     signing !== undefined &&
     isSigningDue(signing.facts, signingOrder.spec, apex, ownerCount, signingOrder.nowSecs);
 
-  const servedHeader = served === null || isPlaceholder(served) ? null : served.header;
+  const servedHeader = findHeaderWithData(served);
   const isServedDue = servedHeader !== null && needsRenewal(servedHeader);
   const waitingSource = waiting && (waiting.signing?.source ?? waiting);
 
-  // The served version is renewed first, because the waiting one may wait for a long time
-  // (always-renewed).
+  // The served version is renewed first, because a waiting one with other records may wait for a
+  // long time (always-renewed).
   if (waitingSource !== null && isServedDue && !isPaused && !isSourceOf(served!, waitingSource))
-    return createSignJob("served", null);
-  if (work.draft !== null) return createSignJob("draft", unpackZone(work.draft.built));
+    return sign("served", null);
+  if (work.draft !== null) return sign("draft", unpackZone(work.draft.built));
 
   const latest = waiting ?? servedHeader;
   if (latest === null) return { kind: "wait" };
 
-  const resignJob = createSignJob(waiting === null ? "served" : "waiting", waitingSource);
+  const resignJob = sign(waiting === null ? "served" : "waiting", waitingSource);
   const isLatestDue = needsRenewal(latest);
   const { policies } = waiting ?? served!;
   const needsSigning =
@@ -250,7 +235,32 @@ function reviewSignatures(core: ControlCore, work: ZoneWork, situation: SigningS
   }
 
   if (!isServedDue) return { kind: "confirm" };
+  // The waiting version is the renewal of the served one, and only lacks its publication.
   return isPaused ? DEFER_TO_TICK : { kind: "offer" };
+}
+
+function createSignJob(
+  core: ControlCore,
+  work: ZoneWork,
+  { record, signingOrder, forcedStates, served }: SigningSituation,
+  of: Sign["of"],
+  source: BuiltZone | null,
+): Sign {
+  const { policies } = source ?? served!;
+  return {
+    ...signingOrder,
+    of,
+    inForce: served,
+    source,
+    states: listStatesToSignFor(core, work, policies),
+    isFlattened: sendsFlattened(record.zone, policies),
+    wantsZonemd: generatesZonemd(record.zone) || signingOrder === DIGEST_ONLY,
+    orders: forcedStates,
+  };
+}
+
+function findHeaderWithData(served: ZoneInTable | null): ZoneInTable["header"] | null {
+  return served === null || isPlaceholder(served) ? null : served.header;
 }
 
 /** A zone in the table without a SOA is a placeholder, and has no data. */

@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Handles the result of a publication, for `step` of core.ts, whose invariants the labels name.
- * `core.publishing` has what was requested, and `core.refusal` gets the reason if the table has
- * refused it.
+ * Takes the result of the publication that `core.publishing` describes. After a success, its contents
+ * are marked as in force. If the table has refused it, the reason is recorded, and a smaller
+ * publication is tried.
+ *
+ * Example: two zones are published together, and the large one does not fit. The small one is retried
+ * alone and succeeds, which clears the refusal. The large one is then tried once more, so that the
+ * operator still sees why it is not served (refusal-visible).
  */
 
 import type { Fault } from "../../base/common/faults.ts";
@@ -10,79 +14,59 @@ import type { ControlEffect, Steer } from "./effect.ts";
 import type { PublicationDone } from "./event.ts";
 import { noteTableRefusal, publishFewer, schedulePublication } from "./publication.ts";
 import { forgetShortages, retrySteering } from "./shortage.ts";
-import { noteSigned } from "./signed-zones.ts";
-import type { ControlCore, ZoneRecord } from "./state.ts";
-import { publishRow, putZone } from "./zone-table.ts";
+import { noteSignedVersions } from "./signed-zones.ts";
+import type { ControlCore, Publishing, ZoneRecord } from "./state.ts";
+import { markBulkZoneInForce, putZone } from "./zone-table.ts";
 
-/**
- * Commits or aborts the plans that were prepared for a publication. A running server has committed them already,
- * before it switched to the new table (src/runtime/failover/README.md).
- */
-export function commitOrAbortPlans(
-  core: ControlCore,
-  { faults, now }: PublicationDone,
-  steer: Steer,
-) {
-  if (core.prepared === null) return [];
-  return steer({ kind: faults.length > 0 ? "abort" : "commit", now });
-}
-
-/**
- * Takes the result of a publication. After a refusal it tries again with less, if it can. After a
- * success it marks the zones as in force, and also the placeholders, removals and steering that
- * were published with them.
- */
 export function onPublicationDone(
   core: ControlCore,
   event: PublicationDone,
   steer: Steer,
 ): readonly ControlEffect[] {
-  const { faults, now } = event;
+  const { faults } = event;
+  const planEffects = commitOrAbortPlans(core, event, steer);
   const { publishing } = core;
-  const hadSteering = publishing?.kind === "steering";
-  const wasRefused = core.refusal.length > 0;
-
   core.publishing = null;
-  if (hadSteering) core.steeringRefusal = keepShortageFaults(core.steeringRefusal, faults);
-  // refusal-visible: a publication of zones alone does not hide refused steering.
-  core.refusal = core.steeringRefusal.length > 0 ? core.steeringRefusal : faults;
-  // The request had counted the revision up. That is undone if the table did not change.
+  // The request has counted a new revision in advance.
   if (event.unchanged === true) core.revision -= 1;
 
-  // No request is on record, so there is nothing to mark or to retry.
-  if (publishing === null) return noteTableRefusal(faults);
+  const hadRefusal = core.refusal.length > 0;
+  if (publishing?.kind === "steering")
+    core.steeringRefusal = keepShortageFaults(core.steeringRefusal, faults);
+  // A publication of zones alone does not hide refused steering (refusal-visible).
+  core.refusal = core.steeringRefusal.length > 0 ? core.steeringRefusal : faults;
+
+  if (publishing === null) return [...planEffects, ...noteTableRefusal(faults)];
   if (faults.length > 0) {
-    const retry = hadSteering
-      ? retrySteering(core, publishing, event, steer)
-      : publishFewer(core, now, publishing);
-    return [...noteTableRefusal(faults), ...retry];
+    const retry = retryWithLess(core, publishing, event, steer);
+    return [...planEffects, ...noteTableRefusal(faults), ...retry];
   }
 
-  markZonesInForce(core, publishing.put);
+  for (const record of publishing.put) markZoneInForce(core, record);
   core.changedAccess.clear();
-  // "ahead" published only some zones, while new steering still waits. Removals and placeholders
-  // wait with that steering.
-  if (publishing.kind === "ahead") return [];
+  // Only zones were published. Removals and placeholders still wait for the new steering.
+  if (publishing.kind === "ahead") return planEffects;
 
-  // `null` forgets which policy versions the removed zone was signed for.
-  for (const apex of core.removed) noteSigned(core, apex, null);
-  markPlaceholders(core, publishing.hold);
-  if (hadSteering) markSteeringInForce(core);
-  // A request with placeholders or steering lists all zones, and the table drops the others (publish-request.ts).
-  const hasDroppedUnlistedZones = core.needsPlaceholders || hadSteering;
-  if (hasDroppedUnlistedZones) core.mayHaveUnwantedData = false;
-  core.needsPlaceholders = false;
-  core.removed.clear();
+  markRemovalsAndPlaceholdersInForce(core, publishing);
+  if (publishing.kind === "steering") markSteeringInForce(core);
 
-  // The retry with fewer zones has succeeded and cleared the refusal. The zones that it left out
-  // are tried again, so that their refusal shows again (refusal-visible).
-  const hasLeftOutZones = wasRefused && core.refusal.length === 0 && core.zones.waiting.size > 0;
-  return hasLeftOutZones ? schedulePublication(core) : [];
+  const hasEndedRefusal = hadRefusal && core.refusal.length === 0;
+  const mustRetryLeftOutZones = hasEndedRefusal && core.zones.waiting.size > 0;
+  return mustRetryLeftOutZones ? [...planEffects, ...schedulePublication(core)] : planEffects;
 }
 
 /**
- * Keeps an earlier TABLE_FULL fault in front of the new faults. If steering fails without a zone
- * that was left out, the cause is still the lack of room (refusal-visible).
+ * New steering comes with prepared plans. A running server has committed them already, before it
+ * switched to the new table (src/runtime/failover/README.md).
+ */
+function commitOrAbortPlans(core: ControlCore, { faults, now }: PublicationDone, steer: Steer) {
+  if (core.prepared === null) return [];
+  return steer({ kind: faults.length > 0 ? "abort" : "commit", now });
+}
+
+/**
+ * Keeps an earlier TABLE_FULL in front of new faults of another kind. If a zone was left out for lack
+ * of room, and the steering then fails without it, the lack of room is still the cause.
  */
 function keepShortageFaults(earlier: readonly Fault[], faults: readonly Fault[]): readonly Fault[] {
   const isShortage = ({ key }: Fault): boolean => key === "TABLE_FULL";
@@ -90,34 +74,52 @@ function keepShortageFaults(earlier: readonly Fault[], faults: readonly Fault[])
   return [...earlier.filter(isShortage), ...faults];
 }
 
-function markZonesInForce(core: ControlCore, published: readonly ZoneRecord[]): void {
-  for (const { zone, waiting: publishedVersion } of published) {
-    noteSigned(core, zone.apex, publishedVersion);
-    // A zone that has no record of its own, only an entry in the columns of zone-table.ts, is done with this.
-    if (publishRow(core.zones, zone.apex, publishedVersion!)) continue;
-    // The zone may have been removed meanwhile.
-    const record = core.zones.get(zone.apex);
-    if (record === undefined) continue;
-
-    // A newer version that was compiled meanwhile keeps waiting.
-    const newer = record.waiting === publishedVersion ? null : record.waiting;
-    putZone(core.zones, zone.apex, {
-      ...record,
-      waiting: newer,
-      inForce: true,
-      held: false,
-      serial: publishedVersion!.serial,
-      owners: publishedVersion!.ownerCount,
-    });
-  }
+function retryWithLess(
+  core: ControlCore,
+  refused: Publishing,
+  event: PublicationDone,
+  steer: Steer,
+): ControlEffect[] {
+  if (refused.kind === "steering") return retrySteering(core, refused, event, steer);
+  return publishFewer(core, event.now, refused);
 }
 
-/** Records that the table now has a placeholder for these zones. */
-function markPlaceholders(core: ControlCore, apexes: readonly string[]): void {
-  for (const apex of apexes) {
+/** `published` is the zone's record from the time of the request. */
+function markZoneInForce(core: ControlCore, published: ZoneRecord): void {
+  const { apex } = published.zone;
+  const version = published.waiting!;
+  noteSignedVersions(core, apex, version);
+  // The same as below, but cheaper, for the many zones that a start loads at once.
+  if (markBulkZoneInForce(core.zones, apex, version)) return;
+
+  // The zone may have been removed meanwhile, or have a newer version, which keeps waiting.
+  const current = core.zones.get(apex);
+  if (current === undefined) return;
+  putZone(core.zones, apex, {
+    ...current,
+    waiting: current.waiting === version ? null : current.waiting,
+    inForce: true,
+    held: false,
+    serial: version.serial,
+    owners: version.ownerCount,
+  });
+}
+
+function markRemovalsAndPlaceholdersInForce(
+  core: ControlCore,
+  { kind, hold: placeholders }: Publishing,
+): void {
+  for (const apex of core.removed) core.signedVersions.delete(apex);
+  core.removed.clear();
+
+  for (const apex of placeholders) {
     const record = core.zones.get(apex);
     if (record !== undefined) putZone(core.zones, apex, { ...record, held: true });
   }
+
+  // Such a publication also drops all data that is not wanted (`keep` in publish-request.ts).
+  if (core.needsPlaceholders || kind === "steering") core.mayHaveUnwantedData = false;
+  core.needsPlaceholders = false;
 }
 
 function markSteeringInForce(core: ControlCore): void {

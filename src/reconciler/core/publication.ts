@@ -1,10 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides when to publish a new table, and with which changes. Labels such as whole-changes refer
- * to the invariants of core.ts. A zone is "waiting" if it has a compiled version that is not
- * published yet. `core.steeringDirty` means that new steering is wanted, and `core.hasStarted` that
- * the steering of the first configuration is in force. "Hidden" policies are generated for ALIAS
- * records.
+ * Decides when to publish a new table, and with which changes.
  *
  * `publishIfReady` is the entry, and requests one of three kinds of publication:
  *
@@ -75,7 +71,6 @@ export function publishIfReady(core: ControlCore, now: number, steer: Steer): Co
 
   const wait = findSteeringWait(core, now);
   if (wait?.endsBy === "compiler") {
-    // `independent` lists the waiting zones that do not belong to the new steering.
     const publishable = core.zones.independent
       .values()
       .filter((zone) => needsNoNewSteering(core, zone));
@@ -90,14 +85,11 @@ export function publishIfReady(core: ControlCore, now: number, steer: Steer): Co
 function publishZones(core: ControlCore, now: number): ControlEffect[] {
   if (core.zones.waiting.size === 0 && !hasZoneListChanged(core)) return [];
 
-  // The steering may have changed while a zone was being signed.
   const waiting = [...core.zones.waiting.values()];
-  // A zone "covers" the steering if it has signatures for the versions of the policies that it
-  // uses.
+  // The steering may have changed while a zone was being signed.
   const canPublishAll = waiting.every(
     (record) => hasAliasPolicies(core, record) && coversServed(core, record),
   );
-  // `null` leaves the steering as it is.
   return canPublishAll
     ? [requestPublication(core, now, waiting, null)]
     : publishUnsteered(core, now);
@@ -126,7 +118,7 @@ function publishOrRefuseSteering(core: ControlCore, now: number, steer: Steer): 
  */
 function mayBeLeftOut(core: ControlCore, { waiting, zone, isWithSteering }: ZoneRecord): boolean {
   if (!core.unfit.has(waiting!) || isWithSteering) return false;
-  return zone.steered.length + waiting!.policies.length === 0;
+  return zone.steered.length === 0 && waiting!.policies.length === 0;
 }
 
 /**
@@ -164,7 +156,7 @@ export function publishUnsteered(core: ControlCore, now: number): ControlEffect[
 
 /** whole-changes: publishes only these zones. Removals and placeholders belong to the steering that still waits. */
 function publishAhead(core: ControlCore, now: number, put: readonly ZoneRecord[]): ControlEffect[] {
-  if (put.length + core.changedAccess.size === 0) return [];
+  if (put.length === 0 && core.changedAccess.size === 0) return [];
 
   core.revision += 1;
   core.publishing = { kind: "ahead", put, hold: [] };

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Builds the request for a publication that publication.ts has decided on, and adds the
- * placeholders and removals. A placeholder is a zone without data, which answers SERVFAIL. A zone
- * is "absent" if the table has neither data nor a placeholder for it.
+ * placeholders and removals.
  */
 
 import { findEnclosingZone, parentOf } from "../../steering/resource/changes.ts";
@@ -10,10 +9,7 @@ import type { ControlEffect, SteeringChange } from "./effect.ts";
 import { listAccess } from "./private-zones.ts";
 import type { ControlCore, ZoneList, ZoneRecord } from "./state.ts";
 
-/**
- * Records the publication in the core, and returns its effect. `put` has the new versions, and
- * `hold` the apexes that get a placeholder. `steering` is null if it stays as it is.
- */
+/** Records the publication in the core, and returns its effect. `steering` is null if it stays as it is. */
 export function requestPublication(
   core: ControlCore,
   now: number,

@@ -1,9 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Decides whether the server is ready, and which zones a start waits for. A "signer" is a server
- * that has the keys of a zone; the others "receive" the signed zone from it. The saved table is the
- * one from before a restart.
- */
+/** Decides whether the server is ready, and which zones a start waits for. */
 
 import { servingConfiguration } from "../../steering/planning/state.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
@@ -40,7 +36,7 @@ export interface ReadinessFacts {
         isUnsigned(apex: string): boolean;
       }
     | undefined;
-  /** The server waits for its first revision, the configuration that its cluster distributes. */
+  /** The server waits for the first revision from its cluster. */
   readonly awaitsRevision: boolean;
   /** Readiness may still wait for the first lookups of pools that have no address yet. */
   readonly mayAwaitLookups: boolean;

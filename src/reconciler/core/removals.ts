@@ -55,7 +55,8 @@ export function countGuarded({ zones }: Zones): number {
  * allowed.
  */
 export function describeMassRemoval(gone: readonly string[], total: number): string | null {
-  if (gone.length === 0 || (!isMajority(gone.length, total) && gone.length < total)) return null;
+  const removesAll = gone.length > 0 && gone.length >= total;
+  if (!removesAll && !isMajority(gone.length, total)) return null;
   return `${gone.length} of ${total} zones would be removed: ${formatApexes(gone)}. ${HOW_TO_CONFIRM}`;
 }
 

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Decides whether a zone or the steering is served, pending or failed. Replies, exit codes and the
- * reports to a cluster are made from these answers. `core.refusal` has the faults with which the
- * table refused the last publication. A "signer" is a server that has the keys of a zone; the
- * others "receive" the signed zone from it.
+ * reports to a cluster are made from these answers.
  *
  * Invariants
  *   served-is-true    `served` means that the table has what is wanted at this moment.
@@ -22,7 +20,7 @@ import { isBusy } from "./publication.ts";
 import { judgeReadiness, type Readiness, type ReadinessFacts } from "./readiness.ts";
 import { awaitsSignatures, listUncoveredZones } from "./signed-zones.ts";
 import { type ControlCore, type CoreView, type ZoneRecord } from "./state.ts";
-import { areMapsComplete, isAnyMapCompiling, isSteeringHeldBack } from "./steering-waits.ts";
+import { areMapsComplete, awaitsCompilingZones, isAnyMapCompiling } from "./steering-waits.ts";
 
 export type Serving =
   | { readonly kind: "served" }
@@ -171,8 +169,7 @@ function judgeSteering(core: ControlCore, jobs: Jobs): Serving {
 
   // During the waits below the steering has not been tried yet, and `core.refusal` belongs to an
   // earlier attempt (own-result).
-  if (isSteeringHeldBack(core)) return AWAITS_JOB;
-  // An "uncovered" zone lacks signatures for the new steering.
+  if (awaitsCompilingZones(core)) return AWAITS_JOB;
   if (listUncoveredZones(core).some((apex) => jobs.isRunning(apex))) return AWAITS_JOB;
   if (core.isPublishScheduled || core.isSteeringDelayed) return AWAITS_PUBLICATION;
   if (awaitsSigner(core, jobs)) return AWAITS_PUBLICATION;

@@ -60,7 +60,7 @@ function setMapAside(core: ControlCore, { id, reason, served }: UnfitMap): Contr
   }
 
   if (wouldLoseLocations(core, id)) return [];
-  return compileMapWithoutDatabases(core, id, { ...record, faults, isSetAside: true }) ?? [];
+  return compileMapWithoutDatabases(core, id, { ...record, faults, isSetAside: true });
 }
 
 /**
@@ -72,9 +72,9 @@ function wouldLoseLocations(core: ControlCore, mapId: string): boolean {
   return core.desired.policies.some(({ id, map }) => {
     if (map !== mapId || !core.policiesInForce.has(id)) return false;
 
-    const former = findResource(maps, findResource(policies, id)?.map ?? "");
-
-    return former === undefined || hasDatabase(former);
+    const servedPolicy = findResource(policies, id);
+    const servedMap = findResource(maps, servedPolicy?.map ?? "");
+    return servedMap === undefined || hasDatabase(servedMap);
   });
 }
 

@@ -3,10 +3,8 @@
  * Keeps signed zones and steering in step. An answer without a signature is SERVFAIL, so a table must
  * never have a policy that can give an answer which one of its zones has not signed.
  *
- * A policy's "version" identifies the answers that it can give. A zone "covers" steering if it has
- * signatures for the version of each policy that it uses. Example: an endpoint is added to a pool.
- * The zone is signed for the old and the new version of the policy, and the steering waits for
- * that.
+ * A policy's "version" identifies the answers that it can give. Example: an endpoint is added to a
+ * pool. The zone is signed for the old and the new version of the policy, and the steering waits for that.
  *
  * Invariants
  *   covers-new           New steering is published only when every signed zone covers it, in its latest version.
@@ -28,10 +26,7 @@ import type { ControlCore, CoreView, ZoneRecord } from "./state.ts";
 /** By policy id: the versions of that policy that a zone has signatures for. */
 type Versions = SignedFacts["versions"];
 
-/**
- * Returns, by policy id, the policy versions that the zone is signed for. Null if the zone has no
- * signed steered answers.
- */
+/** Returns null if the zone has no signed steered answers. */
 function readSignedVersions(zone: ReadyZone | null): Versions | null {
   const versions = zone?.signing?.facts.versions;
   return versions === undefined || Object.keys(versions).length === 0 ? null : versions;
@@ -134,7 +129,7 @@ export function chooseZonesToRetry(refused: readonly ZoneRecord[]): ZoneRecord[]
   if (smallerCount > 0) return sorted.slice(0, smallerCount).map(({ record }) => record);
 
   const signed = sorted.filter(({ record }) => record.waiting!.signing);
-  const count = signed.length < sorted.length ? signed.length : signed.length >> 1;
+  const count = signed.length < sorted.length ? signed.length : Math.floor(signed.length / 2);
   return signed.slice(0, count).map(({ record }) => record);
 }
 
@@ -165,20 +160,17 @@ export function* listUncoveredZones(
 /** For a zone of `listUncoveredZones`: the policies that it is not signed for. */
 export function listUncoveredPolicies(core: CoreView, apex: string, state: DesiredState): string[] {
   const entries = Object.entries(readLatestVersions(core, core.zones.get(apex)!) ?? {});
-  return entries.flatMap(([id, signed]) =>
-    signed.includes(computePolicyVersion(state, id)) ? [] : id,
-  );
+  return entries
+    .filter(([id, signed]) => !signed.includes(computePolicyVersion(state, id)))
+    .map(([id]) => id);
 }
 
 /** The policy versions that the waiting version is signed for, or else the served one. */
 const readLatestVersions = (core: CoreView, { zone, waiting }: ZoneRecord) =>
   waiting ? readSignedVersions(waiting) : core.signedVersions.get(zone.apex);
 
-/**
- * Records the policy versions that a published zone is signed for. `zone` is null if it has left
- * the table.
- */
-export function noteSigned(core: ControlCore, apex: string, zone: ReadyZone | null): void {
+/** Records the policy versions that a published zone is signed for. */
+export function noteSignedVersions(core: ControlCore, apex: string, zone: ReadyZone): void {
   const versions = readSignedVersions(zone);
   if (versions !== null) core.signedVersions.set(apex, versions);
   else if (core.signedVersions.size > 0) core.signedVersions.delete(apex);

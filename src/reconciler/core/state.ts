@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The state of the reconciler between two events: which zones and maps are wanted, compiled and published.
- * Names such as whole-changes refer to the invariants of core.ts.
  *
  * A version of a zone is first `compiling`, then `waiting`, then `inForce`. These can hold at once: serial 1 is in
  * force, serial 2 waits for its publication, and serial 3 is being compiled.
@@ -98,7 +97,7 @@ export interface ZoneTable extends ZoneList {
   readonly unsettled: ZoneList;
   /** Zones whose record was replaced since the last call of `takeTouched`. */
   readonly touched: ZoneList;
-  /** All zones but those that have not changed since `finishRows`. */
+  /** All zones but the public ones that `finishZonesInBulk` has loaded, and that have not changed since. */
   readonly individual: ZoneList;
 }
 

@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * The one list of reasons why new steering (maps, pools and policies) is not published yet. Labels such as sources-first
- * refer to the invariants of core.ts.
- */
+/** The one list of reasons why new steering is not published yet. */
 
 import { isHidden } from "../../base/common/alias-id.ts";
 import { getOrCompute } from "../../base/common/remembered.ts";
@@ -27,12 +24,12 @@ export interface SteeringWait {
    */
   readonly endsBy: "compiler" | "time" | "change";
   readonly holds: (core: ControlCore, now: number) => boolean;
-  /** The deadline, from the time at which it begins to hold. */
+  /** The longest wait, counted from the time at which the reason begins to hold. */
   readonly msMax?: number;
 }
 
 const WAITS: readonly SteeringWait[] = [
-  { reason: "zones", endsBy: "compiler", holds: isSteeringHeldBack },
+  { reason: "zones", endsBy: "compiler", holds: awaitsCompilingZones },
   { reason: "maps", endsBy: "compiler", holds: isAnyMapCompiling },
   { reason: "sources", endsBy: "time", holds: awaitsSources, msMax: SOURCES_MS_MAX },
   { reason: "outcomes", endsBy: "time", holds: awaitsOutcomes },
@@ -45,10 +42,18 @@ const WAITS: readonly SteeringWait[] = [
 
 /** Returns the first reason that holds. It sets and clears the deadlines of those that it tests. */
 export function findSteeringWait(core: ControlCore, now: number): SteeringWait | undefined {
-  return WAITS.find(({ reason, holds, msMax }) => {
-    if (!holds(core, now)) return void core.waitsUntil.delete(reason);
-    return msMax === undefined || now < getOrCompute(core.waitsUntil, reason, () => now + msMax);
-  });
+  for (const wait of WAITS) {
+    const { reason, holds, msMax } = wait;
+    if (!holds(core, now)) {
+      core.waitsUntil.delete(reason);
+      continue;
+    }
+
+    if (msMax === undefined) return wait;
+    const deadline = getOrCompute(core.waitsUntil, reason, () => now + msMax);
+    if (now < deadline) return wait;
+  }
+  return undefined;
 }
 
 /**
@@ -56,7 +61,7 @@ export function findSteeringWait(core: ControlCore, now: number): SteeringWait |
  * first steering is in force it waits for all of them, and later only for those that belong to it
  * (`awaited`).
  */
-export function isSteeringHeldBack(core: ControlCore): boolean {
+export function awaitsCompilingZones(core: ControlCore): boolean {
   const { awaited, compiling } = core.zones;
   if (compiling.size === 0) return false;
   if (!core.hasStarted || awaited.size > 0) return true;
@@ -93,10 +98,11 @@ export function areMapsComplete(core: ControlCore): boolean {
  */
 function awaitsSources(core: ControlCore): boolean {
   const { pools, policies } = core.desired;
-  // True for a policy that waits for a lookup now, while its served version does not.
+  // A policy is pending while it waits for a lookup.
   const becomesPending = ({ id, isPending }: Policy): boolean => {
-    const servedPolicy = isPending && findResource(servingConfiguration(core).desired.policies, id);
-    return Boolean(servedPolicy && !servedPolicy.isPending);
+    if (!isPending) return false;
+    const servedPolicy = findResource(servingConfiguration(core).desired.policies, id);
+    return servedPolicy !== undefined && !servedPolicy.isPending;
   };
 
   // `isKept`: the pool uses its earlier endpoints until its first lookup succeeds.

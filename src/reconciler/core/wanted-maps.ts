@@ -51,7 +51,6 @@ export function requestMapCompilation(core: ControlCore, map: GeoMap): ControlEf
     faults: isSame ? old.faults : [],
     compiling: true,
     bare: false,
-    /** The mark that an earlier version did not fit into the table stays until one is published. */
     isSetAside: old?.isSetAside ?? false,
   });
   return { kind: "compile-map", map, pops: listVisiblePops(core) };
@@ -80,36 +79,32 @@ export function onMapCompiled(core: ControlCore, event: MapCompiled): readonly C
   const old = core.maps.get(event.id);
   if (old === undefined) return [];
 
-  const { built, faults } = event;
-  if (built === null) {
-    // The last good map stays in service. If there is none, a bare map is requested, and the note
-    // for the log waits for its result. `effects` is null if no such request is made.
-    core.maps.set(event.id, { ...old, faults, compiling: false });
-    const hasGoodVersion = old.built !== null || isMapInForce(core, event.id);
-    const effects = hasGoodVersion
-      ? null
-      : compileMapWithoutDatabases(core, event.id, { ...old, faults });
-    if (effects !== null) return effects;
-  } else {
+  const { id, built, faults } = event;
+  if (built !== null) {
     // A bare map keeps the faults of its databases visible.
     const allFaults = old.bare ? [...old.faults, ...faults] : faults;
-    core.maps.set(event.id, {
-      ...old,
-      built,
-      regions: event.regions,
-      /** The key of a latency is "<region name> <POP id>". */
-      latencies: new Map(
-        event.latencies?.map(({ region, pop, ms }) => [
-          `${event.regions[region]!.name} ${pop}`,
-          ms,
-        ]),
-      ),
-      faults: allFaults,
-      compiling: false,
-    });
+    const latencies = indexLatencies(event);
+    const { regions } = event;
+    core.maps.set(id, { ...old, built, regions, latencies, faults: allFaults, compiling: false });
     core.steeringDirty = true;
+    return noteResultAndPublish(core, event);
   }
 
+  core.maps.set(id, { ...old, faults, compiling: false });
+  const hasGoodVersion = old.built !== null || isMapInForce(core, id);
+  if (hasGoodVersion) return noteResultAndPublish(core, event);
+
+  // If a bare map can be tried, the note for the log waits for its result.
+  const retry = compileMapWithoutDatabases(core, id, { ...old, faults });
+  return retry.length > 0 ? retry : noteResultAndPublish(core, event);
+}
+
+function indexLatencies({ regions, latencies }: MapCompiled): MapRecord["latencies"] {
+  return new Map(latencies?.map(({ region, pop, ms }) => [`${regions[region]!.name} ${pop}`, ms]));
+}
+
+function noteResultAndPublish(core: ControlCore, event: MapCompiled): ControlEffect[] {
+  const { built, faults } = event;
   const to = built === null ? "refused" : "compiled";
   const reason = mainFault(faults)?.detail ?? `${event.regions.length} regions`;
   const note: TransitionNote = { subject: "map", name: event.id, from: "", to, reason };
@@ -125,37 +120,26 @@ function isMapInForce({ desired, policiesInForce }: ControlCore, id: string): bo
 }
 
 /**
- * Requests a compilation of the map without its databases. Returns null and changes nothing if that
- * has been tried, or if the map has no database.
+ * Requests a bare map, for when there is no good version to keep. Every client is then in the default
+ * region or in a network of the operator, and is still served. If that cannot help, nothing changes
+ * and no effect is returned.
  */
 export function compileMapWithoutDatabases(
   core: ControlCore,
   id: string,
   record: MapRecord,
-): ControlEffect[] | null {
-  const map = withoutDatabases(core, id);
-  if (map === null) return null;
+): ControlEffect[] {
+  const map = core.desired.maps.find((candidate) => candidate.id === id);
+  if (map === undefined || !hasDatabase(map)) return [];
+  // If the bare map has failed too, the rules are at fault.
+  const old = core.maps.get(id);
+  if (old === undefined || old.bare) return [];
 
   core.maps.set(id, { ...record, compiling: true, bare: true });
-  return [{ kind: "compile-map", map, pops: listVisiblePops(core) }];
+  return [{ kind: "compile-map", map: withoutDatabases(map), pops: listVisiblePops(core) }];
 }
 
-/**
- * Returns the map with its rules alone. This is for a start with a broken database, when there is
- * no good map to keep. Every client is then in the default region or in a network of the operator,
- * and is still served.
- */
-function withoutDatabases(core: ControlCore, id: string): GeoMap | null {
-  const map = core.desired.maps.find((candidate) => candidate.id === id);
-  if (map === undefined) return null;
-
-  // `isBuiltin` is taken out, since it selects the built-in database.
-  const { isBuiltin, ...rest } = map;
-  if (!hasDatabase(map)) return null;
-
-  const record = core.maps.get(id);
-  // If the bare map has failed too, the rules are at fault, and another attempt would not help.
-  if (record === undefined || record.bare) return null;
+function withoutDatabases({ isBuiltin: _isBuiltin, ...rest }: GeoMap): GeoMap {
   return { ...rest, cityFile: "", countryFile: "", asnFile: "", asns: [] };
 }
 

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Decides which of the configured zones must be compiled, and applies results and expiry to their
- * records in the core (`ZoneRecord` of state.ts). Labels such as whole-changes refer to the
- * invariants of core.ts.
+ * records in the core (`ZoneRecord` of state.ts).
  *
  * A zone is "tied" to new steering if both must be published together (whole-changes). Example: a
  * reload steers www.example.org with a new policy, and removes the old one. The new zone cannot be
@@ -27,7 +26,7 @@ import type {
 import { schedulePublication } from "./publication.ts";
 import type { ControlCore, ZoneRecord } from "./state.ts";
 import { sameSettings } from "./zone-key.ts";
-import { dropZone, finishRows, putForwarded, putZone } from "./zone-table.ts";
+import { dropZone, finishZonesInBulk, putZone } from "./zone-table.ts";
 
 /** By apex: the zones in a table that already serves at a start. */
 type SavedZones = Configured["zonesInForce"];
@@ -49,24 +48,41 @@ export function applyZoneListChanges(
   }
   for (const { apex } of put) core.removed.delete(apex);
 
-  // A zone whose new settings give the same compiled zone only gets them stored, and is not
-  // compiled.
-  const changed = put.filter((zone) => {
+  const toCompile: Zone[] = [];
+  for (const zone of put) {
     const old = core.zones.get(zone.apex);
-    if (old === undefined || !sameSettings(old.zone, zone)) return true;
-    // `dnssec` admits an unsigned file in the place of one that was signed elsewhere.
-    const gainsDnssec = old.zone.dnssec === undefined && zone.dnssec !== undefined;
-    if (gainsDnssec && old.faults.some(({ key }) => key === "ZONE_BOGUS")) return true;
-    if (old.zone !== zone) putZone(core.zones, zone.apex, { ...old, zone });
-    return false;
-  });
+    if (old !== undefined && compilesTheSame(old, zone)) {
+      if (old.zone !== zone) putZone(core.zones, zone.apex, { ...old, zone });
+    } else if (zone.forward !== undefined) {
+      putForwardedZone(core, zone);
+    } else {
+      // A zone that is no longer forwarded starts as a new one.
+      if (old?.zone.forward !== undefined) dropZone(core.zones, zone.apex);
+      toCompile.push(zone);
+    }
+  }
 
-  const toCompile = changed.filter((zone) => {
-    const isForwarded = putForwarded(core, zone);
-    return !isForwarded;
-  });
   const mustTie = (old?: ZoneRecord): boolean => bringsNewSteering || hadSteeredNames(old);
   return compileZones(core, toCompile, savedZones, mustTie);
+}
+
+function compilesTheSame(old: ZoneRecord, zone: Zone): boolean {
+  if (!sameSettings(old.zone, zone)) return false;
+
+  // `dnssec` admits an unsigned file in the place of one that was signed elsewhere.
+  const gainsDnssec = old.zone.dnssec === undefined && zone.dnssec !== undefined;
+  const mayAdmitFile = gainsDnssec && old.faults.some(({ key }) => key === "ZONE_BOGUS");
+  return !mayAdmitFile;
+}
+
+/** There is nothing to compile: a placeholder in the table sends the queries to the transfer thread. */
+function putForwardedZone(core: ControlCore, zone: Zone): void {
+  const noData = { serial: 0, owners: 0, faults: [], waiting: null, loadedAt: null };
+  // `expired` makes the core keep a placeholder for the zone, as for an expired secondary.
+  const state = { phase: "loaded", compiling: false, inForce: false, expired: true } as const;
+  putZone(core.zones, zone.apex, { zone, ...noData, ...state, held: false, isWithSteering: false });
+  core.needsPlaceholders = true;
+  core.mayHaveUnwantedData = true;
 }
 
 /**
@@ -214,7 +230,7 @@ export function onZonesKnown(
 }
 
 export function onRowsKnown(core: ControlCore, event: RowsKnown): readonly ControlEffect[] {
-  finishRows(core.zones, event);
+  finishZonesInBulk(core.zones, event);
   return schedulePublication(core);
 }
 

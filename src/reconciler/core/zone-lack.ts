@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Recognises zones that only lack something from another server. A "revision" is a configuration
- * that the cluster distributes.
- */
+/** Recognises zones that only lack something from another server. */
 
 import { type FaultKey } from "../../base/common/faults.ts";
 import { type ZoneRecord } from "./state.ts";

@@ -19,7 +19,6 @@ import { findQueryRules } from "../../steering/resource/query-rules.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { RowsKnown } from "./event.ts";
 import {
-  type ControlCore,
   lacksSavedVersion,
   type ZoneList,
   type ZonePhase,
@@ -44,6 +43,7 @@ const FAULTY = 512;
 const UNRECEIVED = 1024;
 const INDIVIDUAL = 2048;
 const LIST_COUNT = 12;
+const LIST_BITS = (1 << LIST_COUNT) - 1;
 /** The remaining bits hold fields of `ZoneRecord`, and have no list. */
 const IN_FORCE = 4096;
 const HAS_PLACEHOLDER = 8192;
@@ -78,11 +78,14 @@ interface Block {
 }
 
 interface Columns {
-  /** The apexes of the first rows, as long as they were added in ascending order. They keep their rows. */
-  readonly firstApexes: string[];
-  readonly first: SortedKeys;
+  /**
+   * The apexes of the first rows, as long as they were added in ascending order, as at a start. They
+   * need no entry in `otherRows`, and keep their rows even when they are dropped.
+   */
+  readonly sortedApexes: string[];
+  readonly sortedRows: SortedKeys;
   /** The row number of each other apex. */
-  readonly rows: Map<string, number>;
+  readonly otherRows: Map<string, number>;
   readonly blocks: Block[];
   /** The rows of dropped zones, which are used again. */
   readonly freeRows: number[];
@@ -140,10 +143,10 @@ class List implements ZoneList {
   }
 }
 
-function findRow({ first, rows }: Columns, apex: string): number | undefined {
-  const row = first.rowOf(apex);
+function findRow({ sortedRows, otherRows }: Columns, apex: string): number | undefined {
+  const row = sortedRows.rowOf(apex);
   if (row >= 0) return row;
-  return rows.size === 0 ? undefined : rows.get(apex);
+  return otherRows.size === 0 ? undefined : otherRows.get(apex);
 }
 
 function* rowsWith(columns: Columns, bit: number): Generator<number> {
@@ -155,10 +158,13 @@ function* rowsWith(columns: Columns, bit: number): Generator<number> {
 function findNextRow({ blocks, counts }: Columns, bit: number, from: number): number {
   const list = listIndexOfBit(bit);
   if (counts[list] === 0) return -1;
-  for (let b = from >> BLOCK_BITS, i = indexInBlock(from); b < blocks.length; b += 1, i = 0) {
+  const firstBlock = from >> BLOCK_BITS;
+  for (let b = firstBlock; b < blocks.length; b += 1) {
     const block = blocks[b]!;
     if (block.counts[list] === 0) continue;
-    for (; i < block.bits.length; i += 1) if (block.bits[i]! & bit) return (b << BLOCK_BITS) + i;
+    const start = b === firstBlock ? indexInBlock(from) : 0;
+    for (let i = start; i < block.bits.length; i += 1)
+      if (block.bits[i]! & bit) return (b << BLOCK_BITS) + i;
   }
   return -1;
 }
@@ -186,11 +192,11 @@ function recordAt({ blocks, faults }: Columns, row: number): ZoneRecord {
 
 export function createZoneTable(): ZoneTable {
   const counts = new Int32Array(LIST_COUNT);
-  const firstApexes: string[] = [];
+  const sortedApexes: string[] = [];
   const columns: Columns = {
-    firstApexes,
-    first: new SortedKeys(firstApexes),
-    rows: new Map(),
+    sortedApexes,
+    sortedRows: new SortedKeys(sortedApexes),
+    otherRows: new Map(),
     blocks: [],
     freeRows: [],
     faults: new Map(),
@@ -233,21 +239,25 @@ function putWaiting(block: Block, i: number, version: ReadyZone): void {
 }
 
 /**
- * Ends the compilation of primary zones without faults. Rows with equal flags get equal new ones, so
- * a record is made only where the flags differ from those of the row before.
+ * Ends the compilation of many primary zones without faults, more cheaply than `putZone`. Rows with
+ * equal flags get equal new ones, so these are computed only where they differ from the row before.
  */
-export function finishRows(table: ZoneTable, { now, zones, owners, built }: RowsKnown): void {
+export function finishZonesInBulk(
+  table: ZoneTable,
+  { now, zones, owners, built }: RowsKnown,
+): void {
   const { columns } = table as Table;
-  let [before, after] = [0, 0];
+  let oldFlags = 0;
+  let newFlags = 0;
   zones.forEach(({ apex }, n) => {
     const row = findRow(columns, apex)!;
     const block = columns.blocks[row >> BLOCK_BITS]!;
     const i = indexInBlock(row);
-    if (block.bits[i] !== before) {
-      before = block.bits[i]!;
+    if (block.bits[i] !== oldFlags) {
+      oldFlags = block.bits[i]!;
       const old = recordAt(columns, row);
       const waiting = built?.[n] ?? old.waiting;
-      after = encodeFlags({
+      newFlags = encodeFlags({
         ...old,
         phase: "loaded",
         faults: NO_FAULTS,
@@ -260,13 +270,13 @@ export function finishRows(table: ZoneTable, { now, zones, owners, built }: Rows
     block.loadedAt[i] = now;
     // The table gives a private zone another header than it has in its pack.
     const isPublic = findQueryRules(block.zones[i]!.transfer) === undefined;
-    setBits(columns, row, isPublic ? after & ~(TOUCHED | INDIVIDUAL) : after);
+    setBits(columns, row, isPublic ? newFlags & ~(TOUCHED | INDIVIDUAL) : newFlags);
     if (built !== undefined) putWaiting(block, i, built[n]!);
   });
 }
 
-/** Records that the version of `finishRows` is in force. False if the zone has changed since. */
-export function publishRow(table: ZoneTable, apex: string, version: ReadyZone): boolean {
+/** Records that the version of `finishZonesInBulk` is in force. Returns false for a zone that needs `putZone`. */
+export function markBulkZoneInForce(table: ZoneTable, apex: string, version: ReadyZone): boolean {
   const { columns } = table as Table;
   const row = findRow(columns, apex);
   if (row === undefined) return false;
@@ -281,12 +291,7 @@ export function publishRow(table: ZoneTable, apex: string, version: ReadyZone): 
   return true;
 }
 
-/**
- * Computes the flags of a record, and so its lists. AWAITED zones are still being compiled for new
- * steering. INDEPENDENT ones have a waiting version that is not tied to new steering. ABSENT ones
- * have neither data nor a placeholder in the served table. Every write sets TOUCHED and
- * INDIVIDUAL.
- */
+/** Computes the flags of a record, and so its lists. Every write sets TOUCHED and INDIVIDUAL. */
 function encodeFlags(record: ZoneRecord): number {
   const { phase, compiling, waiting, inForce, held: hasPlaceholder, expired, faults } = record;
   // The tie to new steering ends when the version is published, or has failed.
@@ -309,7 +314,8 @@ function encodeFlags(record: ZoneRecord): number {
     (hasPlaceholder ? HAS_PLACEHOLDER : 0) |
     (expired ? EXPIRED : 0) |
     (faults.length > 0 ? HAS_FAULTS : 0) |
-    (isUnreceived ? UNRECEIVED : faults.length > 0 ? FAULTY : 0) |
+    (isUnreceived ? UNRECEIVED : 0) |
+    (faults.length > 0 && !isUnreceived ? FAULTY : 0) |
     (PHASES.indexOf(phase) << PHASE_SHIFT)
   );
 }
@@ -324,14 +330,12 @@ function setBits(columns: Columns, row: number, bits: number): void {
   const before = block.bits[i]!;
   block.bits[i] = bits;
 
-  for (
-    let changed = (before ^ bits) & ((1 << LIST_COUNT) - 1);
-    changed !== 0;
-    changed &= changed - 1
-  ) {
-    const bit = changed & -changed;
-    const list = listIndexOfBit(bit);
-    const delta = bits & bit ? 1 : -1;
+  let changedLists = (before ^ bits) & LIST_BITS;
+  while (changedLists !== 0) {
+    const lowestBit = changedLists & -changedLists;
+    changedLists &= ~lowestBit;
+    const list = listIndexOfBit(lowestBit);
+    const delta = bits & lowestBit ? 1 : -1;
     block.counts[list]! += delta;
     columns.counts[list]! += delta;
   }
@@ -344,13 +348,14 @@ function setBits(columns: Columns, row: number, bits: number): void {
   else block.waiting![i] = null;
 }
 
-function addRow({ firstApexes, rows, blocks, freeRows, counts }: Columns, apex: string): number {
+function addRow(columns: Columns, apex: string): number {
+  const { sortedApexes, otherRows, blocks, freeRows, counts } = columns;
   // Without a free row, all rows up to the count of apexes are taken.
-  const row = freeRows.pop() ?? firstApexes.length + rows.size;
-  const areAllFirstAndUsed =
-    rows.size + freeRows.length === 0 && counts[listIndexOfBit(USED)] === row;
-  if (areAllFirstAndUsed && apex > (firstApexes.at(-1) ?? "")) firstApexes.push(apex);
-  else rows.set(apex, row);
+  const row = freeRows.pop() ?? sortedApexes.length + otherRows.size;
+  const areAllSortedAndUsed =
+    otherRows.size + freeRows.length === 0 && counts[listIndexOfBit(USED)] === row;
+  if (areAllSortedAndUsed && apex > (sortedApexes.at(-1) ?? "")) sortedApexes.push(apex);
+  else otherRows.set(apex, row);
 
   const size = 1 << BLOCK_BITS;
   blocks[row >> BLOCK_BITS] ??= {
@@ -379,29 +384,5 @@ export function dropZone(table: ZoneTable, apex: string): void {
   const row = findRow(columns, apex);
   if (row === undefined) return;
   setBits(columns, row, 0);
-  if (columns.rows.delete(apex)) columns.freeRows.push(row);
-}
-
-/**
- * Records a forwarded zone, and returns false for any other. There is nothing to compile: a
- * placeholder in the table sends its queries to the transfer thread.
- */
-export function putForwarded(
-  core: Pick<ControlCore, "zones" | "needsPlaceholders" | "mayHaveUnwantedData">,
-  zone: Zone,
-): boolean {
-  const { zones } = core;
-  if (zone.forward === undefined) {
-    // A zone that is no longer forwarded loses its record, and so starts as a new one.
-    if (zones.get(zone.apex)?.zone.forward !== undefined) dropZone(zones, zone.apex);
-    return false;
-  }
-
-  const noData = { serial: 0, owners: 0, faults: [], waiting: null, loadedAt: null };
-  // `expired` makes the core keep a placeholder for the zone, as for an expired secondary.
-  const state = { phase: "loaded", compiling: false, inForce: false, expired: true } as const;
-  putZone(zones, zone.apex, { zone, ...noData, ...state, held: false, isWithSteering: false });
-  core.needsPlaceholders = true;
-  core.mayHaveUnwantedData = true;
-  return true;
+  if (columns.otherRows.delete(apex)) columns.freeRows.push(row);
 }

@@ -107,18 +107,17 @@ export function isReplaced(work: ZoneWork | undefined): boolean {
 }
 
 /** The kind of the running job. A cancelled job does not count, because its result is dropped. */
-const runningKind = ({ running }: ZoneWork) =>
-  (running?.isCancelled ? null : running?.kind) ?? null;
+function runningKind({ running }: ZoneWork): Running["kind"] | null {
+  return running === null || running.isCancelled ? null : running.kind;
+}
 
 /**
  * Whether nothing at all is outstanding: no job, not even a cancelled one, no rows, and nothing to
  * retry.
  */
 export function isSettled(work: ZoneWork): boolean {
-  return (
-    !isWorking(work) &&
-    (work.running ?? work.rows ?? work.deferredTo ?? work.signing ?? work.blocked) === null
-  );
+  if (isWorking(work) || work.running !== null || work.rows !== null) return false;
+  return work.deferredTo === null && work.signing === null && work.blocked === null;
 }
 
 export function requestSigningReview(work: ZoneWork): void {

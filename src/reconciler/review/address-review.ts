@@ -4,8 +4,11 @@
  * refuse even without `node.requireForce`. One that loses them at the end of a CNAME or ALIAS chain is an ordinary harm.
  */
 
+import type { ChainEnd } from "../../base/common/chain-end.ts";
 import { NO_CHANGES } from "../../base/common/sorted-list.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
 import {
+  type Answering,
   listOwnersToLookUp,
   type RecordTypes,
   reviewAddresses,
@@ -15,6 +18,12 @@ import {
 import type { Candidate, CandidateRecords, Findings, Served } from "./candidate.ts";
 import type { ServedNames } from "./served-names.ts";
 
+/** By owner: what the table had before the change. */
+type FormerNames = ReadonlyMap<
+  string,
+  { readonly types: readonly number[] | null; readonly end: ChainEnd }
+>;
+
 /** `names` reads the table before the change, and is not used after this call. */
 export function beginAddressReview(served: Served, candidate: Candidate, names: ServedNames) {
   const { zones = NO_CHANGES, steering, isRequest } = candidate;
@@ -23,7 +32,7 @@ export function beginAddressReview(served: Served, candidate: Candidate, names: 
   // Records matter only for names that begin or cease to be steered, which is a change of their zone.
   const changesZones = zones.removed.length + zones.put.length > 0;
   const owners = steering && changesZones ? listOwnersToLookUp(...steering) : [];
-  const former = new Map(
+  const former: FormerNames = new Map(
     owners.map((owner) => [owner, { types: names.recordTypes(owner), end: names.endOf(owner) }]),
   );
   // A request that ends the steering of a name means to, so only the names that stay steered count as its losses.
@@ -40,27 +49,36 @@ export function beginAddressReview(served: Served, candidate: Candidate, names: 
     const repointed = reviewRepointed(records?.repointed ?? [], states, readHealth, nowMs);
     if (!steering) return { losses: [], harms: repointed };
 
-    const compare = ({ followsChains }: { readonly followsChains: boolean }): string[] => {
-      const readFormerTypes: RecordTypes = (owner) => {
-        const name = former.get(owner);
-        // A chain that leaves this server may have led to no address. Null, for unknown, reports no loss.
-        return name === undefined || (followsChains && "unknown" in name.end) ? null : name.types;
-      };
-      const before = {
-        state: steering[0],
-        recordTypes: readFormerTypes,
-        endOf: (owner: string) => former.get(owner)?.end,
-      };
-      const after = {
-        state: steering[1],
-        recordTypes,
-        endOf: (owner: string) => records?.endOf?.(owner),
-      };
-      return reviewAddresses(before, after, readHealth(), nowMs, !followsChains);
+    const after: Answering = {
+      state: steering[1],
+      recordTypes,
+      endOf: (owner) => records?.endOf?.(owner),
+    };
+    const compare = (options: { readonly followsChains: boolean }): string[] => {
+      const before = answerAsBefore(steering[0], former, options);
+      return reviewAddresses(before, after, readHealth(), nowMs, options);
     };
     const losses = requestLosses ?? compare({ followsChains: false });
-    const all = records && owners.length > 0 ? compare({ followsChains: true }) : [];
-    return { losses, harms: [...repointed, ...all.filter((line) => !losses.includes(line))] };
+    const withChains = records && owners.length > 0 ? compare({ followsChains: true }) : [];
+    const chainHarms = withChains.filter((line) => !losses.includes(line));
+    return { losses, harms: [...repointed, ...chainHarms] };
   }
   return { owners, finish };
+}
+
+function answerAsBefore(
+  state: DesiredState,
+  former: FormerNames,
+  { followsChains }: { readonly followsChains: boolean },
+): Answering {
+  return {
+    state,
+    endOf: (owner) => former.get(owner)?.end,
+    recordTypes(owner) {
+      const name = former.get(owner);
+      if (name === undefined) return null;
+      // A chain that leaves this server may have led to no address, so the name counts as unknown.
+      return followsChains && "unknown" in name.end ? null : name.types;
+    },
+  };
 }

@@ -5,9 +5,7 @@
  * callers supply the records of both versions, and show the resulting lines as warnings.
  */
 
-import type { AliasEffects } from "../../base/common/alias-id.ts";
 import type { ChainEnd, Repointed } from "../../base/common/chain-end.ts";
-import type { ListChanges } from "../../base/common/sorted-list.ts";
 import { Type, typeNumber } from "../../dns/protocol/iana.ts";
 import type { AddressType, Answer, PresentHealth } from "../../steering/planning/answer-sources.ts";
 import {
@@ -26,7 +24,6 @@ import { applyPeriods } from "../../steering/resource/periods.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
 import { diffSteeredNames, findSteeredRows } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
-import { createAliasEffects } from "./aliases.ts";
 import { givesAddress, isPointer } from "./records.ts";
 
 /** The types of the records of a name; null if they are not known. */
@@ -36,11 +33,8 @@ export type RecordTypes = (owner: string) => readonly number[] | null;
 export interface Answering {
   readonly state: DesiredState;
   readonly recordTypes: RecordTypes;
-  /**
-   * Returns where the name's chain of CNAME and ALIAS records ends. Without this, any such record
-   * counts as addresses of both families.
-   */
-  endOf?(owner: string): ChainEnd | undefined;
+  /** Where the name's chain of CNAME and ALIAS records ends; undefined if that is not known. */
+  endOf(owner: string): ChainEnd | undefined;
 }
 
 /**
@@ -64,79 +58,74 @@ function listNamesLosingWildcard(before: DesiredState, after: DesiredState): Set
   for (const zone of diffZones(before, after).put) {
     const old = findZoneByApex(before, zone.apex);
     for (const [owner] of diffSteeredNames(old?.steered ?? [], zone.steered)) {
-      const shouldVisit = (name: string): boolean =>
-        name.length > zone.apex.length &&
-        !names.has(name) &&
-        listSteeredTypesAt(old, name).length === 0;
-      // Climbs from each changed owner towards the apex, up to a name that was steered before or is
-      // already listed. Service names such as `_acme-challenge` are left out.
-      for (let name = owner; shouldVisit(name); name = parentOf(name))
-        if (!name.startsWith("_") && !listSteeredTypesAt(zone, name).some(givesAddress))
-          names.add(name);
+      for (let name = owner; name.length > zone.apex.length; name = parentOf(name)) {
+        // The ancestors of such a name are listed already, or have existed before.
+        if (names.has(name) || listSteeredTypesAt(old, name).length > 0) break;
+
+        const isServiceName = name.startsWith("_");
+        if (!isServiceName && !listSteeredTypesAt(zone, name).some(givesAddress)) names.add(name);
+      }
     }
   }
   return names;
 }
 
 /**
- * Returns a line for each loss of addresses. Where records are unknown, nothing counts as lost.
- * `nowMs` is UNIX time.
+ * Returns a line for each loss of addresses. `findLostAddresses` judges the steered names, and asks
+ * `answerOf` about a name that one of the two versions does not steer. Where records are unknown,
+ * nothing counts as lost. `nowMs` is UNIX time.
  *
- * `isPlainOnly` leaves out the losses that show only at the end of a chain, such as that of a name
- * which becomes a CNAME to a name without addresses.
+ * Example: a steered name becomes a CNAME to a name without addresses. That is a loss only with
+ * `followsChains`. Without it, the end of a chain can dismiss a loss, but cannot add one.
  */
 export function reviewAddresses(
   before: Answering,
   after: Answering,
   health: PresentHealth,
   nowMs: number,
-  isPlainOnly = false,
+  { followsChains }: { readonly followsChains: boolean },
 ): string[] {
-  // `answerIfUnknown` is the answer that reports no loss: false before the change, and true after
-  // it.
-  const createVersion = (
-    { state, recordTypes, endOf }: Answering,
-    answerIfUnknown: boolean,
-  ): Version => ({
-    state: applyPeriods(state, nowMs).state,
-    /**
-     * Returns what answers a name that this version does not steer: the id of the policy at the end
-     * of its chain, true for address records, or false for no address.
-     */
+  const old: Version = {
+    state: applyPeriods(before.state, nowMs).state,
     answerOf(owner, family) {
-      if (recordTypes(owner) === null) return answerIfUnknown;
+      if (before.recordTypes(owner) === null) return false;
 
-      const types = listAnsweringTypes(owner, recordTypes, (name) =>
-        findEnclosingZone(state, name),
-      );
-      // This guess uses only the name's own types. The end of its chain, if known, overrules it.
-      const seemsAnswered = types.some((type) => type === Type[family] || isPointer(type));
-      // With `isPlainOnly`, the guesses "had no address" (before) and "has one" (after) are final.
-      // So the end of a chain can dismiss a loss, but cannot add one.
-      if (isPlainOnly && seemsAnswered === answerIfUnknown) return answerIfUnknown;
-      return findAnswerAtEnd(state, endOf?.(owner), family) ?? seemsAnswered;
+      const seemsAnswered = hasTypeForFamily(before, owner, family);
+      if (!followsChains && !seemsAnswered) return false;
+      return findAnswerAtEnd(before.state, before.endOf(owner), family) ?? seemsAnswered;
     },
-  });
-  const [old, next] = [createVersion(before, false), createVersion(after, true)];
+  };
 
+  const newEmptyNames = new Set(followsChains ? listNewEmptyNames(before, after) : []);
+  const next: Version = {
+    state: applyPeriods(after.state, nowMs).state,
+    answerOf(owner, family) {
+      if (mayUncoverRecords(before.state, after.state, owner)) return true;
+      if (newEmptyNames.has(owner)) return false;
+      if (after.recordTypes(owner) === null) return true;
+
+      const seemsAnswered = hasTypeForFamily(after, owner, family);
+      if (!followsChains && seemsAnswered) return true;
+      return findAnswerAtEnd(after.state, after.endOf(owner), family) ?? seemsAnswered;
+    },
+  };
+  return findLostAddresses(old, next, health, newEmptyNames).map(({ text }) => text);
+}
+
+/** Whether the name has this address type, or a CNAME or ALIAS, wherever that leads. */
+function hasTypeForFamily({ state, recordTypes }: Answering, owner: string, family: AddressType) {
+  const types = listAnsweringTypes(owner, recordTypes, (name) => findEnclosingZone(state, name));
+  return types.some((type) => type === Type[family] || isPointer(type));
+}
+
+/**
+ * Lists the names without records in either version that may no longer match a wildcard. Only the
+ * end of its chain shows whether one did before: a name with records below it has existed already.
+ */
+function listNewEmptyNames(before: Answering, after: Answering): Iterable<string> {
   const isEmpty = (name: string): boolean =>
-    [before, after].every(({ recordTypes }) => recordTypes(name)?.length === 0);
-  // The names that have no records in either version, but begin to exist and so no longer match a
-  // wildcard. Only `endOf` shows whether they matched one before: a name with records below it has
-  // existed already.
-  const unmatched = new Set(
-    isPlainOnly || !before.endOf
-      ? []
-      : listNamesLosingWildcard(before.state, after.state).values().filter(isEmpty),
-  );
-
-  // Wraps `next.answerOf` with two exceptions. A name of a secondary zone that stops being steered
-  // counts as answered (true), because the primary may have records for it that steering has
-  // hidden. A name in `unmatched` has no answer (false).
-  const answerOf: Version["answerOf"] = (owner, family) =>
-    mayUncoverRecords(before.state, after.state, owner) ||
-    (!unmatched.has(owner) && next.answerOf(owner, family));
-  return findLostAddresses(old, { ...next, answerOf }, health, unmatched).map(({ text }) => text);
+    before.recordTypes(name)?.length === 0 && after.recordTypes(name)?.length === 0;
+  return listNamesLosingWildcard(before.state, after.state).values().filter(isEmpty);
 }
 
 /** Like `reviewAddresses`, for the names that are steered afterwards. `hadRecords` tells whether one had addresses before that. */
@@ -204,58 +193,10 @@ function findAnswerAtEnd(
   return rows.find((row) => row.types.includes(family))?.policy ?? types.includes(Type[family]);
 }
 
-export interface LostTargets {
-  /** The names whose records `effects` looks up. */
-  readonly owners: readonly string[];
-  effects(recordTypes: RecordTypes): AliasEffects;
-}
-
-/**
- * Finds the ALIAS `targets` that lose their zone, or lose their steering without getting records.
- * The latter depends on records, so the caller fetches those of `owners` and then calls `effects`.
- */
-export function findLostAliasTargets(
-  before: Pick<DesiredState, "zones">,
-  { removed, put }: ListChanges<Zone>,
-  targets: () => Iterable<string>,
-): LostTargets {
-  const removedApexes = new Set(removed);
-  // By apex: the new version of each zone that had steered names, and whose steered names change.
-  const resteered = new Map<string, Zone>();
-  for (const zone of put) {
-    const { steered = [] } = findZoneByApex(before, zone.apex) ?? {};
-    if (steered.length > 0 && steered !== zone.steered) resteered.set(zone.apex, zone);
-  }
-
-  const unserved = new Set<string>();
-  // By target whose addresses are no longer steered: its new zone.
-  const unsteered = new Map<string, Zone>();
-  const mayLoseTargets = removedApexes.size + resteered.size > 0;
-  for (const target of mayLoseTargets ? targets() : []) {
-    const old = findEnclosingZone(before, target);
-    if (old !== undefined && removedApexes.has(old.apex)) unserved.add(target);
-    const next = old && resteered.get(old.apex);
-    const isSteered = (zone?: Zone): boolean => listSteeredTypesAt(zone, target).some(givesAddress);
-    if (next && isSteered(old) && !isSteered(next)) unsteered.set(target, next);
-  }
-
-  return {
-    owners: [...unsteered.keys()].flatMap((target) => [target, wildcardOf(target)]),
-    effects(recordTypes) {
-      const effects = { ...createAliasEffects(), unserved: new Set(unserved) };
-      for (const [target, zone] of unsteered) {
-        if (!listAnsweringTypes(target, recordTypes, () => zone).some(givesAddress))
-          effects.ended.add(target);
-      }
-      return effects;
-    },
-  };
-}
-
 /**
  * Returns the types of the records and policies of a name, or those of its wildcard if it has none.
  */
-function listAnsweringTypes(
+export function listAnsweringTypes(
   name: string,
   recordTypes: RecordTypes,
   zoneOf: (owner: string) => Zone | undefined,
@@ -279,4 +220,4 @@ export function listSteeredTypesAt(
  * Returns the wildcard beside a name: `*.example.` for `www.example.`. The replacement turns `*..`
  * into `*.` below the root.
  */
-const wildcardOf = (name: string): string => `*.${parentOf(name)}`.replace(/^\*\.\.$/, "*.");
+export const wildcardOf = (name: string): string => `*.${parentOf(name)}`.replace(/^\*\.\.$/, "*.");

@@ -28,11 +28,6 @@ interface Table {
   readonly root: number;
 }
 
-/**
- * `ended` has the names that are left without addresses, and `unserved` the ALIAS targets whose
- * zone is removed. `targets` has the owners whose ALIAS changes, each with the new target to look
- * up, or null.
- */
 export const createAliasEffects = (): AliasEffects => {
   return { ended: new Set(), unserved: new Set(), targets: new Map() };
 };
@@ -52,24 +47,21 @@ export function mergeAliasEffects(
  * those are read. The table may be that from before or after the change.
  */
 export function warnOfStrandedAliases(
-  { views, root }: Table,
+  table: Table,
   zonesOf: (targets: ReadonlySet<string>) => Iterable<string>,
   { ended, unserved, targets }: AliasEffects,
 ): string[] {
   const ownersByTarget = new Map<string, Set<string>>();
   // The owners that one round finds are the lost targets of the next.
-  for (let lost = new Set([...ended, ...unserved]); lost.size > 0; ) {
+  let lost = new Set([...ended, ...unserved]);
+  while (lost.size > 0) {
     const next = new Set<string>();
     for (const apex of zonesOf(lost)) {
-      const zone = sourceZone(views, root, nameFromText(apex)!);
-      // `zone.aliases` has the ids of the policies that are generated for the zone's ALIAS records.
-      // `aliasOf` reads the target from such an id.
-      if (!zone?.aliases?.some((id) => lost.has(aliasOf(id)?.target ?? ""))) continue;
-      for (const { owner, policy } of listAliasOwners(views, zone, zone.aliases)) {
+      for (const { owner, policy } of listAliasesIfAnyIsLost(table, apex, lost)) {
         const { target } = aliasOf(policy)!;
         // An owner in `targets` gets another target in this change, so its old one does not matter.
         if (!lost.has(target) || targets.has(owner)) continue;
-        ownersByTarget.set(target, (ownersByTarget.get(target) ?? new Set<string>()).add(owner));
+        getOrCompute(ownersByTarget, target, () => new Set()).add(owner);
         // A removed zone may be served elsewhere, so the loss does not propagate.
         if (!unserved.has(target)) next.add(owner);
       }
@@ -84,6 +76,13 @@ export function warnOfStrandedAliases(
       : `all clients get no address, because the ALIAS target ${target} has none left`;
     return `${listText([...names].sort(), NAMED_MAX)}: ${harm}`;
   }).sort();
+}
+
+/** `zone.aliases` has the ids of the zone's hidden policies. Each id contains its target, so a zone without a match is not read. */
+function listAliasesIfAnyIsLost({ views, root }: Table, apex: string, lost: ReadonlySet<string>) {
+  const zone = sourceZone(views, root, nameFromText(apex)!);
+  if (!zone?.aliases?.some((id) => lost.has(aliasOf(id)?.target ?? ""))) return [];
+  return listAliasOwners(views, zone, zone.aliases);
 }
 
 /** Maps each ALIAS target of these zones to the apexes that point to it. A running server has such an index already. */

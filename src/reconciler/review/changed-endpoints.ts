@@ -76,13 +76,8 @@ export function warnOfForcedStates(states: States, forced: readonly ForcedState[
 }
 
 function isOtherMachine(old: Endpoint, next: Endpoint): boolean {
-  const [oldAddresses, newAddresses] = [old, next].map(({ v4, v6, host, target }) => [
-    v4,
-    v6,
-    host,
-    target,
-  ]);
-  return !sameValue(oldAddresses, newAddresses);
+  const identify = ({ v4, v6, host, target }: Endpoint) => [v4, v6, host, target];
+  return !sameValue(identify(old), identify(next));
 }
 
 /** For each address, one of its endpoints that a command has drained or forced down. */

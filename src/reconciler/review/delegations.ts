@@ -52,11 +52,9 @@ export function describeMissingDelegation(
   source: Source,
   child: ChildZone,
 ): string | null {
-  const obstacle = hasDelegation(source, child.apex)
-    ? null
-    : findDelegationObstacle(parent, source, child);
-  return (
-    obstacle &&
-    `${child.apex}: validators reject it until its signed parent ${parent.apex} has NS records for it. Azimuth adds none, because ${obstacle}`
-  );
+  if (hasDelegation(source, child.apex)) return null;
+
+  const obstacle = findDelegationObstacle(parent, source, child);
+  if (obstacle === null) return null;
+  return `${child.apex}: validators reject it until its signed parent ${parent.apex} has NS records for it. Azimuth adds none, because ${obstacle}`;
 }

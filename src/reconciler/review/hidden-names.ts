@@ -16,26 +16,31 @@ const NAMED_MAX = 5;
 
 export function createHiddenNames(apex: string, isZone: IsZone) {
   const byChild = new Map<string, Set<string>>();
-  const add = (owner: string, isLost = (): boolean => true): void => {
-    let child = owner;
-    while (child.length > apex.length && !isZone(child)) child = parentOf(child);
-    if (child.length > apex.length && isLost())
-      byChild.set(child, (byChild.get(child) ?? new Set<string>()).add(owner));
+  const findChildZone = (owner: string): string | null => {
+    for (let name = owner; name.length > apex.length; name = parentOf(name))
+      if (isZone(name)) return name;
+    return null;
+  };
+  const add = (child: string, owner: string): void => {
+    byChild.set(child, (byChild.get(child) ?? new Set<string>()).add(owner));
   };
 
   return {
-    addSteered: (owner: string): void => add(owner),
+    addSteered(owner: string): void {
+      const child = findChildZone(owner);
+      if (child !== null) add(child, owner);
+    },
     /**
      * Records below a delegation are not reported here. They are glue, or the zone check reports
      * them.
      */
     addRecords(owner: Uint8Array, before: TypesAt, after: TypesAt): void {
-      add(
-        nameToText(owner),
-        () =>
-          after(owner).some((type) => !before(owner).includes(type)) &&
-          !isDelegated(owner, nameFromText(apex)!, after),
-      );
+      const ownerText = nameToText(owner);
+      const child = findChildZone(ownerText);
+      if (child === null) return;
+
+      const gainsType = after(owner).some((type) => !before(owner).includes(type));
+      if (gainsType && !isDelegated(owner, nameFromText(apex)!, after)) add(child, ownerText);
     },
     harms: (): string[] =>
       Array.from(

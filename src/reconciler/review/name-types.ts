@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Reads from a compiled zone what a review compares of each name. A shard is one of the parts into
- * which the names of a zone are hashed.
- */
+/** Reads from a compiled zone what a review compares of each name. */
 
 import { aliasOf } from "../../base/common/alias-id.ts";
 import {

@@ -87,15 +87,77 @@ const HARM_BY_TYPE: ReadonlyMap<number, string> = new Map([
 export const hasSpf = (rdatas: readonly Uint8Array[] = []): boolean =>
   rdatas.some((rdata) => /^v=spf1$/i.test(String.fromCharCode(...rdata.subarray(1, 7))));
 
+export interface ChangedZone {
+  readonly apex: Uint8Array;
+  readonly typesAfter: TypesAt;
+  /** All zones, including this one. */
+  readonly versions: readonly [before: Zones, after: Zones];
+  readonly children: Children;
+  /** Lists the names below a new zone cut. Returns null if they already belong to another zone. */
+  below(cut: Uint8Array): Iterable<Uint8Array> | null;
+}
+
+/**
+ * Returns the harms of a change of some RRsets. `resteered` are the names whose steering changes
+ * along with the records.
+ */
+export function reviewRecords(
+  { removed, added }: ZoneDiff,
+  resteered: readonly string[],
+  zone: ChangedZone,
+): RecordHarms {
+  const { apex, typesAfter, versions } = zone;
+  const readBefore = (owner: Uint8Array) => versions[0](apex)!(owner);
+  const formerRdatas = new Map(removed.map((rrset) => [rrsetKey(rrset), rrset.rdatas]));
+  const review = new RecordReview(zone);
+
+  // A changed RRset is in both lists of the difference.
+  const newRdatas = new Map(added.map((rrset) => [rrsetKey(rrset), rrset.rdatas]));
+  const deleted = removed.filter((rrset) => !newRdatas.has(rrsetKey(rrset)));
+  for (const rrsets of Map.groupBy(deleted, ({ owner }) => nameToText(owner)).values()) {
+    const { owner } = rrsets[0]!;
+    const types = rrsets.map(({ type }) => type);
+    review.noteRemovedTypes(owner, types, typesAfter(owner));
+  }
+
+  for (const rrset of removed.filter(({ type }) => type === Type.TXT))
+    review.compareTexts(rrset.owner, rrset.rdatas, newRdatas.get(rrsetKey(rrset)));
+
+  for (const { owner, type, rdatas } of added) {
+    if (isPointer(type) && listTypes(readBefore(owner)).some(givesAddress))
+      review.noteNewTarget(owner, type, rdatas[0]!);
+    if (type === Type.DS)
+      review.compareDs(owner, formerRdatas.get(rrsetKey({ owner, type })) ?? [], rdatas);
+
+    const isNewDelegation =
+      type === Type.NS &&
+      !formerRdatas.has(rrsetKey({ owner, type })) &&
+      owner.length > apex.length;
+    if (isNewDelegation) noteNamesHiddenByCut(review, zone, owner);
+  }
+
+  const changedPointers = [...removed, ...added].filter(({ type }) => isPointer(type));
+  const atNewNames = added.filter(({ owner }) => readBefore(owner).records.length === 0);
+  const toFollow = [...changedPointers, ...atNewNames];
+  for (const owner of new Set([...resteered, ...toFollow.map(({ owner }) => nameToText(owner))]))
+    review.follow(nameFromText(owner)!);
+  return review.result();
+}
+
+function noteNamesHiddenByCut(review: RecordReview, zone: ChangedZone, cut: Uint8Array): void {
+  const { typesAfter } = zone;
+  const below = zone.below(cut);
+  if (!below) return;
+  for (const name of [cut, ...below]) if (typesAfter(name).some(isAnswer)) review.noteHidden(name);
+}
+
 /**
  * Collects the harms in one zone. The caller reports how each name has changed. Names that a child
  * zone answers are left out.
  */
 export class RecordReview {
   readonly #apex: Uint8Array;
-  /** The types of each name after the change. */
   readonly #typesAfter: TypesAt;
-  /** The child zones on this server. */
   readonly #children: Children;
   /** All zones before the change. `#before(apex)(owner)` returns the records of a name. */
   readonly #before: Zones;
@@ -103,11 +165,6 @@ export class RecordReview {
 
   /** By the text of the harm. */
   readonly #harms = new Map<string, NameTally>();
-  /**
-   * The facts from which aliases.ts finds ALIAS records that lose their addresses. `ended` has the
-   * names that stop giving addresses. `targets` has the new target of each changed ALIAS, by owner,
-   * or null if the ALIAS is removed or its target is known to be missing.
-   */
   readonly #aliases = createAliasEffects();
   /** By the two ends of their chains. */
   readonly #repointed = new Map<string, Repointed>();
@@ -144,16 +201,15 @@ export class RecordReview {
     types: readonly number[],
     remaining: readonly number[],
   ): void {
-    // A child zone answers for its own names, so there only the types of a delegation count: NS,
-    // DS, NSEC and RRSIG. `isAnswer` is true for all other types.
+    // A child zone answers for its own names, so there only the types of a delegation count.
     const removed = this.#children.has(owner) ? types.filter((type) => !isAnswer(type)) : types;
     if (removed.includes(Type.ALIAS)) this.#aliases.targets.set(nameToText(owner), null);
     if (removed.some(givesAddress) && this.#hasNoAddress(owner, remaining))
       this.#aliases.ended.add(nameToText(owner));
     if (isServiceName(owner) && !removed.some((type) => isLastingService(owner, type))) return;
 
-    for (const harm of new Set(removed.flatMap((type) => describeRemoval(type, remaining) ?? [])))
-      this.#addHarm(owner, harm);
+    const harms = new Set(removed.map((type) => describeRemoval(type, remaining)));
+    for (const harm of harms) if (harm !== null) this.#addHarm(owner, harm);
   }
 
   /** Notes a harm if the name stays, and its TXT records lose the SPF policy. */
@@ -169,8 +225,7 @@ export class RecordReview {
 
   /** Notes that a name which had an address has become a CNAME or ALIAS with a new target. */
   noteNewTarget(owner: Uint8Array, type: number, target: Uint8Array): void {
-    // `isAliasTarget` tests that the RDATA is a domain name. That of a CNAME always is, but the
-    // private type number of ALIAS may carry other data.
+    // ALIAS has a private type number, so its RDATA need not be a domain name.
     if (this.#children.has(owner) || !isAliasTarget(target)) return;
 
     const isDangling = this.#isDangling(target);
@@ -250,7 +305,6 @@ export class RecordReview {
     if (isDeadEnd(newEnd)) this.#aliases.ended.add(nameToText(owner));
     if (isSilent) return;
 
-    // In the end of a chain, `steered` is the last name, present only if a policy answers for it.
     // Records do not show what a policy or an unknown zone answers, so the caller judges these.
     if ("unknown" in newEnd || oldEnd.steered || newEnd.steered) {
       const ends = [oldEnd, newEnd] as const;
@@ -295,66 +349,6 @@ export const listTypes = ({ records, steered }: NameRecords): readonly number[] 
   ...records,
   ...steered,
 ];
-
-export interface ChangedZone {
-  readonly apex: Uint8Array;
-  readonly typesAfter: TypesAt;
-  /** All zones, including this one. */
-  readonly versions: readonly [before: Zones, after: Zones];
-  readonly children: Children;
-  /** Lists the names below a new zone cut. Returns null if they already belong to another zone. */
-  below(cut: Uint8Array): Iterable<Uint8Array> | null;
-}
-
-/**
- * Returns the harms of a change of some RRsets. `resteered` are the names whose steering changes
- * along with the records.
- */
-export function reviewRecords(
-  { removed, added }: ZoneDiff,
-  resteered: readonly string[],
-  zone: ChangedZone,
-): RecordHarms {
-  const { apex, typesAfter, versions } = zone;
-  const readBefore = (owner: Uint8Array) => versions[0](apex)!(owner);
-  const formerRdatas = new Map(removed.map((rrset) => [rrsetKey(rrset), rrset.rdatas]));
-  const review = new RecordReview(zone);
-
-  // A changed RRset is in both lists of the difference.
-  const newRdatas = new Map(added.map((rrset) => [rrsetKey(rrset), rrset.rdatas]));
-  const deleted = removed.filter((rrset) => !newRdatas.has(rrsetKey(rrset)));
-  for (const rrsets of Map.groupBy(deleted, ({ owner }) => nameToText(owner)).values()) {
-    const { owner } = rrsets[0]!;
-    const types = rrsets.map(({ type }) => type);
-    review.noteRemovedTypes(owner, types, typesAfter(owner));
-  }
-
-  for (const rrset of removed.filter(({ type }) => type === Type.TXT))
-    review.compareTexts(rrset.owner, rrset.rdatas, newRdatas.get(rrsetKey(rrset)));
-
-  for (const { owner, type, rdatas } of added) {
-    if (isPointer(type) && listTypes(readBefore(owner)).some(givesAddress))
-      review.noteNewTarget(owner, type, rdatas[0]!);
-    if (type === Type.DS)
-      review.compareDs(owner, formerRdatas.get(rrsetKey({ owner, type })) ?? [], rdatas);
-
-    const isNewDelegation =
-      type === Type.NS &&
-      !formerRdatas.has(rrsetKey({ owner, type })) &&
-      owner.length > apex.length;
-    const below = isNewDelegation ? zone.below(owner) : null;
-    if (!below) continue;
-    for (const name of [owner, ...below])
-      if (typesAfter(name).some(isAnswer)) review.noteHidden(name);
-  }
-
-  const changedPointers = [...removed, ...added].filter(({ type }) => isPointer(type));
-  const atNewNames = added.filter(({ owner }) => readBefore(owner).records.length === 0);
-  const toFollow = [...changedPointers, ...atNewNames];
-  for (const owner of new Set([...resteered, ...toFollow.map(({ owner }) => nameToText(owner))]))
-    review.follow(nameFromText(owner)!);
-  return review.result();
-}
 
 const ADDRESS_TYPES: readonly number[] = [Type.A, Type.AAAA, Type.CNAME, Type.ALIAS];
 const DELEGATION_TYPES: readonly number[] = [Type.NS, Type.DS, Type.NSEC, Type.RRSIG];

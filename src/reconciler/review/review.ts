@@ -82,10 +82,11 @@ function createTypeLookup(
   types: CandidateRecords["types"],
 ): RecordTypes {
   const { recordTypes } = readNames(served);
-  const [removed, added] = [new Set(zones.removed), new Set(zones.put.map(({ apex }) => apex))];
-  const hasZone = (name: string): boolean => {
-    const isApex = added.has(name) || (!removed.has(name) && findZoneByApex(served.state, name));
-    return Boolean(isApex) || (name !== "." && hasZone(parentOf(name)));
-  };
+  const removed = new Set(zones.removed);
+  const put = new Set(zones.put.map(({ apex }) => apex));
+  const isApex = (name: string): boolean =>
+    put.has(name) || (!removed.has(name) && findZoneByApex(served.state, name) !== undefined);
+  const hasZone = (name: string): boolean =>
+    isApex(name) || (name !== "." && hasZone(parentOf(name)));
   return (owner) => types?.get(owner) ?? (hasZone(owner) ? recordTypes(owner) : []);
 }

@@ -53,17 +53,14 @@ export function readServedNames({ table, control }: Table): ServedNames {
   return namesAtRoot(table, currentRoot(control));
 }
 
-/**
- * Gives access to the zones of a table. The result is valid as long as the table of `root` is kept.
- * A `root` of 0 means that there is no table. For an apex, it returns a reader of names, null if
- * the zone has no data, or undefined if there is no such zone.
- */
+/** The result is valid as long as the table of `root` is kept. A `root` of 0 means that there is no table. */
 export function zonesInTable(table: TableViews, root: number): Zones {
-  // By the offset of the zone's header. An offset of 0 means no zone, and is never entered.
   const opened = new Map<number, RecordsAt | null>();
   return (apex) => {
     const ref = root === 0 ? 0 : findZoneHeader(table, root, apex);
-    if (ref !== 0 && !opened.has(ref)) {
+    if (ref === 0) return undefined;
+
+    if (!opened.has(ref)) {
       const zone = sourceZone(table, root, apex);
       opened.set(ref, zone && ((owner) => readTypesInTable(table, zone, owner)));
     }
@@ -167,8 +164,8 @@ function* listRRsetsAtOrBelow(
       if (!suffix.every((octet, i) => labels[suffixOffset + i] === octet)) continue;
       const owner = new Uint8Array([...labels, ...zone.apex]);
       const node = isSubdomain(owner, top) ? zoneNode(table, zone, owner) : null;
-      for (const { type } of node ? [...node.rrsets.values(), ...node.steered] : [])
-        yield { owner, type };
+      if (!node) continue;
+      for (const { type } of [...node.rrsets.values(), ...node.steered]) yield { owner, type };
     }
   }
 }

@@ -49,24 +49,26 @@ export function listSignedZonesToCheck(
   after: Zones,
   { removed, put }: ListChanges<Zone>,
 ): string[] {
-  const findSignedParent = (apex: string): string[] => {
+  const apexes: string[] = [];
+  // A signed parent needs a delegation for each child, so it is affected when one comes or goes.
+  const addSignedParent = (apex: string): void => {
     const parent = findEnclosingZone(after, parentOf(apex));
-    return isSigned(parent) ? [parent.apex] : [];
+    if (isSigned(parent)) apexes.push(parent.apex);
   };
 
-  const listAffected = (apex: string, zone?: Zone): string[] => {
+  for (const zone of put) {
+    const { apex } = zone;
     const old = findZoneByApex(before, apex);
-    const isItselfAffected =
-      (isSigned(old) || isSigned(zone)) && !(old && zone && hasSameCheckInput(old, zone));
-    // A zone that is added or removed also affects its signed parent, which needs a delegation for
-    // it.
-    return [...(isItselfAffected ? [apex] : []), ...(old && zone ? [] : findSignedParent(apex))];
-  };
-
-  return [
-    ...put.flatMap((zone) => listAffected(zone.apex, zone)),
-    ...removed.flatMap((apex) => listAffected(apex)),
-  ];
+    const isNew = old === undefined;
+    const isOrWasSigned = isSigned(old) || isSigned(zone);
+    if (isOrWasSigned && (isNew || !hasSameCheckInput(old, zone))) apexes.push(apex);
+    if (isNew) addSignedParent(apex);
+  }
+  for (const apex of removed) {
+    if (isSigned(findZoneByApex(before, apex))) apexes.push(apex);
+    addSignedParent(apex);
+  }
+  return apexes;
 }
 
 const hasSameCheckInput = (a: Zone, b: Zone): boolean =>

@@ -25,15 +25,14 @@ export function* warnOfSteeredAwayRows(
 ): Generator<string> {
   for (const zone of zones) {
     const old = findZoneByApex(before, zone.apex);
-    const hasRow = old && !sameNames(old.steered, zone.steered) && findRows(zone.apex);
+    if (old === undefined || sameNames(old.steered, zone.steered)) continue;
+    const hasRow = findRows(zone.apex);
     if (!hasRow) continue;
 
     for (const [name] of diffSteeredNames(old.steered, zone.steered)) {
       const steered = listSteeredTypesAt(zone, name);
-      for (const type of servedTypes(name)?.filter((servedType) =>
-        isSteeredAway(steered, servedType),
-      ) ?? []) {
-        if (hasRow(name, type))
+      for (const type of servedTypes(name) ?? []) {
+        if (isSteeredAway(steered, type) && hasRow(name, type))
           yield `${name} ${typeText(type)}, set at run time, is not served while the files steer that name`;
       }
     }

@@ -43,16 +43,18 @@ export function findValidVersion(
   if (ref === 0 || !isSignedAt(image.views, ref)) return null;
 
   const header = readZoneHeader(image.views, ref);
-  const isOwn = Boolean(header.signing?.facts.windows.length);
-  if (isOwn && typeof zone.dnssec === "object") return null;
+  const isSignedHere = Boolean(header.signing?.facts.windows.length);
+  const staysSignedHere = isSignedHere && typeof zone.dnssec === "object";
+  if (staysSignedHere) return null;
 
   // After an error the findings are those of a refused file, and not of the served version.
   const faults = core.zones.get(zone.apex)?.faults ?? [];
-  if (faults.some(makesBogus) && !hasError(faults)) return null;
+  const isServedBogus = faults.some(makesBogus) && !hasError(faults);
+  if (isServedBogus) return null;
 
   const { inception, expiration } = readApexValidity(image.views, header);
   if (nowSecs < inception || nowSecs >= expiration) return null;
-  return { untilSecs: expiration, needsSignedFile: !isOwn && zone.dnssec === undefined };
+  return { untilSecs: expiration, needsSignedFile: !isSignedHere && zone.dnssec === undefined };
 }
 
 /** `faults` are the findings of the new file, with those about the dates of its signatures. */

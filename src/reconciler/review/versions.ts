@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Finds the harms of a new version of a whole zone, such as an edited file: names that disappear or
- * lose addresses, and broken DS records. It compares the compiled shards (the parts into which a
- * zone's names are hashed) with the rules of records.ts. Only types, DS and TXT records and the targets of
- * aliases are compared. addresses.ts reviews the answers of policies.
+ * lose addresses, and broken DS records. It compares the compiled shards with the rules of records.ts,
+ * and reads only types, DS and TXT records, and targets. addresses.ts reviews the answers of policies.
  */
 import { compareOctets } from "../../base/common/octets.ts";
 import * as layout from "../../base/layout/gen/table.ts";
@@ -126,18 +125,7 @@ export function reviewBuilt(
   built: BuiltZone,
   { inTable, children, isZone, served }: Neighbours,
 ): Generator<void, RecordHarms> {
-  const oldDigests = header.shardDigests;
-  const newDigests = built.shards.digests;
-  // If the number of shards has changed, all of them count as changed.
-  const isSameDigest = (offset: number): boolean =>
-    oldDigests.length === newDigests.length &&
-    compareOctets(oldDigests, offset, DIGEST_SIZE, newDigests, offset, DIGEST_SIZE) === 0;
-  // Null for an unchanged shard.
-  const oldShards = Array.from(header.shardRefs, (ref, i): Shard | null => {
-    if (isSameDigest(i * DIGEST_SIZE)) return null;
-    const end = ref + views.u32[(ref + layout.SEGMENT_LENGTH) >> 2]!;
-    return { views: viewsOf(views.u8.slice(ref, end)), ref: 0 };
-  });
+  const oldShards = copyChangedShards(views, header, built);
   const oldPart = {
     apex: built.apex,
     shards: oldShards.filter((shard) => shard !== null),
@@ -159,7 +147,7 @@ export function reviewBuilt(
   };
 
   function* listOwnersOfChangedShards(): Generator<Iterable<Uint8Array>> {
-    for (let i = 0; i < newDigests.length / DIGEST_SIZE; i += 1)
+    for (let i = 0; i < built.shards.digests.length / DIGEST_SIZE; i += 1)
       if (oldShards[i] !== null) yield listOwners(openNewShard(i), built.apex);
   }
 
@@ -186,6 +174,21 @@ export function reviewBuilt(
     return { ...recordHarms, harms: [...recordHarms.harms, ...hidden.harms()] };
   }
   return review();
+}
+
+/** Copies the served shards that differ in `built`, which are all if their number has changed. The others are null. */
+function copyChangedShards(views: TableViews, header: ZoneHeader, built: BuiltZone) {
+  const oldDigests = header.shardDigests;
+  const newDigests = built.shards.digests;
+  const isSameDigest = (offset: number): boolean =>
+    oldDigests.length === newDigests.length &&
+    compareOctets(oldDigests, offset, DIGEST_SIZE, newDigests, offset, DIGEST_SIZE) === 0;
+
+  return Array.from(header.shardRefs, (ref, i): Shard | null => {
+    if (isSameDigest(i * DIGEST_SIZE)) return null;
+    const end = ref + views.u32[(ref + layout.SEGMENT_LENGTH) >> 2]!;
+    return { views: viewsOf(views.u8.slice(ref, end)), ref: 0 };
+  });
 }
 
 /**

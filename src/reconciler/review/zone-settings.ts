@@ -130,7 +130,7 @@ function findQueryHarms(old: Zone | undefined, zone: Zone): string[] {
   if (old === undefined) return [];
 
   // The default list of a catalog is `allowTransfer`, whose changes have their own harms.
-  if ((old.transfer.allowQuery ?? zone.transfer.allowQuery) === undefined) return [];
+  if (old.transfer.allowQuery === undefined && zone.transfer.allowQuery === undefined) return [];
 
   const [before, after] = [findQueryRules(old.transfer), findQueryRules(zone.transfer)];
   if (after === undefined) return before === undefined ? [] : [BECOMES_PUBLIC];
@@ -159,17 +159,12 @@ function ruleText({ prefix, key, certificate }: AccessRule): string {
   return `${prefix ?? "any address"}${key === null ? "" : ` with the key ${key}`}${name}`;
 }
 
-/**
- * There are three harms. A zone begins to replace the signatures of its source with new keys,
- * unless it waits for the import of existing ones (`awaitsImport`). A secondary stops replacing
- * them, but still has its keys. Or `dnssec: off` is set. The last two count only for a zone that
- * this server signs now.
- */
 function findSigningHarms(old: Zone | undefined, zone: Zone, served: ServedNames): string[] {
   const policy = typeof zone.dnssec === "object" ? zone.dnssec : null;
-  const signsWithOwnKeys = replacesSignatures(zone) && !policy?.awaitsImport;
+  // Keys that are yet to be imported exist already, so they are assumed to match a DS.
+  const signsWithNewKeys = replacesSignatures(zone) && !policy?.awaitsImport;
   const hadNoPolicy = old !== undefined && typeof old.dnssec !== "object";
-  if (signsWithOwnKeys && hadNoPolicy)
+  if (signsWithNewKeys && hadNoPolicy)
     return ["validators reject the new signatures until the parent has a DS for their key"];
 
   const stopsReplacing =

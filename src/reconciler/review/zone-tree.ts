@@ -27,8 +27,11 @@ export function createZoneTree(): ChildZones {
   const prune = (name: string): void => {
     if (name === "." || below.has(name) || findZoneByApex(known, name)) return;
     const parent = parentOf(name);
-    below.get(parent)?.delete(name);
-    if (below.get(parent)?.size === 0 && below.delete(parent)) prune(parent);
+    const siblings = below.get(parent);
+    siblings?.delete(name);
+    if (siblings?.size !== 0) return;
+    below.delete(parent);
+    prune(parent);
   };
 
   const listChildZones = (name: string): Zone[] =>

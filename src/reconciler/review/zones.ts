@@ -84,13 +84,15 @@ export function warnOfRemovedCatalogs(
   countMembers: (apex: string) => number | undefined,
 ): string[] {
   const ordinary = put.filter(({ transfer }) => !transfer.catalog).map(apexOf);
-  return [...removed, ...ordinary].flatMap((apex) => {
-    // A zone that was no catalog counts as 0 members, and gets no line. An unknown number gets a
-    // line without a count.
-    const members = findZoneByApex(before, apex)?.transfer.catalog ? countMembers(apex) : 0;
-    const harm = `${apex}: the zones of this catalog are no longer served`;
-    return members === 0 ? [] : `${harm}${members ? `: ${members}` : ""}`;
-  });
+  const lines: string[] = [];
+  for (const apex of [...removed, ...ordinary]) {
+    if (!findZoneByApex(before, apex)?.transfer.catalog) continue;
+    const members = countMembers(apex);
+    if (members === 0) continue;
+    const count = members ? `: ${members}` : "";
+    lines.push(`${apex}: the zones of this catalog are no longer served${count}`);
+  }
+  return lines;
 }
 
 /** The names of its parent that a new zone hides. */
