@@ -34,11 +34,9 @@ export function readStateBeforeStart(
 ): DesiredState | null {
   if (loaded.node.cluster || currentRoot(memory.control) === 0) return null;
 
-  // The comparison is false if either file is missing.
-  const [savedAtMs, editedAtMs] = [join(stateFolder, LAST_GOOD_NAME), configFile].map(
-    (file) => statSync(file, { throwIfNoEntry: false })?.ctimeMs,
-  );
-  const wasEdited = editedAtMs! > savedAtMs!;
+  const savedAtMs = readChangeTimeMs(join(stateFolder, LAST_GOOD_NAME));
+  const editedAtMs = readChangeTimeMs(configFile);
+  const wasEdited = savedAtMs !== undefined && editedAtMs !== undefined && editedAtMs > savedAtMs;
   if (!wasEdited || hadLargeFolders(stateFolder)) return null;
 
   const former = readLastGood(stateFolder, configFile);
@@ -52,3 +50,5 @@ export function readStateBeforeStart(
 
   return { ...savedSteering, zones };
 }
+
+const readChangeTimeMs = (file: string) => statSync(file, { throwIfNoEntry: false })?.ctimeMs;

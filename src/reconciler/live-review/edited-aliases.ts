@@ -2,7 +2,7 @@
 /**
  * Reviews the ALIAS and CNAME records of edited zones. A target may be in another zone of the same
  * edit, or its lookup may still be running. So the changes are collected first, and reviewed once
- * all zones are served. A "harm" is a loss of addresses that clients had before.
+ * all zones are served.
  */
 
 import { type AliasEffects, aliasOf } from "../../base/common/alias-id.ts";
@@ -19,9 +19,7 @@ import { describeServed, type Server } from "./served.ts";
 import { followTargets } from "./targets.ts";
 
 export interface AliasHost extends Server {
-  /**
-   * `zonePart` returns the status of a zone, with the present result of each of its ALIAS records.
-   */
+  /** `zonePart` returns the status of a zone, with the present result of each ALIAS record. */
   readonly services: NonNullable<Server["services"]> & {
     zonePart(apex: string): Partial<ZoneStatus>;
   };
@@ -75,9 +73,7 @@ export class EditedAliases {
     else mergeAliasEffects(earlier, aliases);
   }
 
-  /**
-   * Adds the warnings for the collected changes to the report. Call it once all zones are served.
-   */
+  /** Adds the warnings for the collected changes to the report. Call it once all zones are served. */
   reportHarms(): void {
     const report = this.#report;
     const served = describeServed(this.#host, this.#loop().core);
@@ -115,13 +111,13 @@ export class EditedAliases {
     );
 
     for (const [apex, known] of this.#knownTargets) {
-      const zone = zonesWithAliases.has(apex) && findZoneByApex(this.#loop().core.desired, apex);
+      if (!zonesWithAliases.has(apex)) continue;
+      const zone = findZoneByApex(this.#loop().core.desired, apex);
       if (!zone) continue;
 
       const newAliases = services
         .zonePart(apex)
         .aliases?.filter(({ target }) => !known.includes(target));
-      // With no earlier warnings (`[]`), all count as new.
       this.#report.addNewWarnings([], findBrokenAliases(zone, newAliases), apex);
     }
   }

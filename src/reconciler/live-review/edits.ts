@@ -1,15 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Warns the operator of harms in the files that a server loads by itself. A harm is something that
- * clients, secondaries or validators lose by a change. The review covers edits on a server without
- * a cluster, also those made while it was stopped, and the revision that replaces a server's own
- * files when it joins a cluster. Later revisions were reviewed before they were committed.
+ * Warns the operator of harms, and of new findings of `azimuth check`, in the files that a server
+ * loads by itself. These are edits without a cluster, also those made while the server was stopped,
+ * and the first revision of a cluster that it joins. `azimuth apply` has reviewed later revisions.
  *
  * A review begins before an edit is served, while the table still shows the old state
  * (`configured`, `edited`). It ends when all zones are served (`tick`, or the end of a reload).
- * This file orders these steps, and report.ts keeps the result. Besides harms, it reports
- * "findings": warnings of `azimuth check` that the edit has added. "Joining" is the time in which
- * the cluster's first revision replaces the server's own files.
  */
 
 import type { Fault } from "../../base/common/faults.ts";
@@ -101,10 +97,7 @@ class EditReviewer {
   readonly #aliases: EditedAliases;
   readonly #signing: ReturnType<typeof createSigningReview>;
 
-  /**
-   * The configuration that was loaded last. Its `revision` is undefined if it is from the server's
-   * own files.
-   */
+  /** The configuration that was loaded last. The server's own files have no `revision`. */
   #loaded: LastGood | undefined;
   #loadedFaults: readonly Fault[] = [];
   /** The first revision of the cluster is loaded, and not wholly served yet. */
@@ -117,10 +110,7 @@ class EditReviewer {
   #formerSteering: Steering | null = null;
   /** The table before the first edit. It is held until all edits are served. */
   #snapshot: Snapshot | null = null;
-  /**
-   * The apexes of added zones. They are reviewed later, because their names are known only once
-   * they are compiled.
-   */
+  /** The apexes of added zones. They are reviewed once they are compiled, and their names known. */
   readonly #newZones: string[] = [];
 
   constructor(host: Host, loop: () => Loop, reader: () => StoreReader, storedZones: ZoneRows) {
@@ -133,11 +123,6 @@ class EditReviewer {
     this.#signing = createSigningReview(loop);
   }
 
-  /**
-   * There are three cases. At the start there is no `previous`, and the files are compared with the
-   * state before the start. After an edit of the server's own files, or when the first revision
-   * replaces them, the comparison is with the desired state. `azimuth apply` reviews later revisions.
-   */
   reviewConfiguration(loaded: LastGood, state: DesiredState, faults: readonly Fault[]): void {
     const previous = this.#loaded;
     const previousFaults = this.#loadedFaults;
@@ -145,42 +130,47 @@ class EditReviewer {
     this.#loaded = loaded;
     this.#loadedFaults = faults;
 
-    if (previous === loaded || previous?.revision !== undefined) return;
+    const isLaterRevision = previous?.revision !== undefined;
+    if (previous === loaded || isLaterRevision) return;
 
-    const isOwnFiles = loaded.revision === undefined;
-    if (previous && isOwnFiles) this.report.addNewWarnings(previousFaults, faults);
-
+    if (previous && !this.#hasRevision()) this.report.addNewWarnings(previousFaults, faults);
     try {
-      const before = previous
-        ? core.desired
-        : readStateBeforeStart(this.#host, core.desired, loaded, state);
-      // At a start, null means that there is nothing to review, or that large zone folders make it
-      // too slow.
-      if (before === null) return;
-
-      if (isOwnFiles) this.report.addHarms(checkExportLine(this.#reader(), loaded.state));
-      const changes = diffZones(before, state);
-      if (isOwnFiles) this.#signing.configured(before, state, changes);
-
-      // The digest alone does not show a change, because a zone folder can bring other zones.
-      const hasSameZones =
-        changes.removed.length === 0 && before.zones.length === state.zones.length;
-      const isUnchanged = previous?.digest === loaded.digest && hasSameZones;
-      if (isUnchanged) return;
-
-      // The review of an earlier edit ends here, before this one changes the table.
-      this.#finishConfiguration();
-      this.#isJoining = !isOwnFiles;
-      // The steering is compared only when a reload takes the report, so its former state is kept
-      // until then.
-      if (previous && isOwnFiles && !isSameSteering(before, state)) {
-        this.#formerSteering ??= snapshotSteering(core);
-        this.report.postponeExpiry();
-      }
-      this.#compareStates(before, state, changes);
+      this.#beginConfiguration(core, previous, loaded, state);
     } catch (error) {
       this.report.logFailure(error);
     }
+  }
+
+  /** `previous` is undefined at the start. */
+  #beginConfiguration(
+    core: Loop["core"],
+    previous: LastGood | undefined,
+    loaded: LastGood,
+    state: DesiredState,
+  ): void {
+    const before = previous
+      ? core.desired
+      : readStateBeforeStart(this.#host, core.desired, loaded, state);
+    if (before === null) return;
+
+    const isOwnFiles = loaded.revision === undefined;
+    if (isOwnFiles) this.report.addHarms(checkExportLine(this.#reader(), loaded.state));
+    const changes = diffZones(before, state);
+    if (isOwnFiles) this.#signing.configured(before, state, changes);
+
+    // The digest alone does not show a change, because a zone folder can bring other zones.
+    const hasSameZones = changes.removed.length === 0 && before.zones.length === state.zones.length;
+    if (previous?.digest === loaded.digest && hasSameZones) return;
+
+    // The review of an earlier edit ends here, before this one changes the table.
+    this.#finishConfiguration();
+    this.#isJoining = !isOwnFiles;
+    // The steering is compared only when a reload takes the report.
+    if (previous && isOwnFiles && !isSameSteering(before, state)) {
+      this.#formerSteering ??= snapshotSteering(core);
+      this.report.postponeExpiry();
+    }
+    this.#compareStates(before, state, changes);
   }
 
   #compareStates(before: DesiredState, after: DesiredState, changes: ListChanges<Zone>): void {
@@ -201,7 +191,7 @@ class EditReviewer {
         this.#newZones.push(apex);
         this.#aliases.noteNewZone(apex);
       }
-      // They are logged when the merge is stored.
+      // Changes by API that the file overrides are logged when the merge is stored, and not here.
       for (const line of this.#storedZones.unsettled.get(apex)?.overridden ?? [])
         report.addLine(line);
     }
@@ -228,36 +218,34 @@ class EditReviewer {
     const { state: before, zones: served } = this.#snapshot;
     const neighbours = { inTable: listTypesInTable, children, isZone: this.#isZone, served };
     const work = finishInSlices(reviewBuilt(views, header, policies, next, neighbours));
-    const harmsUnlessFailed = work.catch((error) => void this.report.logFailure(error));
+    const harmsUnlessFailed = work.catch((error) => {
+      this.report.logFailure(error);
+      return null;
+    });
 
     // The results are reported in the order of the edits, because an edit may repair the harms of
     // earlier ones.
     const faultsToCompare = this.#isJoining ? null : faults;
     this.#pending = this.#pending.then(async () => {
-      // The lines reported so far for this zone belong to earlier edits, which this one may repair.
       this.report.markAsEarlier(apex);
       if (faultsToCompare !== null)
         this.report.addNewWarnings(faultsToCompare.before, faultsToCompare.after, apex);
 
       const recordHarms = await harmsUnlessFailed;
-      if (recordHarms === undefined) return;
+      if (recordHarms === null) return;
       this.report.addHarms(recordHarms.harms, apex);
       this.#aliases.addChanges(apex, before, recordHarms);
     });
   }
 
-  /** `azimuth apply` reports them for a revision. */
   note(lines: readonly string[]): void {
+    // For a revision, `azimuth apply` reports these lines.
     if (!this.#hasRevision()) for (const line of lines) this.report.addLine(line);
   }
 
   tick(): void {
     const isDue = this.#review !== null || this.#signing.isDue();
-    if (isDue && this.#isServed()) {
-      this.#finishConfiguration();
-      this.#finishSigning();
-      this.#finishNewZones();
-    }
+    if (isDue && this.#isServed()) this.#finishOpenReviews();
     if (this.#snapshot !== null && this.#isServed()) this.#releaseSnapshot();
     if (this.#aliases.hasPendingChanges && this.#isServed()) this.#aliases.reportHarms();
 
@@ -267,22 +255,26 @@ class EditReviewer {
 
   /** Ends all open reviews, and returns the report's lines. The next report begins empty. */
   async takeReport(): Promise<readonly string[]> {
-    this.#finishConfiguration();
-    this.#finishSigning();
-    this.#finishNewZones();
+    this.#finishOpenReviews();
     this.#releaseSnapshot();
     await this.#pending;
 
     this.#aliases.reportHarms();
     this.#aliases.reportBrokenTargets();
     this.#finishSteering();
-    // The files of such zones are not watched, so any reload may follow an edit of them.
+    // The files of zones that the API has deleted are not watched, so any reload may follow an edit of them.
     this.note(this.#storedZones.listDeleted().map(deletedZoneText));
 
     const lines = this.report.listLines().filter((line) => !isNoLongerHidden(line, this.#isZone));
     const { omittedCount } = this.report;
     this.#clearReport();
     return omittedCount === 0 ? lines : [...lines, `and ${omittedCount} more: see the log`];
+  }
+
+  #finishOpenReviews(): void {
+    this.#finishConfiguration();
+    this.#finishSigning();
+    this.#finishNewZones();
   }
 
   #finishConfiguration(): void {

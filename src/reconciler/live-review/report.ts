@@ -87,10 +87,7 @@ export class EditReport {
     this.#log.error({ reason: reasonOf(error) }, "the review has failed");
   }
 
-  /**
-   * Marks the lines of a zone that was edited again, because the new edit may have made them
-   * untrue.
-   */
+  /** Marks the lines of a zone that was edited again, since the new edit may have made them untrue. */
   markAsEarlier(apex: string): void {
     for (const [line, zone] of this.#lines) {
       if (zone !== apex) continue;

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Warns if a change by API sets records or steered names that the next revision of the cluster will
- * not serve. Each such case is a "loss". That revision is "staged": it is being rolled out, and is
- * not in force yet. It was reviewed before the change was made, so its own review could not name
- * these losses.
+ * Warns of "losses": records or steered names that a change by API sets, and that the staged
+ * revision will not serve. That revision was reviewed before the change, so its review missed them.
  */
 
 import { firstLines } from "../../base/common/list-text.ts";
@@ -89,7 +87,7 @@ export function createRolloutReview(host: () => RolloutHost): RolloutReview {
     },
     async hiddenBy(apex) {
       try {
-        return rollout && (await findHiddenNames(host(), rollout, apex));
+        return rollout === null ? null : await findHiddenNames(host(), rollout, apex);
       } catch (error) {
         rollout?.compared.clear();
         return describeFailure(error);
@@ -98,10 +96,7 @@ export function createRolloutReview(host: () => RolloutHost): RolloutReview {
   };
 }
 
-/**
- * Returns the RRsets and steered names that the revision adds to the zone above `apex`, and that a
- * new zone at `apex` would hide. Returns null if there are none.
- */
+/** The RRsets and steered names that the revision adds to the parent, and a new zone at `apex` would hide. */
 async function findHiddenNames(host: RolloutHost, rollout: Rollout, apex: string): Promise<Hidden> {
   const { desired } = host.loop.core;
   const stagedParent = findEnclosingZone(rollout.steering, apex);
@@ -115,15 +110,10 @@ async function findHiddenNames(host: RolloutHost, rollout: Rollout, apex: string
   if (nearest?.isFromApi && nearest.apex.length > stagedParent.apex.length) return null;
 
   // So does a delegation between them or at `apex`, whether it is served or added.
-  const { added: addedTypes } = await compareWithStaged(
-    host,
-    rollout,
-    [parentInForce, stagedParent],
-    [],
-  );
+  const { added } = await compareWithStaged(host, rollout, [parentInForce, stagedParent], []);
   const { recordTypes } = readServedNames(host.memory);
   for (let name = apex; name !== stagedParent.apex; name = parentOf(name)) {
-    const types = [...(addedTypes.get(name) ?? []), ...(recordTypes(name) ?? [])];
+    const types = [...(added.get(name) ?? []), ...(recordTypes(name) ?? [])];
     if (types.includes(Type.NS)) return null;
   }
 
@@ -131,10 +121,10 @@ async function findHiddenNames(host: RolloutHost, rollout: Rollout, apex: string
   const newlySteered = [apex, ...listOwnersBelow(stagedParent.steered, apex)]
     .filter((owner) => listSteeredTypesAt(parentInForce, owner).length === 0)
     .map((owner) => [owner, listSteeredTypesAt(stagedParent, owner)] as const);
-  const sets = [
-    ...addedTypes.entries().filter(([name]) => isInNewZone(name)),
-    ...newlySteered,
-  ].flatMap(([name, types]) => types.map((type) => ({ owner: nameFromText(name)!, type })));
+  const newRecords = added.entries().filter(([name]) => isInNewZone(name));
+  const sets = [...newRecords, ...newlySteered].flatMap(([name, types]) =>
+    types.map((type) => ({ owner: nameFromText(name)!, type })),
+  );
   return sets.length === 0 ? null : { parent: stagedParent.apex, sets };
 }
 
@@ -157,29 +147,21 @@ async function findLosses(
     zone?.isFromApi || findZoneByApex(host.configuration.state.loaded.state, apex);
   if (zone === undefined || !isConcerned || changed.length === 0) return [];
 
-  // First come the losses of the whole zone: the revision removes it, takes its records from other
-  // servers, fails with it, or has a signed file for it.
+  // First come the losses of the whole zone.
   const staged = rollout.findStaged(zone).zone;
   const additions = changed.filter(({ change }) => change !== "delete");
-  // Deletions lose nothing here, so there is a line only if the change adds something.
   if (staged === undefined)
-    return additions.map(() => lostToRolloutText(`removes the zone ${apex}`));
+    return additions.length === 0 ? [] : [lostToRolloutText(`removes the zone ${apex}`)];
   if (!isPrimary(staged) && changed.some(({ change }) => change !== "steer"))
     return [lostToRolloutText(`takes the records of ${apex} from other servers`)];
 
-  // A zone of the revision's files takes its steered names from `rollout.steering`. A zone of the
-  // API, or one that is missing there, keeps its present ones.
-  const { steered } = (!staged.isFromApi && findZoneByApex(rollout.steering, apex)) || zone;
-  const next = { ...staged, steered };
-  const { added: addedTypes, error } = await compareWithStaged(
-    host,
-    rollout,
-    [zone, next],
-    changed,
-  );
+  // A zone of the API, or one that the staged steering lacks, keeps its present steered names.
+  const inSteering = staged.isFromApi ? undefined : findZoneByApex(rollout.steering, apex);
+  const next = { ...staged, steered: (inSteering ?? zone).steered };
+  const { added, error } = await compareWithStaged(host, rollout, [zone, next], changed);
   if (error !== undefined && isMade)
     return [`the revision that is being rolled out will fail if the zone stays as it is: ${error}`];
-  if (addedTypes.get(apex)?.includes(Type.RRSIG))
+  if (added.get(apex)?.includes(Type.RRSIG))
     return [lostToRolloutText(`has a signed file for ${apex}`)];
 
   // Otherwise the revision may still hide single names.
@@ -188,7 +170,8 @@ async function findLosses(
     findZoneByApex(desired, name) === undefined &&
     host.storedZones.stagedZone(name) !== undefined;
   return additions
-    .flatMap((addition) => findCauseOfLoss(addition, next, addedTypes, isNewZone) ?? [])
+    .map((addition) => findCauseOfLoss(addition, next, added, isNewZone))
+    .filter((cause) => cause !== null)
     .map(lostToRolloutText);
 }
 

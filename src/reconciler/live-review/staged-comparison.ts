@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Compares a zone with its file in the revision that is being rolled out (the "staged" one), and
- * caches the result for rollout.ts.
- */
+/** Compares a zone with its file in the staged revision, and caches the result for rollout.ts. */
 
 import { join } from "node:path";
 import { Type } from "../../dns/protocol/iana.ts";

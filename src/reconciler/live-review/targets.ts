@@ -26,7 +26,8 @@ export interface Snapshot {
 export function takeSnapshot({ publisher }: Loop, state: DesiredState): Snapshot {
   const { table, control } = publisher.memory;
   const readPresentZones = () => zonesInTable(table, currentRoot(control));
-  const [hold, heldZones] = [takeHold(publisher, { isWeak: true }), readPresentZones()];
+  const hold = takeHold(publisher, { isWeak: true });
+  const heldZones = readPresentZones();
   return {
     state,
     zones: (apex) => (isHeld(publisher, hold) ? heldZones : readPresentZones())(apex),

@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Compares zone files with the table in a separate thread, so that no zone build has to wait for
- * it.
- */
+/** Compares zone files with the table in a separate thread, so that no zone build waits for it. */
 
 import type { Piscina } from "piscina";
 import type { Memory } from "../../runtime/dataplane/memory.ts";

@@ -57,8 +57,8 @@ export function listCredentialFaults(
   const clientCa = node.apiAccess?.clientCa ?? "";
   return [
     ...certificateFaults(node),
-    ...(node.tls.files?.clientCa === undefined ? findUnmetRules(state) : []),
-    ...(node.tls.listen.length === 0 ? findUnmetTlsRules(state) : []),
+    ...(node.tls.files?.clientCa === undefined ? missingClientCaFaults(state) : []),
+    ...(node.tls.listen.length === 0 ? missingListenerFaults(state) : []),
     ...checkCaFiles("API_CLIENT_CA", new Set([clientCa])),
     ...checkCaFiles("API_PROVIDER_CA", new Set([node.apiAccess?.oidc?.ca ?? ""])),
     ...checkCaFiles("WEBHOOK_CA", new Set(node.webhooks?.map(({ ca }) => ca))),
@@ -71,33 +71,34 @@ export function listCredentialFaults(
   ];
 }
 
+const placeOfFile = (file: string) => ({ file, line: 0, column: 0 });
+
 const needsCertificate = ({ transfer }: Pick<Zone, "transfer">): boolean =>
   transfer.allowTransfer.some((rule) => rule.certificate !== undefined);
-/** This filter is incremental: it examines only the zones that differ from its last list. */
-const selectCertified = createFilter<Zone>(apexOf, needsCertificate);
+const needsTls = ({ transfer }: Pick<Zone, "transfer">): boolean =>
+  transfer.allowTransfer.some(({ tls, certificate }) => tls && certificate === undefined);
 
-/**
- * Reports a transfer rule that requires a client certificate. Without `node.tls.clientCa`, no
- * client is asked for one.
- */
-function findUnmetRules({ zones, catalogs = [] }: KeyUsers): Fault[] {
-  const [zone = catalogs.find(needsCertificate)] = selectCertified(zones).values();
+// These filters are incremental: they examine only the zones that differ from their last list.
+const selectCertified = createFilter<Zone>(apexOf, needsCertificate);
+const selectEncrypted = createFilter<Zone>(apexOf, needsTls);
+
+/** Without `node.tls.clientCa`, no client is asked for a certificate. */
+function missingClientCaFaults({ zones, catalogs = [] }: KeyUsers): Fault[] {
+  const [firstZone] = selectCertified(zones).values();
+  const zone = firstZone ?? catalogs.find(needsCertificate);
   if (zone === undefined) return [];
 
   const detail = `allowTransfer of ${zone.apex} asks for a certificate, but node.tls.clientCa is not set`;
-  return [fault("TLS_CLIENT_CA_MISSING", { file: "node.tls", line: 0, column: 0 }, detail)];
+  return [fault("TLS_CLIENT_CA_MISSING", placeOfFile("node.tls"), detail)];
 }
 
-const needsTls = ({ transfer }: Pick<Zone, "transfer">): boolean =>
-  transfer.allowTransfer.some(({ tls, certificate }) => tls && certificate === undefined);
-const selectEncrypted = createFilter<Zone>(apexOf, needsTls);
-
-function findUnmetTlsRules({ zones, catalogs = [] }: KeyUsers): Fault[] {
-  const [zone = catalogs.find(needsTls)] = selectEncrypted(zones).values();
+function missingListenerFaults({ zones, catalogs = [] }: KeyUsers): Fault[] {
+  const [firstZone] = selectEncrypted(zones).values();
+  const zone = firstZone ?? catalogs.find(needsTls);
   if (zone === undefined) return [];
 
   const detail = `allowTransfer of ${zone.apex} requires TLS, but node.tls.listen is empty; to allow clear text, write the address instead of a remote with tls`;
-  return [fault("TLS_LISTENER_MISSING", { file: "node.tls", line: 0, column: 0 }, detail)];
+  return [fault("TLS_LISTENER_MISSING", placeOfFile("node.tls"), detail)];
 }
 
 export function sharedFileFaults(
@@ -106,18 +107,16 @@ export function sharedFileFaults(
   return [...authorityFaults(state), ...probeFaults(state), ...sharedSecretFaults(state)];
 }
 
-/**
- * Checks the server certificates for DNS and for the API. The listeners read the files again by
- * themselves.
- */
+/** Checks the server certificates for DNS and the API. The listeners reread the files themselves. */
 export function certificateFaults({
   tls,
   apiAccess = NO_ACCESS,
 }: Pick<NodeConfig, "tls" | "apiAccess">): readonly Fault[] {
   return [tls.files, apiAccess.files].flatMap((files) => {
-    const loaded = files === null ? null : loadTls(files);
-    if (files === null || typeof loaded !== "string") return [];
-    return [fault("TLS_CERTIFICATE", { file: files.certificate, line: 0, column: 0 }, loaded)];
+    if (files === null) return [];
+    const loaded = loadTls(files);
+    if (typeof loaded !== "string") return [];
+    return [fault("TLS_CERTIFICATE", placeOfFile(files.certificate), loaded)];
   });
 }
 
@@ -135,17 +134,18 @@ export function authorityFaults({
     ...checkCaFiles("PROBE_CA", new Set([...probes, ...loads].map(({ ca }) => ca))),
     ...checkCaFiles("REMOTE_CA", new Set(ofRemotes)),
     ...remotes.flatMap(({ id, tls }) => {
-      const loaded = tls?.own && loadTls(tls.own);
-      if (typeof loaded !== "string") return clientUsageFaults(tls?.own?.certificate ?? "");
-      const place = { file: tls!.own!.certificate, line: 0, column: 0 };
-      return [fault("REMOTE_CERTIFICATE", place, `remote ${id}: ${loaded}`)];
+      if (!tls?.own) return [];
+      const { certificate } = tls.own;
+      const loaded = loadTls(tls.own);
+      if (typeof loaded !== "string") return clientUsageFaults(certificate);
+      return [fault("REMOTE_CERTIFICATE", placeOfFile(certificate), `remote ${id}: ${loaded}`)];
     }),
     ...loads.flatMap(({ id, certificate, key }) => {
+      if (certificate === "") return [];
       // The "" stands for no CA file, since that was checked above.
-      const loaded = certificate === "" ? null : loadIdentity("", certificate, key);
+      const loaded = loadIdentity("", certificate, key);
       if (typeof loaded !== "string") return clientUsageFaults(certificate);
-      const place = { file: certificate, line: 0, column: 0 };
-      return [fault("LOAD_CERTIFICATE", place, `load ${id}: ${loaded}`)];
+      return [fault("LOAD_CERTIFICATE", placeOfFile(certificate), `load ${id}: ${loaded}`)];
     }),
   ];
 }
@@ -154,12 +154,11 @@ export function authorityFaults({
 function clientUsageFaults(file: string): Fault[] {
   const [certificate] = file === "" ? [] : readCertificates(file);
   if (certificate === undefined || servesPurpose(certificate, KEY_PURPOSES.clientAuth)) return [];
-  return [fault("TLS_CLIENT_USAGE", { file, line: 0, column: 0 }, `${file} lacks clientAuth`)];
+  return [fault("TLS_CLIENT_USAGE", placeOfFile(file), `${file} lacks clientAuth`)];
 }
 
 function probeFaults({ probes }: Pick<DesiredState, "probes">): readonly Fault[] {
   return probes.flatMap(({ id, kind, secrets = [] }) => {
-    const placeOfFile = (file: string) => ({ file, line: 0, column: 0 });
     const obstacle = kind === "icmp" ? findIcmpObstacle() : null;
     if (obstacle !== null) return [fault("PROBE_ICMP", placeOfFile(`probes.${id}`), obstacle)];
 
@@ -176,10 +175,10 @@ function commandFaults(
   { probes }: Pick<DesiredState, "probes">,
   folder?: string,
 ): readonly Fault[] {
-  return probes.flatMap(({ id, command: [program] = [] }) => {
+  return probes.flatMap(({ id, command }) => {
+    const program = command?.[0];
     const obstacle = program === undefined ? null : commandObstacle(folder, program);
-    const place = { file: `probes.${id}`, line: 0, column: 0 };
-    return obstacle === null ? [] : [fault("PROBE_COMMAND", place, obstacle)];
+    return obstacle === null ? [] : [fault("PROBE_COMMAND", placeOfFile(`probes.${id}`), obstacle)];
   });
 }
 
@@ -193,10 +192,7 @@ function commandObstacle(folder: string | undefined, program: string): string | 
   }
 }
 
-/**
- * Checks the files with which this server identifies itself to its cluster, to followers, and to
- * etcd.
- */
+/** Checks the files with which this server identifies itself to its cluster, followers and etcd. */
 function clusterFaults({ name, cluster }: Pick<NodeConfig, "name" | "cluster">): Fault[] {
   if (!cluster) return [];
   // With etcd, the server has a certificate of its own only if it publishes to followers.
@@ -240,23 +236,13 @@ function etcdFaults({ ca, certificate, key }: EtcdConfig): Fault[] {
 }
 
 function clusterFault(file: string, detail: string): Fault {
-  return fault("CLUSTER_CERTIFICATE", { file, line: 0, column: 0 }, detail);
+  return fault("CLUSTER_CERTIFICATE", placeOfFile(file), detail);
 }
 
-function checkCaFiles(
-  key:
-    | "API_CLIENT_CA"
-    | "API_PROVIDER_CA"
-    | "CLUSTER_CERTIFICATE"
-    | "DATABASE_CA"
-    | "PROBE_CA"
-    | "REMOTE_CA"
-    | "WEBHOOK_CA",
-  files: ReadonlySet<string>,
-): Fault[] {
+function checkCaFiles(key: Fault["key"], files: ReadonlySet<string>): Fault[] {
   return [...files].flatMap((file) => {
     const loaded = file === "" ? null : loadAuthorities(file);
     if (typeof loaded !== "string") return [];
-    return [fault(key, { file, line: 0, column: 0 }, loaded)];
+    return [fault(key, placeOfFile(file), loaded)];
   });
 }

@@ -5,13 +5,14 @@
  */
 
 import type { Fault } from "../../base/common/faults.ts";
+import type { Result } from "../../base/common/result.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
+import type { Loaded } from "../../state/config/load.ts";
 import { NOTHING_DESIRED } from "../../steering/planning/state.ts";
 import { refuseRemoval } from "../core/removals.ts";
 import { estimateSteering } from "../desired/steering-budget.ts";
 import { faultLine } from "../desired/unserved-text.ts";
 import { listCredentialFaults } from "./certificates.ts";
-import { createConfigReader } from "./config-reader.ts";
 import { refuseSteeringGrowth } from "./config-refusals.ts";
 import {
   type ConfigurationOptions,
@@ -25,7 +26,7 @@ import { openLastGood, readLastGood } from "./last-good.ts";
 import { refuseLostExportLine } from "./lost-export-line.ts";
 
 interface FirstChoice {
-  readonly first: ReturnType<ReturnType<typeof createConfigReader>>;
+  readonly first: Result<Loaded>;
   /** The configuration to use; null if only the saved table can serve. */
   readonly good: LastGood | null;
   /** Why a file without errors is refused: it removes zones, ends transfers, or is too large. */
@@ -36,33 +37,33 @@ interface FirstChoice {
 export function chooseFirst(
   options: ConfigurationOptions,
   passedLastGood: LastGood | null,
-  first: FirstChoice["first"],
+  first: Result<Loaded>,
 ): FirstChoice {
   const { data, servesSaved } = options;
-  const tooLarge = first.value && refuseSteeringAtStart(options, first.value);
+  const { value: fromFile, faults } = first;
+  if (fromFile === null) {
+    // The main thread does not read large folders, so it may have passed no last good configuration.
+    const good = passedLastGood ?? readSaved(options);
+    if (good === null && !servesSaved) throw new Error(faults.map(faultLine).join("\n"));
+    return { good, first, refusal: null };
+  }
+
+  const tooLarge = refuseSteeringAtStart(options, fromFile);
   if (tooLarge) return { good: tooLarge.last, first, refusal: tooLarge.refusal };
 
   // After a reboot, a zone folder may not be mounted yet.
   const findSaved = () => (servesSaved ? readSaved(options)?.state : undefined);
   const harm =
-    first.value &&
-    (refuseEmptiedFolder(findSaved, first.value, first.faults) ??
-      refuseLostExportLine(findSaved, first.value, data.configFile) ??
-      refuseEndOfSavedTransfers(first.value, data.configFile));
+    refuseEmptiedFolder(findSaved, fromFile, faults) ??
+    refuseLostExportLine(findSaved, fromFile, data.configFile) ??
+    refuseEndOfSavedTransfers(fromFile, data.configFile);
   if (harm) return { good: readSaved(options), first, refusal: harm };
 
   // After a restart of this thread alone, no operator has asked for the present file, so it may not
   // remove most zones.
-  const refusal =
-    first.value &&
-    passedLastGood &&
-    refuseRemoval(passedLastGood.state, first.value.state, data.configFile);
-
-  // The main thread does not read large folders, so it may have passed no last good configuration.
-  const isRefused = first.value === null || refusal !== null;
-  const good = isRefused ? (passedLastGood ?? readSaved(options)) : first.value;
-  if (good === null && !servesSaved) throw new Error(first.faults.map(faultLine).join("\n"));
-  return { good, first, refusal };
+  const removal =
+    passedLastGood && refuseRemoval(passedLastGood.state, fromFile.state, data.configFile);
+  return { good: removal === null ? fromFile : passedLastGood, first, refusal: removal };
 }
 
 export function createFirstState(

@@ -1,11 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Reads the configuration for the control thread, and skips what has not changed: the whole text,
- * or all but a few of its entries (src/state/config/edit.ts). The "members" of a zone folder are
- * its zone files.
- *
- * The main thread has read the file already when it starts the control thread, and most reloads are
- * caused by a zone file. With fifty thousand zones, reading the configuration takes a second.
+ * or all but a few of its entries (src/state/config/edit.ts). With fifty thousand zones a full reading
+ * takes a second, and most reloads are caused by a zone file.
  *
  * Invariants
  *   C1  The content of zone folders belongs to the configuration. They are listed, unless the caller
@@ -34,10 +31,7 @@ import { parseConfig } from "../../state/config/steer-cut.ts";
 import { createLazyPlaceOf, type PlaceOf, placeNowhere } from "../../steering/resource/place.ts";
 import { joinMembers, type Members } from "./folder-events.ts";
 
-/**
- * Reads the file, and returns the same value as before if its text is the same. `members` are the
- * files of zone folders that may have changed, or null if any may have.
- */
+/** Reads the file, and returns the same value as before if nothing has changed. */
 export type ConfigReader = (members?: Members) => Result<Loaded>;
 
 /**
@@ -82,10 +76,8 @@ export function createConfigReader(
   let changedMembers: Members = null;
   if (known !== null) {
     const { faults = [], readAt = 0, ...rest } = known;
-    // If no folder has changed since the known reading, no member has. Otherwise the value stays
-    // null, and all are listed.
-    if (known.folders.every((folder) => isUnchangedSince(folder, readAt)))
-      changedMembers = new Set();
+    const hasSameMembers = known.folders.every((folder) => isUnchangedSince(folder, readAt));
+    if (hasSameMembers) changedMembers = new Set();
     const placeOf = known.placeOf ?? createLazyPlaceOf(() => placesOfKnown(file, known));
     last = { value: { ...rest, placeOf }, faults };
   }
@@ -95,24 +87,34 @@ export function createConfigReader(
 
   return (members = null) => {
     changedMembers = joinMembers(changedMembers, members);
-    const { value: readOctets, faults: unreadable } = readConfigFile(file, spareBuffer);
-    if (readOctets === null) return bad(unreadable);
+    const { value: octets, faults } = readConfigFile(file, spareBuffer);
+    if (octets === null) return bad(faults);
 
-    const lastOctets = last?.octets;
-    const isSameText = last !== null && isTextOf(readOctets, last.value, lastOctets);
-    const octets = (isSameText && lastOctets) || readOctets;
-    if (last !== null && isSameText) last = { ...last, octets };
-
-    // The last result is reused if the text is the same and there are no zone folders. With those,
-    // even the same text may give other zones (C1).
-    const next = last && isSameText && last.value.folders.length === 0 ? last : load(octets);
-    const { value, faults } = next;
-    // Only a good result replaces `last`, and it includes all changed members.
-    if (value !== null) [last, changedMembers] = [{ ...next, value, octets }, new Set()];
-
-    spareBuffer = last?.octets === readOctets ? lastOctets : readOctets;
-    return { value, faults };
+    const otherBuffer = last?.octets;
+    const result = reuseOrLoad(octets);
+    // The next reading must not overwrite the text that `last` keeps.
+    spareBuffer = last?.octets === octets ? otherBuffer : octets;
+    return result;
   };
+
+  function reuseOrLoad(text: Uint8Array): Result<Loaded> {
+    if (last === null || !isTextOf(text, last.value, last.octets))
+      return keepIfGood(load(text), text);
+
+    const octets = last.octets ?? text;
+    last = { ...last, octets };
+    // With zone folders, even the same text may give other zones (C1).
+    return keepIfGood(last.value.folders.length === 0 ? last : load(octets), octets);
+  }
+
+  function keepIfGood(result: Result<Loaded>, octets: Uint8Array): Result<Loaded> {
+    const { value, faults } = result;
+    if (value !== null) {
+      last = { ...result, value, octets };
+      changedMembers = new Set();
+    }
+    return { value, faults };
+  }
 
   function load(octets: Uint8Array): Result<Loaded> {
     const edited =

@@ -33,34 +33,51 @@ export function findRefusal(
   next: LastGood,
   isConfirmed: boolean,
 ): Fault | null {
-  const lostLine = isConfirmed ? null : refuseLostExportLine(() => files, next, data.configFile);
+  const file = data.configFile;
+  const lostLine = isConfirmed ? null : refuseLostExportLine(() => files, next, file);
   if (lostLine !== null) return lostLine;
 
-  const [before, after] = [desired(), composer.extend(next.state)];
   // The members of catalogs count too: removing a catalog removes them, and their saved data.
-  const removal = isConfirmed
-    ? null
-    : (refuseRemoval(before, after, data.configFile) ??
-      refuseEmptiedFolder(() => before, { ...next, state: after }, next.faults ?? []));
-  const refusal =
-    removal ??
-    refuseEndOfTransfers(next, before, after, data.configFile) ??
-    refuseUndecidedCatalog(after, next, data.configFile) ??
-    refuseSteeringGrowth(before, after, data.configFile) ??
-    refuseZoneGrowth(before, after, data.configFile) ??
-    refuseUnequalShares(before, after, next, data.configFile);
+  const before = desired();
+  const after = composer.extend(next.state);
+  if (!isConfirmed) {
+    const removal =
+      refuseRemoval(before, after, file) ??
+      refuseEmptiedFolder(() => before, { ...next, state: after }, next.faults ?? []);
+    if (removal !== null) return removal;
+  }
+
+  return (
+    refuseEndOfTransfers(next, before, after, file) ??
+    refuseUndecidedCatalog(after, next, file) ??
+    refuseSteeringGrowth(before, after, file) ??
+    refuseZoneGrowth(before, after, file) ??
+    refuseUnequalShares(before, after, next, file) ??
+    refuseSignatureGrowth(before, after, next, file)
+  );
+}
+
+function refuseSignatureGrowth(
+  before: DesiredState,
+  after: DesiredState,
+  next: LastGood,
+  file: string,
+) {
   // The check of the files has covered their own signature budget.
   const hasOnlyFiles = after === next.state;
-  if (refusal !== null || hasOnlyFiles) return refusal;
+  if (hasOnlyFiles) return null;
 
-  const placeOf = findPlaces(next, data.configFile);
-  const [excess = null] = checkSignatureBudget(after, next.node.signing.variantsMax, placeOf);
-  if (excess === null) return null;
+  const [excess] = checkSignatureBudget(
+    after,
+    next.node.signing.variantsMax,
+    findPlaces(next, file),
+  );
+  if (excess === undefined) return null;
 
   // A server that is over the budget already must accept a change that makes it no worse.
-  return computeSignatureBudget(after).signatures > computeSignatureBudget(before).signatures
-    ? excess
-    : null;
+  const isWorse =
+    computeSignatureBudget(after).signatures > computeSignatureBudget(before).signatures;
+  return isWorse ? excess : null;
 }
 
 /** `after` also has the members of received catalogs, which no produced catalog lists. */

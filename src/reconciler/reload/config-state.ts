@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * The state of the configuration in force (configuration.ts), and what it needs from the rest of
- * the server.
- */
+/** The state of the configuration in force (configuration.ts), and what that needs from the server. */
 
 import { resolve } from "node:path";
 import type { Fault } from "../../base/common/faults.ts";
@@ -18,10 +15,7 @@ import type { Joining } from "../desired/joining.ts";
 export interface ConfigurationState {
   /** The configuration in force. Without a good one, this is an empty stand-in while the saved table is served. */
   readonly loaded: LastGood;
-  /**
-   * False until there is a configuration to apply. Meanwhile the saved table, if any, serves as it
-   * is.
-   */
+  /** False until there is a configuration to apply. Meanwhile the saved table, if any, serves. */
   readonly isConfigured: boolean;
   /** The errors and warnings of the last configuration that was read. */
   readonly faults: readonly Fault[];
@@ -69,10 +63,7 @@ export function createUnreadState({ node, configFile }: ConfigurationOptions["da
   };
 }
 
-/**
- * Holds a revision of the cluster back until this server has merged its store with the cluster's.
- * Returns true while the configuration must wait.
- */
+/** Holds a revision back, and returns true, until this server has merged its store with the cluster's. */
 export const holdForJoining = (
   { joining }: ConfigurationOptions,
   { revision }: LastGood,

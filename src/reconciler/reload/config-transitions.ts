@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Records that a configuration was loaded or refused among the transitions of the server, and logs
- * a refusal.
- */
+/** Records among the transitions of the server that a configuration was loaded or refused. */
 
 import { errorsOf, type Fault } from "../../base/common/faults.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
@@ -10,9 +7,7 @@ import { faultText } from "../desired/unserved-text.ts";
 import type { ConfigurationOptions, ConfigurationState } from "./config-state.ts";
 
 const LAST_GOOD = "the last good one stays in use";
-
 const SAVED = "there is no last good one, so only the saved table is served";
-
 const TAKEN_BACK = "the refused edit was taken back, so the files are those in force";
 
 export function createTransitionRecorder({ log, transitions }: ConfigurationOptions) {

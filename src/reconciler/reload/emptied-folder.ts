@@ -15,8 +15,9 @@ export function refuseEmptiedFolder(
   faults: readonly Fault[],
 ): Fault | null {
   const empty = faults.find(({ key }) => key === "CONFIG_ZONE_FOLDER_EMPTY");
-  const before = empty && !next.node.cluster ? findBefore() : undefined;
-  if (empty === undefined || before === undefined) return null;
+  if (empty === undefined || next.node.cluster) return null;
+  const before = findBefore();
+  if (before === undefined) return null;
 
   const removed = new Set(listRemovedApexes(before, next.state));
   const used = new Set(

@@ -143,22 +143,15 @@ export function watchCertificates(
  */
 export function expiryFaults(node: CertificateConfig, others: readonly Fault[]): readonly Fault[] {
   const now = Date.now();
-  return Object.values(USES).flatMap((use: Use) =>
-    use
-      .filesOf(node)
-      .flatMap(readCertificateExpiries)
-      .filter(
-        ({ file, warnAtMs }) =>
-          warnAtMs <= now && !others.some((other) => other.place.file === file),
-      )
-      .map((expiry) =>
-        fault(
-          "CERTIFICATE_EXPIRY",
-          { file: expiry.file, line: 0, column: 0 },
-          describeExpiry(expiry, use, now),
-        ),
-      ),
-  );
+  const hasFault = (file: string): boolean => others.some(({ place }) => place.file === file);
+  return Object.values(USES).flatMap((use: Use) => {
+    const expiries = use.filesOf(node).flatMap(readCertificateExpiries);
+    const due = expiries.filter(({ file, warnAtMs }) => warnAtMs <= now && !hasFault(file));
+    return due.map((expiry) => {
+      const place = { file: expiry.file, line: 0, column: 0 };
+      return fault("CERTIFICATE_EXPIRY", place, describeExpiry(expiry, use, now));
+    });
+  });
 }
 
 function describeExpiry({ file, atMs }: Expiry, { harm }: Use, now: number): string {
@@ -191,19 +184,16 @@ function expirySymptoms(
  * ones may stay in the file.
  */
 export function readCertificateExpiries({ certificate, ca }: CertificateFiles): readonly Expiry[] {
-  const chain = readCertificates(certificate).map((x509) => ({
-    x509,
-    expiry: expiryOf(certificate, x509),
-  }));
+  const chain = readCertificates(certificate);
   // The issuer is that of the last certificate in the chain. A self-signed one does not count as
   // its own issuer.
-  const last = chain.at(-1)?.x509;
+  const last = chain.at(-1);
   const issuers = readCertificates(ca)
     .filter((issuer) => last?.checkIssued(issuer) && issuer.fingerprint256 !== last.fingerprint256)
     .map((issuer) => expiryOf(ca, issuer));
 
   const byTime = (a: Expiry, b: Expiry): number => a.atMs - b.atMs;
-  const chainExpiries = chain.map(({ expiry }) => expiry).sort(byTime);
+  const chainExpiries = chain.map((x509) => expiryOf(certificate, x509)).sort(byTime);
   // The file may have a renewed authority beside the old one, so the latest issuer counts.
   return [...chainExpiries.slice(0, 1), ...issuers.sort(byTime).slice(-1)];
 }

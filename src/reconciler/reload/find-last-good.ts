@@ -10,11 +10,7 @@ import { readStateFolder } from "../../state/config/node/written.ts";
 import { needsMigration } from "../../state/files/format.ts";
 import { readLastGood } from "./last-good.ts";
 
-/**
- * Returns the configuration that was last in force for this file, whatever errors the file has now.
- * Null if there is none, or if it cannot be read, which is reported
- * on stderr.
- */
+/** Works whatever errors the file has now. Null if there is none; an unreadable one is reported on stderr. */
 export function findLastGood(configFile: string): LastGood | null {
   const folder = readStateFolder(configFile);
   if (folder === null) return null;

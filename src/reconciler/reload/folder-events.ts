@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Collects from file system events which files ("members") were added to or removed from the
+ * Collects from file system events which files were added to or removed from the
  * watched zone folders. So one new zone file does not make the server list ten thousand others.
  * The watcher passes these names on when it reports a folder as changed.
  *
@@ -20,8 +20,8 @@ export type Members = ReadonlySet<string> | null;
 
 export interface FolderEvents {
   /**
-   * Must be called for every event. `member` is the path that was added to or removed from a
-   * watched folder, or null if that is unknown.
+   * Must be called for every event. `member` is the path that was added to or removed from a zone
+   * folder. Leave it out for any other event, and pass null if any member may have changed.
    */
   note(member?: string | null): void;
   /**
@@ -64,13 +64,16 @@ export function createFolderEvents(): FolderEvents {
     isNamed: (folder) => named.has(folder),
     isRecheck,
     changed(folder, isSame, now) {
-      if (!named.delete(folder) || !isSame || isRecheck(folder, now)) members = null;
+      const wasNamed = named.delete(folder);
+      if (!wasNamed || !isSame || isRecheck(folder, now)) members = null;
       if (members === null) recheckAt.delete(folder);
       else if (!recheckAt.has(folder)) recheckAt.set(folder, now + RECHECK_MS);
     },
     take(keeps) {
       const taken = members && new Set(members);
-      if (!keeps) [members, events] = [new Set(), 0];
+      if (keeps) return taken;
+      members = new Set();
+      events = 0;
       return taken;
     },
   };

@@ -34,7 +34,7 @@ export function computeWaitMs(
   now: number,
 ): number {
   if (stamp === "") return 0;
-  if (state.folderNames.has(file)) return waitForMember(state, file, now);
+  if (state.zoneFolders.has(file)) return waitForMember(state, file, now);
 
   const isSameInode = inodeOf(stamp) === inodeOf(known.stamp);
   const writtenAt = state.written.get(file);
@@ -55,10 +55,7 @@ export function computeWaitMs(
   return isCut ? CUT_MS - quietMs : 0;
 }
 
-/**
- * How long to wait before a folder is reported, so that a new member is not read while it is half
- * written.
- */
+/** A folder is held back too, so that a new member is not read while it is half written. */
 function waitForMember({ files, written }: WatchState, folder: string, now: number): number {
   let wait = 0;
   for (const [path, writtenAt] of written) {

@@ -48,32 +48,9 @@ export function createKeyring(warn: (text: string) => void): Keyring {
   return {
     read(keys) {
       const warnings = new Set<string>();
-      const usableKeys = keys.flatMap((key) => {
-        // A key with `fromApi` has an empty secret if the API lacks it. Anybody could sign with
-        // that, and a deleted key must not stay in force.
-        if (key.isFromApi && key.secret === "") {
-          warnings.add(
-            `key ${key.id} is not used: it has fromApi, but the API has no key ${key.name}`,
-          );
-          return [];
-        }
-
-        const secret = readTsigSecret(key);
-        const rights = key.rights === undefined ? {} : { rights: key.rights };
-        if (typeof secret === "string") {
-          const { id, name, algorithm } = key;
-          const octets = new Uint8Array(Buffer.from(secret, "base64"));
-          return [{ id, name, algorithm, secret: octets, ...rights }];
-        }
-
-        // The key keeps its previous secret, with the new rights (K1).
-        const previous = inForce.get(key.id);
-        const result = previous === undefined ? "is not used" : "keeps its previous secret";
-        warnings.add(`key ${key.id} ${result}: ${placeText(key.secretFile, secret)}`);
-        if (previous === undefined) return [];
-        const { rights: _, ...kept } = previous;
-        return [{ ...kept, ...rights }];
-      });
+      const usableKeys = keys
+        .map((key) => readKey(key, inForce.get(key.id), warnings))
+        .filter((key) => key !== null);
 
       // Only new warnings are logged. The keys are read with each change of a zone, and a follower
       // may lack one for good.
@@ -83,6 +60,35 @@ export function createKeyring(warn: (text: string) => void): Keyring {
       return usableKeys;
     },
   };
+}
+
+/** Returns null if the key cannot be used. `previous` is the key in force with the same id. */
+function readKey(
+  key: TsigKey,
+  previous: WantedKey | undefined,
+  warnings: Set<string>,
+): WantedKey | null {
+  const { id, name, algorithm } = key;
+  // A key with `fromApi` has an empty secret if the API lacks it. Anybody could sign with that, and
+  // a deleted key must not stay in force.
+  if (key.isFromApi && key.secret === "") {
+    warnings.add(`key ${id} is not used: it has fromApi, but the API has no key ${name}`);
+    return null;
+  }
+
+  const secret = readTsigSecret(key);
+  const rights = key.rights === undefined ? {} : { rights: key.rights };
+  if (typeof secret === "string") {
+    const octets = new Uint8Array(Buffer.from(secret, "base64"));
+    return { id, name, algorithm, secret: octets, ...rights };
+  }
+
+  // The key keeps its previous secret, with the new rights (K1).
+  const result = previous === undefined ? "is not used" : "keeps its previous secret";
+  warnings.add(`key ${id} ${result}: ${placeText(key.secretFile, secret)}`);
+  if (previous === undefined) return null;
+  const { rights: _, ...kept } = previous;
+  return { ...kept, ...rights };
 }
 
 /**
@@ -138,13 +144,15 @@ export function secretFaults(
   if (node.otlp) tokens.push({ what: "otlp", file: node.otlp.tokenFile });
 
   const spared = findSparedKeys(node, state.keys, readUsers);
-  const faults = [...sharedSecretFaults(state, spared), ...tokens.flatMap(tokenFaults)];
-  faults.push(...(node.webhooks ?? []).flatMap(webhookFaults), ...passwordFaults(node.cluster));
-  faults.push(...signingFaults(node.signing?.secretFile ?? ""));
-  faults.push(...clientSecretFaults(node.apiAccess?.oidc?.secretFile ?? ""));
-  const { secretFile } = node.edns.cookies;
-  const secrets = secretFile === "" ? [] : readCookieSecrets(secretFile);
-  return "error" in secrets ? [...faults, secretFault(secretFile, "cookies", secrets)] : faults;
+  return [
+    ...sharedSecretFaults(state, spared),
+    ...tokens.flatMap(tokenFaults),
+    ...(node.webhooks ?? []).flatMap(webhookFaults),
+    ...passwordFaults(node.cluster),
+    ...signingFaults(node.signing?.secretFile ?? ""),
+    ...clientSecretFaults(node.apiAccess?.oidc?.secretFile ?? ""),
+    ...cookieFaults(node.edns.cookies.secretFile),
+  ];
 }
 
 export function sharedSecretFaults(
@@ -161,39 +169,46 @@ export function sharedSecretFaults(
   return [...ofKeys, ...tokens.flatMap(tokenFaults)];
 }
 
-/**
- * Checks a token file. `file` is "" if there is none. The prober and the API read these files again
- * by themselves.
- */
+/** The prober and the API read these files again by themselves. */
 function tokenFaults({ what, file }: { readonly what: string; readonly file: string }): Fault[] {
-  const token = file === "" ? "" : readToken(file);
-  if (typeof token === "string") return [];
-  return [secretFault(file, what, { line: 0, error: token.message })];
+  if (file === "") return [];
+  const token = readToken(file);
+  return typeof token === "string"
+    ? []
+    : [secretFault(file, what, { line: 0, error: token.message })];
 }
 
 function clientSecretFaults(file: string): Fault[] {
-  const secret = file === "" ? "" : readClientSecret(file);
+  if (file === "") return [];
+  const secret = readClientSecret(file);
   if (typeof secret === "string") return [];
   return [secretFault(file, "oidc", { line: 0, error: secret.message })];
 }
 
 function passwordFaults(cluster: NodeConfig["cluster"]): Fault[] {
   const file = cluster && "etcd" in cluster ? cluster.etcd.passwordFile : "";
-  const text = file === "" ? "" : readText(file);
+  if (file === "") return [];
+  const text = readText(file);
   return typeof text === "string" ? [] : [secretFault(file, "etcd", text)];
 }
 
 function signingFaults(file: string): Fault[] {
+  if (file === "") return [];
   // Unlike the other readers, this one returns a string if it fails.
-  const error = file === "" ? null : readSecret(file);
+  const error = readSecret(file);
   return typeof error === "string" ? [secretFault(file, "signing", { line: 0, error })] : [];
 }
 
+function cookieFaults(file: string): Fault[] {
+  if (file === "") return [];
+  const secrets = readCookieSecrets(file);
+  return "error" in secrets ? [secretFault(file, "cookies", secrets)] : [];
+}
+
 function webhookFaults({ id, secretFile }: WebhookConfig): Fault[] {
-  const secret = secretFile === "" ? null : readWebhookSecret(secretFile);
-  return secret !== null && "error" in secret
-    ? [secretFault(secretFile, `webhook ${id}`, secret)]
-    : [];
+  if (secretFile === "") return [];
+  const secret = readWebhookSecret(secretFile);
+  return "error" in secret ? [secretFault(secretFile, `webhook ${id}`, secret)] : [];
 }
 
 export function readWebhookSecret(file: string): Uint8Array | SecretError {
@@ -212,14 +227,10 @@ function keyFaults({ id, name, algorithm, secretFile }: TsigKey): Fault[] {
 
   const secret = parseTsigSecret(text, algorithm);
   if (typeof secret !== "string") {
-    // A text of Base64 characters alone is still used as the secret, although it may be truncated.
-    // It gets the fault SECRET_FILE_INCOMPLETE instead.
     const parseFault = secretFault(secretFile, `key ${id}`, secret);
-    return [
-      parseBareSecret(text) === null
-        ? parseFault
-        : { ...parseFault, key: "SECRET_FILE_INCOMPLETE" },
-    ];
+    // A text of Base64 characters alone is still used as the secret, although it may be truncated.
+    const isUsed = parseBareSecret(text) !== null;
+    return [isUsed ? { ...parseFault, key: "SECRET_FILE_INCOMPLETE" } : parseFault];
   }
 
   const nameInFile = parseTsigKeyName(text);
@@ -252,10 +263,7 @@ function readCookieSecrets(file: string): readonly string[] | SecretError {
   return { line: 0, error: `the file has more than ${COOKIE_SECRETS_MAX} secrets` };
 }
 
-/**
- * Returns the secret in base64. A secret that is written in the configuration itself was checked
- * there.
- */
+/** Returns the secret in base64. One that is written in the configuration was checked there. */
 function readTsigSecret({ secret, secretFile, algorithm }: TsigKey): string | SecretError {
   if (secretFile === "") return secret;
   const text = readText(secretFile);

@@ -8,10 +8,12 @@ import { randomUUID } from "node:crypto";
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { deserialize, serialize } from "node:v8";
+import { reasonOf } from "../../base/common/reason.ts";
 import type { LastGood, Packed } from "../../runtime/threads/messages.ts";
 import { encodePortable } from "../../state/files/portable-value.ts";
 import { writePieces } from "../../state/files/write-file.ts";
 import { diffStates, type StateChanges } from "../../steering/resource/changes.ts";
+import type { ConfigurationOptions } from "./config-state.ts";
 import { hasLargeFolders } from "./large-folders.ts";
 import { LAST_BASE_NAME, LAST_GOOD_NAME } from "./last-good.ts";
 import type { Saved, SavedEdit } from "./last-good-format.ts";
@@ -21,6 +23,41 @@ import { zonesToRuns } from "./zone-runs.ts";
 
 /** With more changed zones and policies than this, the whole configuration is packed again. */
 const CHANGES_MAX = 256;
+/** From a failure to save to the next attempt. */
+const RETRY_MS = 10_000;
+
+/** Returns the packed form, which a restart of this thread needs, or null if `loaded` is saved already. */
+export type SaveLastGood = (loaded: LastGood) => Packed | null;
+
+/** `onDisk` is a configuration that counts as saved already. */
+export function createLastGoodSaver(
+  { data, log }: ConfigurationOptions,
+  onDisk: LastGood | null,
+): SaveLastGood {
+  const pack = createPacker(data.configFile);
+  const write = createLastGoodWriter(data.node.stateFolder);
+  let last = onDisk;
+  let retry: NodeJS.Timeout | undefined;
+
+  const save = (pieces: Packed, isRetry: boolean): void => {
+    clearTimeout(retry);
+    try {
+      write(pieces);
+    } catch (error) {
+      const reason = reasonOf(error);
+      if (!isRetry) log.error({ reason }, "the last good configuration could not be saved");
+      retry = setTimeout(() => save(pieces, true), RETRY_MS).unref();
+    }
+  };
+
+  return (loaded) => {
+    if (last === loaded) return null;
+    last = loaded;
+    const pieces = pack(loaded);
+    save(pieces, false);
+    return pieces;
+  };
+}
 
 /**
  * Serializes a configuration, for the file and for the main thread, which keeps the octets without

@@ -1,20 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the last good configuration: the one that was last in force, kept in the state
- * folder beside the saved table. If azimuth.yaml has an error at a start, this configuration is
- * used, as after a failed reload. After a small change, only an "edit" is written: the changed
- * rows, which refer to a base file with the others.
+ * Reads the last good configuration from the state folder. A start uses it if azimuth.yaml has an
+ * error, and also if that is unchanged, which saves importing the parsers and the schema. It contains
+ * cookie secrets, so only the user of the server may read it.
  *
- * It contains cookie secrets, so only the user of the server may read it. It is ignored if it comes
- * from another configuration file.
- *
- * It has the decoded configuration and not its text, because the next release may refuse that text.
+ * It is the decoded configuration and not its text, because the next release may refuse that text.
  * So a new member of NodeConfig or DesiredState is optional, or needs a step in src/migrations.
- * To "pack" is to serialize in V8's format, which is used within the process. last-good-packer.ts
- * saves it. last-good-format.ts has the fields, and src/state/files/portable-value.ts the encoding.
  *
- * If the configuration file has not changed since, a start takes it from here, and saves the time to
- * import the parsers and the schema.
+ * After a small change only an "edit" is saved: the changed rows, which refer to a "base" with the
+ * others. Files are encoded by src/state/files/portable-value.ts; threads pass V8's format ("packed").
  */
 
 import { existsSync, readFileSync } from "node:fs";

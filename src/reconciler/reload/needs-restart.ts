@@ -1,18 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Finds the changes of section `node` that a reload cannot apply.
- */
+/** Finds the changes of section `node` that a reload cannot apply. */
 
 import type { NodeConfig } from "../../state/config/node.ts";
 
-const NODE_KEYS: Readonly<Record<string, string>> = {
+const OPTION_NAMES: Readonly<Record<string, string>> = {
   stateFolder: "state",
   strategiesFolder: "strategies",
   commandsFolder: "commands",
   logLevel: "log.level",
 };
 
-const AT_ONCE: ReadonlySet<keyof NodeConfig> = new Set([
+const RELOADABLE: ReadonlySet<keyof NodeConfig> = new Set([
   "edns",
   "requireForce",
   "overload",
@@ -37,7 +35,7 @@ export function listChangesNeedingRestart(
   // An optional key may be in the running configuration only.
   return (Object.keys({ ...wanted, ...running }) as (keyof NodeConfig)[])
     .filter(
-      (key) => !AT_ONCE.has(key) && JSON.stringify(wanted[key]) !== JSON.stringify(running[key]),
+      (key) => !RELOADABLE.has(key) && JSON.stringify(wanted[key]) !== JSON.stringify(running[key]),
     )
-    .map((key) => `node.${NODE_KEYS[key] ?? key}`);
+    .map((key) => `node.${OPTION_NAMES[key] ?? key}`);
 }

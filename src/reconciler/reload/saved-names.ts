@@ -20,10 +20,11 @@ import type { PlainState, Steering, Zone } from "../../steering/resource/types.t
 
 /** Returns `after`, with each part that is equal to one of `before` replaced by that object. */
 export function withEqualParts(before: LastGood, after: LastGood): LastGood {
-  const [old, next] = [before.state, after.state];
+  const old = before.state;
+  const next = after.state;
   // A saved edit cannot express the revision of a cluster, or a section that was removed.
   const isSuited = after.nodes === undefined && !after.node.cluster;
-  if (!isSuited || `${Object.keys(old)}` !== `${Object.keys(next)}`) return after;
+  if (!isSuited || Object.keys(old).join() !== Object.keys(next).join()) return after;
 
   const reuse = <T>(earlier: T | undefined, later: T): T =>
     sameValue(earlier, later) ? earlier! : later;
@@ -38,7 +39,8 @@ export function withEqualParts(before: LastGood, after: LastGood): LastGood {
     policies: policies.map((policy) => reuse(findResource(old.policies, policy.id), policy)),
   };
 
-  const [node, files] = [reuse(before.node, after.node), reuse(before.files, after.files)];
+  const node = reuse(before.node, after.node);
+  const files = reuse(before.files, after.files);
   return { ...after, state, node, files, folders: reuse(before.folders, after.folders) };
 }
 

@@ -5,6 +5,7 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { readFileStamps } from "../compile/stamps.ts";
+import { AWAITED } from "./watch-state.ts";
 import type { WatchedFiles } from "./watched-files.ts";
 
 export const SLICE_FILES = 4096;
@@ -16,22 +17,27 @@ export interface Swept {
   readonly tookMs: number;
 }
 
-/** `files` may change meanwhile. Files with the stamp `skipped` are not examined. */
-export async function sweepFileStamps(files: WatchedFiles, skipped: string): Promise<Swept> {
+/** `files` may change meanwhile. AWAITED files are not examined. */
+export async function sweepFileStamps(files: WatchedFiles): Promise<Swept> {
   const suspects: string[] = [];
   let tookMs = 0;
   const entries = files.stamps();
 
-  for (let isDone = false; !isDone; ) {
+  let isDone = false;
+  while (!isDone) {
     const startedAt = performance.now();
-    const [names, known]: [string[], string[]] = [[], []];
-    for (let count = 0; count < SLICE_FILES && !isDone; count += 1) {
+    const names: string[] = [];
+    const known: string[] = [];
+    for (let count = 0; count < SLICE_FILES; count += 1) {
       const { value } = entries.next();
-      if (value === undefined) isDone = true;
-      else if (value[1] === skipped) suspects.push(value[0]);
+      isDone = value === undefined;
+      if (isDone) break;
+
+      const [file, stamp] = value;
+      if (stamp === AWAITED) suspects.push(file);
       else {
-        names.push(value[0]);
-        known.push(value[1]);
+        names.push(file);
+        known.push(stamp);
       }
     }
 

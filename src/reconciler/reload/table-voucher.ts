@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tells a start whether it may answer from the saved table at once. That depends on the voucher, a
- * small file beside the table:
+ * Tells a start whether it may answer from the saved table at once. It must not if a zone has become
+ * private since, or an acknowledged change is missing. The voucher, a small file beside the table, is:
  *
  *   a digest     The table has the access lists of the settings with this digest, and every
  *                acknowledged change. After an edit of those settings, the start waits for the lists.
- *   with a boot  The same, but only until the machine is restarted, and then like an empty file.
+ *   + a boot id  The same until the machine is restarted, and then like an empty file.
  *   no file      A list has changed since the last save. The start waits for the lists.
  *   empty        The table is "behind": it may lack an acknowledged change. The start waits until the
  *                store and the files are served.
@@ -48,14 +48,14 @@ export function digestAccessSettings({ state, digest }: Configuration): string {
   // Those zones are then private too, and cannot be told from the others. So every edit counts.
   if (zoneDefaults["allowQuery"] !== undefined) return hash("sha256", digest);
 
-  const closed = [];
+  const lists = [];
   for (const { apex, transfer } of zones) {
     const { allowQuery, allowTransfer, catalog } = transfer;
-    if (catalog !== null) closed.push([apex, allowQuery, allowTransfer, catalog]);
-    else if (allowQuery !== undefined) closed.push([apex, allowQuery]);
+    if (catalog !== null) lists.push([apex, allowQuery, allowTransfer, catalog]);
+    else if (allowQuery !== undefined) lists.push([apex, allowQuery]);
   }
   // The lists of zones in the store can name remotes, and inherit from the defaults.
-  return hash("sha256", JSON.stringify([closed, catalogs, remotes, zoneDefaults["allowTransfer"]]));
+  return hash("sha256", JSON.stringify([lists, catalogs, remotes, zoneDefaults["allowTransfer"]]));
 }
 
 /** Returns "" if there is none. */
@@ -134,20 +134,20 @@ export function createVoucherKeeper(
   isPublished: () => boolean,
   log: Pick<Log, "error">,
 ): VoucherKeeper {
-  let saved = readVoucher(folder);
+  let digestInFile = readVoucher(folder);
   let isBehind = isSavedTableBehind(folder);
   let isCatchingUp = isBehind;
-  let last: Configuration | null = null;
-  let digest = "";
+  let inForce: Configuration | null = null;
+  let digestInForce = "";
   let knownChanges = 0;
   /** The digest that the running save will write; "" if it will write none. */
-  let taken = "";
+  let digestToWrite = "";
   let hasFailed = false;
-  const binding = createBinding(folder, () => saved);
+  const binding = createBinding(folder, () => digestInFile);
 
-  // Returns false if the file could not be changed.
-  const withdraw = (change: (folder: string) => void): boolean => {
-    saved = "";
+  // Empties or removes the file by `change`. Returns false if that fails.
+  const invalidate = (change: (folder: string) => void): boolean => {
+    digestInFile = "";
     try {
       change(folder);
       hasFailed = false;
@@ -161,32 +161,33 @@ export function createVoucherKeeper(
 
   return {
     configured(configuration, changes) {
-      if (configuration !== last) digest = digestAccessSettings(configuration);
-      last = configuration;
+      if (configuration !== inForce) digestInForce = digestAccessSettings(configuration);
+      inForce = configuration;
       if (changes !== knownChanges) {
-        taken = "";
+        digestToWrite = "";
         // Without a file, nothing would show that a power failure may have taken increments.
-        if (binding.isBound()) isBehind = withdraw(markSavedTableBehind);
-        else if (saved !== "") withdraw(removeVoucher);
+        if (binding.isBound()) isBehind = invalidate(markSavedTableBehind);
+        else if (digestInFile !== "") invalidate(removeVoucher);
       }
       knownChanges = changes;
-      return saved !== digest;
+      return digestInFile !== digestInForce;
     },
     take() {
-      taken = isPublished() && !isCatchingUp ? digest : "";
+      digestToWrite = isPublished() && !isCatchingUp ? digestInForce : "";
       return () => {
-        if (taken === "" || taken === saved) return;
-        writeVoucher(folder, binding.isBound() ? taken + readBootId() : taken);
-        saved = taken;
+        if (digestToWrite === "" || digestToWrite === digestInFile) return;
+        writeVoucher(folder, binding.isBound() ? digestToWrite + readBootId() : digestToWrite);
+        digestInFile = digestToWrite;
         isBehind = false;
       };
     },
     async awaitSaved(saver) {
-      // The mark covers this change too, unless a running save is about to remove it.
-      if ((isBehind && taken === "") || (await saver.flush())) return;
+      // The empty file covers this change too, unless a running save is about to write a digest.
+      if (isBehind && digestToWrite === "") return;
+      if (await saver.flush()) return;
 
-      taken = "";
-      isBehind ||= withdraw(markSavedTableBehind);
+      digestToWrite = "";
+      if (!isBehind) isBehind = invalidate(markSavedTableBehind);
       saver.soon();
     },
     ...binding,

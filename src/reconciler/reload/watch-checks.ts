@@ -13,12 +13,9 @@ import { AWAITED, readKnown, type WatchState } from "./watch-state.ts";
 
 /** The values of `careful`: whether a check holds back files that may be half written. */
 const CAREFUL = true;
-
 const WITHOUT_WAITING = false;
 
-/**
- * Checks all files without waiting for writers (W4). It counts as a request while its sweep runs.
- */
+/** Checks all files without waiting for writers (W4). */
 export async function checkOnRequest(state: WatchState): Promise<void> {
   const done = checkAll(state, WITHOUT_WAITING);
   if (done === null) return;
@@ -30,12 +27,12 @@ export async function checkOnRequest(state: WatchState): Promise<void> {
 /**
  * Checks the files that events have named, and all files only if a name remains unexplained (W6). A
  * temporary file is gone by now, and the file of a new zone is known after the first check. The
- * slow poll (`isSlow`) always checks all.
+ * regular poll always checks all.
  */
-export function checkOnTimer(state: WatchState, isSlow: boolean): void {
-  if (state.touched !== null && !isSlow) {
+export function checkOnTimer(state: WatchState, isPoll: boolean): void {
+  if (state.touched !== null && !isPoll) {
     const named = [...state.touched];
-    checkFiles(state, CAREFUL);
+    checkFiles(state, CAREFUL, listCandidates(state));
     if (named.every((path) => state.files.has(path) || isGone(path))) return;
   }
   void checkAll(state, CAREFUL);
@@ -51,7 +48,11 @@ export function checkLateStamps(state: WatchState, list: readonly FileStamp[]): 
     ({ file, stamp }) => stamp !== AWAITED && state.awaitingStamp.delete(file),
   );
   const files = late.map(({ file }) => file);
-  if (files.length > 0) checkFiles(state, WITHOUT_WAITING, files);
+  if (files.length === 0) return;
+
+  const check = examineFiles(state, WITHOUT_WAITING, state.touched, files);
+  // The folders were not examined, so their changed members are kept.
+  reportChanges(state, { ...check, holdsFolder: true });
 }
 
 /**
@@ -61,10 +62,9 @@ export function checkLateStamps(state: WatchState, list: readonly FileStamp[]): 
 function checkAll(state: WatchState, careful: boolean): Promise<void> | null {
   if (state.files.size <= SLICE_FILES) {
     const startedAt = performance.now();
-    // Null marks the check as a full one, which also sorts out the unrelated files (W6).
     if (careful) state.touched = null;
-    checkFiles(state, careful, null, [...state.files.keys()]);
-    state.wholeMs = performance.now() - startedAt;
+    checkFiles(state, careful, [...state.files.keys()]);
+    state.fullCheckMs = performance.now() - startedAt;
     return null;
   }
 
@@ -80,41 +80,40 @@ function checkAll(state: WatchState, careful: boolean): Promise<void> | null {
   state.touched ??= new Set();
   state.sweeping = state.sweeping.then(async () => {
     state.nextSweep = null;
-    const { suspects, tookMs } = await sweepFileStamps(state.files, AWAITED);
-    state.wholeMs = tookMs;
-    if (state.isClosed) return;
-
-    // Events may have come during the sweep, for files that it had already passed. The files that
-    // they name are checked first. Then the suspects, whose stamps have differed, are checked as a
-    // full check. If the events were too many to name files (`isFlooded`), another sweep follows.
-    const isFlooded = state.touched === null;
-    if (!isFlooded) checkFiles(state, sweep.careful);
-    state.touched = null;
-    checkFiles(state, sweep.careful, null, new Set([...suspects, ...listCandidates(state)]));
-    if (isFlooded) void checkAll(state, CAREFUL);
+    const { suspects, tookMs } = await sweepFileStamps(state.files);
+    state.fullCheckMs = tookMs;
+    if (!state.isClosed) checkAfterSweep(state, sweep.careful, suspects);
   });
   return state.sweeping;
 }
 
-/**
- * Compares stamps, and reports the changed files. With `careful`, files that may be half written
- * are left for a later check. It examines `onlyFiles`, or else `givenFiles`, or else those of
- * `listCandidates`. A call with `onlyFiles` is a side check, which leaves `state.touched` alone.
- * Any other empties `state.touched`, and counts as a full check if that was null.
- */
-function checkFiles(
+function checkAfterSweep(state: WatchState, careful: boolean, suspects: readonly string[]): void {
+  // Events may have come for files that the sweep had passed. If they are unknown, another follows.
+  const areEventsKnown = state.touched !== null;
+  if (areEventsKnown) checkFiles(state, careful, listCandidates(state));
+
+  state.touched = null;
+  checkFiles(state, careful, new Set([...suspects, ...listCandidates(state)]));
+  if (!areEventsKnown) void checkAll(state, CAREFUL);
+}
+
+/** Reports those of `files` that have changed, and empties `touched`. If that is null, this is a full check. */
+function checkFiles(state: WatchState, careful: boolean, files: Iterable<string>): void {
+  const named = state.touched;
+  state.touched = new Set();
+
+  const check = examineFiles(state, careful, named, files);
+  if (named === null) noteUnrelatedWrites(state, check);
+  reportChanges(state, check);
+}
+
+function examineFiles(
   state: WatchState,
   careful: boolean,
-  onlyFiles: Iterable<string> | null = null,
-  givenFiles?: Iterable<string>,
-): void {
-  const { events, written } = state;
+  named: FileCheck["named"],
+  files: Iterable<string>,
+): FileCheck {
   const now = performance.now();
-  const wanted = onlyFiles ?? givenFiles ?? listCandidates(state);
-  const named = state.touched;
-  const isFullCheck = onlyFiles === null && named === null;
-  if (onlyFiles === null) state.touched = new Set();
-
   const check: FileCheck = {
     careful,
     now,
@@ -122,19 +121,20 @@ function checkFiles(
     changed: [],
     waitMs: Number.POSITIVE_INFINITY,
     skippedCount: 0,
-    // A side check does not examine the folders, so their changed members must be kept.
-    holdsFolder: onlyFiles !== null,
+    holdsFolder: false,
   };
-  for (const file of wanted) checkFile(state, check, file);
-  const { changed, waitMs, holdsFolder } = check;
+  for (const file of files) examineFile(state, check, file);
 
   // A write is forgotten when no wait can depend on it any more, or when its file is reported.
+  const { written } = state;
   for (const [path, writtenAt] of written) if (now - writtenAt >= CUT_MS) written.delete(path);
-  for (const file of changed) written.delete(file);
-  if (isFullCheck) noteUnrelatedWrites(state, check);
+  for (const file of check.changed) written.delete(file);
+  return check;
+}
 
+function reportChanges(state: WatchState, { changed, waitMs, holdsFolder }: FileCheck): void {
   if (waitMs < Number.POSITIVE_INFINITY) state.timers.within(waitMs);
-  if (changed.length > 0) state.onChange(changed, events.take(holdsFolder));
+  if (changed.length > 0) state.onChange(changed, state.events.take(holdsFolder));
 }
 
 interface FileCheck {
@@ -151,7 +151,7 @@ interface FileCheck {
   holdsFolder: boolean;
 }
 
-function checkFile(state: WatchState, check: FileCheck, file: string): void {
+function examineFile(state: WatchState, check: FileCheck, file: string): void {
   const { events, files, pending, written } = state;
   const { careful, now, named } = check;
   const known = files.get(file);
@@ -165,7 +165,7 @@ function checkFile(state: WatchState, check: FileCheck, file: string): void {
   }
 
   const stamp = readFileStamp(file);
-  const isFolder = state.folderNames.has(file);
+  const isFolder = state.zoneFolders.has(file);
   if (stamp === known.stamp && !(isFolder && isFolderDue(state, file, now))) {
     pending.delete(file);
     return;
@@ -198,10 +198,8 @@ function noteUnrelatedWrites(
 }
 
 /**
- * Whether a folder with an unchanged stamp must be reported anyway (W8). Either events have named
- * members, or the full listing is due that follows a while after each report with names
- * (`isRecheck`). A report causes a reload, so that listing waits while a watched file is being
- * written.
+ * Whether a folder with an unchanged stamp must be reported anyway (W8). A report causes a reload, so
+ * the one that only has the folder listed in full waits while a watched file is being written.
  */
 function isFolderDue({ events, files, written }: WatchState, folder: string, now: number): boolean {
   if (events.isNamed(folder)) return true;
@@ -213,7 +211,7 @@ function listCandidates(state: WatchState): Iterable<string> {
     ...(state.touched ?? []),
     ...state.pending.keys(),
     ...state.written.keys(),
-    ...state.folderNames,
+    ...state.zoneFolders,
   ]);
 }
 

@@ -16,68 +16,78 @@ const WRITTEN_MAX = 1000;
 /** A report that does not examine the folders keeps their changed members for a later one. */
 const KEEP_MEMBERS = true;
 
-/**
- * Handles an event of the operating system. Writes have their own timer, so however frequent they
- * are, they delay no rename.
- */
 export function onEvent(
   state: WatchState,
-  place: string,
+  folder: string,
   event: "rename" | "change",
   name: string | null,
 ): void {
-  const path = name === null ? null : join(place, name);
-  if (path !== null && !state.files.has(path) && state.isOwn(path)) return;
-
-  const isMember = event === "rename" && state.folderNames.has(place);
-  if (path === null) state.events.note(null);
-  else if (isMember) state.events.note(path);
-  else state.events.note();
-
-  // A write to an unrelated file is ignored. A rename, or an event without a name, may have made
-  // such a file relevant, so none counts as unrelated any more (W6).
-  if (event === "change" && path !== null) {
-    if (state.unrelated.has(path)) return;
-    if (state.unwatchedWrites.size < WRITTEN_MAX && !state.files.has(path))
-      state.unwatchedWrites.add(path);
-  } else if (path === null || !state.isOwn(path)) state.unrelated.clear();
-
-  const needsFullCheck =
-    path === null || (state.touched?.size ?? 0) > state.files.size + WRITTEN_MAX;
-  if (needsFullCheck) state.touched = null;
-  else state.touched?.add(path);
-
-  const isWriteInPlace = event !== "rename" && path !== null;
-  if (!isWriteInPlace) {
-    state.timers.soon();
-    if (path !== null) reportLoneRename(state, path);
+  if (name === null) {
+    onUnnamedEvent(state);
     return;
   }
-  if (state.written.size < WRITTEN_MAX || state.written.has(path))
-    state.written.set(path, performance.now());
+
+  const path = join(folder, name);
+  if (!state.files.has(path) && state.isOwn(path)) return;
+  if (event === "rename") onRename(state, folder, path);
+  else onWrite(state, path);
+}
+
+/** Any file may have changed. */
+function onUnnamedEvent(state: WatchState): void {
+  state.events.note(null);
+  state.unrelated.clear();
+  state.touched = null;
+  state.timers.soon();
+}
+
+function onRename(state: WatchState, folder: string, path: string): void {
+  if (state.zoneFolders.has(folder)) state.events.note(path);
+  else state.events.note();
+  // The rename may have made an ignored file relevant (W6).
+  if (!state.isOwn(path)) state.unrelated.clear();
+
+  noteTouched(state, path);
+  state.timers.soon();
+  reportLoneRename(state, path);
+}
+
+function onWrite(state: WatchState, path: string): void {
+  const { files, unwatchedWrites, written } = state;
+  state.events.note();
+  if (state.unrelated.has(path)) return;
+  if (unwatchedWrites.size < WRITTEN_MAX && !files.has(path)) unwatchedWrites.add(path);
+
+  noteTouched(state, path);
+  if (written.size < WRITTEN_MAX || written.has(path)) written.set(path, performance.now());
+  // Writes have their own timer, so however frequent they are, they delay no rename.
   state.timers.within(QUIET_MS);
 }
 
-/**
- * Reports a file in use at once, if it was renamed into place and no other was just before (W5).
- */
+function noteTouched(state: WatchState, path: string): void {
+  if (state.touched === null) return;
+  if (state.touched.size > state.files.size + WRITTEN_MAX) state.touched = null;
+  else state.touched.add(path);
+}
+
+/** Reports a file in use at once, if it was renamed into place and no other was just before (W5). */
 function reportLoneRename(state: WatchState, file: string): void {
   const now = performance.now();
   const known = state.files.get(file);
-  if (known === undefined || !isInUse(state, file, known) || now - state.aloneAt < QUIET_RENAME_MS)
-    return;
+  if (known === undefined || !isInUse(state, file, known)) return;
+  if (now - state.loneRenameAt < QUIET_RENAME_MS) return;
 
   const stamp = readFileStamp(file);
   const isRenamedIntoPlace =
     stamp !== "" && inodeOf(stamp) !== inodeOf(known.stamp) && !state.written.has(file);
   if (!isRenamedIntoPlace) return;
 
-  state.aloneAt = now;
+  state.loneRenameAt = now;
   state.pending.delete(file);
   state.files.set(file, readKnown(file, stamp, false));
   state.onChange([file], state.events.take(KEEP_MEMBERS));
 }
 
 /** Whether the file is in use: a job has read it, and it is no folder. */
-const isInUse = ({ unread, folderNames }: WatchState, file: string, { stamp }: Known): boolean =>
-  stamp !== AWAITED && !unread.has(file) && !folderNames.has(file);
+const isInUse = ({ unread, zoneFolders }: WatchState, file: string, { stamp }: Known): boolean =>
+  stamp !== AWAITED && !unread.has(file) && !zoneFolders.has(file);

@@ -11,10 +11,6 @@ import type { FolderEvents, Members } from "./folder-events.ts";
 import type { CheckTimers } from "./watch-timers.ts";
 import type { WatchedFiles } from "./watched-files.ts";
 
-/**
- * `members` are the files that may have been added to or removed from folders; null if any may
- * have.
- */
 export type OnChange = (files: readonly string[], members: Members) => void;
 
 /** The stamp of a file that a job is about to read (W7). No real stamp equals it. */
@@ -52,7 +48,7 @@ export interface WatchState {
   readonly awaitingStamp: Set<string>;
   /** Paths that were written to in place, and when last. */
   readonly written: Map<string, number>;
-  folderNames: ReadonlySet<string>;
+  zoneFolders: ReadonlySet<string>;
   /**
    * The files that events have named for the next check, in addition to the pending ones. Null
    * means that they are unknown, so the next check is a full one (W6).
@@ -68,13 +64,13 @@ export interface WatchState {
    */
   readonly unread: Set<string>;
   /** When a renamed file was last reported at once (W5). */
-  aloneAt: number;
+  loneRenameAt: number;
   /** The last sweep that was requested (W10). */
   sweeping: Promise<void>;
   /** The sweep that has not begun yet, if any. Further requests share it. */
   nextSweep: { careful: boolean } | null;
   /** How long the last check of all files took. Milliseconds. */
-  wholeMs: number;
+  fullCheckMs: number;
   /** Calls of `check` that wait for a sweep. */
   requests: number;
   isClosed: boolean;

@@ -7,9 +7,7 @@
 /** How long to wait after a rename for others that belong to it (W1). */
 export const QUIET_RENAME_MS = 5;
 
-/**
- * The longest wait for a quiet folder, so that a busy neighbour cannot hold changes back for ever.
- */
+/** The longest wait for a quiet folder, so that a busy neighbour cannot hold changes back for ever. */
 const WAIT_MS_MAX = 2000;
 
 const POLL_INTERVAL_MS = 5000;
@@ -27,7 +25,7 @@ export interface CheckTimers {
  */
 export function createTimers(
   active: boolean,
-  onTime: (isSlow: boolean) => void,
+  onTime: (isPoll: boolean) => void,
   pollMs: () => number,
 ): CheckTimers {
   if (!active) return { soon() {}, within() {}, close() {} };

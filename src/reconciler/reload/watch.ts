@@ -1,11 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Watches files and folders, and reports each change once the file has come to rest. Events of
- * the operating system trigger a check, which compares stamps (modification time, size, change time
- * and inode) with the known ones. A missing file has the stamp "". A "careful" check holds back
- * files that may be half written. A "full" check covers all files, and a "sweep" is its first pass
- * in the background. A "job" compiles a zone or a map, and reports the stamps of the files that it
- * has read. The "members" of a folder are the files in it.
+ * Watches files and folders, and reports each change once the file has come to rest. An event of
+ * the operating system triggers a check, which compares stamps with the known ones. A missing file
+ * has the stamp "".
  *
  * Folders are watched and not files: a file that is replaced by a rename takes its own watch with
  * it. From time to time all stamps are compared, which finds changes without an event, such as on
@@ -61,19 +58,15 @@ import { WatchedFiles } from "./watched-files.ts";
 
 export interface Watcher {
   /**
-   * Replaces the set of watched files. `folders` are watched for added and removed members. A new
-   * file that comes with a stamp has been read, and counts as changed if its stamp differs by now.
-   * Only files that were read are reported at once (W5). The first call may pass the sorted `members`
-   * of the folders, which are then AWAITED.
+   * Replaces the set of watched files; `addFile` explains their stamps. `folders` are watched for added
+   * and removed members. The first call may pass their sorted `members`, which are then AWAITED.
    */
   setFiles(
     files: readonly FileStamp[],
     folders: readonly string[],
     members?: readonly string[],
   ): void;
-  /**
-   * Like `setFiles`, but keeps the other files. Its cost depends only on the files that are added.
-   */
+  /** Like `setFiles`, but keeps the other files. Its cost depends only on the added ones. */
   addFiles(files: readonly FileStamp[]): void;
   /** The same for the files of these zones. */
   addColumns(columns: ZoneColumns): void;
@@ -95,19 +88,15 @@ const POLL_SHARE_MAX = 1 / 100;
 /** What the poll is assumed to take for each file until it was measured. Milliseconds. */
 const STAMP_MS = 0.003;
 
-/**
- * Calls `onChange` with the files whose stamps have changed. A folder counts as changed when
- * members are added or removed. Unless it is `active`, the watcher checks only on request. `isOwn`
- * returns true for the paths that the server writes itself, those of received zones (W11).
- */
+/** Calls `onChange` with the files whose stamps have changed, and the folders whose members have. */
 export function createWatcher(
   onChange: OnChange,
   active = true,
   isOwn: (path: string) => boolean = () => false,
 ): Watcher {
   const pollMs = (): number =>
-    Math.max(state.wholeMs, state.files.size * STAMP_MS) / POLL_SHARE_MAX;
-  const timers = createTimers(active, (isSlow) => checkOnTimer(state, isSlow), pollMs);
+    Math.max(state.fullCheckMs, state.files.size * STAMP_MS) / POLL_SHARE_MAX;
+  const timers = createTimers(active, (isPoll) => checkOnTimer(state, isPoll), pollMs);
   const state: WatchState = {
     onChange,
     events: createFolderEvents(),
@@ -118,33 +107,33 @@ export function createWatcher(
     pending: new Map(),
     awaitingStamp: new Set(),
     written: new Map(),
-    folderNames: new Set(),
+    zoneFolders: new Set(),
     touched: new Set(),
     unread: new Set(),
     unwatchedWrites: new Set(),
     unrelated: new Set(),
-    aloneAt: Number.NEGATIVE_INFINITY,
+    loneRenameAt: Number.NEGATIVE_INFINITY,
     sweeping: Promise.resolve(),
     nextSweep: null,
-    wholeMs: 0,
+    fullCheckMs: 0,
     requests: 0,
     isClosed: false,
   };
 
-  // A "place" is a watched folder. Any member may have changed if its watch has ended, or if the
-  // folder has changed before its watch began.
-  const onGap = (place: string, hasEnded: boolean): void => {
-    if (!state.folderNames.has(place)) return;
-    if (hasEnded || readFileStamp(place) !== state.files.get(place)?.stamp) state.events.note(null);
+  // Any member may have changed if the watch of a folder has ended, or began after a change.
+  const onGap = (folder: string, hasEnded: boolean): void => {
+    if (!state.zoneFolders.has(folder)) return;
+    if (hasEnded || readFileStamp(folder) !== state.files.get(folder)?.stamp)
+      state.events.note(null);
   };
-  const places = createFolderWatch(
+  const folderWatch = createFolderWatch(
     active,
-    (place, event, name) => onEvent(state, place, event, name),
+    (folder, event, name) => onEvent(state, folder, event, name),
     onGap,
   );
   const addFiles = (list: readonly FileStamp[]): void => {
     for (const stamp of list) addFile(state, stamp);
-    places.add(listParentFolders(list));
+    folderWatch.add(listParentFolders(list));
     checkLateStamps(state, list);
   };
 
@@ -154,14 +143,14 @@ export function createWatcher(
         retain(state, new Set([...list.map((stamp) => stamp.file), ...folders]));
       if (members) state.files.members = new StampRows(members, AWAITED);
       state.unrelated.clear();
-      state.folderNames = new Set(folders);
+      state.zoneFolders = new Set(folders);
       for (const file of folders) {
         if (!state.files.has(file))
           state.files.set(file, readKnown(file, readFileStamp(file), true));
       }
       addFiles(list);
-      places.retain(new Set([...listParentFolders(list), ...folders]));
-      places.add(folders);
+      folderWatch.retain(new Set([...listParentFolders(list), ...folders]));
+      folderWatch.add(folders);
     },
     addFiles,
     addColumns: (columns) => addFiles(stampAwaitedMembers(state, columns)),
@@ -171,7 +160,7 @@ export function createWatcher(
     close() {
       state.isClosed = true;
       timers.close();
-      places.close();
+      folderWatch.close();
     },
   };
 }
@@ -190,9 +179,6 @@ function stampAwaitedMembers(
   return others;
 }
 
-/**
- * Marks the files that have changed since they were read, so that the next check reports them (W9).
- */
 function recheck(state: WatchState, files: readonly string[], readAt: number): void {
   for (const file of files) {
     const known = state.files.get(file);
@@ -203,9 +189,8 @@ function recheck(state: WatchState, files: readonly string[], readAt: number): v
     // The made-up stamp differs from any real one. It keeps the inode, so that an unfinished writer
     // is still waited for (W2).
     state.files.set(file, { ...known, stamp: `unread-${inodeOf(known.stamp)}` });
-    if (state.folderNames.has(file)) state.events.note(null);
-    state.touched?.add(file);
-    state.timers.soon();
+    if (state.zoneFolders.has(file)) state.events.note(null);
+    checkSoon(state, file);
   }
 }
 
@@ -219,26 +204,24 @@ function retain(
 }
 
 /**
- * Adds one file to the watched ones. `reported.stamp` is AWAITED if a job is about to read the
- * file, "" if there is no stamp, and otherwise the stamp that a job has seen. A file that has a
- * real stamp already keeps it.
+ * Adds one file to the watched ones, unless it has a real stamp there already. `reported.stamp` is:
+ *   AWAITED  A job is about to read the file, and will report its stamp (W7).
+ *   ""       No stamp is known, so the present one is taken. From an awaited job: the file was missing.
+ *   other    A job has read the file. It counts as changed if its stamp differs by now.
  */
 function addFile(state: WatchState, reported: FileStamp): void {
   const { file, stamp } = reported;
-  const { files } = state;
+  const { files, unrelated, unwatchedWrites } = state;
   const before = files.get(file);
-  // A newly watched file may be one whose writes were ignored, or a link to one, so none is ignored
-  // any more (W6).
-  if (
-    before === undefined &&
-    state.unrelated.size + state.unwatchedWrites.size > 0 &&
-    !state.isOwn(file)
-  ) {
-    for (const names of [state.unrelated, state.unwatchedWrites]) names.clear();
+  const isNew = before === undefined;
+  // A new file may be one whose writes were ignored, or a link to one (W6).
+  if (isNew && unrelated.size + unwatchedWrites.size > 0 && !state.isOwn(file)) {
+    unrelated.clear();
+    unwatchedWrites.clear();
   }
 
   if (stamp === AWAITED) {
-    if (before !== undefined) return;
+    if (!isNew) return;
     // Without events, only a real stamp can reveal a repair while the job is running.
     files.set(file, state.active ? AWAITED_FILE : readKnown(file, readFileStamp(file), false));
     return;
@@ -246,36 +229,37 @@ function addFile(state: WatchState, reported: FileStamp): void {
 
   if (stamp === "") state.unread.add(file);
   else state.unread.delete(file);
-  // The awaited job has reported all that is needed, so the file is not opened again (W7).
-  if (before?.stamp === AWAITED && stamp !== "" && reported.endsLine !== undefined) {
+  const wasAwaited = before?.stamp === AWAITED;
+  if (!isNew && !wasAwaited) return;
+
+  // The job has reported all that is needed, so the file is not opened again (W7).
+  if (wasAwaited && stamp !== "" && reported.endsLine !== undefined) {
     files.set(file, reported);
     return;
   }
 
-  if (before !== undefined && before.stamp !== AWAITED) return;
-  const known = readKnown(file, readFileStamp(file), false);
-  // Without a stamp from a job there is nothing to compare: "" for a new file only means that none
-  // is known. From an awaited job, "" means that there was no file. A file whose stamp differs from
-  // the reported one keeps that one, so that the next check finds the change.
-  const hasChanged = stamp !== known.stamp && (stamp !== "" || before !== undefined);
-  files.set(file, hasChanged ? { ...known, stamp } : known);
-  if (!hasChanged) return;
-  state.touched?.add(file);
-  state.timers.soon();
+  const present = readKnown(file, readFileStamp(file), false);
+  const isFromJob = stamp !== "" || wasAwaited;
+  const hasChanged = isFromJob && stamp !== present.stamp;
+  // A changed file keeps the job's stamp, so that the next check finds the difference.
+  files.set(file, hasChanged ? { ...present, stamp } : present);
+  if (hasChanged) checkSoon(state, file);
 }
 
-/**
- * The folders of these files. Consecutive files are mostly in the same folder, which is then not
- * computed again.
- */
+function checkSoon({ touched, timers }: WatchState, file: string): void {
+  touched?.add(file);
+  timers.soon();
+}
+
 function listParentFolders(list: readonly FileStamp[]): ReadonlySet<string> {
-  const places = new Set<string>();
-  let last = "";
+  const folders = new Set<string>();
+  // Consecutive files are mostly in the same folder, which is then not computed again.
+  let prefix = "";
   for (const { file } of list) {
-    if (last !== "" && file.startsWith(last) && file.indexOf(sep, last.length) < 0) continue;
-    const place = dirname(file);
-    places.add(place);
-    last = place.endsWith(sep) ? place : `${place}${sep}`;
+    if (prefix !== "" && file.startsWith(prefix) && !file.includes(sep, prefix.length)) continue;
+    const folder = dirname(file);
+    folders.add(folder);
+    prefix = folder.endsWith(sep) ? folder : `${folder}${sep}`;
   }
-  return places;
+  return folders;
 }
