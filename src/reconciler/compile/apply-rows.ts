@@ -2,7 +2,6 @@
 /**
  * Makes a copy of a scanned zone in which given RRsets replace those of its file. It does not read
  * the store: the caller chooses the rows and the serial, as stored-rows.ts does.
- * `requireRoom` throws if the server lacks the memory to build the result.
  */
 
 import { estimateBuild } from "../../base/system/budget/estimates.ts";
@@ -85,8 +84,7 @@ function replaceRRsets({ value, index, steered }: OverlayInput, rows: Iterable<R
   function* listServedRows(): Generator<RRset> {
     for (const row of rows) {
       const owner = index.find(row.owner, 0, row.owner.length);
-      // The RRset takes the positions `from` to `to` in `index.order`. `from` is negative if the
-      // file lacks it.
+      // A position in `index.order`, which is negative if the file lacks the RRset.
       const from = findRRset(value, index, owner, row.type);
       const to = from < 0 ? from : rrsetEnd(value, index, owner, from);
       for (let i = from; i < to; i += 1) isReplaced[index.order[i]!] = 1;
@@ -95,11 +93,6 @@ function replaceRRsets({ value, index, steered }: OverlayInput, rows: Iterable<R
   }
   const added = zoneOfRRsets(value.apex, listServedRows());
 
-  const octets = new Uint8Array(value.octets.length + added.octets.length);
-  octets.set(value.octets);
-  octets.set(added.octets, value.octets.length);
-  const records = new Uint32Array((value.recordCount + added.recordCount) * RECORD_WORDS);
-
   // A record that is written twice is in the index only once. Its duplicates are replaced with it.
   for (const copy of index.duplicates) {
     const name = recordOwner(value, copy);
@@ -107,6 +100,16 @@ function replaceRRsets({ value, index, steered }: OverlayInput, rows: Iterable<R
     isReplaced[copy] = isReplaced[index.order[from]!]!;
   }
 
+  return joinRecords(value, isReplaced, added);
+}
+
+/** Returns a zone with the records of `value` that are not replaced, followed by those of `added`. */
+function joinRecords(value: ZoneValue, isReplaced: Uint8Array, added: ZoneValue): ZoneValue {
+  const octets = new Uint8Array(value.octets.length + added.octets.length);
+  octets.set(value.octets);
+  octets.set(added.octets, value.octets.length);
+
+  const records = new Uint32Array((value.recordCount + added.recordCount) * RECORD_WORDS);
   let offset = 0;
   for (let i = 0; i < value.recordCount; i += 1) {
     if (isReplaced[i] === 1) continue;
@@ -115,9 +118,8 @@ function replaceRRsets({ value, index, steered }: OverlayInput, rows: Iterable<R
     offset += RECORD_WORDS;
   }
 
-  // Each record is RECORD_WORDS numbers. Those of the added records hold offsets, which now lie
-  // behind the octets of the file. They also get the store as their file: its index in `files` goes
-  // into the upper 16 bits of a word.
+  // The owners and data of the added records now lie behind the octets of the file. They get the
+  // store as their file, whose index in `files` is in the upper 16 bits of a word.
   records.set(added.records, offset);
   const end = offset + added.records.length;
   for (; offset < end; offset += RECORD_WORDS) {

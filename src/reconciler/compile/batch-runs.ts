@@ -161,8 +161,8 @@ async function runBatch(state: BatchState, { pool, work, run, jobs, isLarge }: B
   const { port1, port2 } = new MessageChannel();
   const takeResults = (results: readonly ZoneResult[]): void => {
     if (state.isClosed) return;
-    // The thread's next zone begins now.
     growLater(pool);
+    // The thread's next zone begins now.
     run.begunAt = performance.now();
     // The results come in the order of the jobs.
     for (const result of results) {
@@ -179,8 +179,7 @@ async function runBatch(state: BatchState, { pool, work, run, jobs, isLarge }: B
   port1.on("message", takeResults);
 
   try {
-    // A large zone gets a second thread, the helper, which the links connect with the leader
-    // (two-threads).
+    // A large zone is compiled by a leader and a helper thread (two-threads).
     const links = THREADS > 1 && isLarge ? createWorkLinks() : null;
     const link = links?.leader ?? null;
     const task: ZoneBatch = { jobs, port: port2, link };
@@ -192,12 +191,11 @@ async function runBatch(state: BatchState, { pool, work, run, jobs, isLarge }: B
   } finally {
     // Takes the results that are still queued. Waiting for the event `close` would not do: it does
     // not come from a thread that goes idle after an error.
-    for (
-      let received = receiveMessageOnPort(port1);
-      received;
-      received = receiveMessageOnPort(port1)
-    )
+    let received = receiveMessageOnPort(port1);
+    while (received !== undefined) {
       takeResults(received.message);
+      received = receiveMessageOnPort(port1);
+    }
     port1.close();
     clearTimeout(run.timer);
     run.begunAt = null;

@@ -28,8 +28,8 @@ export const downloadedFile = ({ listFolder = "" }: Pick<GeoMap, "listFolder">):
   join(listFolder, BUILTIN_NAME);
 
 export function chooseBuiltinDatabase(map: Pick<GeoMap, "listFolder">): string {
-  const [shipped, downloaded] = [findPackagedDatabase(), downloadedFile(map)];
-  return (readDatabaseBuildTime(downloaded) ?? 0) > (readDatabaseBuildTime(shipped) ?? 0)
-    ? downloaded
-    : shipped;
+  const shipped = findPackagedDatabase();
+  const downloaded = downloadedFile(map);
+  const isNewer = (readDatabaseBuildTime(downloaded) ?? 0) > (readDatabaseBuildTime(shipped) ?? 0);
+  return isNewer ? downloaded : shipped;
 }

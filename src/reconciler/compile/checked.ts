@@ -26,10 +26,7 @@ import type { ZoneInForce } from "./zone-source.ts";
 const KEEP_MS = 10_000;
 
 export interface CheckedZones {
-  /**
-   * Keeps the result of a check. The result lacks the shards (parts of a compiled zone) that the
-   * table had at that time. `job.known` has their digests.
-   */
+  /** The result lacks the shards that the table had at the check. `job.known` has their digests. */
   keep(zone: Zone, job: ZoneJob, result: CompiledZone): void;
   /** The result for a zone whose latest version is the one that was checked; null if there is none. */
   take(zone: ZoneToCompile, inForce: () => ZoneInForce | null): CompiledZone | null;

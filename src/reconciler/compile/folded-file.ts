@@ -72,9 +72,11 @@ export function readFolded(location: string, file = foldedFile()): FoldedMap | n
 
   const count = (octets.length - headEnd) / 4;
   const leaves = new Uint32Array(octets.buffer, octets.byteOffset + headEnd, count);
-  const [v4Leaves, v6Leaves] = [leaves.subarray(0, head.v4Count), leaves.subarray(head.v4Count)];
+  const v4Leaves = leaves.subarray(0, head.v4Count);
+  const v6Leaves = leaves.subarray(head.v4Count);
   const v6Low = new Uint32Array(v6Leaves.length);
-  const [v4Starts, v6High] = [listStarts(v4Leaves, null), listStarts(v6Leaves, v6Low)];
+  const v4Starts = listStarts(v4Leaves, null);
+  const v6High = listStarts(v6Leaves, v6Low);
 
   const place = location === "" ? {} : { location, ...pointOfPath(location, new Map(head.means)) };
   const regions = head.regions.map((region) =>
@@ -83,10 +85,7 @@ export function readFolded(location: string, file = foldedFile()): FoldedMap | n
   return { regions, v4Starts, v4Leaves, v6High, v6Low, v6Leaves };
 }
 
-/**
- * Larger than the content, because several chunks would have to be copied into one. Unused pages
- * cost nothing.
- */
+/** Larger than the content, so that no chunks have to be joined. Unused pages cost nothing. */
 const CHUNK_SIZE = 16 * 1024 * 1024;
 
 function unzipFile(file: string): Buffer | null {

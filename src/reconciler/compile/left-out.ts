@@ -51,7 +51,10 @@ export function dropConflictingApiNames(
       return reason === null;
     });
     // Other names may share the kind, so this name gets a new one with the rows that stay.
-    if (kept.length < kind.length) kindOf[owner] = kinds.push(kept) - 1;
+    if (kept.length < kind.length) {
+      kindOf[owner] = kinds.length;
+      kinds.push(kept);
+    }
   }
 
   if (faults.length === 0) return { steered, faults };

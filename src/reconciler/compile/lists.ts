@@ -55,18 +55,13 @@ export interface SavedList {
 export interface MapFindings {
   readonly files: FileStamp[];
   readonly faults: Fault[];
-  /**
-   * The folders that the configuration may name files in. The lines of a file outside them are not
-   * quoted in faults.
-   */
+  /** The lines of a file outside these folders are not quoted in faults. */
   readonly bounds?: FileBounds | undefined;
 }
 
-export function savedListFile(
-  folder: string,
-  list: "latency" | "resolvers" | "geofeed",
-  map: string,
-): string {
+export type ListName = "latency" | "resolvers" | "geofeed";
+
+export function savedListFile(folder: string, list: ListName, map: string): string {
   return join(folder, `${list}-${map}.last`);
 }
 
@@ -110,6 +105,7 @@ export function readList<T extends SkippedLines>(
     faults.push(fault(key, place, problem));
   }
 
+  if (list === null) return null;
   faults.push(...warnOfSkippedLines(file, kind, list));
   return problem !== null && kind.isForeign ? null : list;
 }
@@ -130,8 +126,7 @@ function examineList<T extends SkippedLines>(
   if (typeof text !== "string") return { octets: null, text: "", list: null, problem: text.reason };
 
   const parsed = kind.read(text);
-  // The reason why a line was skipped quotes that line, so it is withheld for a file outside the
-  // bounds.
+  // `why` quotes the skipped line, so it is withheld for a file outside the bounds.
   const list: T = isOutside(bounds, file) ? { ...parsed, why: "" } : parsed;
   return { octets, text, list, problem: findListProblem(text, list, kind, savedFile) };
 }
@@ -159,11 +154,7 @@ export function findListProblem<T extends SkippedLines>(
   savedFile: string,
 ): string | null {
   const { skipped, firstSkipped, why = "" } = list;
-  let lines = text.endsWith("\n") ? 0 : 1;
-  for (let offset = text.indexOf("\n"); offset >= 0; offset = text.indexOf("\n", offset + 1))
-    lines += 1;
-
-  if (2 * skipped > lines) {
+  if (2 * skipped > countLines(text)) {
     return `most of its lines cannot be used; line ${firstSkipped}${why === "" ? "" : `: ${why}`}`;
   }
   return problem(list) ?? (isForeign ? findTruncation(text, savedFile) : null);
@@ -184,6 +175,13 @@ function findTruncation(text: string, savedFile: string): string | null {
     : null;
 }
 
+function countLines(text: string): number {
+  let lines = text.endsWith("\n") ? 0 : 1;
+  for (let offset = text.indexOf("\n"); offset >= 0; offset = text.indexOf("\n", offset + 1))
+    lines += 1;
+  return lines;
+}
+
 function endsLine(text: string): boolean {
   return /[\r\n]$/.test(text);
 }
@@ -191,9 +189,8 @@ function endsLine(text: string): boolean {
 function warnOfSkippedLines<T extends SkippedLines>(
   file: string,
   { key, lack }: ListKind<T>,
-  list: T | null,
+  { skipped, firstSkipped: line, why = "" }: T,
 ): readonly Fault[] {
-  const { skipped, firstSkipped: line, why = "" } = list ?? { skipped: 0, firstSkipped: 0 };
   if (skipped === 0) return [];
 
   const first = `the first is line ${line}`;

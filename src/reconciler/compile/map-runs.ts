@@ -26,18 +26,18 @@ export async function runMap(
   job: MapJob,
 ): Promise<MapResult | null> {
   const { id } = job.map;
-  const kept = { ...job, keeps: true };
   maps.get(id)?.abort();
   const abort = new AbortController();
   maps.set(id, abort);
 
-  // The timer starts before the job does, so it includes time for the jobs that are queued before
-  // it.
+  // The timer starts before the job does, so it includes time for the jobs ahead in the queue.
   const timer = setTimeout(() => abort.abort(), 3 * jobMs);
   // All changes of steering wait for the map, so it is urgent.
-  const compiling = compileMap(pools, kept, { isUrgent: true, signal: abort.signal });
+  const task = { isUrgent: true, signal: abort.signal };
+  const compiling = compileMap(pools, { ...job, keeps: true }, task);
   const result = await compiling.catch((error: Error) => {
-    const [faults, files] = [[compilerFault(id, error)], stampMapFiles(job)];
+    const faults = [compilerFault(id, error)];
+    const files = stampMapFiles(job);
     return { id, built: null, regions: [], latencies: [], faults, files, networkCount: 0 };
   });
 
@@ -53,7 +53,7 @@ export function tryMap({ pools }: MapState, job: MapJob, signal: AbortSignal): P
   return compileMap(pools, job, { isUrgent: false, signal });
 }
 
-/** A small map is compiled in this thread (small-at-once). */
+/** A small map is compiled in this thread, which is quicker than starting another. */
 async function compileMap(
   pools: Pools,
   job: MapJob,
@@ -76,7 +76,8 @@ function describeMap(job: MapJob): Task {
 }
 
 function stampMapFiles({ map }: MapJob): FileStamp[] {
-  const { cityFile, countryFile, asnFile, latencyFile, resolverFile, feedFiles = [] } = map;
+  const { cityFile, countryFile, asnFile } = map;
+  const { latencyFile = "", resolverFile = "", feedFiles = [] } = map;
   const files = [cityFile, countryFile, asnFile, latencyFile, resolverFile, ...feedFiles];
-  return files.flatMap((file) => (file ? { file, stamp: readFileStamp(file) } : []));
+  return files.filter(Boolean).map((file) => ({ file, stamp: readFileStamp(file) }));
 }

@@ -34,7 +34,14 @@ import { readMmdb } from "../../steering/mmdb/mmdb.ts";
 import type { GeoMap, Pop } from "../../steering/resource/types.ts";
 import { chooseBuiltinDatabase, downloadedFile } from "./builtin-map.ts";
 import { canUsePackagedFolding, readFolded } from "./folded-file.ts";
-import { type ListKind, type MapFindings, readList, savedListFile } from "./lists.ts";
+import {
+  type ListKind,
+  type ListName,
+  type MapFindings,
+  readList,
+  type SavedList,
+  savedListFile,
+} from "./lists.ts";
 import type { FileStamp } from "./stamps.ts";
 import { createStateCodeLookup } from "./state-codes.ts";
 
@@ -43,10 +50,7 @@ export interface MapJob {
   readonly pops: readonly Pop[];
   /** The position of the map in the configuration, if that is known. */
   readonly place?: Place;
-  /**
-   * Whether to save the last good version of lists (lists.ts). True for a server, false for
-   * commands.
-   */
+  /** Whether to save the last good version of lists. True for a server, false for commands. */
   readonly keeps?: boolean;
   /** Lines of lists outside these bounds are not quoted in faults. */
   readonly bounds?: FileBounds | undefined;
@@ -78,7 +82,7 @@ export function compileMap(job: MapJob): MapResult {
     id: map.id,
     latencies: latencies?.rows ?? [],
     built: buildMap(map.id, folded, sha256),
-    /** `isRouted` means that distances follow the cables instead of the great circle. */
+    // `isRouted` means that distances follow the cables instead of the great circle.
     regions: addRegionSizes(folded).map((region) =>
       map.isRouted ? { ...region, isRouted: true } : region,
     ),
@@ -91,11 +95,7 @@ export function compileMap(job: MapJob): MapResult {
   return result;
 }
 
-/**
- * Reads the databases and lists, and folds them into one partition. The packaged folding, which
- * comes ready-made with the built-in database, is used if it fits the map. Returns null after an
- * error.
- */
+/** The built-in database comes already folded, which saves the work for a map that adds nothing. Null after an error. */
 function foldSources(job: MapJob, findings: MapFindings): FoldedMap | null {
   const { map } = job;
   const isBuiltin = map.isBuiltin && map.cityFile === "";
@@ -110,12 +110,14 @@ function foldSources(job: MapJob, findings: MapFindings): FoldedMap | null {
   const packaged = canUsePackagedFolding(map) ? readFolded(map.defaultLocation) : null;
   if (packaged !== null) return packaged;
 
-  // An entry is null if the map has no such database. Its `value` is null if it has errors.
-  const databases = [geoFile, map.asnFile].map((file) => (file === "" ? null : readMmdb(file)));
-  findings.faults.push(...databases.flatMap((result) => result?.faults ?? []));
-  if (databases.some((result) => result?.value === null)) return null;
+  const geoResult = geoFile === "" ? null : readMmdb(geoFile);
+  const asnResult = map.asnFile === "" ? null : readMmdb(map.asnFile);
+  findings.faults.push(...(geoResult?.faults ?? []), ...(asnResult?.faults ?? []));
+  const hasErrors = geoResult?.value === null || asnResult?.value === null;
+  if (hasErrors) return null;
 
-  const [geo = null, asn = null] = databases.map((result) => result?.value);
+  const geo = geoResult?.value ?? null;
+  const asn = asnResult?.value ?? null;
   const resolvers = readResolverList(job, geo, findings);
   const folded = foldMap({
     ...job,
@@ -151,13 +153,15 @@ export const GEOFEED: ListKind<Geofeed> = {
   isForeign: true,
 };
 
-function readLatencyList(
-  { map, pops, keeps = false }: MapJob,
-  folded: FoldedMap,
-  findings: MapFindings,
-) {
+/** Where the last good version of a list is kept. */
+function locateCopy({ map, keeps = false }: MapJob, list: ListName, name: string): SavedList {
+  const { listFolder = "" } = map;
+  return { file: listFolder === "" ? "" : savedListFile(listFolder, list, name), writes: keeps };
+}
+
+function readLatencyList(job: MapJob, folded: FoldedMap, findings: MapFindings) {
+  const { map, pops } = job;
   const popIds = new Set(pops.map(({ id }) => id));
-  const { id, latencyFile = "", listFolder = "" } = map;
   const kind: ListKind<ReturnType<typeof readLatencies>> = {
     key: "MAP_LATENCY",
     lack: "address, known POP or milliseconds",
@@ -168,42 +172,27 @@ function readLatencyList(
         ? null
         : `a POP needs at least ${SAMPLES_MIN} measurements from one region, and none has that many`,
   };
-  const savedFile = listFolder === "" ? "" : savedListFile(listFolder, "latency", id);
-  return readList(latencyFile, kind, { file: savedFile, writes: keeps }, findings);
+  return readList(map.latencyFile ?? "", kind, locateCopy(job, "latency", map.id), findings);
 }
 
-function readFeeds({ map, keeps = false }: MapJob, findings: MapFindings): Geofeed[] {
-  const { id, feedFiles = [], listFolder = "" } = map;
-  return feedFiles.flatMap((file) => {
-    // The copy is named after the base name, since the folder differs from one revision of a
-    // cluster to the next.
-    const saved = listFolder && savedListFile(listFolder, "geofeed", `${id}-${basename(file)}`);
-    const feed = readList(file, GEOFEED, { file: saved, writes: keeps }, findings);
-    return feed ?? [];
-  });
+function readFeeds(job: MapJob, findings: MapFindings): Geofeed[] {
+  const { id, feedFiles = [] } = job.map;
+  // A copy is named after the base name, since the folder differs from one revision to the next.
+  const readFeed = (file: string) =>
+    readList(file, GEOFEED, locateCopy(job, "geofeed", `${id}-${basename(file)}`), findings);
+  return feedFiles.map(readFeed).filter((feed) => feed !== null);
 }
 
 function readResolverList(
-  { map, keeps = false }: MapJob,
+  job: MapJob,
   geo: WalkedDatabase | null,
   findings: MapFindings,
 ): ResolverList | null {
-  const { id, resolverFile = "", learnsResolvers = false, listFolder = "" } = map;
-  // A list that the server learns by itself may be empty or missing, and its entries expire. So it
-  // is never refused, and no last good version is kept.
-  const isSaved = !learnsResolvers && listFolder !== "";
-  const savedFile = isSaved ? savedListFile(listFolder, "resolvers", id) : "";
-  const shouldRead = !learnsResolvers || existsSync(resolverFile);
-  const kind = learnsResolvers ? { ...RESOLVERS, problem: () => null } : RESOLVERS;
-
-  const list = readList(
-    shouldRead ? resolverFile : "",
-    kind,
-    { file: savedFile, writes: keeps },
-    findings,
-  );
-  // `uses` has the entries that give the addresses of a resolver's users. Only they need a
-  // database.
+  const { id, resolverFile = "", learnsResolvers } = job.map;
+  const list = learnsResolvers
+    ? readLearnedResolvers(resolverFile, findings)
+    : readList(resolverFile, RESOLVERS, locateCopy(job, "resolvers", id), findings);
+  // Only the entries that give the addresses of a resolver's users (`uses`) need a database.
   if (list === null || list.uses.length === 0) return list;
 
   const place = { file: resolverFile, line: 0, column: 0 };
@@ -213,4 +202,14 @@ function readResolverList(
       : findResolverListWarning(list);
   if (warning !== null) findings.faults.push(fault("MAP_RESOLVERS", place, warning));
   return list;
+}
+
+/**
+ * A list that the server learns by itself may be empty or missing, and its entries expire. So it is
+ * never refused, and no last good version is kept.
+ */
+function readLearnedResolvers(file: string, findings: MapFindings): ResolverList | null {
+  if (!existsSync(file)) return null;
+  const kind = { ...RESOLVERS, problem: () => null };
+  return readList(file, kind, { file: "", writes: false }, findings);
 }

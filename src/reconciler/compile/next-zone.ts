@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reviews the next version of a zone before any server loads it, to find its harms: what the change
- * would take away from clients. The file and the rows in the store are read, but not built, and
- * compared with the version in the table. A "pointer" is a record such as a CNAME that sends
- * clients on to another name. The "end" of a name is where its chain of pointers leads.
+ * Finds the harms of the next version of a zone, before any server loads it. The file and the rows
+ * are read, but not built, and compared with the version in the table. A "pointer" is a record such as
+ * a CNAME that sends clients on to another name. The "end" of a name is where its chain of pointers leads.
  */
 
 import type { ChainEnd } from "../../base/common/chain-end.ts";
@@ -47,10 +46,7 @@ export interface NextZoneReview extends RecordHarms {
    * would not be loaded, so it has no types, ends or harms.
    */
   readonly types: ReadonlyMap<string, readonly number[]>;
-  /**
-   * For each of `owners`, the end of its chain of CNAMEs and similar pointers, where it gets its
-   * addresses.
-   */
+  /** The end of each of `owners`, where it gets its addresses. */
   readonly ends: ReadonlyMap<string, ChainEnd>;
 }
 
@@ -68,11 +64,7 @@ export interface ChangedZones {
   readonly steering: ReadonlyMap<string, Pick<Zone, "steered">>;
 }
 
-/**
- * Returns a lookup of all zones as they will be after a change. The lookup gives null for a zone
- * whose records are unknown, and undefined if there is no such zone. The file of a zone in `jobs`
- * is read only when it is looked up.
- */
+/** Looks up all zones as they will be after a change. The file of a zone in `jobs` is read at its first lookup. */
 export function createZonesAfterChange(
   { served, unknown, steering }: ChangedZones,
   jobs?: ReadonlyMap<string, NextZoneJob>,
@@ -132,7 +124,6 @@ export function reviewNextZone(
     if (refusal !== null) return { ...result, faults: [refusal, ...findings], harms: [] };
   }
 
-  const servedChildren = createChildZoneView(views, () => root, value.apex, digest);
   const nextAt = createFileTypeLookup(zone, job);
   const nextTypesAt = (name: Uint8Array) => typesAt(zone, name);
   for (const owner of owners) types.set(owner, nextTypesAt(nameFromText(owner)!));
@@ -151,18 +142,17 @@ export function reviewNextZone(
 
   const shards = Array.from(served.shardRefs, (ref) => ({ views, ref }));
   const before = { apex: served.apex, shards, policies: served.aliases, recordsAt: servedAt };
-  const nextOwners = listOwners(zone);
-  const zonesBefore = zonesInTable(views, root);
-  const work = reviewVersion(before, nextAt, [nextOwners], servedChildren, [
-    zonesBefore,
-    zonesAfter,
-  ]);
+  const children = createChildZoneView(views, () => root, value.apex, digest);
+  const otherZones = [zonesInTable(views, root), zonesAfter] as const;
+  const found = runToEnd(reviewVersion(before, nextAt, [listOwners(zone)], children, otherZones));
+  return { ...result, ...found, harms: [...found.harms, ...hidden.harms()] };
+}
 
-  // The review is a generator that yields so that its caller can pause. No other work waits for
-  // this thread, so it runs to its end.
+/** A review yields so that its caller can pause. No other work waits for this thread, so it never does. */
+function runToEnd<T>(work: Generator<void, T>): T {
   let step = work.next();
   while (!step.done) step = work.next();
-  return { ...result, ...step.value, harms: [...step.value.harms, ...hidden.harms()] };
+  return step.value;
 }
 
 /**
@@ -204,12 +194,11 @@ function* listOwners({ value, index }: ScannedFile): Generator<Uint8Array> {
 function collectParents(zone: ScannedFile, { steered }: NextZoneJob): Set<string> {
   const parents = new Set<string>();
   const addParents = (owner: Uint8Array): void => {
-    for (
-      let name = parentName(owner);
-      name && name.length > zone.value.apex.length;
-      name = parentName(name)
-    )
+    let name = parentName(owner);
+    while (name && name.length > zone.value.apex.length) {
       parents.add(nameToText(name));
+      name = parentName(name);
+    }
   };
 
   for (const owner of listOwners(zone)) addParents(owner);

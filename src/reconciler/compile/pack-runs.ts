@@ -28,10 +28,8 @@ const GROW_ZONES_MIN = 250_000;
 /** Returns the builds that the addon has declined. The compiler in TypeScript would block this thread for too long. */
 export function runPackHere(builds: readonly Build[], options: PackOptions): readonly Build[] {
   const zones = builds.map(({ zone }) => zone);
-  return reportPackedZones(
-    builds,
-    packZones({ ...makePackJob(zones, options), isAddonOnly: true }),
-  );
+  const packed = packZones({ ...makePackJob(zones, options), isAddonOnly: true });
+  return reportPackedZones(builds, packed);
 }
 
 /** Resolves to null if the thread is lost, or memory is short. */
@@ -50,42 +48,38 @@ export function runPackInPool(
 }
 
 function makePackJob(zones: readonly Zone[], { common }: PackOptions): PackJob {
-  const [apexes, files] = [zones.map(({ apex }) => apex), zones.map(({ file }) => file)];
+  const apexes = zones.map(({ apex }) => apex);
+  const files = zones.map(({ file }) => file);
   return { ...common(), apexes, files };
 }
 
-/**
- * Reports the result of each zone that the pack has built, and returns the builds that must be done
- * one by one.
- */
+/** Reports the result of each zone that the pack has built. Returns the builds that it has declined. */
 export function reportPackedZones(builds: readonly Build[], packed: PackedZones): readonly Build[] {
   // The compiled zone `i` lies from `at[i]` to `at[i + 1]` of the octets. `more` has what is not in
   // the octets, such as warnings or a zone that was built apart.
   const { at, more } = packed;
   const views = viewsOf(packed.octets);
-  return builds.filter(({ zone, done }, i) => {
+  const declined: Build[] = [];
+  for (let i = 0; i < builds.length; i += 1) {
+    const { zone, done } = builds[i]!;
     const extras = more.get(i);
     const mayBeRefused = zone.strict === true && (extras?.faults.length ?? 0) > 0;
     const hasNoResult = at[i] === at[i + 1] && extras?.built === undefined;
-    if (mayBeRefused || hasNoResult) return true;
+    if (mayBeRefused || hasNoResult) {
+      declined.push(builds[i]!);
+      continue;
+    }
 
     const built = extras?.built ?? new PackedZone(views, at[i]!, at[i + 1]!);
-    const result = {
-      apex: zone.apex,
-      built,
-      faults: NO_FAULTS,
-      files: listFileStamps(zone, packed, i),
-    };
+    const files = listFileStamps(zone, packed, i);
+    const result = { apex: zone.apex, built, faults: NO_FAULTS, files };
     done(extras === undefined ? result : { ...result, ...extras });
-    return false;
-  });
+  }
+  return declined;
 }
 
 const NO_FAULTS: ZoneResult["faults"] = [];
-/**
- * Decodes `PackedZones.endsLine`, which tells whether a file ends with a line break: no, yes, or
- * unknown.
- */
+/** Decodes `PackedZones.endsLine`: whether a file ends with a line break, or undefined if that is unknown. */
 export const ENDS_LINE = [false, true, undefined];
 
 function listFileStamps({ file }: Zone, { stamps, endsLine }: PackedZones, i: number): FileStamp[] {

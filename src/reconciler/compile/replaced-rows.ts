@@ -2,9 +2,8 @@
 /**
  * The compiler job "replacedRows". After the store of a server was replaced by that of its cluster,
  * it finds the RRsets of the old store that can be carried over into a zone. An RRset is taken if
- * it merges with that of the cluster without a conflict. Otherwise the cluster keeps its own. A row
- * is one changed RRset. Its `base` is the digest of that RRset before the change ("" if there was
- * none), and `baseOf` computes such a digest.
+ * it merges with that of the cluster without a conflict. Otherwise the cluster keeps its own, and the
+ * old row is "lost".
  */
 
 import { hasError, mainFault } from "../../base/common/faults.ts";
@@ -80,20 +79,14 @@ function compareStores(
   const { zone: present, basis } = read;
   if (present === null) throw new Error(`${zone.apex}: ${mainFault(read.faults)?.detail}`);
 
-  // `basis` names the file and the version of the store that the zone is made from. It has a
-  // `rebase` while the rows still belong to another file.
   const isSigned = isSignedFile(present);
   if (basis!.rebase !== undefined && !isSigned) {
     throw new Error(`${zone.apex}: its file has changed, and is not merged with the store yet`);
   }
 
-  const { candidates, lost } = mergeOldRows(oldStore, reader, {
-    apex: zone.apex,
-    present,
-    isSigned,
-  });
-  // The rows of one owner are carried over together or not at all, and only if the zone stays
-  // valid.
+  const servedZone = { apex: zone.apex, present, isSigned };
+  const { candidates, lost } = mergeOldRows(oldStore, reader, servedZone);
+  // The rows of one owner are carried over together or not at all, and only if the zone stays valid.
   const byOwner = [...Map.groupBy(candidates, ({ oldRow }) => ownerKeys(oldRow.owner)).values()];
   const taken = new Set(
     selectValidOwners(byOwner, [], (rows) => isZoneValidWithRows(zone, present, rows)),
@@ -130,6 +123,7 @@ function mergeOldRows(
     const clusterRow = reader.get({ scope, key: rowKey(oldRow) });
     const served =
       listFileRRsetsAt(present, oldRow.owner).find(({ type }) => type === oldRow.type) ?? null;
+    // `baseOf` is the digest of an RRset, and `base` that of the RRset before the change.
     const addsNothing = baseOf(served) === baseOf(oldRow) || baseOf(oldRow) === oldRow.base;
     if (addsNothing) continue;
 
@@ -160,7 +154,8 @@ type Owners = readonly (readonly Candidate[])[];
 function mergeWithServed(oldRow: RRsetRow, served: RRset): RRset | null {
   const { owner, type } = oldRow;
   const values = new RRsetValues(oldRow);
-  const [inCluster, after] = [values.fromRRset(served), values.fromRRset(oldRow)];
+  const inCluster = values.fromRRset(served);
+  const after = values.fromRRset(oldRow);
   const { value, conflicts } = mergeFields(inCluster, { before: values.fromBase(oldRow), after });
   const { ttl, rdatas } = values.toRRset(value);
   const copy = { owner, type, ttl, rdatas: rdatas.map((rdata) => rdata.slice()) };
@@ -186,15 +181,15 @@ function selectValidOwners(
   taken: Owners,
   fits: (rows: RRsetRow[]) => boolean,
 ): Owners {
-  if (owners.length === 0 || fits([...taken, ...owners].flat().map(({ row }) => row)))
-    return owners;
+  if (owners.length === 0) return owners;
+  const rows = [...taken, ...owners].flat().map(({ row }) => row);
+  if (fits(rows)) return owners;
   if (owners.length === 1) return [];
 
-  const first = selectValidOwners(owners.slice(0, owners.length >> 1), taken, fits);
-  return [
-    ...first,
-    ...selectValidOwners(owners.slice(owners.length >> 1), [...taken, ...first], fits),
-  ];
+  const middle = Math.floor(owners.length / 2);
+  const first = selectValidOwners(owners.slice(0, middle), taken, fits);
+  const second = selectValidOwners(owners.slice(middle), [...taken, ...first], fits);
+  return [...first, ...second];
 }
 
 function isZoneValidWithRows(zone: Zone, present: ScannedFile, rows: readonly RRsetRow[]): boolean {
@@ -203,12 +198,10 @@ function isZoneValidWithRows(zone: Zone, present: ScannedFile, rows: readonly RR
   const steered = buildIndexOfSteeredNames(
     mapValues(toPackedNames(zone.steered), keepFileSteering),
   );
-  // The digest and the serial do not matter for the check, so they are "" and 1.
-  const { value, index } = applyRowsAndSerial(
-    { ...present, apex: zone.apex, digest: "", steered },
-    rows,
-    1,
-  );
+  // The digest and the serial do not matter for the check.
+  const file = { ...present, apex: zone.apex, digest: "", steered };
+  const anySerial = 1;
+  const { value, index } = applyRowsAndSerial(file, rows, anySerial);
   const faults = checkFittedZone(value, index, steered);
   return !hasError(faults) && !(zone.strict && faults.some(refusesStrict));
 }

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads a revision (a version of the configuration and zone files that a cluster shares) that is
- * not in force. Its files are known only by their digests. It may have thousands of zone files, so
- * only the requested ones are fetched into a scratch folder.
+ * Reads a revision that is not in force. Its files are known only by their digests. It may have
+ * thousands of zone files, so only the requested ones are fetched into a scratch folder.
  */
 
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -96,9 +95,7 @@ export function openNextRevision(
   };
 }
 
-/**
- * Parses and checks the configuration of a revision. Returns null if it is missing or has errors.
- */
+/** Parses and checks the configuration of a revision. Null if it is missing or has errors. */
 export async function readRevisionConfig(source: RevisionSource): Promise<RevisionConfig | null> {
   const { tree, read, scratch, name } = source;
   const digest = tree.get(SHARED_CONFIG_NAME);
@@ -108,13 +105,12 @@ export async function readRevisionConfig(source: RevisionSource): Promise<Revisi
   const { value, placeOf, faults, blocks } = parseConfig(SHARED_CONFIG_NAME, octets);
   if (hasError(faults) || typeof value !== "object") return null;
 
-  // The parser has cut the long lists of steered names out as `blocks`. `withCutNames` adds them
-  // again below.
   const raw = withDefaultMap((value ?? {}) as Written);
   const hasFolders = raw["zoneFolders"] !== undefined;
-  // The zones of a folder follow from its file names, so empty files are enough.
-  for (const path of hasFolders ? [...tree.keys()].filter(isSafeRelativePath) : []) {
-    scratch.write(join(name, path), new Uint8Array());
+  if (hasFolders) {
+    // The zones of a folder follow from its file names, so empty files are enough.
+    for (const path of [...tree.keys()].filter(isSafeRelativePath))
+      scratch.write(join(name, path), new Uint8Array());
   }
 
   // Paths are resolved against this folder. It exists only if zone folders had to be listed.
@@ -132,6 +128,7 @@ export async function readRevisionConfig(source: RevisionSource): Promise<Revisi
   if (hasError(decodeFaults) || hasError(checkState(decoded, raw, placeOf))) return null;
 
   return {
+    // The parser has cut the long lists of steered names out as `blocks`.
     state: { ...withCutNames(decoded.state, blocks), ...describeConfigText(octets) },
     raw,
     pathOf: ({ file }) => relative(root, file),
@@ -164,12 +161,9 @@ const FILE_SECTIONS = ["keys", "remotes", "probes", "loads", "maps", "sources"];
  */
 export async function readNextConfig({ stateFolder, changes, text }: NextConfigJob) {
   const missing = new Set<FileDigest>();
-  // If the job has the text, it stands in for the file. The configuration is the only file that is
-  // read.
-  const source = {
-    ...openNextRevision(stateFolder, changes, missing),
-    ...(text && { read: async () => text }),
-  };
+  const revision = openNextRevision(stateFolder, changes, missing);
+  // The configuration is the only file that is read, so its text can answer every read.
+  const source = text ? { ...revision, read: async () => text } : revision;
   const config = await readRevisionConfig(source).finally(source.scratch.remove);
 
   const zones = [...(config?.state.zones ?? [])];
@@ -189,10 +183,7 @@ export function mapZonePaths(
   return new Map(zones.filter(hasOwnFile).map((zone) => [zone.apex, pathOf(zone)]));
 }
 
-/**
- * Writes a zone file and all files that it includes to the scratch folder, and returns its path
- * there.
- */
+/** Writes a zone file and its includes to the scratch folder, and returns its path there. */
 export async function fetchZone(source: RevisionSource, zonePath: string): Promise<string> {
   const { tree, read, scratch, name } = source;
   // The set grows during the loop, as `$INCLUDE` lines are found.
@@ -201,8 +192,7 @@ export async function fetchZone(source: RevisionSource, zonePath: string): Promi
     if (!tree.has(path) || !isSafeRelativePath(path)) continue;
     const octets = await read(tree.get(path)!);
     scratch.write(join(name, path), octets);
-    // This call only finds the `$INCLUDE` paths. The callback would return their sizes, which do
-    // not matter here.
+    // This call only finds the `$INCLUDE` paths. Their sizes do not matter here.
     estimateDirectiveOutput(octets, (included) => {
       paths.add(join(dirname(path), included));
       return 0;

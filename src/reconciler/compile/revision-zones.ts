@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reviews the zone files of a revision (a version of the files that a cluster shares) before it is
- * made: which names they would take from clients, which RRsets of the store they would override,
- * and which zones the servers would reject. next-zone.ts reviews each zone. The operator's command
- * sends the digests of the changed files, and then those files that the server lacks.
+ * Reviews the zone files of a revision before it is made: which names they would take from clients,
+ * which RRsets of the store they would override, and which zones the servers would reject.
+ * next-zone.ts reviews each zone. The operator's command sends the digests of the changed files, and
+ * then those files that the server lacks.
  */
 
 import { hash } from "node:crypto";
@@ -103,13 +103,11 @@ export interface RevisionZones {
   /** For each requested name: where its chain of CNAMEs and similar pointers ends. */
   readonly ends: Map<string, ChainEnd>;
   readonly repointed: Repointed[];
-  /**
-   * Files that the operator's command has to send first. If there are any, nothing was reviewed.
-   */
+  /** Files that the operator's command has to send first. If there are any, nothing was reviewed. */
   readonly missing: FileDigest[];
 }
 
-export const createEmptyRevisionZones = (): RevisionZones => {
+export function createEmptyRevisionZones(): RevisionZones {
   return {
     overridden: [],
     harms: [],
@@ -121,7 +119,7 @@ export const createEmptyRevisionZones = (): RevisionZones => {
     repointed: [],
     missing: [],
   };
-};
+}
 
 /** The most characters of record data that one line shows. */
 const DATA_MAX = 120;
@@ -171,9 +169,8 @@ function findStore(
   { stateFolder, isRollback }: RevisionZonesJob,
   apex: string,
 ): ZoneJob["store"] {
-  return readZoneHead(reader, zoneScope(apex)).version === 0
-    ? undefined
-    : { stateFolder, isRollback };
+  const isInStore = readZoneHead(reader, zoneScope(apex)).version !== 0;
+  return isInStore ? { stateFolder, isRollback } : undefined;
 }
 
 interface ReviewContext {
@@ -261,13 +258,8 @@ function openNextSource(
 ): Source | null {
   if (file === null) return openServedSource(views, root, zone.apex);
 
-  const { built } = compileZone({
-    ...zone,
-    file,
-    ...sources,
-    known: null,
-    isSecondary: isSecondary(zone),
-  });
+  const job = { ...zone, file, ...sources, known: null, isSecondary: isSecondary(zone) };
+  const { built } = compileZone(job);
   return built && openSource(built, null);
 }
 
@@ -298,11 +290,8 @@ function* listOverriddenRows(
   const scope = zoneScope(apex);
   const isUnexported = createUnexportedTest(buildIndexOfSteeredNames([]));
   const rows = readRRsetRows(reader, scope);
-  const past = readZonePast(reader, scope, {
-    ...changed,
-    isUnexported,
-    isRollback: store?.isRollback,
-  });
+  const changedFile = { ...changed, isUnexported, isRollback: store?.isRollback };
+  const past = readZonePast(reader, scope, changedFile);
   for (const { lost } of mergeZoneRows(zone, rows, past)) {
     if (lost) yield lost.isOnlyTtl ? describeOverride(lost) : describeRow(lost);
   }

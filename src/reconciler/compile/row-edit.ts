@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Applies changed rows of the store directly to the served zone, without reading its file. The rows
- * were checked before they were stored, so only the shards (parts of the compiled zone) that they
- * touch are rewritten, whatever the size of the zone. If that is impossible, the zone is compiled
- * from its file and all rows (stored-rows.ts), with the same result. The "basis" of a zone names
- * the file and the version of the store that it was made from. A zone has a row for each changed
- * RRset, a `serial` row, and a `file` row that names the file which the others belong to. When the
- * file changes, a "rebase" moves the rows over to the new one.
+ * were checked before they were stored, so only the shards that they touch are rewritten. If that is
+ * impossible, the zone is compiled from its file and all rows (stored-rows.ts), with the same result.
+ *
+ * A zone has a row for each changed RRset, a `serial` row, and a `file` row that names the file which
+ * the others belong to.
  */
 import { isHidden } from "../../base/common/alias-id.ts";
 import { sha256 } from "../../base/system/digest.ts";
@@ -44,16 +43,10 @@ export interface RowsJob {
   readonly basis: ZoneBasis;
   /** All rows that were written after `basis`, by key. */
   readonly rows: ReadonlyMap<string, Row>;
-  /**
-   * The zone's counts of the names below each name. They are null until an edit first needs them.
-   */
   readonly children: Children;
 }
 
-/**
- * More rows would keep the control thread from other changes for too long. Each row may touch
- * another shard.
- */
+/** Each row may touch another shard, and more would block the control thread for too long. */
 const QUICK_ROWS_MAX = 256;
 /** The names of so many shards are counted within some milliseconds. */
 const QUICK_SHARDS_MAX = 256;
@@ -63,8 +56,7 @@ const NOTHING_FIXED: ReadonlySet<string> = new Set();
 /** Whether the control thread may do the job itself. */
 export function isQuickEdit({ inForce, rows, children }: RowsJob): boolean {
   if (rows.size > QUICK_ROWS_MAX) return false;
-  // Counting children reads all shards. That is quick if it is done already, or if there are few
-  // shards.
+  // Counting children reads all shards, unless it is done already.
   if (children.counts !== null || inForce.header.shardRefs.length <= QUICK_SHARDS_MAX) return true;
   return ![...rows.values()].some(mayCountChildren);
 }
@@ -87,7 +79,7 @@ export function editRowsVerified(job: RowsJob): RowEdit | null {
 
 /** Returns null if the zone has to be compiled as a whole. Throws if a row is damaged. */
 export function editRows({ inForce, basis, rows, children }: RowsJob): RowEdit | null {
-  const { views, header } = inForce;
+  const { header } = inForce;
   const sets = listChangedRRsets(basis, rows);
   const serialRowValue = rows.get(SERIAL_KEY)?.value;
   const serial = serialRowValue ? decodeCounter(serialRowValue) : basis.serial;
@@ -96,18 +88,7 @@ export function editRows({ inForce, basis, rows, children }: RowsJob): RowEdit |
   if (isServedSerialAhead) return null;
   if (sets.some((set) => concernsAlias(inForce, set))) return null;
 
-  const soa = sets.find(({ type }) => type === Type.SOA) ?? zoneSoa(views, header);
-  const rdatas = soa.rdatas.map((rdata) => soaWithSerial(rdata, serial));
-  // Pairs each changed RRset, and the SOA with its new serial, with the served one. `now` is null
-  // if the RRset is deleted, or if steering hides it.
-  const pairs = [...sets.filter((rrset) => rrset !== soa), { ...soa, rdatas }].map((set) => {
-    const node = wholeNode(views, header, set.owner);
-    const steered = node?.steered.map(({ type }) => type) ?? [];
-    const isServed = set.rdatas.length > 0 && !isSteeredAway(steered, set.type);
-    return { before: node?.rrsets.get(set.type) ?? null, now: isServed ? set : null };
-  });
-
-  const diff = diffOfPairs(pairs);
+  const diff = diffOfPairs(pairWithServed(inForce, sets, serial));
   // The new basis has the store version that last wrote the zone's `file` or `serial` row.
   const version = Math.max(...[FILE_KEY, SERIAL_KEY].map((key) => rows.get(key)?.version ?? 0));
   const nextBasis = { file: basis.file, resets: basis.resets, version, counter: serial, serial };
@@ -122,17 +103,30 @@ export function editRows({ inForce, basis, rows, children }: RowsJob): RowEdit |
 }
 
 /**
- * Whether the RRset is an ALIAS or may conflict with one. Either may change the policies of the
- * zone.
+ * Pairs each changed RRset, and the SOA with its new serial, with the served one. `now` is null if
+ * the RRset is deleted, or if steering hides it.
  */
+function pairWithServed({ views, header }: ZoneInForce, sets: readonly RRset[], serial: number) {
+  const soa = sets.find(({ type }) => type === Type.SOA) ?? zoneSoa(views, header);
+  const newSoa = { ...soa, rdatas: soa.rdatas.map((rdata) => soaWithSerial(rdata, serial)) };
+  return [...sets.filter((set) => set !== soa), newSoa].map((set) => {
+    const node = wholeNode(views, header, set.owner);
+    const steered = node?.steered.map(({ type }) => type) ?? [];
+    const isServed = set.rdatas.length > 0 && !isSteeredAway(steered, set.type);
+    return { before: node?.rrsets.get(set.type) ?? null, now: isServed ? set : null };
+  });
+}
+
+const CONFLICTS_WITH_ALIAS: readonly number[] = [Type.A, Type.AAAA, Type.CNAME, Type.NS];
+
+/** An ALIAS, or an RRset that may conflict with one, may change the policies of the zone. */
 function concernsAlias({ views, header, policies }: ZoneInForce, { owner, type }: RRset): boolean {
   if (type === Type.ALIAS) return true;
-  if (![Type.A, Type.AAAA, Type.CNAME, Type.NS].some((conflicting) => conflicting === type))
-    return false;
+  if (!CONFLICTS_WITH_ALIAS.includes(type)) return false;
 
   const node = zoneNode(views, header, owner);
   if (node === null) return false;
-  // An ALIAS is in the table either as a record, or as a generated ("hidden") policy.
+  // An ALIAS is in the table either as a record, or as a hidden policy.
   return (
     node.rrsets.has(Type.ALIAS) ||
     node.steered.some((steered) => isHidden(policies[steered.policy]!))
@@ -153,8 +147,8 @@ function listChangedRRsets(
   if (fileRow === undefined && !isOrdinaryChange) return null;
   if (fileRow && !namesFile(fileRow, file)) return null;
 
-  // The keys of the rows that the served file overrides; null if it overrides all.
-  const dropped = rebase?.dropped === "all" ? null : new Set(rebase?.dropped);
+  // The keys of the rows that the served zone already lacks, because its file overrides them.
+  const dropped = rebase?.dropped === "all" ? "all" : new Set(rebase?.dropped);
   const sets: RRset[] = [];
   for (const { key, value, version } of rows.values()) {
     if (!key.startsWith(RRSET_KEYS)) continue;
@@ -167,7 +161,7 @@ function listChangedRRsets(
     // the served zone still has such a row, the file must be read.
     const isDroppedByRebase = version <= (fileRow?.version ?? 0);
     if (!isDroppedByRebase) sets.push({ ...nameOfKey(key), ttl: 0, rdatas: [] });
-    else if (dropped !== null && !dropped.has(key)) return null;
+    else if (dropped !== "all" && !dropped.has(key)) return null;
   }
   return sets;
 }

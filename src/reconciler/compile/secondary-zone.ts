@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Shortcuts that give the result of a secondary zone without a job in the pool. The round trip to
- * the pool costs several times as much as the work, and a new secondary needs three results for
- * each of its zones: before the transfer, for its check, and for the saved version. The last two are
- * one: the transfer thread compiles a batch into a pack, and sends that when the batch is saved.
+ * Gives the results of a secondary zone without a job in the pool, whose round trip costs several
+ * times as much as the work. Before its first transfer, a zone needs only a fault. A small received
+ * zone is checked in the transfer thread, by compiling it into a pack. Once the zones of that pack
+ * are saved, it is sent to the control thread and served.
  *
  * Invariant
  *   same-result  Each result equals that of `compileZone`. If that is uncertain, there is none.
@@ -57,7 +57,8 @@ export class PackBuilder {
     if (native === null || native.zoneSizeMax > tableOctets) return false;
 
     const { apex, file } = zone;
-    const writer = (this.#writer ??= createWriter());
+    this.#writer ??= createWriter();
+    const writer = this.#writer;
     if (writer.at === 0) skip(writer, SEGMENT_ALIGN);
     const { at } = writer;
     if (!native.putWire(writer, apex, version.wire)) return false;

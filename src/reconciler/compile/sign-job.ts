@@ -32,16 +32,10 @@ const QUICK_MICROS_MAX = 10_000;
 
 const TOO_SLOW = new Error("the job is not quick");
 
-/**
- * The signing that `isQuickSign` has planned, as the function that carries it out. So `runSignJob`
- * need not plan it again.
- */
+/** The signings that `isQuickSign` has planned, so that `runSignJob` need not plan them again. */
 const prepared = new WeakMap<SignJob, Finish>();
 
-/**
- * Whether the control thread may do the job itself. The test stops as soon as the estimated cost
- * exceeds the limit.
- */
+/** Whether the control thread may do the job itself. The planning stops once the limit is exceeded. */
 export function isQuickSign(job: SignJob): boolean {
   let leftMicros = QUICK_MICROS_MAX;
   // The planning calls this with the estimated time of each piece of work.
@@ -92,10 +86,8 @@ export const doSignPart: DoPart<SharedWork, SignedPart | Fault> = (shared, part)
   const signed = signPart(shared.work, part, getSigningTools(shared.privateKeys));
   if (shared.progress !== null) Atomics.add(shared.progress, PARTS_DONE, 1);
   if (isFault(signed) || !shared.isLarge) return signed;
-  return {
-    ...signed,
-    segment: { ...signed.segment, octets: copyToSharedMemory(shared, signed.segment.octets) },
-  };
+  const octets = copyToSharedMemory(shared, signed.segment.octets);
+  return { ...signed, segment: { ...signed.segment, octets } };
 };
 
 const LARGE_PARTS_MIN = 32;

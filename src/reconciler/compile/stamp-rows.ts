@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the stamps of the zone files of a start in columns. A zone that has one file, no finding and
- * nothing in the store is only a row of these. It gets an object when it is read again.
+ * Keeps the stamps of the zone files that were read at the start in arrays, since an object for each
+ * zone costs too much memory. This is for zones with one file, no finding and nothing in the store.
+ * Such a zone gets an object when it is read again. A "row" here is its index in the arrays.
  */
 import { SortedKeys } from "../../base/common/sorted-keys.ts";
 import type { Zone } from "../../steering/resource/types.ts";

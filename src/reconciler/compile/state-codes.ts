@@ -52,7 +52,7 @@ const keepLetters = (name: string): string => name.replace(/[^a-z]/g, "");
  * Returns two lookup keys for a name, the more exact one first: with all its letters, and without
  * the words of KINDS. "State of Berlin" gives "DE stateofberlin" and "DE~berlin".
  */
-function listLookupKeys(country: string, name: string): readonly string[] {
+function listLookupKeys(country: string, name: string): readonly [string, string] {
   const text = normalizeName(name);
   return [`${country} ${keepLetters(text)}`, `${country}~${keepLetters(text.replace(KINDS, ""))}`];
 }
@@ -76,14 +76,13 @@ function matchNames({ records }: WalkedDatabase): ReadonlyMap<string, string> {
     records.map((record) => [`${record.country} ${record.subdivision}`, record]),
   );
 
-  const matches = [...names].flatMap(([key, { country, subdivision }]) => {
-    // The first lookup key that the libraries know decides. It counts only if it has exactly one
-    // code.
-    const codes = listLookupKeys(country, subdivision).flatMap(
-      (lookupKey) => codesByKey.get(lookupKey) ?? [],
-    )[0];
-    return codes?.size === 1 && isName(subdivision) ? { key, country, code: [...codes][0]! } : [];
-  });
+  const matches: { key: string; country: string; code: string }[] = [];
+  for (const [key, { country, subdivision }] of names) {
+    const [exactKey, looseKey] = listLookupKeys(country, subdivision);
+    const codes = codesByKey.get(exactKey) ?? codesByKey.get(looseKey);
+    if (codes?.size === 1 && isName(subdivision))
+      matches.push({ key, country, code: [...codes][0]! });
+  }
 
   const matchesByCode = Map.groupBy(matches, ({ country, code }) => `${country} ${code}`);
   // Unless one is a city, several names with one code are spellings of one state, such as Berlin
@@ -97,10 +96,7 @@ function matchNames({ records }: WalkedDatabase): ReadonlyMap<string, string> {
   ]);
 }
 
-/**
- * Returns the codes by lookup key. It covers only first-level subdivisions, which are those that
- * databases have.
- */
+/** Returns the codes by lookup key, for first-level subdivisions only: databases have no others. */
 function readLibraries(): ReadonlyMap<string, ReadonlySet<string>> {
   const load = createRequire(import.meta.url);
   const { iso31662 } = load("iso-3166/2.js") as Pick<typeof import("iso-3166"), "iso31662">;

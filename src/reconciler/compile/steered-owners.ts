@@ -16,6 +16,7 @@ import { isPacked } from "../../steering/resource/steered-names.ts";
 import type { SteeredName, SteeredNames, Steering } from "../../steering/resource/types.ts";
 
 const ROOT_NAME = Uint8Array.of(0);
+const LINE_FEED = 0x0a;
 
 export function steeredKind(steering: Steering): SteeredKind {
   return steering.map(({ types, policy, isFromApi }) => {
@@ -33,20 +34,19 @@ export function steeredSize(names: SteeredNames): number {
   return isPacked(names) ? names.reduce((sum, { keys }) => sum + keys.length, 0) : 0;
 }
 
-/**
- * Builds the index of the names. `make` allocates its memory, if the zone is shared between
- * threads.
- */
+/** `make` allocates the memory of the index, if the zone is shared between threads. */
 export function buildIndexOfSteeredNames(names: SteeredNames, make?: MakeBuffer): SteeredIndex {
   if (!isPacked(names)) return indexSteered(names.map(steeredOwner));
 
   // On the wire a name is no longer than its text with the newline.
   const size = steeredSize(names);
+  // Packed names come in pages, whose `keys` have a name on each line. `writeNextName` reads on in
+  // the page `text`, so that no name needs a string of its own.
   let text: Buffer;
   let from = 0;
-  const write: WriteOwner = (octets, offset) => {
+  const writeNextName: WriteOwner = (octets, offset) => {
     let to = from;
-    while (text[to] !== 0x0a) to += 1;
+    while (text[to] !== LINE_FEED) to += 1;
     const ownerSize = writeName(text, from, to, ROOT_NAME, octets, offset);
     from = to + 1;
     return ownerSize;
@@ -54,8 +54,10 @@ export function buildIndexOfSteeredNames(names: SteeredNames, make?: MakeBuffer)
 
   const fill: Parameters<typeof buildSteeredIndex>[1] = (add) => {
     for (const { keys, values, valueAt } of mapValues(names, steeredKind)) {
-      [text, from] = [Buffer.from(keys, "latin1"), 0];
-      for (let i = 0; i < valueAt.length; i += 1) add(write, values[valueAt.charCodeAt(i)]!);
+      text = Buffer.from(keys, "latin1");
+      from = 0;
+      for (let i = 0; i < valueAt.length; i += 1)
+        add(writeNextName, values[valueAt.charCodeAt(i)]!);
     }
   };
   return buildSteeredIndex({ count: sizeOf(names), size }, fill, make);

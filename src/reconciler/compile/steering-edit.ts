@@ -50,7 +50,6 @@ interface Compiled extends Pick<ZoneResult, "files" | "recordCount"> {
   readonly zone: Zone;
   /** The digests of its shards. If rows have changed them since, `children` is outdated. */
   readonly digests: Uint8Array;
-  /** The counts of the names below each name, by which an edit finds empty non-terminals. */
   readonly children: Children;
 }
 
@@ -70,8 +69,10 @@ export function createSteeringEditor(): SteeringEditor {
       if (result === null) return;
 
       const { apex, built, basis, faults, files, recordCount, isAsReceived } = result;
-      if (!(basis || isAsReceived) || !built || built.ownerCount < OWNERS_MIN || faults.length > 0)
-        return;
+      if (!built || built.ownerCount < OWNERS_MIN) return;
+      const isEditable = (basis || isAsReceived) && faults.length === 0;
+      if (!isEditable) return;
+
       const children = childrenByResult.get(result) ?? { counts: null };
       kept.set(apex, { zone, files, recordCount, children, digests: built.shards.digests.slice() });
     },
@@ -91,14 +92,14 @@ export function createSteeringEditor(): SteeringEditor {
       // A strict zone must be checked as a whole.
       if (last === undefined || zone.strict || zone.unsaved !== undefined) return null;
 
-      const { files, recordCount } = last;
-      const edited = { settings: { ...last.zone, steered: zone.steered }, files };
-      const differsOnlyInNames = isUpToDate(edited, { settings: zone, files: restampFiles(files) });
-      const inForce = differsOnlyInNames ? inForceNow() : null;
+      if (!differsOnlyInNames(last, zone)) return null;
+      const inForce = inForceNow();
       if (inForce === null) return null;
 
       const edits = listSteeringEdits(last.zone.steered, zone.steered, inForce.policies);
       if (edits === null || edits.length === 0) return null;
+
+      // A primary needs all its rows in force, and a secondary all its received records (N1).
       const owners = edits.map(({ owner }) => owner);
       const isLastInForce = sameOctets(last.digests, inForce.header.shardDigests);
       const basis = isSecondary(zone) ? null : findSettledBasis(apex, owners);
@@ -106,18 +107,20 @@ export function createSteeringEditor(): SteeringEditor {
       if (basis === null && !isAsReceived) return null;
 
       const children = isLastInForce ? last.children : { counts: null };
-      const built = editZone({
-        ...inForce,
-        ...NO_RECORDS,
-        steering: { edits, children },
-        digest: sha256,
-      });
+      const steering = { edits, children };
+      const built = editZone({ ...inForce, ...NO_RECORDS, steering, digest: sha256 });
       if (built === null) return null;
 
+      const { files, recordCount } = last;
       const origin = basis === null ? { isAsReceived } : { basis };
       const result = { apex, built, faults: [], files, recordCount, source: null, ...origin };
       childrenByResult.set(result, children);
       return result;
     },
   };
+}
+
+function differsOnlyInNames({ zone: lastZone, files }: Compiled, zone: Zone): boolean {
+  const withNewNames = { settings: { ...lastZone, steered: zone.steered }, files };
+  return isUpToDate(withNewNames, { settings: zone, files: restampFiles(files) });
 }

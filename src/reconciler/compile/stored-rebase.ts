@@ -13,7 +13,13 @@ import { rrsetText, type ScannedFile } from "../../state/merge/records/zone-file
 import { type ChangedFile, readZonePast } from "../../state/merge/records/zone-past.ts";
 import { createPacker } from "../../state/store/packed-puts.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
-import { decodeRRset, encodeRRset, type RRsetRow, rowKey } from "../../state/store/zone-rows.ts";
+import {
+  decodeRRset,
+  encodeRRset,
+  type RRsetRow,
+  readRRsetRows,
+  rowKey,
+} from "../../state/store/zone-rows.ts";
 
 export interface RebaseInput {
   readonly reader: StoreReader;
@@ -37,30 +43,37 @@ export interface Rebased extends Omit<Rebase, "fileSerial"> {
 /** Writes above this size count as a large rebase. */
 const LARGE_SIZE = 1024 * 1024;
 
-/** `rows` is read twice, since there may be too many to hold. */
-export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): Rebased {
-  const { reader, scope, file, isFlushed } = input;
-  const past = readZonePast(reader, scope, file, input.onMany);
+export function rebaseRows({ reader, scope, file, isFlushed, onMany }: RebaseInput): Rebased {
+  const past = readZonePast(reader, scope, file, onMany);
+  // The rows are read twice, since there may be too many to hold.
+  const readRows = () => readRRsetRows(reader, scope, onMany);
+  // Deleting a line that was copied from the API gives the same file as going back to the older file
+  // does. The author may have meant either, so a change that returns from the past gets a warning.
+  const { isEdit, from, to } = past.step;
+  const warnsOfReturns = !isEdit && from.upTo === to.upTo && !past.losesFile;
 
-  const [newRows, pastRows] = [createPacker(), createPacker()];
-  const [droppedKeys, rewrittenKeys, overridden]: [string[], string[], string[]] = [[], [], []];
-  // Deleting a line that was copied from the API gives the same file as going back does. The author may have meant either.
-  const isReturn =
-    !past.step.isEdit && past.step.from.upTo === past.step.to.upTo && !past.losesFile;
+  const newRows = createPacker();
+  const pastRows = createPacker();
+  const droppedKeys: string[] = [];
+  const rewrittenKeys: string[] = [];
+  const overridden: string[] = [];
   const returned: string[] = [];
-  let [keptCount, writtenCount] = [0, 0];
-  for (const { key, stored, row, lost, pastText } of mergeZoneRows(file, rows(), past)) {
-    if (row && !stored && isReturn) returned.push(rrsetText(row));
+  let keepsRows = false;
+  let writesRows = false;
+  for (const { key, stored, row, lost, pastText } of mergeZoneRows(file, readRows(), past)) {
+    if (row && !stored && warnsOfReturns) returned.push(rrsetText(row));
     if (lost) overridden.push(describeOverride(lost));
-    if (pastText !== undefined && (!isFlushed || past.read(key) !== null))
-      pastRows.add(PAST_KEYS + key, pastText === null ? null : Buffer.from(pastText));
+    // A flush changes the pasts that exist, and begins none.
+    const writesPast = pastText !== undefined && (!isFlushed || past.read(key) !== null);
+    if (writesPast) pastRows.add(PAST_KEYS + key, pastText === null ? null : Buffer.from(pastText));
 
     if (row === undefined) {
       if (stored) droppedKeys.push(key);
-    } else if (row === stored) keptCount += 1;
-    else {
+    } else if (row === stored) {
+      keepsRows = true;
+    } else {
+      writesRows = true;
       newRows.add(key, encodeRRset(row));
-      writtenCount += 1;
       if (stored) rewrittenKeys.push(key);
     }
   }
@@ -68,13 +81,13 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
 
   function* listServedRows(): Generator<RRsetRow> {
     for (const [key, value] of newRows.rows()) yield decodeRRset({ key, value: value! });
-    if (keptCount === 0) return;
+    if (!keepsRows) return;
 
     const replaced = new Set([...droppedKeys, ...rewrittenKeys]);
-    for (const row of rows()) if (!replaced.has(rowKey(row))) yield row;
+    for (const row of readRows()) if (!replaced.has(rowKey(row))) yield row;
   }
 
-  const warnings: [FaultKey, string][] = [];
+  const warnings: MergeWarning[] = [];
   // A flush writes a file without an export line.
   if (past.warning !== undefined && !isFlushed) warnings.push(["ZONE_EXPORT_STALE", past.warning]);
   if (returned.length > 0) warnings.push(["ZONE_CHANGE_RETURNS", returnedText(returned)]);
@@ -85,7 +98,7 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
     servedRows: listServedRows(),
     overridden,
     warnings,
-    dropped: keptCount + writtenCount === 0 ? "all" : droppedKeys,
+    dropped: keepsRows || writesRows ? droppedKeys : "all",
     puts,
     isLarge: writeSize > LARGE_SIZE,
   };

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Applies the rows of the store (records changed by the API or UPDATE) on top of a zone that was
- * read from its file, or of an empty zone. It also chooses the serial. The rows of a zone belong to
- * one version of its file. When the file changes, a "rebase" merges them with the new one, and
- * records that in the store. A revision is a numbered version of the files that a cluster shares.
+ * read from its file, or of an empty zone, and chooses the serial. The rows of a zone belong to one
+ * version of its file.
  *
  * Invariants
  *   same-everywhere  The result depends on the file and on one version of the store, so it is the same on all
@@ -31,14 +30,13 @@ import { STORE_FILE } from "../../state/store/database.ts";
 import { openServedStore, type StoreReader } from "../../state/store/reader.ts";
 import { nextCount } from "../../state/store/transaction.ts";
 import {
-  type RRsetRow,
   readRRsetRows,
   readZoneHead,
   type ZoneHead,
   zoneScope,
 } from "../../state/store/zone-rows.ts";
 import { applyRowsAndSerial, type OverlayInput } from "./apply-rows.ts";
-import { type Rebased, type RebaseInput, rebaseRows } from "./stored-rebase.ts";
+import { type Rebased, rebaseRows } from "./stored-rebase.ts";
 
 export interface StoreJob {
   readonly stateFolder: string;
@@ -82,11 +80,7 @@ export function getSharedStoreReader(stateFolder: string): StoreReader {
   return reader;
 }
 
-/**
- * Reads the head of a zone (its version, file and serial in the store), and none of its RRsets.
- * `resets` changes when the store is replaced, and is 0 for a zone that the store has never had.
- * Throws if the store cannot be read.
- */
+/** `resets` changes when the store is replaced, and is 0 for a zone that it has never had. Throws if it cannot be read. */
 export function peekRows({ stateFolder }: StoreJob, apex: string): ZoneHead & { resets: number } {
   const reader = getSharedStoreReader(stateFolder);
   return reader.consistently(() => {
@@ -109,7 +103,6 @@ export function overlayRows(
   return reader.consistently(() => {
     const head = peekRows(job, file.apex);
     const scope = zoneScope(file.apex);
-    const rows = () => readRRsetRows(reader, scope, onMany);
     const fileSerial = readFileSerial(file) ?? head.serial;
     const isFileChanged = head.file !== null && head.file.digest !== file.digest;
 
@@ -117,13 +110,8 @@ export function overlayRows(
     if (revisionFault !== null) return revisionFault;
 
     const rebased: Rebased = isFileChanged
-      ? mergeWithFile(
-          { reader, scope, onMany },
-          head,
-          { ...file, isRollback: job.isRollback },
-          rows,
-        )
-      : { servedRows: rows(), overridden: [], dropped: [] };
+      ? mergeWithFile(reader, head, { ...file, isRollback: job.isRollback }, onMany)
+      : { servedRows: readRRsetRows(reader, scope, onMany), overridden: [], dropped: [] };
     const { servedRows, overridden, warnings, ...writes } = rebased;
 
     // A file that is signed elsewhere keeps its serial.
@@ -153,14 +141,14 @@ function refuseEarlierFile(job: StoreJob, head: ZoneHead, apex: string): Fault |
 }
 
 function mergeWithFile(
-  { reader, scope, onMany }: Pick<RebaseInput, "reader" | "scope" | "onMany">,
+  reader: StoreReader,
   head: ZoneHead,
   file: OverlayInput,
-  rows: () => Iterable<RRsetRow>,
+  onMany: () => void,
 ): Rebased {
   const isFlushed = head.file?.flushed === file.digest;
   const changedFile = { ...file, isUnexported: createUnexportedTest(file.steered) };
-  return rebaseRows({ reader, scope, file: changedFile, isFlushed, onMany }, rows);
+  return rebaseRows({ reader, scope: zoneScope(file.apex), file: changedFile, isFlushed, onMany });
 }
 
 /** Returns a test for the rows that an export leaves out: those that steering hides, and ACME challenges. */
@@ -175,6 +163,9 @@ export function createUnexportedTest(steered: Steered): (row: RRset) => boolean 
 /**
  * Returns the serial that follows from the file and the store. With a `floor` it is at least the
  * floor's serial if the records are the same, and at least the one after it if they differ.
+ *
+ * Example: the store has serial 7, and an edited file is served with 8, the floor. If the file is
+ * edited again before 8 is stored, the store alone would give 8 once more. The floor makes it 9.
  */
 function chooseSerial(head: ZoneHead, digest: string, inFile: number, { floor }: StoreJob): number {
   const serial = computeServedSerial(head, { digest, serial: inFile });

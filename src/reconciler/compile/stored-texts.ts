@@ -68,17 +68,14 @@ export function readStoredTexts(
  */
 const ROWS = /^file (\d+) (\w+)\n(.*)serial (\d+) (\w{8})\n(?:(?:staged|ttl) .*)?$/s;
 /**
- * Matches one RRset row whose name needs no escape, and which replaces no RRset of a file (the
- * `00`). The groups are: 1 the owner, 2 the type, 3 the TTL in hex, 4 the records in hex.
+ * Matches one RRset row whose name needs no escape, and which replaces no RRset of a file (the `00`).
+ * The groups are the owner, the type, the TTL in hex, and the records in hex.
  */
 const RRSET = /r ([\w*./-]*\.) (\d+) \d+ 00(\w{8})(\w*)\n/y;
 /** The number of hex digits from the serial of an SOA to its end. */
 const SOA_NUMBERS_SIZE = 40;
 
-/**
- * Converts a dump to lines such as `www.example. 300 TYPE1 \# 4 c0000201`. Null if the dump has
- * anything unusual.
- */
+/** Null if the dump has anything unusual. */
 function dumpToZoneText(dump: string, resets: number): StoredText | null {
   const rows = ROWS.exec(dump);
   if (rows === null) return null;
@@ -86,21 +83,12 @@ function dumpToZoneText(dump: string, resets: number): StoredText | null {
   if (!isWithoutFile(fileDigits)) return null;
 
   let text = "";
-  for (RRSET.lastIndex = 0; RRSET.lastIndex < rrsets.length; ) {
+  RRSET.lastIndex = 0;
+  while (RRSET.lastIndex < rrsets.length) {
     const row = RRSET.exec(rrsets);
-    if (row === null) return null;
-    const type = Number(row[2]);
-    const linePrefix = `${row[1]} ${Number.parseInt(row[3]!, 16)} TYPE${type} \\# `;
-    const records = row[4]!;
-    // Each record has its size in 4 hex digits, and then 2 digits for each octet.
-    for (let offset = 0; offset < records.length; ) {
-      const size = Number.parseInt(records.slice(offset, offset + 4), 16);
-      const end = offset + 4 + 2 * size;
-      if (end > records.length) return null;
-      const rdata = records.slice(offset + 4, end);
-      text += `${linePrefix}${size} ${type === Type.SOA ? withSerial(rdata, serialDigits) : rdata}\n`;
-      offset = end;
-    }
+    const lines = row === null ? null : rrsetToText(row, serialDigits);
+    if (lines === null) return null;
+    text += lines;
   }
 
   const version = Math.max(Number(fileVersion), Number(serialVersion));
@@ -108,14 +96,30 @@ function dumpToZoneText(dump: string, resets: number): StoredText | null {
   return { text, basis: { file: NO_FILE, version, resets, counter: serial, serial } };
 }
 
-/**
- * The last value of a `file` row that was found to name no file. Nearly all such values are equal.
- */
+/** Gives a line such as `www.example. 300 TYPE1 \# 4 c0000201` for each record. Null if one is cut off. */
+function rrsetToText(row: RegExpExecArray, serialDigits: string): string | null {
+  const type = Number(row[2]);
+  const linePrefix = `${row[1]} ${Number.parseInt(row[3]!, 16)} TYPE${type} \\# `;
+  const records = row[4]!;
+  let text = "";
+  // Each record has its size in 4 hex digits, and then 2 digits for each octet.
+  for (let offset = 0; offset < records.length; ) {
+    const size = Number.parseInt(records.slice(offset, offset + 4), 16);
+    const end = offset + 4 + 2 * size;
+    if (end > records.length) return null;
+    const rdata = records.slice(offset + 4, end);
+    text += `${linePrefix}${size} ${type === Type.SOA ? withSerial(rdata, serialDigits) : rdata}\n`;
+    offset = end;
+  }
+  return text;
+}
+
+/** The last value of a `file` row that named no file. Nearly all such values are equal. */
 let lastValueWithoutFile = "";
 
 function isWithoutFile(digits: string): boolean {
-  if (digits !== lastValueWithoutFile && decodeFile(Buffer.from(digits, "hex")).digest !== NO_FILE)
-    return false;
+  if (digits === lastValueWithoutFile) return true;
+  if (decodeFile(Buffer.from(digits, "hex")).digest !== NO_FILE) return false;
   lastValueWithoutFile = digits;
   return true;
 }

@@ -2,7 +2,7 @@
 /**
  * The last step of compiling a zone (zone.ts): checks its contents, and builds its segments. To
  * "fit" a zone is to remove the records that cannot be served. The denial segments hold the NSEC or
- * NSEC3 chain. A large zone is built from a draft, in ranges of shards (zone-parts.ts).
+ * NSEC3 chain. Two threads share the build of a large zone (zone-parts.ts).
  */
 
 import { type Fault, hasError } from "../../base/common/faults.ts";
@@ -68,11 +68,14 @@ export function fitAndBuild(
   return { zone, index, built, faults, recordCount };
 }
 
-function buildSmallZone({ known, ...zone }: Indexed, scanFaults: readonly Fault[]): Finished {
-  const faults = checkFittedZone(zone.zone, zone.index, zone.steered);
+function buildSmallZone(
+  { zone, index, steered, known }: Indexed,
+  scanFaults: readonly Fault[],
+): Finished {
+  const faults = checkFittedZone(zone, index, steered);
   if (hasError(scanFaults) || hasError(faults)) return { built: null, faults };
 
-  const input = { ...zone, digest: sha256 };
+  const input = { zone, index, steered, digest: sha256 };
   const { value, faults: buildFaults } = buildZone(known === null ? input : { ...input, known });
   return { built: value, faults: [...faults, ...buildFaults] };
 }

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the rows of a zone in the store, and puts them on top of the records of its file. The result
- * has a "basis", which names the file and the version of the store that it was made from.
+ * Finds the rows of a zone in the store, and puts them on top of the records of its file.
  *
  * Invariant
  *   C1  If the store cannot be read, the zone is not compiled. Its file alone would be a version that has
@@ -41,11 +40,14 @@ export interface Changes {
 
 /** `onSlow` is called before slow work, and may throw to give up. */
 export function findChanges({ apex, store, updatable }: Job, onSlow: () => void): Changes | Fault {
-  const head = store && catchStoreErrors(store, onSlow, () => peekRows(store, apex));
-  if (head !== undefined && isFault(head)) return head;
+  if (store === undefined)
+    return { hasRows: false, version: 0, resets: 0, needsDigest: updatable === true };
 
-  const { version = 0, resets = 0, file = null } = head ?? {};
-  const hasRows = file !== null || store?.floor !== undefined;
+  const head = catchStoreErrors(store, onSlow, () => peekRows(store, apex));
+  if (isFault(head)) return head;
+
+  const { version, resets } = head;
+  const hasRows = head.file !== null || store.floor !== undefined;
   return { hasRows, version, resets, needsDigest: hasRows || version > 0 || updatable === true };
 }
 
@@ -59,10 +61,7 @@ export function applyChanges(
   return catchStoreErrors(store, onSlow, () => overlayRows(store, file, onSlow));
 }
 
-function overlayNothing(
-  file: OverlayInput,
-  { version, resets }: Pick<Changes, "version" | "resets">,
-): Overlaid {
+function overlayNothing(file: OverlayInput, { version, resets }: Changes): Overlaid {
   const { value, index, digest } = file;
   const soa = listFileRRsetsAt(file, value.apex).find(({ type }) => type === Type.SOA);
   const serial = soa === undefined ? 0 : soaSerial(soa.rdatas[0]!);

@@ -60,32 +60,23 @@ export function scanWithChanges(
   const mismatch = reading.job.verifiesZonemd ? findZonemdFault(scannedFile, reading.job) : null;
   if (mismatch !== null) return mismatch;
 
-  const scanned = addRunTimeChanges(scannedFile, reading, {
-    changes,
-    steered: allSteered,
-    onSlow,
-  });
+  const scanned = addRunTimeChanges(scannedFile, reading, changes, allSteered, onSlow);
   if (isFault(scanned)) return scanned;
 
-  // In a secondary, steered names take the place of the records that they conflict with: those
-  // records are "covered", and dropped. Then the names steered by API that still conflict are left
-  // out, each with a warning.
+  // In a secondary, steered names replace ("cover") the records that they conflict with. Then the
+  // names steered by API that still conflict are left out, each with a warning.
   const dropCovered = (names: SteeredIndex) =>
     reading.job.isSecondary ? dropCoveredRecords(scanned, names) : scanned;
   const uncovered = dropCovered(allSteered);
   const { steered, faults } = dropConflictingApiNames(uncovered, allSteered);
-  // A name that was left out covers nothing, so the covered records are then found again without
-  // it.
+  // A name that was left out covers nothing, so the covered records are found again without it.
   const { zone, index } = faults.length === 0 ? uncovered : dropCovered(steered);
 
   const hasCovered = zone !== scanned.zone;
   return { ...scanned, zone, index, steered, hasCovered, faults: [...scanned.faults, ...faults] };
 }
 
-/**
- * Verifies the ZONEMD. A text with errors is not verified, because those errors are the more useful
- * report.
- */
+/** A text with errors is not verified, because those errors are the more useful report. */
 function findZonemdFault({ zone, faults }: Scanned, { file }: ZoneJob): Fault | null {
   if (hasError(faults)) return null;
 
@@ -94,25 +85,20 @@ function findZonemdFault({ zone, faults }: Scanned, { file }: ZoneJob): Fault | 
   return reason === null ? null : fault("ZONEMD_MISMATCH", { file, line: 0, column: 0 }, reason);
 }
 
-/**
- * Applies the rows to a scanned zone. A zone that has errors, or that neither has
- * nor may get changes, is returned as it is.
- */
+/** A zone that has errors, or that neither has nor may get rows, is returned as it is. */
 function addRunTimeChanges(
   scanned: Scanned,
   { job, digests, text }: Reading,
-  { changes, steered, onSlow }: { changes: Changes; steered: SteeredIndex; onSlow: () => void },
+  changes: Changes,
+  steered: SteeredIndex,
+  onSlow: () => void,
 ): ChangedScan | Fault {
   if (!changes.needsDigest || hasError(scanned.faults)) return scanned;
 
   const digest = job.isFromStore ? NO_FILE : digestOfFiles(digests);
   const file = { apex: job.apex, value: scanned.zone, index: scanned.index, digest, steered };
-  const changed = applyChanges(
-    job,
-    changes,
-    { ...file, exported: readZoneExportLine(text) },
-    onSlow,
-  );
+  const exported = readZoneExportLine(text);
+  const changed = applyChanges(job, changes, { ...file, exported }, onSlow);
   if (isFault(changed)) return changed;
 
   const { value, index, warnings = [], ...storeFacts } = changed;

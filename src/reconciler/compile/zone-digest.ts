@@ -18,18 +18,18 @@ export function digestOfFiles(digests: readonly Uint8Array[]): string {
 /** The same digest from the path of the zone file, without scanning its records. */
 export function digestOfZoneFile(zoneFile: string): string {
   const digests: Uint8Array[] = [];
-  // Adds the digest of a file, and then those of its includes. `estimateDirectiveOutput` only
-  // serves to find them, and the number that it gets back does not matter. `includers` stops a
-  // cycle.
-  const addFile = (file: string, includers: readonly string[]): number => {
-    if (digests.length > FILES_MAX || includers.includes(file)) return 0;
+  const addFile = (file: string, includers: readonly string[]): void => {
+    const isCycle = includers.includes(file);
+    if (digests.length > FILES_MAX || isCycle) return;
     const octets = readRegular(file);
-    if (typeof octets === "string") return 0;
+    if (typeof octets === "string") return;
 
     digests.push(sha256(octets));
-    return estimateDirectiveOutput(octets, (path) =>
-      addFile(resolve(dirname(file), path), [...includers, file]),
-    ).octets;
+    // This call only finds the `$INCLUDE` paths. Their sizes do not matter here.
+    estimateDirectiveOutput(octets, (path) => {
+      addFile(resolve(dirname(file), path), [...includers, file]);
+      return 0;
+    });
   };
   addFile(zoneFile, []);
   return digestOfFiles(digests);

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Splits the compilation of a large zone into independent parts, which two threads share
- * (shared-work.ts). A node is one name with its records. The nodes are spread over shards by their
- * hash, and a range is a run of shards that is built as one part. The "draft" has the nodes and
- * their order. There are four stages:
+ * (shared-work.ts). A node is one name with its records, and its hash chooses its shard. A range is
+ * a run of shards that is built as one part. There are four stages:
  *
  *   scan      parses chunks of the text
- *   examine   checks the zone, while the other thread makes the nodes and their order
+ *   examine   checks the zone, while the other thread makes the nodes and their order (`ZoneDraft`)
  *   deal      distributes pieces of the zone's nodes to ranges of shards
  *   build     builds and verifies ranges of shards
  *
@@ -83,6 +82,8 @@ type Part = ChunkScan | null | readonly Fault[] | ZoneDraft | DealtNodes | Shard
 
 /** The part of the stage "examine" that checks the zone. Part 0 makes the draft. */
 const CHECK_PART = 1;
+/** The parts of the stage "deal". Each has an equal share of the nodes. */
+const PIECES = 4;
 
 export const doZonePart: DoPart<Work, Part> = (work, part) => {
   switch (work.kind) {
@@ -157,7 +158,6 @@ export function examineZone(
 }
 
 const PAGE_SIZE = 4096;
-const PIECES = 4;
 
 export function buildRanges(
   link: WorkLink | null,
@@ -176,14 +176,7 @@ export function buildRanges(
   const sliceSize = (Math.ceil(room / PAGE_SIZE) + 16) * PAGE_SIZE;
   const memory = new Uint8Array(new SharedArrayBuffer(sliceSize * ranges));
 
-  const work: BuildWork = {
-    kind: "build",
-    zone,
-    draft,
-    pieces,
-    known,
-    memory,
-  };
+  const work: BuildWork = { kind: "build", zone, draft, pieces, known, memory };
   const results = doParts(link, work, ranges, doZonePart) as readonly (ShardRange | Fault)[];
 
   const builtRanges: ShardRange[] = [];

@@ -2,8 +2,7 @@
 /**
  * The first step of compiling a zone (zone.ts): reads its file, notes the stamps by which the
  * watcher of files detects a change, and refuses a text that cannot fit into the table before any
- * work is spent on it. `requireRoom` throws if the server lacks the memory for the next step.
- * `job.bounds` names the folders that files may be read from.
+ * work is spent on it.
  */
 
 import { type BigIntStats, statSync } from "node:fs";
@@ -67,9 +66,8 @@ export function zoneSizeMax({ tableOctets }: ZoneJob): number {
 }
 
 /**
- * Reads the text of a job, and adds the stamp of its file to `files`. The text is empty for a zone
- * of the store, is `job.octets` if the job brings it along, and otherwise comes from the file.
- * `link` is the channel to a helper thread, or null.
+ * Reads the text of a job, and adds the stamp of its file to `files`. `link` is the channel to a
+ * helper thread, or null.
  */
 export function openReading(
   job: ZoneJob,
@@ -77,33 +75,13 @@ export function openReading(
   link: WorkLink | null,
   needsDigests = false,
 ): Reading | Fault {
-  const digests: Uint8Array[] = [];
-  // FILE_SIZE_MAX bounds a zone together with all files that it includes.
-  let sizeLeft = FILE_SIZE_MAX;
-  const read = (file: string, onOpen?: (stats: BigIntStats) => void): Uint8Array | Fault => {
-    const options = { refuse: findZoneFileRefusal, onOpen };
-    const octets = readRegular(findCopy(job, file), sizeLeft, options);
-    if (typeof octets === "string") return unreadable(file, octets);
-    sizeLeft -= octets.length;
-    if (needsDigests) digests.push(sha256(octets));
-
-    // The result is `octets` itself for plain text, a copy if it had to be converted, or a string
-    // with the reason for a refusal.
-    const text = decodeMasterFile(octets);
-    if (text === octets) noteLineEnd(files, file, octets);
-    if (typeof text !== "string") return text;
-    return fault("ZONE_FORMAT", { file, line: 0, column: 0 }, text);
-  };
-
   const apex = nameFromText(job.apex);
   if (!(apex instanceof Uint8Array))
     return unreadable(job.file, `${job.apex} is not a valid zone name`);
 
-  const readIncluded = (file: string): Uint8Array | Fault => {
-    const refusal = refuseFile(job.bounds, file);
-    return refusal === null ? read(file) : unreadable(file, refusal);
-  };
-  const opened = { job, apex: lowerName(apex), files, digests, read: readIncluded };
+  const reader = new ZoneFileReader(job, files, needsDigests);
+  const read = (file: string) => reader.readIncluded(file);
+  const opened = { job, apex: lowerName(apex), files, digests: reader.digests, read };
   const { quickSizeMax = QUICK_SIZE_MAX } = job;
   const namesSize = steeredSize(job.steered);
   if (job.isFromStore) {
@@ -117,35 +95,7 @@ export function openReading(
     return { ...opened, version, text, isSlow: text.length + namesSize > quickSizeMax };
   }
 
-  const path = job.text ?? job.file;
-  // Without a helper, the stamp is taken below from the open file.
-  const mainFile = { file: job.file, stamp: link === null ? "" : readFileStamp(path) };
-  files.push(mainFile);
-
-  const refusal = job.octets === undefined ? refuseFile(job.bounds, path) : null;
-  if (refusal !== null) {
-    mainFile.stamp = readFileStamp(path);
-    return unreadable(job.file, refusal);
-  }
-
-  // A text that is too large for any table gets its own fault below, instead of a lack of memory.
-  const size = sizeOf(path);
-  if (size <= FILE_SIZE_MAX) requireRoom(estimateScan(size));
-
-  const sharedText = link === null || job.octets !== undefined ? null : readShared(path);
-  if (sharedText !== null) {
-    noteLineEnd(files, path, sharedText);
-    if (needsDigests) digests.push(sha256(sharedText));
-  }
-  const text =
-    sharedText ??
-    // A copy, because a text in shared memory is taken for one that a helper reads too.
-    job.octets?.slice() ??
-    read(path, (stats) => {
-      mainFile.stamp = stampText(stats);
-    });
-  // A file that cannot be opened still needs a stamp, so that the watcher notices its repair.
-  if (mainFile.stamp === "") mainFile.stamp = readFileStamp(path);
+  const text = reader.readMain(link);
   if (isFault(text)) return text;
 
   const directiveOutput = estimateDirectives(opened, text);
@@ -153,6 +103,76 @@ export function openReading(
   const hasDirectives = directiveOutput.records + directiveOutput.octets > 0;
   const isSlow = text.length + namesSize > quickSizeMax || hasDirectives;
   return { ...opened, text, isSlow };
+}
+
+/** Reads the files of one zone, which may have FILE_SIZE_MAX octets together. */
+class ZoneFileReader {
+  readonly digests: Uint8Array[] = [];
+  readonly #job: ZoneJob;
+  readonly #files: FileStamp[];
+  readonly #needsDigests: boolean;
+  #sizeLeft = FILE_SIZE_MAX;
+
+  constructor(job: ZoneJob, files: FileStamp[], needsDigests: boolean) {
+    this.#job = job;
+    this.#files = files;
+    this.#needsDigests = needsDigests;
+  }
+
+  readMain(link: WorkLink | null): Uint8Array | Fault {
+    const job = this.#job;
+    const path = job.text ?? job.file;
+    // Without a helper, the stamp is taken below from the open file.
+    const mainFile = { file: job.file, stamp: link === null ? "" : readFileStamp(path) };
+    this.#files.push(mainFile);
+
+    const refusal = job.octets === undefined ? refuseFile(job.bounds, path) : null;
+    if (refusal !== null) {
+      mainFile.stamp = readFileStamp(path);
+      return unreadable(job.file, refusal);
+    }
+
+    // A text that is too large for any table gets its own fault later, instead of a lack of memory.
+    const size = sizeOf(path);
+    if (size <= FILE_SIZE_MAX) requireRoom(estimateScan(size));
+
+    // A copy, because a text in shared memory is taken for one that a helper reads too.
+    let text: Uint8Array | Fault | undefined = job.octets?.slice();
+    if (link !== null) text ??= this.#readForHelper(path);
+    text ??= this.#read(path, (stats) => {
+      mainFile.stamp = stampText(stats);
+    });
+    // A file that cannot be opened still needs a stamp, so that the watcher notices its repair.
+    if (mainFile.stamp === "") mainFile.stamp = readFileStamp(path);
+    return text;
+  }
+
+  readIncluded(file: string): Uint8Array | Fault {
+    const refusal = refuseFile(this.#job.bounds, file);
+    return refusal === null ? this.#read(file) : unreadable(file, refusal);
+  }
+
+  #readForHelper(file: string): Uint8Array | undefined {
+    const text = readShared(file);
+    if (text === null) return undefined;
+    noteLineEnd(this.#files, file, text);
+    if (this.#needsDigests) this.digests.push(sha256(text));
+    return text;
+  }
+
+  #read(file: string, onOpen?: (stats: BigIntStats) => void): Uint8Array | Fault {
+    const options = { refuse: findZoneFileRefusal, onOpen };
+    const octets = readRegular(findCopy(this.#job, file), this.#sizeLeft, options);
+    if (typeof octets === "string") return unreadable(file, octets);
+    this.#sizeLeft -= octets.length;
+    if (this.#needsDigests) this.digests.push(sha256(octets));
+
+    const text = decodeMasterFile(octets);
+    if (typeof text === "string") return fault("ZONE_FORMAT", { file, line: 0, column: 0 }, text);
+    const isPlainText = text === octets;
+    if (isPlainText) noteLineEnd(this.#files, file, octets);
+    return text;
+  }
 }
 
 /** A file that has bounds must not reach the saved zones by its name. */

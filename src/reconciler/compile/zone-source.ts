@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Recompiles only the edited lines of a large zone file. For this, the zone's text and steered
- * names are kept after it was compiled (its "source"), and are compared with the new ones. A
- * compiled zone consists of shards, each with a digest, and an edit rewrites only the shards that
- * it touches.
+ * names are kept after it was compiled (its "source"), and are compared with the new ones.
  *
  * Sources are kept in the control thread, because the jobs of the compiler threads are stateless.
  * The edit runs there too. Most of it is reading and comparing the text, which takes a hundredth of
@@ -40,7 +38,6 @@ export interface ZoneSource {
   readonly steered: SteeredNames;
   /** The keys of the owners that an edit must not touch: the zone's name servers. */
   readonly fixed: ReadonlySet<string>;
-  /** The counts of the names below each name. They are null until an edit first needs them. */
   readonly children: Children;
 }
 
@@ -61,10 +58,7 @@ export interface CompiledZone {
   readonly built: BuiltZone;
 }
 
-/**
- * Makes the source of a zone that was compiled without a fault. Returns null if the zone is too
- * small or too large, or if `findFacts` gives null.
- */
+/** The zone must have been compiled without a fault. Null if it is too small or large, or has no facts. */
 export function createZoneSource(
   { apex, file, text, steered, built }: CompiledZone,
   findFacts: () => TextFacts | null,

@@ -43,33 +43,32 @@ export function readInto(memory: Uint8Array, file: string): Uint8Array | null {
     if (!fitsMemory) requireRoom(size);
 
     const buffer = fitsMemory ? memory : new Uint8Array(size + SLACK_SIZE);
-    let offset = 0;
-    for (;;) {
-      const readSize = readSync(
-        fd,
-        buffer,
-        offset,
-        Math.min(buffer.length - offset, READ_SIZE_MAX),
-        null,
-      );
-      if (readSize === 0) {
-        requireWhole(fd, opened);
-        const octets = buffer.subarray(0, offset);
-        return decodeMasterFile(octets) === octets ? octets : null;
-      }
-      // A large file that is not text is given up early. The normal reader then reports the error.
-      if (
-        readSize === READ_SIZE_MAX &&
-        findZoneFileRefusal(buffer.subarray(offset, offset + readSize), offset) !== null
-      )
-        return null;
-      offset += readSize;
-      // The file has grown during the read, so its writer has not finished.
-      if (offset === buffer.length) return null;
-    }
+    const octets = readToEnd(fd, buffer);
+    if (octets === null) return null;
+
+    requireWhole(fd, opened);
+    const isPlainText = decodeMasterFile(octets) === octets;
+    return isPlainText ? octets : null;
   } catch {
     return null;
   } finally {
     closeSync(fd);
   }
+}
+
+function readToEnd(fd: number, buffer: Uint8Array): Uint8Array | null {
+  let offset = 0;
+  while (offset < buffer.length) {
+    const sizeMax = Math.min(buffer.length - offset, READ_SIZE_MAX);
+    const size = readSync(fd, buffer, offset, sizeMax, null);
+    if (size === 0) return buffer.subarray(0, offset);
+
+    // A large file that is not text is given up early. The normal reader then reports the error.
+    const isLarge = size === READ_SIZE_MAX;
+    if (isLarge && findZoneFileRefusal(buffer.subarray(offset, offset + size), offset) !== null)
+      return null;
+    offset += size;
+  }
+  // The file has grown during the read, so its writer has not finished.
+  return null;
 }

@@ -1,14 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Compiles a zone file into the segments of the table, in the compiler threads and offline. The steps
- * are: read (zone-reading.ts), scan and add the run-time changes (zone-contents.ts), and check and
- * build (zone-build.ts).
- *
- * Everything that a job needs is in its argument, and its result is plain data, so any thread can
- * do it. Two threads share a large zone (shared-work.ts). A zone with an error gives no segments,
- * and its previous version stays in service. Its names are spread over segments called shards. Its
- * run-time changes are its rows in the store.
- * `requireRoom` throws if the server lacks the memory for the next step.
+ * Compiles a zone file into the segments of the table, in three steps: read (zone-reading.ts), scan
+ * and add the rows of the store (zone-contents.ts), check and build (zone-build.ts). Job and result
+ * are plain data, so any thread can do it. A zone with an error gives no segments, and its previous
+ * version stays in service.
  */
 
 import type { MessagePort } from "node:worker_threads";
@@ -60,22 +55,6 @@ export interface ZoneResult extends StoreFacts {
 }
 
 /**
- * Estimates the octets that a job has written for the shards of a zone, to decide whether to
- * collect garbage.
- */
-export function estimateWrittenSize(built: BuiltZone | null): number {
-  if (built === null) return 0;
-  const { at, verified } = built.shards;
-  // The last offset is the size of the shards in the result. A full build (`verified`) has also
-  // written the unchanged shards, which the result leaves out, so their size is estimated from the
-  // number of names.
-  return Math.max(
-    at.at(-1)!,
-    verified ? estimateShardOctets(0, built.ownerCount) - estimateShardOctets(0, 0) : 0,
-  );
-}
-
-/**
  * Scans, checks and builds one zone. Never throws because of the file's content, unless a server lacks the memory
  * for it. `link`: the channel to a thread that helps with a large zone.
  * `onSlow` is called before anything is done that may take long.
@@ -112,8 +91,8 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
   if (isFault(reading)) return failWith([reading]);
   if (reading.isSlow) onSlow();
 
-  const direct = tryAddon(reading, changes);
-  if (direct !== null) return { ...failWith([]), ...direct };
+  const fromAddon = tryAddon(reading, changes);
+  if (fromAddon !== null) return fromAddon;
 
   const scanned = scanWithChanges(reading, changes, link, onSlow);
   if (isFault(scanned)) return failWith([scanned]);
@@ -124,19 +103,18 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
   if (built === null) return failWith(faults);
 
   const strict = job.strict === true;
-  const isRefusal = job.isCheck ? failsStrictCheck : refusesStrict;
-  const isRefused = strict && faults.some(isRefusal);
+  const isRefused = strict && faults.some(job.isCheck ? failsStrictCheck : refusesStrict);
   if (isRefused) return failWith([...faults, createStrictFault(job, faults)]);
 
-  // An edit of the kept text (the source) does not check the whole zone, and assumes that it is
-  // served as written.
+  // An edit of the source does not check the whole zone, and assumes that it is served as written.
   const isAsWritten = !changes.hasRows && !scanned.hasCovered;
   const isAsReceived = isAsWritten && reading.version !== undefined;
   const needsWholeCheck = faults.length > 0 || strict || job.verifiesZonemd;
   const keepsSource = isAsWritten && !isAsReceived && !needsWholeCheck;
   const findFacts = (): TextFacts | null => {
     // Includes cannot be edited.
-    const servers = zone.files.length > 1 ? null : listAddressedServers(zone, index);
+    if (zone.files.length > 1) return null;
+    const servers = listAddressedServers(zone, index);
     return servers && { recordCount: zone.recordCount, checkpoints, servers };
   };
   const source = keepsSource ? makeSource(reading, built, findFacts) : null;
@@ -145,11 +123,13 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
 }
 
 /** Null if the addon declines the zone, or is not asked. */
-function tryAddon(reading: Reading, changes: Changes) {
-  const { job, apex, version, text } = reading;
+function tryAddon(reading: Reading, changes: Changes): ZoneResult | null {
+  const { job, apex, version, text, files } = reading;
   if (version !== undefined) {
     const built = buildWithAddon(job, version.wire, "wire")?.built;
-    return built ? { built } : null;
+    return built
+      ? { apex: job.apex, built, faults: [], files, recordCount: 0, source: null }
+      : null;
   }
 
   // Most short texts go to the addon in a pack.
@@ -160,7 +140,7 @@ function tryAddon(reading: Reading, changes: Changes) {
   const start = { at: 0, context: createScanner({ apex, file: job.file }).context() };
   const findFacts = () => ({ ...facts, checkpoints: [start, ...facts.checkpoints] });
   const source = job.strict ? null : makeSource(reading, built, findFacts);
-  return { built, recordCount: facts.recordCount, source };
+  return { apex: job.apex, built, faults: [], files, recordCount: facts.recordCount, source };
 }
 
 function makeSource(
@@ -190,4 +170,14 @@ export function compileQuick(job: ZoneJob, sizeMax: number): ZoneResult | null {
 function createStrictFault(job: ZoneJob, faults: readonly Fault[]): Fault {
   const detail = `${job.apex} has ${faults.length} ${faults.length === 1 ? "warning" : "warnings"}`;
   return fault("ZONE_STRICT", { file: job.file, line: 0, column: 0 }, detail);
+}
+
+/** Estimates the octets that a job has written for shards, to decide whether to collect garbage. */
+export function estimateWrittenSize(built: BuiltZone | null): number {
+  if (built === null) return 0;
+  const resultSize = built.shards.at.at(-1)!;
+  if (!built.shards.verified) return resultSize;
+
+  // A full build has also written the unchanged shards, which the result leaves out.
+  return Math.max(resultSize, estimateShardOctets(0, built.ownerCount) - estimateShardOctets(0, 0));
 }

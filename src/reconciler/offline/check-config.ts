@@ -16,7 +16,7 @@ import { isToBeSigned } from "../../steering/resource/signing.ts";
 import type { GeoMap } from "../../steering/resource/types.ts";
 import { listAdvice } from "../jobs/advice.ts";
 import { hasStrategies, lacksMapFiles, listLeftToServers } from "./checkout-check.ts";
-import { compileAll } from "./compiled.ts";
+import { type Compiled, compileAll } from "./compiled.ts";
 import { checkStrategies } from "./offline-strategies.ts";
 import type { SigningReport } from "./signing-check.ts";
 
@@ -28,9 +28,7 @@ export interface CheckReport {
   readonly signing?: SigningReport;
   /** Maps with one point for each country, for which the built-in database would be better. */
   readonly coarseMaps?: readonly string[];
-  /**
-   * For a checkout: the files and options that it names and that cannot be checked on this machine.
-   */
+  /** For a checkout: the files and options that it names and that cannot be checked here. */
   readonly leftToServers?: readonly string[];
 }
 
@@ -58,21 +56,7 @@ export async function checkConfig(
   const incompleteMapIds = new Set(incompleteMaps.map(({ id }) => id));
   const maps = new Map([...compiled.core.maps].filter(([id]) => !incompleteMapIds.has(id)));
 
-  // Without a `node` section, the default limit of signatures applies here, and only the servers
-  // know whether theirs is higher. So a configuration above that limit is no error, but signing is
-  // not tried.
-  const isOverBudget =
-    loaded.lacksNode && computeSignatureBudget(state).signatures > loaded.node.signing.variantsMax;
-  const toSign = isOverBudget ? [] : state.zones.filter(isToBeSigned);
-  const { views, directory } = compiled.publisher.image;
-  const hasSignedZones =
-    toSign.length + listZonesSignedElsewhere(views, directory?.ref ?? 0).length > 0;
-  const checks = hasSignedZones ? await import("./signing-check.ts") : null;
-  const signing = toSign.length === 0 ? null : checks!.checkSigning(compiled, toSign);
-  const signingFaults = [
-    ...(signing?.faults ?? []),
-    ...(checks?.reviewSignedZones(compiled) ?? []),
-  ];
+  const signing = await checkSignedZones(compiled);
 
   const { strategiesFolder } = loaded.node;
   // Loading a strategy runs it, with all the rights of this command. So none is loaded if the check
@@ -80,7 +64,7 @@ export async function checkConfig(
   const skipsStrategies = bounds !== undefined || (anywhere && !hasStrategies(loaded));
   const faultsOfStrategies = skipsStrategies ? [] : await checkStrategies(compiled);
   const faultsOfCatalogs = findUndecidedCatalogs(state, resolve(config));
-  const allFaults = [...faults, ...faultsOfCatalogs, ...signingFaults, ...faultsOfStrategies];
+  const allFaults = [...faults, ...faultsOfCatalogs, ...signing.faults, ...faultsOfStrategies];
 
   const coarseMaps = state.maps.filter(isCoarseMap).map(({ id }) => id);
   let leftToServers: readonly string[] | undefined;
@@ -90,7 +74,7 @@ export async function checkConfig(
   return {
     ...(coarseMaps.length > 0 && { coarseMaps }),
     ...(leftToServers && { leftToServers }),
-    ...(signing && { signing: signing.report }),
+    ...(signing.report && { signing: signing.report }),
     faults: [
       ...allFaults.map(promoteToError),
       ...listAdvice(state, maps, placeOf).toSorted(byPlace),
@@ -98,7 +82,7 @@ export async function checkConfig(
     summary: {
       zones: state.zones.length,
       pools: state.pools.length,
-      /** Hidden endpoints are generated for ALIAS records, and are not counted. */
+      // Hidden endpoints are generated for ALIAS records, and are not counted.
       endpoints: compiled.core.endpoints.endpoints.filter(({ id }) => !isHidden(id)).length,
       maps: state.maps.length,
       policies: state.policies.length,
@@ -106,15 +90,32 @@ export async function checkConfig(
   };
 }
 
+/** The signer is loaded only if some zone is signed, here or elsewhere. */
+async function checkSignedZones(
+  compiled: Compiled,
+): Promise<{ faults: readonly Fault[]; report?: SigningReport }> {
+  const { state, node, lacksNode } = compiled.loaded;
+  // Without a `node` section, the default limit of signatures applies here, and only the servers
+  // know whether theirs is higher. So exceeding it is no error, but signing is not tried.
+  const isOverBudget =
+    lacksNode && computeSignatureBudget(state).signatures > node.signing.variantsMax;
+  const toSign = isOverBudget ? [] : state.zones.filter(isToBeSigned);
+  const { views, directory } = compiled.publisher.image;
+  const signedElsewhere = listZonesSignedElsewhere(views, directory?.ref ?? 0);
+  if (toSign.length === 0 && signedElsewhere.length === 0) return { faults: [] };
+
+  const { checkSigning, reviewSignedZones } = await import("./signing-check.ts");
+  if (toSign.length === 0) return { faults: reviewSignedZones(compiled) };
+
+  const { report, faults } = checkSigning(compiled, toSign);
+  return { report, faults: [...faults, ...reviewSignedZones(compiled)] };
+}
+
 function isCoarseMap({ isRouted, granularity, cityFile, countryFile }: GeoMap): boolean {
   return !isRouted && granularity === "country" && Boolean(cityFile || countryFile);
 }
 
-/**
- * Maps the key of a warning to the error that a check reports instead. On a server these are only
- * warnings, because it can serve in spite of them. A
- * check is the time to correct them.
- */
+/** A server can serve in spite of these warnings. A check is the time to correct them, so it reports errors. */
 const ERRORS_OF_CHECK: Partial<Record<Fault["key"], Fault["key"]>> = {
   CONFIG_COUNTRY_UNKNOWN: "CONFIG_COUNTRY",
   CONFIG_PROBE_HOST_FORM: "CONFIG_VALUE",

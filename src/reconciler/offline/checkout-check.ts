@@ -43,10 +43,7 @@ export function isCheckout(config: string, namesRemoteServer: boolean): boolean 
   }
 }
 
-/**
- * The folders and files that a configuration from an untrusted source may read. Undefined allows
- * all.
- */
+/** What a configuration from an untrusted source may read. Undefined allows all. */
 type Bounds = FileBounds | undefined;
 
 /** Checks those secrets and certificates of the shared sections that exist on this machine. */
@@ -90,8 +87,7 @@ export function listLeftToServers(loaded: Loaded, bounds: Bounds): string[] {
   if (!hasStrategies(loaded)) {
     for (const { strategy } of state.policies) if (strategy) unchecked.push(`strategy ${strategy}`);
   }
-  // A map that learns resolvers needs `node.reportAgent`, and each server has its own `node`
-  // section.
+  // A map that learns resolvers needs `node.reportAgent`, which each server sets for itself.
   if (node.edns.reportAgent === "" && state.maps.some((map) => map.learnsResolvers))
     unchecked.push("node.reportAgent");
   return [...new Set(unchecked)];

@@ -41,10 +41,7 @@ export interface Compiled {
   readonly memory: Memory;
   readonly publisher: Publisher;
   feed(event: ControlEvent): void;
-  /**
-   * Adds the hidden policies that the ALIAS records of its zones need. Each ALIAS is answered by
-   * such a policy, which the server generates.
-   */
+  /** Adds the hidden policies that the ALIAS records of its zones need. */
   withAliases(state: DesiredState): DesiredState;
 }
 
@@ -66,9 +63,7 @@ export interface CompileOptions {
   readonly isCheck?: boolean;
   /** Assumes that all probes pass. Otherwise, endpoints with probes count as not yet confirmed. */
   readonly allUp?: boolean;
-  /**
-   * Takes the changes made through the API from this state folder instead of the configured one.
-   */
+  /** Takes the changes made by API from this state folder instead of the configured one. */
   readonly stateFolder?: string | undefined;
   /** The files that may be read and quoted. The default depends on the kind of configuration. */
   readonly bounds?: FileBounds | undefined;
@@ -83,10 +78,7 @@ export interface CompileOptions {
 export function compileAll(
   config: string,
   options: CompileOptions = {},
-): {
-  compiled: Compiled | null;
-  faults: readonly Fault[];
-} {
+): { compiled: Compiled | null; faults: readonly Fault[] } {
   const { served = false, anywhere = false } = options;
   const isCheckout = anywhere || (!served && isCheckoutFile(config));
   // Bounds limit the files that a configuration may read. Those of a checkout are known before
@@ -94,20 +86,17 @@ export function compileAll(
   // configuration has none.
   const checkoutBounds = options.bounds ?? findCheckoutBounds(config);
   const loadOptions = { defaultCountryFile: defaultCountryFile(), served, anywhere, isCheckout };
-  const loadResult = loadConfig(resolve(config), { ...loadOptions, bounds: checkoutBounds });
-  if (loadResult.value === null) return { compiled: null, faults: loadResult.faults };
+  const path = resolve(config);
+  const loadResult = loadConfig(path, { ...loadOptions, bounds: checkoutBounds });
+  const fromFiles = loadResult.value;
+  if (fromFiles === null) return { compiled: null, faults: loadResult.faults };
 
-  const bounds = checkoutBounds ?? findRevisionBounds(loadResult.value);
-  const { stateFolder = loadResult.value.node.stateFolder } = options;
-  const storedChanges = anywhere ? null : applyStoredChanges(config, loadResult.value, stateFolder);
-  const mergedState = storedChanges?.state ?? loadResult.value.state;
-  const withLookups = addStoredLookups(
-    resolve(config),
-    mergedState,
-    loadResult.value.node,
-    stateFolder,
-  );
-  const loaded = { ...loadResult.value, state: withLookups.state };
+  const bounds = checkoutBounds ?? findRevisionBounds(fromFiles);
+  const { stateFolder = fromFiles.node.stateFolder } = options;
+  const storedChanges = anywhere ? null : applyStoredChanges(config, fromFiles, stateFolder);
+  const mergedState = storedChanges?.state ?? fromFiles.state;
+  const withLookups = addStoredLookups(path, mergedState, fromFiles.node, stateFolder);
+  const loaded = { ...fromFiles, state: withLookups.state };
 
   const faultsOfFiles = isCheckout
     ? findPresentFileFaults(loaded, bounds)
@@ -115,20 +104,14 @@ export function compileAll(
   const compilable = anywhere ? withoutAbsentMapFiles(loaded, bounds) : loaded;
   const { compiled, faults } = compileLoaded(compilable, { ...options, bounds });
 
-  // Loading has checked the signature budget for the files alone. The changes from the store may
-  // exceed it. Without a `node` section the limit is unknown, so nothing is checked.
-  const { variantsMax } = loaded.node.signing;
-  const faultsOfBudget = loaded.lacksNode
-    ? []
-    : checkSignatureBudget(loaded.state, variantsMax, loaded.placeOf);
-
-  const endOfTransfers =
-    options.isCheck && !isCheckout
-      ? refuseEndOfSavedTransfers(loadResult.value, resolve(config), mergedState)
-      : null;
+  const faultsOfBudget = findBudgetFaults(loaded);
+  const checksTransfers = options.isCheck && !isCheckout;
+  const endOfTransfers = checksTransfers
+    ? refuseEndOfSavedTransfers(fromFiles, path, mergedState)
+    : null;
 
   return {
-    /** The caller gets the maps as they are configured, with their missing files. */
+    // The caller gets the maps as they are configured, with their missing files.
     compiled: anywhere ? { ...compiled, loaded } : compiled,
     faults: [
       ...loadResult.faults,
@@ -159,8 +142,9 @@ export function compileLoaded(
   const memory = createMemory(loaded.node.limits.tableMiB);
   const publisher = createPublisher(memory);
   const core = createCore();
+  const stateFolder = options.stateFolder ?? loaded.node.stateFolder;
   const sources = {
-    store: zoneText ? undefined : findStore(options.stateFolder ?? loaded.node.stateFolder),
+    store: zoneText ? undefined : findStore(stateFolder),
     isCheck,
     zoneText,
     bounds: options.bounds,
@@ -184,20 +168,10 @@ export function compileLoaded(
   const ends = listPlannedEnds(state, atMs, 0);
   feed({ kind: "configured", now: 0, state, ends, tableInForce: false });
 
-  // ALIAS records are known only from the compiled zones. Their hidden policies are added to the
-  // state afterwards.
   const aliases = createAliases(core, () => publisher.image, 0);
-  // These zones are compiled, but wait for their hidden policies. `admit` takes room for the
-  // policies or refuses them, and `touch` registers them.
-  for (const { zone, waiting } of core.zones.waiting.values()) {
-    const refusal = aliases.admit(zone.apex, waiting!.policies);
-    if (refusal === null) aliases.touch(zone.apex, waiting!.policies);
-    else faults.push(refusal);
-  }
-
-  const findStoredLookup = createStoredLookupFinder(options.stateFolder ?? loaded.node.stateFolder);
+  admitHiddenPolicies(core, aliases, faults);
   const lookupContext = {
-    find: withAddressFilter(findStoredLookup, state.allowAddresses),
+    find: withAddressFilter(createStoredLookupFinder(stateFolder), state.allowAddresses),
     failureOf: () => null,
     nowMs: atMs,
   };
@@ -213,17 +187,33 @@ export function compileLoaded(
   return { compiled: { loaded, core, memory, publisher, feed, withAliases }, faults };
 }
 
+/** Makes room for the hidden policies that compiled zones wait for, or adds the refusal to `faults`. */
+function admitHiddenPolicies(core: ControlCore, aliases: Aliases, faults: Fault[]): void {
+  for (const { zone, waiting } of core.zones.waiting.values()) {
+    const refusal = aliases.admit(zone.apex, waiting!.policies);
+    if (refusal === null) aliases.touch(zone.apex, waiting!.policies);
+    else faults.push(refusal);
+  }
+}
+
 /**
- * Returns a fault for each ALIAS that is answered with SERVFAIL. Its first note gives the reason.
+ * Loading has checked the signature budget for the files alone, and the changes from the store may
+ * exceed it. Without a `node` section the limit is unknown.
  */
+function findBudgetFaults({ state, node, placeOf, lacksNode }: Loaded): readonly Fault[] {
+  return lacksNode ? [] : checkSignatureBudget(state, node.signing.variantsMax, placeOf);
+}
+
+/** Returns a fault for each ALIAS that is answered with SERVFAIL. Its first note gives the reason. */
 function findBrokenAliasFaults({ zones }: ControlCore, aliases: Aliases): Fault[] {
   return [...aliases.zones].flatMap(([apex, ids]) => {
-    const details = ids.flatMap((id) => {
+    const details = new Set<string>();
+    for (const id of ids) {
       const { kind, notes } = aliases.resolved().get(id)!;
-      return kind === "broken" ? `${policyText(id)} in ${apex}: ${notes[0]}` : [];
-    });
+      if (kind === "broken") details.add(`${policyText(id)} in ${apex}: ${notes[0]}`);
+    }
     const place = { file: zones.get(apex)!.zone.file, line: 0, column: 0 };
-    return [...new Set(details)].map((detail) => fault("ZONE_ALIAS_TARGET", place, detail));
+    return [...details].map((detail) => fault("ZONE_ALIAS_TARGET", place, detail));
   });
 }
 

@@ -49,7 +49,7 @@ export async function explainConfig(
 
   compiled.feed({ kind: "tick", now: SCORED_AFTER_MS });
   const { memory, core, loaded } = compiled;
-  listResolvers(memory, loaded.node);
+  writeSubnetSettings(memory, loaded.node);
   const isZoneToBeSigned = createToBeSignedPredicate(loaded.state.zones);
   const explainer = createExplainer(memory, core, loaded.node.udpPayloadSizeMax, isZoneToBeSigned);
   const explanation = explainChain(explainer, query);
@@ -88,11 +88,11 @@ export async function explainPast(
   const { header, ...failureDetails } = readTableFile(memory, savedTable.file, atSecs);
   if (header === null) return { error: `${savedTable.file} cannot be read`, ...failureDetails };
   publishTable(memory, header);
-  listResolvers(memory, node);
+  writeSubnetSettings(memory, node);
   const noCore = null;
   return explainChain(createExplainer(memory, noCore, node.udpPayloadSizeMax), query);
 }
 
-function listResolvers({ settings }: Memory, { edns }: NodeConfig): void {
+function writeSubnetSettings({ settings }: Memory, { edns }: NodeConfig): void {
   writeSettings(settings, { ...settingsOff, privateSubnetsFrom: edns.privateSubnetsFrom ?? [] });
 }

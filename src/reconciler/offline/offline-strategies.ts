@@ -79,18 +79,16 @@ export function createScorer(
 export async function checkStrategies({ core, loaded }: Compiled): Promise<readonly Fault[]> {
   const { node, state, placeOf } = loaded;
   const folder = node.strategiesFolder;
-  const policiesWithStrategy = state.policies.filter(({ strategy }) => strategy !== undefined);
-  // Returns one fault for each policy with a strategy, in the order of `policiesWithStrategy`.
-  const createReferenceFaults = (explainCause: (name: string) => string): readonly Fault[] =>
-    policiesWithStrategy.map(({ id, strategy }) => {
-      const detail = `policy ${id}: strategy ${strategy} cannot run, because ${explainCause(strategy!)}`;
-      return fault("CONFIG_REFERENCE", placeOf(["policies", id, "strategy"]), detail);
-    });
+  const policies = state.policies.filter(({ strategy }) => strategy !== undefined);
+  const cannotRun = ({ id, strategy }: (typeof policies)[number], cause: string): Fault => {
+    const detail = `policy ${id}: strategy ${strategy} cannot run, because ${cause}`;
+    return fault("CONFIG_REFERENCE", placeOf(["policies", id, "strategy"]), detail);
+  };
 
-  if (folder === null) return createReferenceFaults(() => "node.strategies is not set");
-  if (listStrategyFiles(folder).files.length === 0) {
-    return createReferenceFaults(() => `there are no strategies in ${folder}`);
-  }
+  if (folder === null)
+    return policies.map((policy) => cannotRun(policy, "node.strategies is not set"));
+  if (listStrategyFiles(folder).files.length === 0)
+    return policies.map((policy) => cannotRun(policy, `there are no strategies in ${folder}`));
 
   const strategies = await openStrategies(folder, STRATEGY_ANSWER_MS);
   const createFailureFaults = (error: string): readonly Fault[] => [
@@ -100,12 +98,12 @@ export async function checkStrategies({ core, loaded }: Compiled): Promise<reado
 
   try {
     const { names } = strategies;
-    const faultsOfAllPolicies = createReferenceFaults(
-      (name) => `${folder} has no strategy of that name${suggestionText(name, names)}`,
-    );
-    const missing = faultsOfAllPolicies.filter(
-      (_, i) => !names.includes(policiesWithStrategy[i]!.strategy!),
-    );
+    const missing = policies
+      .filter(({ strategy }) => !names.includes(strategy!))
+      .map((policy) => {
+        const suggestion = suggestionText(policy.strategy!, names);
+        return cannotRun(policy, `${folder} has no strategy of that name${suggestion}`);
+      });
     if (missing.length > 0) return missing;
 
     const scores = await strategies.score(listStrategyQuestions(core));
@@ -115,16 +113,16 @@ export async function checkStrategies({ core, loaded }: Compiled): Promise<reado
   }
 }
 
-/**
- * Loads the strategies of a folder in a new thread. Returns an error if a server would reject them.
- */
+/** Loads the strategies of a folder in a new thread. Returns an error if a server would reject them. */
 async function openStrategies(
   folder: string,
   answerMs: number,
 ): Promise<StrategyRunner | { readonly error: string }> {
   const { files } = listStrategyFiles(folder);
   const worker = startStrategyThread(threadEntries().strategy, files);
-  const close = async (): Promise<void> => void (await worker.terminate());
+  const close = async (): Promise<void> => {
+    await worker.terminate();
+  };
 
   const loaded = await awaitReport(worker, answerMs);
   if (loaded.kind !== "loaded") {

@@ -12,11 +12,12 @@ import type { Publisher } from "../../runtime/dataplane/publisher.ts";
 import type { FileBounds } from "../../state/config/file-bounds.ts";
 import type { PlaceOf } from "../../steering/resource/place.ts";
 import { hasOwnFile, isPrimary, verifiesZonemd } from "../../steering/resource/roles.ts";
-import type { GeoMap } from "../../steering/resource/types.ts";
+import type { GeoMap, Zone } from "../../steering/resource/types.ts";
 import { downloadedFile } from "../compile/builtin-map.ts";
 import { compileMap } from "../compile/map.ts";
 import type { StoreJob } from "../compile/stored-rows.ts";
 import { compileZone } from "../compile/zone.ts";
+import type { ZoneJob } from "../compile/zone-job.ts";
 import type { ControlEffect } from "../core/effect.ts";
 import type { ControlEvent } from "../core/event.ts";
 import { type ControlCore, isAwaitingFirstTransfer } from "../core/state.ts";
@@ -36,57 +37,68 @@ interface Sources {
   readonly databases: ReadonlyMap<string, string>;
 }
 
+/** Returns the events that follow from the effect, and adds its findings to `faults`. */
 export function runEffect(
   core: ControlCore,
   publisher: Publisher,
   effect: ControlEffect,
-  { store, isCheck, zoneText, bounds, placeOf, databases }: Sources,
+  sources: Sources,
   faults: Fault[],
 ): ControlEvent[] {
-  if (effect.kind === "compile-zones") {
-    return effect.zones.map((zone) => {
-      const result = compileZone({
-        ...zone,
-        ...(zoneText && { octets: zoneText }),
-        bounds: hasOwnFile(zone) ? bounds : undefined,
-        isSecondary: !isPrimary(zone),
-        verifiesZonemd: verifiesZonemd(zone),
-        isCheck,
-        ...(isCheck && hasOwnFile(zone) && { nowSecs: Math.floor(Date.now() / 1000) }),
-        /** No earlier version of the zone is in the table, so the result must be complete. */
-        known: null,
-        store: isPrimary(zone) ? store : undefined,
-        tableOctets: publisher.memory.shared.table.byteLength,
+  switch (effect.kind) {
+    case "compile-zones":
+      return effect.zones.map((zone) => {
+        const result = compileZone(createZoneJob(zone, sources, publisher));
+        if (!isAwaitingFirstTransfer(core, result)) append(faults, result.faults);
+        if (result.overridden?.length) faults.push(createOverrideFault(zone, result.overridden));
+        return { kind: "zone-compiled", now: 0, ...result };
       });
-      if (!isAwaitingFirstTransfer(core, result)) append(faults, result.faults);
-      if (result.overridden?.length) {
-        const detail = `the file overrides changes made at run time: ${listText(result.overridden, NAMED_MAX)}`;
-        faults.push(fault("CONFIG_OVERRIDE", { file: zone.file, line: 0, column: 0 }, detail));
-      }
-      return { kind: "zone-compiled", now: 0, ...result };
-    });
+    case "compile-map": {
+      const place = sources.placeOf(["maps", effect.map.id], "key");
+      const map = withDatabases(effect.map, sources.databases);
+      const result = compileMap({ ...effect, map, place, bounds: sources.bounds });
+      append(faults, result.faults);
+      return [{ kind: "map-compiled", now: 0, ...result }];
+    }
+    case "publish": {
+      const result = publishEffect(publisher, effect);
+      const isPublished = "epoch" in result;
+      if (isPublished) freeMaps(effect);
+      const publishFaults = isPublished ? [] : result;
+      append(faults, publishFaults);
+      return [{ kind: "publication-done", now: 0, faults: publishFaults }];
+    }
+    case "write-plans":
+      writePlans(publisher, effect.groups, effect.rows);
+      return [];
+    case "call-again":
+      // The core has interrupted long work, which a server would continue in its next turn.
+      return [{ kind: "turn-ended", now: 0 }];
+    default:
+      return [];
   }
+}
 
-  if (effect.kind === "compile-map") {
-    const place = placeOf(["maps", effect.map.id], "key");
-    const map = withDatabases(effect.map, databases);
-    const result = compileMap({ ...effect, map, place, bounds });
-    append(faults, result.faults);
-    return [{ kind: "map-compiled", now: 0, ...result }];
-  }
+function createZoneJob(zone: Zone, sources: Sources, publisher: Publisher): ZoneJob {
+  const { store, isCheck, zoneText, bounds } = sources;
+  return {
+    ...zone,
+    ...(zoneText && { octets: zoneText }),
+    bounds: hasOwnFile(zone) ? bounds : undefined,
+    isSecondary: !isPrimary(zone),
+    verifiesZonemd: verifiesZonemd(zone),
+    isCheck,
+    ...(isCheck && hasOwnFile(zone) && { nowSecs: Math.floor(Date.now() / 1000) }),
+    // No earlier version of the zone is in the table, so the result must be complete.
+    known: null,
+    store: isPrimary(zone) ? store : undefined,
+    tableOctets: publisher.memory.shared.table.byteLength,
+  };
+}
 
-  if (effect.kind === "write-plans") writePlans(publisher, effect.groups, effect.rows);
-  // The core has interrupted long work. A server would continue in its next turn; here it continues
-  // at once.
-  if (effect.kind === "call-again") return [{ kind: "turn-ended", now: 0 }];
-  if (effect.kind !== "publish") return [];
-
-  const result = publishEffect(publisher, effect);
-  const isPublished = "epoch" in result;
-  if (isPublished) freeMaps(effect);
-  const publishFaults = isPublished ? [] : result;
-  append(faults, publishFaults);
-  return [{ kind: "publication-done", now: 0, faults: publishFaults }];
+function createOverrideFault({ file }: Zone, overridden: readonly string[]): Fault {
+  const detail = `the file overrides changes made at run time: ${listText(overridden, NAMED_MAX)}`;
+  return fault("CONFIG_OVERRIDE", { file, line: 0, column: 0 }, detail);
 }
 
 /**

@@ -73,52 +73,15 @@ export function checkSigning(
   zones: readonly Zone[],
 ): { readonly report: SigningReport; readonly faults: readonly Fault[] } {
   const { state, node } = compiled.loaded;
-  const { image } = compiled.publisher;
-  const { variantsMax } = node.signing;
   const faults: Fault[] = [];
-  // By algorithm number.
-  const blankSigners = new Map<number, BlankSigner>();
-
-  const measureSigningCost = (zone: Zone, policy: SigningPolicy): SigningCost | null => {
-    const entry = findZone(image, nameFromText(zone.apex)!);
-    const header = entry && readZoneHeader(image.views, entry.header.ref);
-    // A zone without an SOA for negative answers is a placeholder, and has no data to sign.
-    if (entry === null || header === null || header.negativeSoa.length === 0) return null;
-
-    const inForce = { views: image.views, header, policies: entry.policies };
-    const { algorithm = DEFAULT_ALGORITHM } = policy;
-    const { key, signer } = blankSigners.get(algorithm) ?? createBlankSigner(algorithm);
-    blankSigners.set(algorithm, { key, signer });
-
-    // The zone is signed as with its first key, at time 0.
-    const spec = signingSpecFromState(createFirstKeyState(policy, [key], 0));
-    const tools = { signer, digest: sha256, createHash };
-    const input = { inForce, source: null, spec, states: [state], nowSecs: 0, variantsMax };
-    const finish = prepareSigning(
-      { ...input, isFlattened: sendsFlattened(zone, entry.policies) },
-      tools,
-    );
-    // A server signs the parts in threads. Here they are signed one after another.
-    const signed = finish((work) => work.parts.map((_, part) => signPart(work, part, tools)));
-
-    for (const finding of signed.faults)
-      faults.push({ ...finding, place: placeOfZone(compiled, zone) });
-    if (signed.value === null) return null;
-
-    const { shards, denial, signing } = signed.value;
-    const signatures = signing!.made ?? 0;
-    const shardsSize = shards.at.at(-1)!;
-    const bytes = denial.segments.reduce((sum, segment) => sum + segment.octets.length, shardsSize);
-    const microsPerSignature = estimateSigningCost([key]);
-    return { signatures, bytes, seconds: (signatures * microsPerSignature) / 1e6 };
-  };
+  const blankSigners: BlankSigners = new Map();
 
   const budgets = zones.map((zone): ZoneBudget => {
     const terms = listBudgetTerms(state, zone);
     const policies = [...new Set(terms.map(({ policy }) => policy))].sort();
     return {
       zone: zone.apex,
-      cost: measureSigningCost(zone, zone.dnssec as SigningPolicy),
+      cost: measureSigningCost(compiled, zone, blankSigners, faults),
       steeredSignatures: terms.reduce((sum, { signatures }) => sum + signatures, 0),
       largestTerms: terms.slice(0, TERMS_MAX),
       bundledPolicies: policies.filter((policy) => isBundledPolicy(state, policy)),
@@ -126,7 +89,53 @@ export function checkSigning(
   });
 
   faults.push(...checkTableRoom(compiled, budgets));
-  return { report: { variantsMax, zones: budgets }, faults };
+  return { report: { variantsMax: node.signing.variantsMax, zones: budgets }, faults };
+}
+
+/** Signs the zone with blank signatures, and adds the findings to `faults`. */
+function measureSigningCost(
+  compiled: Compiled,
+  zone: Zone,
+  blankSigners: BlankSigners,
+  faults: Fault[],
+): SigningCost | null {
+  const { image } = compiled.publisher;
+  const entry = findZone(image, nameFromText(zone.apex)!);
+  const header = entry && readZoneHeader(image.views, entry.header.ref);
+  // A zone without an SOA for negative answers is a placeholder, and has no data to sign.
+  if (entry === null || header === null || header.negativeSoa.length === 0) return null;
+
+  const policy = zone.dnssec as SigningPolicy;
+  const { algorithm = DEFAULT_ALGORITHM } = policy;
+  if (!blankSigners.has(algorithm)) blankSigners.set(algorithm, createBlankSigner(algorithm));
+  const { key, signer } = blankSigners.get(algorithm)!;
+
+  // The zone is signed as with its first key, at time 0.
+  const { state, node } = compiled.loaded;
+  const input = {
+    inForce: { views: image.views, header, policies: entry.policies },
+    source: null,
+    spec: signingSpecFromState(createFirstKeyState(policy, [key], 0)),
+    states: [state],
+    nowSecs: 0,
+    variantsMax: node.signing.variantsMax,
+    isFlattened: sendsFlattened(zone, entry.policies),
+  };
+  const tools = { signer, digest: sha256, createHash };
+  const finish = prepareSigning(input, tools);
+  // A server signs the parts in threads. Here they are signed one after another.
+  const signed = finish((work) => work.parts.map((_, part) => signPart(work, part, tools)));
+
+  for (const finding of signed.faults)
+    faults.push({ ...finding, place: placeOfZone(compiled, zone) });
+  if (signed.value === null) return null;
+
+  const { shards, denial, signing } = signed.value;
+  const signatures = signing!.made ?? 0;
+  const shardsSize = shards.at.at(-1)!;
+  const bytes = denial.segments.reduce((sum, segment) => sum + segment.octets.length, shardsSize);
+  const microsPerSignature = estimateSigningCost([key]);
+  return { signatures, bytes, seconds: (signatures * microsPerSignature) / 1e6 };
 }
 
 /** The findings of the review, for the zones that Azimuth signs and for files that are signed elsewhere. */
@@ -158,6 +167,9 @@ interface BlankSigner {
   readonly key: PublicKey;
   readonly signer: Signer;
 }
+
+/** By algorithm number. */
+type BlankSigners = Map<number, BlankSigner>;
 
 function createBlankSigner(algorithm: number): BlankSigner {
   const { key, pkcs8 } = generateKey(algorithm, FLAGS_KSK);
