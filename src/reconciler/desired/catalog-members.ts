@@ -57,10 +57,7 @@ export function assignMembers(tracker: CatalogState): boolean {
   return changed || reset.length > 0;
 }
 
-/**
- * Ends the reset of members that have left the table, so that they are added again. Returns true if
- * there are any.
- */
+/** Ends the reset of members that have left the table, so that they are added again. True if there are any. */
 export function restoreResetMembers(
   { leaving }: CatalogState,
   views: TableViews,
@@ -104,9 +101,11 @@ export function findMemberTemplate(
 }
 
 export function addMemberZones(tracker: CatalogState, desired: DesiredState): SortedList<Zone> {
-  const members = tracker.memberships.flatMap(({ zone }) =>
-    findZoneByApex(desired, zone) ? [] : (createMemberZone(tracker, zone, desired) ?? []),
-  );
+  const members: Zone[] = [];
+  for (const { zone: apex } of tracker.memberships) {
+    const zone = findZoneByApex(desired, apex) ? null : createMemberZone(tracker, apex, desired);
+    if (zone !== null) members.push(zone);
+  }
   return withChanges(desired.zones, { removed: [], put: members }, apexOf);
 }
 
@@ -137,10 +136,7 @@ export function warnOfMissingSettings(tracker: CatalogState): void {
   tracker.warnOnce("members", withoutPrimaries, "members have no primaries and cannot be fetched");
 }
 
-/**
- * Deletes the saved copies of former members, unless another zone uses the file, and returns their
- * paths (G3).
- */
+/** Deletes the saved copies of former members, unless another zone uses the file, and returns their paths (G3). */
 export function deleteSavedCopies({
   given,
   zones,

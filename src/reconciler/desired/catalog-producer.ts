@@ -81,14 +81,16 @@ export function createProducer(
   let wantedZones: Zones = { zones: [] };
   let works = new Map<string, Work>();
   const createFullCheck = (catalog: ProducedCatalog): Work => {
-    return { catalog, unchecked: new Set(Array.from(wantedZones.zones, apexOf)), cursor: "" };
+    const unchecked = new Set(Array.from(wantedZones.zones, apexOf));
+    return { catalog, unchecked, cursor: "" };
   };
 
   return {
     want(next) {
       const before = wantedZones;
       wantedZones = next;
-      const { removed = [], put = [] } = works.size === 0 ? {} : diffZones(before, next);
+      const { removed, put } =
+        works.size === 0 ? { removed: [], put: [] } : diffZones(before, next);
 
       const updateWork = (catalog: ProducedCatalog): Work => {
         const work = works.get(catalog.apex);
@@ -130,16 +132,23 @@ export function createProducer(
         if (step === "more") return step;
         if (step === "done" && stored.phase === "complete") continue;
 
-        // Either members have to be written, or all are right and the catalog is still "filling".
-        // Both raise the serial.
-        const { reads, writes } = step === "done" ? planCompletion(apex) : step;
-        const scope = zoneScope(apex);
-        const serial = chooseNextSerial(readZoneHead(reader, scope).serial, unixSecs);
-        return { reads, writes: [...writes, putSerial(scope, serial)] };
+        const change = step === "done" ? planCompletion(apex) : step;
+        return addNextSerial(reader, apex, change, unixSecs);
       }
       return "done";
     },
   };
+}
+
+function addNextSerial(
+  reader: StoreReader,
+  apex: string,
+  change: Change,
+  unixSecs: number,
+): Change {
+  const scope = zoneScope(apex);
+  const serial = chooseNextSerial(readZoneHead(reader, scope).serial, unixSecs);
+  return { reads: change.reads, writes: [...change.writes, putSerial(scope, serial)] };
 }
 
 /** The UNIX time if that is newer, and otherwise the next serial (P3). */
@@ -151,10 +160,7 @@ function planCompletion(apex: string): Change {
   return { reads: [], writes: [putCatalogState(apex, { phase: "complete" })] };
 }
 
-/**
- * The row with the settings of a zone of the API. A transaction that reads it fails if it changes
- * meanwhile.
- */
+/** The row with the settings of a zone of the API. A transaction that reads it fails if it changes meanwhile. */
 const rowOfZone = (key: string) => ({ scope: ZONES_SCOPE, key });
 
 function planCreation(apex: string, stored: CatalogState | undefined, unixSecs: number): Change {
@@ -172,10 +178,7 @@ function planRemoval(reader: StoreReader, state: Zones, apex: string): Change {
   return { reads, writes: [...deletions, putCatalogState(apex, { phase: "removed", serial })] };
 }
 
-/**
- * Checks up to ZONES_OF_STEP zones. When none are left, it searches the next page of members for
- * removed zones.
- */
+/** Checks up to ZONES_OF_STEP zones. When none are left, it searches the next page of members for removed zones. */
 function planMemberUpdates(
   reader: StoreReader,
   state: Zones,

@@ -79,10 +79,7 @@ export function findCatalogTemplates(
   return (desired && findZoneByApex(desired, catalog)?.transfer.catalog) ?? null;
 }
 
-/**
- * Returns a function that logs a warning about a list, unless the list is empty or the same as last
- * time.
- */
+/** Returns a function that logs a warning about a list, unless the list is empty or the same as last time. */
 export function createWarner(log: Pick<Log, "warn">) {
   const logged = new Map<string, string>();
   return (kind: string, list: readonly unknown[], text: string): void => {

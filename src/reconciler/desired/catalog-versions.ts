@@ -18,26 +18,21 @@ import { countGuarded, describeMassRemoval } from "../core/removals.ts";
 import type { CatalogList } from "./catalog-file.ts";
 import { type CatalogState, findCatalogTemplates } from "./catalog-state.ts";
 
-/**
- * Forgets removed catalogs, and reads those with a new version. Returns true if any member list has
- * changed.
- */
+/** Forgets removed catalogs, and reads those with a new version. Returns true if any member list has changed. */
 export function readNewVersions(tracker: CatalogState, views: TableViews, root: number): boolean {
-  let isNew = false;
+  let hasChanged = false;
   for (const apex of new Set([...tracker.lists.keys(), ...tracker.seen.keys()])) {
     if (findCatalogTemplates(tracker.given, apex) !== null) continue;
     tracker.seen.delete(apex);
-    isNew = tracker.lists.delete(apex) || isNew;
+    if (tracker.lists.delete(apex)) hasChanged = true;
   }
 
-  for (const apex of tracker.apexes) isNew = readCatalogIfNew(tracker, apex, views, root) || isNew;
-  return isNew;
+  for (const apex of tracker.apexes)
+    if (readCatalogIfNew(tracker, apex, views, root)) hasChanged = true;
+  return hasChanged;
 }
 
-/**
- * Reads the catalog if the table has a new version of it. Returns true if its member list was
- * replaced.
- */
+/** Reads the catalog if the table has a new version of it. Returns true if its member list was replaced. */
 function readCatalogIfNew(
   tracker: CatalogState,
   apex: string,
@@ -75,27 +70,23 @@ function readCatalogIfNew(
     return false;
   }
 
-  const droppedMembers = listDroppedMembers(tracker, apex, catalog.members);
-  const zoneCount =
-    droppedMembers.length === 0 ? 0 : countGuarded(tracker.given!) + tracker.memberships.length;
-  // Members are kept if their removal would take most zones and is not confirmed (G5).
-  const holdReason = isConfirmed
-    ? null
-    : describeMassRemoval(
-        droppedMembers.map(({ zone }) => zone),
-        zoneCount,
-      );
-
+  const dropped = listDroppedMembers(tracker, apex, catalog.members);
+  const holdReason = isConfirmed ? null : explainHold(tracker, dropped);
   seen.set(apex, { ...version, broken: holdReason, isHeld: holdReason !== null });
-  lists.set(apex, {
-    serial,
-    members: [...catalog.members, ...(holdReason === null ? [] : droppedMembers)],
-  });
+  const kept = holdReason === null ? [] : dropped;
+  lists.set(apex, { serial, members: [...catalog.members, ...kept] });
   if (holdReason !== null) {
     const fields = { zone: apex, serial, code: "CONFIG_ZONES_REMOVED", reason: holdReason };
     log.warn(fields, "catalog would remove most zones; they stay in service");
   }
   return true;
+}
+
+/** The dropped members are kept if they are most zones of the server (G5). Null if they may go. */
+function explainHold({ given, memberships }: CatalogState, dropped: readonly CatalogMember[]) {
+  const zoneCount = dropped.length === 0 ? 0 : countGuarded(given!) + memberships.length;
+  const apexes = dropped.map(({ zone }) => zone);
+  return describeMassRemoval(apexes, zoneCount);
 }
 
 /** A version whose new members do not fit counts as broken. It is held, so an operator's reload reads it again. */

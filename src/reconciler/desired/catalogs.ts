@@ -87,9 +87,7 @@ export interface Catalogs {
 export interface CatalogStatus extends MemberCounts {
   /** The reason why the served version of the catalog is not fully applied. Null if it is. */
   readonly broken: string | null;
-  /**
-   * The zones that this catalog lists, but that belong to another catalog or to the configuration.
-   */
+  /** The zones that this catalog lists, but that belong to another catalog or to the configuration. */
   readonly clashes: readonly Clash[];
 }
 
@@ -121,23 +119,23 @@ export function createCatalogs(
   const catalogsIn = createFilter<Zone>(apexOf, ({ transfer }) => Boolean(transfer.catalog));
   return {
     check(desired, views, root) {
-      const hasRelatedChanges =
-        desired.zones !== tracker.given?.zones && !applyUnrelatedChanges(tracker, desired);
+      const hasOtherZones = desired.zones !== tracker.given?.zones;
+      const hasRelatedChanges = hasOtherZones && !applyUnrelatedChanges(tracker, desired);
       if (hasRelatedChanges) tracker.apexes = [...catalogsIn(desired.zones).keys()].sort();
       tracker.given = desired;
 
       const hasNewLists = readNewVersions(tracker, views, root);
       // This runs after each publication, and most of those concern no catalog.
-      const mayChange =
-        (hasNewLists || hasRelatedChanges) && tracker.lists.size + tracker.memberships.length > 0;
-      const hasOtherMembers = mayChange ? assignMembers(tracker) : false;
+      const hasNewInput = hasNewLists || hasRelatedChanges;
+      const hasCatalogs = tracker.lists.size > 0 || tracker.memberships.length > 0;
+      const hasOtherMembers = hasNewInput && hasCatalogs ? assignMembers(tracker) : false;
 
       const hasRestoredMembers = restoreResetMembers(tracker, views, root);
-      if (hasNewLists || hasRelatedChanges || hasRestoredMembers) {
+      if (hasNewInput || hasRestoredMembers) {
         tracker.zones = null;
         tracker.counts.clear();
       }
-      if (hasNewLists || hasRelatedChanges) warnOfMissingSettings(tracker);
+      if (hasNewInput) warnOfMissingSettings(tracker);
 
       saveIfChanged(tracker);
       return hasOtherMembers || hasRestoredMembers;
@@ -186,7 +184,7 @@ function applyUnrelatedChanges(tracker: CatalogState, desired: DesiredState): bo
   if (changes.removed.some(isRelated)) return false;
   if (changes.put.some(({ apex, transfer }) => transfer.catalog || isRelated(apex))) return false;
 
-  tracker.zones &&= withChanges(tracker.zones, changes, apexOf);
+  if (tracker.zones !== null) tracker.zones = withChanges(tracker.zones, changes, apexOf);
   return true;
 }
 

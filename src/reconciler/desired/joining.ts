@@ -20,10 +20,7 @@ export interface Joining {
   isHolding(): boolean;
   /** Reports that the merge has made progress, which extends the hold. */
   progressed(): void;
-  /**
-   * Ends the hold if the merge is done or has timed out. Returns true if it has ended with this
-   * call.
-   */
+  /** Ends the hold if the merge is done or has timed out. Returns true if it has ended with this call. */
   release(): boolean;
 }
 
@@ -37,7 +34,9 @@ export interface JoiningOptions {
 export function createJoining({ stateFolder, canHold, now }: JoiningOptions): Joining {
   let phase: "free" | "holding" | "given up" = "free";
   let endsAt = 0;
-  const progressed = (): void => void (endsAt = now() + HOLD_MS_MAX);
+  const progressed = (): void => {
+    endsAt = now() + HOLD_MS_MAX;
+  };
   // The order matters, because the server's own store is set aside before it is replaced.
   const isUnmerged = (isRevision: boolean): boolean =>
     (isRevision && hasOwnStore(stateFolder)) || listReplacedStores(stateFolder).length > 0;

@@ -8,6 +8,7 @@
  * The newest endpoints of the largest sources are left out. So the endpoints in service stay, and a
  * small source can still replace its endpoints while another one grows without bound.
  */
+import { remembered } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { createFilter } from "../../base/common/sorted-list.ts";
 import { ENDPOINTS_MAX } from "../../base/layout/limits.ts";
@@ -19,10 +20,7 @@ import { isToBeSigned } from "../../steering/resource/signing.ts";
 import { listSteeredPolicyIds } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Endpoint, Pool, Zone } from "../../steering/resource/types.ts";
 
-/**
- * Describes the endpoints of one source, or the addresses of one host endpoint, that were left out
- * of a pool.
- */
+/** The endpoints of one origin that were left out of a pool. */
 export interface Cut {
   readonly pool: string;
   /** The origin: a discovery source, or the endpoint whose host name was looked up. */
@@ -44,10 +42,7 @@ export interface Limits {
   readonly endpointsMax?: number;
 }
 
-/**
- * Returns a function that applies the limits to a state. Its results reuse the objects of pools
- * that have not changed.
- */
+/** Returns a function that applies the limits to a state. Its results reuse the objects of unchanged pools. */
 export function createLimiter(): <S extends DesiredState>(state: S, limits: Limits) => Limited<S> {
   const filterSignedZones = createFilter<Zone>(
     apexOf,
@@ -56,40 +51,50 @@ export function createLimiter(): <S extends DesiredState>(state: S, limits: Limi
   const reuseEqualPools = createPoolReuser();
 
   return (state, { variantsMax, endpointsMax = ENDPOINTS_MAX }) => {
-    const { policies } = state;
     if (!state.pools.some(hasOutsideEndpoints)) return { state, cuts: [] };
 
-    const zones = [...filterSignedZones(state.zones).values()];
+    const signedZones = [...filterSignedZones(state.zones).values()];
     const cuts: Cut[] = [];
-    let pools = state.pools;
-
-    // First limit: the number of endpoints. Those at the end of the ranking are left out.
-    const excess = pools.reduce((sum, { endpoints }) => sum + endpoints.length, 0) - endpointsMax;
-    if (excess > 0) {
-      const why = `a configuration has at most ${endpointsMax} endpoints`;
-      const ranking = rankOutsideEndpoints(pools);
-      pools = removeEndpoints(pools, ranking.slice(-excess), why, cuts);
-    }
-
-    // Second limit: the number of signatures. Only the pools that signed zones use lose endpoints.
-    const countSignatures = (candidate: readonly Pool[]) =>
-      computeSignatureBudget({ pools: candidate, policies, zones }).signatures;
-    if (zones.length > 0 && countSignatures(pools) > variantsMax) {
-      const why = `signed names would need more than ${variantsMax} signatures (node.signing.variantsMax)`;
-      const signedPoolIds = findReachablePools(zones, state);
-      const ranking = rankOutsideEndpoints(pools.filter(({ id }) => signedPoolIds.has(id)));
-      const fits = (kept: number) =>
-        countSignatures(removeEndpoints(pools, ranking.slice(kept))) <= variantsMax;
-      // If the configured endpoints alone are too many, leaving out discovered ones does not help.
-      if (fits(0)) {
-        const keptCount = findLargestFitting(fits, ranking.length);
-        pools = removeEndpoints(pools, ranking.slice(keptCount), why, cuts);
-      }
+    let pools = limitEndpoints(state.pools, endpointsMax, cuts);
+    if (signedZones.length > 0) {
+      const input = { pools, policies: state.policies, zones: signedZones };
+      pools = limitSignatures(input, variantsMax, cuts);
     }
 
     if (cuts.length === 0) return { state, cuts };
     return { state: { ...state, pools: reuseEqualPools(pools) }, cuts };
   };
+}
+
+function limitEndpoints(pools: readonly Pool[], endpointsMax: number, cuts: Cut[]) {
+  const excess = pools.reduce((sum, { endpoints }) => sum + endpoints.length, 0) - endpointsMax;
+  if (excess <= 0) return pools;
+
+  const why = `a configuration has at most ${endpointsMax} endpoints`;
+  return removeEndpoints(pools, rankOutsideEndpoints(pools).slice(-excess), why, cuts);
+}
+
+/** Only the pools that these signed zones use lose endpoints. */
+function limitSignatures(
+  { pools, policies, zones }: Pick<DesiredState, "pools" | "policies"> & { zones: readonly Zone[] },
+  variantsMax: number,
+  cuts: Cut[],
+) {
+  const countSignatures = (candidate: readonly Pool[]): number =>
+    computeSignatureBudget({ pools: candidate, policies, zones }).signatures;
+  const isExceeded = countSignatures(pools) > variantsMax;
+  if (!isExceeded) return pools;
+
+  const signedPoolIds = findReachablePools(zones, policies);
+  const ranking = rankOutsideEndpoints(pools.filter(({ id }) => signedPoolIds.has(id)));
+  const fits = (kept: number) =>
+    countSignatures(removeEndpoints(pools, ranking.slice(kept))) <= variantsMax;
+  // If the configured endpoints alone are too many, leaving out discovered ones does not help.
+  if (!fits(0)) return pools;
+
+  const keptCount = findLargestFitting(fits, ranking.length);
+  const why = `signed names would need more than ${variantsMax} signatures (node.signing.variantsMax)`;
+  return removeEndpoints(pools, ranking.slice(keptCount), why, cuts);
 }
 
 /** Returns a function that replaces pools, and their whole list, with the equal objects of its last result. */
@@ -111,23 +116,15 @@ function createPoolReuser(): (pools: readonly Pool[]) => readonly Pool[] {
   };
 }
 
-const hasOutsideByPool = new WeakMap<Pool, boolean>();
-
 /** An endpoint with `from` comes from outside. The others are configured. */
-export function hasOutsideEndpoints(pool: Pool): boolean {
-  if (!hasOutsideByPool.has(pool)) {
-    hasOutsideByPool.set(
-      pool,
-      pool.endpoints.some(({ from }) => from !== undefined),
-    );
-  }
-  return hasOutsideByPool.get(pool)!;
-}
+const hasOutsideEndpoints = remembered((pool: Pool) =>
+  pool.endpoints.some(({ from }) => from !== undefined),
+);
 
 /** The ids of all pools that the steered names of these zones can answer from. */
 function findReachablePools(
   zones: readonly Zone[],
-  { policies }: DesiredState,
+  policies: DesiredState["policies"],
 ): ReadonlySet<string> {
   const byId = new Map(policies.map((policy) => [policy.id, policy]));
   const used = [...new Set(zones.flatMap(({ steered }) => listSteeredPolicyIds(steered)))];
@@ -140,10 +137,7 @@ interface OutsideEndpoint {
   readonly pool: string;
   readonly endpoint: Endpoint;
   readonly from: Cut["from"];
-  /**
-   * When the source first had the endpoint. It is 0 if unknown, and for the addresses of a
-   * configured host.
-   */
+  /** When the source first had the endpoint. It is 0 if unknown, and for the addresses of a configured host. */
   readonly sinceMs: number;
 }
 
@@ -159,8 +153,8 @@ function rankOutsideEndpoints(pools: readonly Pool[]): readonly OutsideEndpoint[
       if (endpoint.from === undefined) return [];
       // An address names its host endpoint as origin. If that host comes from a source itself, the
       // source is taken.
-      const from =
-        ("endpoint" in endpoint.from && origins.get(endpoint.from.endpoint)) || endpoint.from;
+      const originOfHost = "endpoint" in endpoint.from ? origins.get(endpoint.from.endpoint) : null;
+      const from = originOfHost ?? endpoint.from;
       if ("endpoint" in from) return [{ pool, endpoint, from, sinceMs: 0 }];
       return [{ pool, endpoint, from: { source: from.source }, sinceMs: from.sinceMs ?? 0 }];
     });
@@ -178,10 +172,7 @@ function rankOutsideEndpoints(pools: readonly Pool[]): readonly OutsideEndpoint[
 const originText = ({ from }: OutsideEndpoint): string =>
   "source" in from ? `${from.source}:` : from.endpoint;
 
-/**
- * Returns the pools without the endpoints of `leftOut`, and appends a `Cut` for each origin to
- * `cuts`.
- */
+/** Returns the pools without the endpoints of `leftOut`, and appends a `Cut` for each origin to `cuts`. */
 function removeEndpoints(
   pools: readonly Pool[],
   leftOut: readonly OutsideEndpoint[],
@@ -201,12 +192,10 @@ function removeEndpoints(
   });
 }
 
-/**
- * Finds the largest count that fits, by binary search. `fits(0)` must be true, and `fits(limit)`
- * false.
- */
+/** A binary search. `fits(0)` must be true, and `fits(limit)` false. */
 function findLargestFitting(fits: (count: number) => boolean, limit: number): number {
-  let [good, bad] = [0, limit];
+  let good = 0;
+  let bad = limit;
   while (bad - good > 1) {
     const middle = (good + bad) >> 1;
     if (fits(middle)) good = middle;

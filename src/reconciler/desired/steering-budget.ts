@@ -11,12 +11,15 @@ import type { DesiredState, GeoMap } from "../../steering/resource/types.ts";
 
 type Steering = Pick<DesiredState, "maps" | "policies" | "pools">;
 
-/**
- * The octets that plans take for each region: per policy (`rule`), per POP that it may choose
- * (`popOfRule`), and per POP of each distinct set of pools (`popOfPool`). `failover` is for the new
- * plans while a POP is out, and is divided by the number of POPs. Equal policies share all this.
- */
-const PER_REGION = { rule: 80, popOfRule: 0.7, popOfPool: 18, failover: 800 } as const;
+/** The octets that plans take for each region. Equal policies share all this. */
+const PER_REGION = {
+  policy: 80,
+  popOfPolicy: 0.7,
+  /** For each POP of each distinct set of pools. */
+  popOfPools: 18,
+  /** For the new plans while a POP is out. It is divided by the number of POPs. */
+  failover: 800,
+} as const;
 /**
  * The approximate number of regions of a map: `states` with the built-in or a city database,
  * `countries` with a country database.
@@ -36,14 +39,11 @@ const FAILOVER_GARBAGE_MAX = 60 * MIB;
 /** With so much room for each policy, no estimate is needed. */
 const PLENTY_PER_POLICY = 4 * MIB;
 
-/**
- * Returns the reason why the growth from `before` to `after` does not fit into memory, or null if
- * it does.
- */
+/** Returns the reason why the growth from `before` to `after` does not fit into memory, or null if it does. */
 export function explainSteeringShortage(before: Steering, after: Steering): string | null {
   if (before.policies === after.policies && before.maps === after.maps) return null;
-  if (measureRoom() > PLENTY_PER_POLICY * after.policies.length + 2 * MAP_SIZE * after.maps.length)
-    return null;
+  const plenty = PLENTY_PER_POLICY * after.policies.length + 2 * MAP_SIZE * after.maps.length;
+  if (measureRoom() > plenty) return null;
 
   const { total, failover } = estimateSteering(after);
   const growth = total - estimateSteering(before).total;
@@ -66,16 +66,17 @@ export function estimateSteering({ maps, policies, pools }: Steering) {
 
   let total = MAP_SIZE * maps.filter((map) => countPlaces(map) > 1).length;
   let failover = 0;
-  const counted = new Set<string>();
-  const isFirst = (key: string): boolean => counted.size < counted.add(key).size;
+  const countedPoolSets = new Set<string>();
 
   for (const { sample: policy } of listPolicyKinds(policies)) {
     const regions = regionCounts.get(policy.map) ?? 1;
     const used = [...new Set(policy.match.flatMap((rule) => rule.pools))];
     const pops = used.reduce((sum, pool) => sum + (popCounts.get(pool) ?? 0), 0);
 
-    total += regions * (PER_REGION.rule + PER_REGION.popOfRule * pops);
-    if (isFirst(`${policy.map} ${used}`)) total += regions * PER_REGION.popOfPool * pops;
+    total += regions * (PER_REGION.policy + PER_REGION.popOfPolicy * pops);
+    const poolSet = `${policy.map} ${used}`;
+    if (!countedPoolSets.has(poolSet)) total += regions * PER_REGION.popOfPools * pops;
+    countedPoolSets.add(poolSet);
     if (used.some((pool) => popCounts.get(pool)! > 1))
       failover += (regions * PER_REGION.failover) / pops;
   }

@@ -2,9 +2,8 @@
 /**
  * The control thread's access to the store, the database of all changes made at run time. It passes
  * changed rows to the services, reports up to which version they are served, and commits the
- * services' own changes. The transfer thread does the writing. Rows are grouped in scopes, such as
- * one for each zone. The "head" of the store has its version, and `resets`, which counts how often
- * it was replaced by a copy. A lag is a change that is stored but not served yet.
+ * services' own changes. The transfer thread does the writing. A lag is a change that is stored but
+ * not served yet.
  *
  * Invariant
  *   one-way-in  Services get the rows from the database file, not from the writer. So a change of this server, one
@@ -22,10 +21,7 @@ import type { Joining } from "./joining.ts";
 import type { ControlTransfer } from "./transfer.ts";
 import { JOINING } from "./unserved-text.ts";
 
-/**
- * Rows that were written, in order; null if any row may have changed, as after the store was
- * replaced by a copy.
- */
+/** Rows that were written, in order; null if any row may have changed, as after the store was replaced by a copy. */
 export type StoreChanges = readonly Row[] | null;
 
 /** Implemented by a service that keeps rows in the store. The service reads them by itself when it is created. */
@@ -49,10 +45,7 @@ export type Committed<T> =
     }
   /** `prepare` has returned no transaction. */
   | { readonly kind: "declined"; readonly value: T }
-  /**
-   * Nothing can be changed at the moment. `reason` also mentions whether the change may have been
-   * made anyway.
-   */
+  /** Nothing can be changed now. `reason` also mentions whether the change may have been made anyway. */
   | { readonly kind: "unavailable"; readonly reason: string };
 
 /**
@@ -91,9 +84,7 @@ export interface ControlStoreOptions {
   readonly log: Log;
   readonly services: Required<StoreUser>;
   readonly transfer: () => Pick<ControlTransfer, "store">;
-  /**
-   * While a server joins a cluster, changes are held until its own rows are merged (joining.ts).
-   */
+  /** While a server joins a cluster, changes are held until its own rows are merged (joining.ts). */
   readonly joining?: Pick<Joining, "holds" | "isHolding">;
   /** Nothing is reported before the configuration is in force. */
   readonly isServing: () => boolean;
@@ -126,7 +117,8 @@ export function createControlStore(options: ControlStoreOptions): ControlStore {
     }
   };
 
-  // No store has -1 resets, so after a failure here the services read everything again.
+  // `resets` counts how often the store was replaced by a copy. No store has -1, so after a failure
+  // here the services read everything again.
   let seenHead = tryReading(reader.head) ?? { ...EMPTY_HEAD, resets: -1 };
   // The last report as JSON, so that an equal one is not sent again.
   let reported = "";
@@ -145,8 +137,6 @@ export function createControlStore(options: ControlStoreOptions): ControlStore {
     reported = text;
   };
 
-  // Reads the rows that are new since `seenHead`, and passes them to the services. `changes` is
-  // null if any row may have changed.
   const passChanges = (): void => {
     if (joining?.isHolding()) return;
 
@@ -154,14 +144,13 @@ export function createControlStore(options: ControlStoreOptions): ControlStore {
     const news = tryReading(() => readChanges(reader, seenHead));
     if (news === null) return;
     // The cluster may have replaced the store before this server's own rows are merged into it.
-    // `holds` then begins a hold, and returns true. Its argument `false` means that this is a
-    // change of the store, not of the files.
-    if (news.changes === null && joining?.holds(false)) return;
+    const isRevision = false;
+    if (news.changes === null && joining?.holds(isRevision)) return;
 
     seenHead = news.head;
     // The services' own reads may have failed too, so they read everything again.
     if (wasUnreadable) services.onStore(null);
-    else if (news.changes?.length !== 0) services.onStore(news.changes);
+    else if (news.changes === null || news.changes.length > 0) services.onStore(news.changes);
   };
 
   const poll = (): void => {
@@ -169,10 +158,7 @@ export function createControlStore(options: ControlStoreOptions): ControlStore {
     report();
   };
 
-  /**
-   * Polls the store, and returns the version that the services then have. Throws if no change can
-   * be made now.
-   */
+  /** Polls the store, and returns the version that the services then have. Throws if no change can be made now. */
   const catchUp = (): number => {
     poll();
     if (trouble !== "") throw new Error(`the store cannot be read: ${trouble}`);
@@ -209,14 +195,16 @@ export function delayShortLivedLags(send: (progress: Progress) => void): typeof 
     timer = undefined;
     send(latest);
   };
+  const flushIfPending = (): void => {
+    if (timer !== undefined) flush();
+  };
 
   return (progress) => {
     latest = progress;
-    // The report goes out at once if it has no lags, or only lags with a reason: those are
-    // failures, and will not pass by themselves. Otherwise it waits for PASSING_MS and one more
-    // turn of the event loop, unless a later report is sent first.
-    if (progress.lagging.every(({ reason }) => reason !== undefined)) flush();
-    else timer ??= setTimeout(() => setImmediate(() => timer && flush()), PASSING_MS).unref();
+    // A lag with a reason is a failure, and will not pass by itself.
+    const mayPass = progress.lagging.some(({ reason }) => reason === undefined);
+    if (mayPass) timer ??= setTimeout(() => setImmediate(flushIfPending), PASSING_MS).unref();
+    else flush();
   };
 }
 

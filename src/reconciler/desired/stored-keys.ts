@@ -99,14 +99,12 @@ export function withStoredKeys(zones: StoredZones, reader: () => StoreReader): S
       if (!isRead) reloadKeys();
       return zones.extend(addKeys(state));
     },
-    /**
-     * Takes changed rows of the store, or null if any may have changed. Returns true if keys or
-     * zones have changed.
-     */
     take(changes) {
-      const isDue = !isRead || (changes?.some(({ scope }) => scope === TSIG_SCOPE) ?? true);
-      // The array makes both calls run, which `||` would not.
-      return [isDue && reloadKeys(), zones.take(changes)].includes(true);
+      const isDue =
+        !isRead || changes === null || changes.some(({ scope }) => scope === TSIG_SCOPE);
+      const haveKeysChanged = isDue && reloadKeys();
+      const haveZonesChanged = zones.take(changes);
+      return haveKeysChanged || haveZonesChanged;
     },
     /** These three look at other files than those in force, which need the keys too. */
     stage: (files) => zones.stage(files && addKeys(files)),

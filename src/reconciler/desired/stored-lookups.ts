@@ -4,6 +4,7 @@
  * is for commands that do not use the network.
  */
 import { type Fault, fault } from "../../base/common/faults.ts";
+import { remembered } from "../../base/common/remembered.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
 import { readLookups } from "../../state/store/lookup-rows.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
@@ -49,8 +50,6 @@ export function addStoredLookups(
   const unknown = new Set<string>();
   const expanded = expandPools(state, (lookup) => {
     const result = find(lookup);
-    // The lookup of a CNAME target does not count as missing, because answers do not need its
-    // addresses.
     if (result === null && !isOnlyProbed(state, lookup))
       unknown.add(lookupKeyToText(lookupKey(lookup)));
     return result;
@@ -60,7 +59,8 @@ export function addStoredLookups(
   if (unknown.size === 0) return { state: limited, faults: [] };
 
   const more = unknown.size > NAMED_MAX ? ` and ${unknown.size - NAMED_MAX} more` : "";
-  const detail = `no server has stored a lookup result in ${stateFolder} for ${[...unknown].slice(0, NAMED_MAX).join(", ")}${more}, so this command does not know their endpoints`;
+  const named = [...unknown].slice(0, NAMED_MAX).join(", ");
+  const detail = `no server has stored a lookup result in ${stateFolder} for ${named}${more}, so this command does not know their endpoints`;
   return {
     state: limited,
     faults: [fault("CONFIG_NOT_LOOKED_UP", { file, line: 0, column: 0 }, detail)],
@@ -75,28 +75,14 @@ export function pickLookupWarnings(faults: readonly Fault[]): { readonly warning
     : { warnings: [...new Set(missing.map(({ detail }) => detail))] };
 }
 
-/**
- * For each state: the CNAME targets of its endpoints that are not also the host name of an
- * endpoint.
- */
-const targetNames = new WeakMap<PlainState, ReadonlySet<string | null>>();
-
-/**
- * Whether the name is only a CNAME target of endpoints, whose addresses are needed for probes but
- * not for answers.
- */
+/** Whether the name is only a CNAME target, whose addresses are needed for probes but not for answers. */
 function isOnlyProbed(state: PlainState, lookup: Parameters<FindLookup>[0]): boolean {
-  if (lookup.kind !== "host") return false;
-
-  if (!targetNames.has(state)) {
-    const allEndpoints = state.pools.flatMap(({ endpoints }) => endpoints);
-    const hosts = new Set(allEndpoints.map(({ host }) => host));
-    targetNames.set(
-      state,
-      new Set(
-        allEndpoints.map(({ target }) => target).filter((targetName) => !hosts.has(targetName!)),
-      ),
-    );
-  }
-  return targetNames.get(state)!.has(lookup.name);
+  return lookup.kind === "host" && listMereTargets(state).has(lookup.name);
 }
+
+/** The CNAME targets of endpoints that are not also the host name of an endpoint. */
+const listMereTargets = remembered((state: PlainState): ReadonlySet<string | null> => {
+  const allEndpoints = state.pools.flatMap(({ endpoints }) => endpoints);
+  const hosts = new Set(allEndpoints.map(({ host }) => host));
+  return new Set(allEndpoints.map(({ target }) => target).filter((target) => !hosts.has(target!)));
+});

@@ -37,12 +37,12 @@ export interface ZoneCache {
   readonly stateFolder: string;
   /** By apex, as the store has them. */
   readonly rows: Map<string, StoredZone>;
-  /** The last argument (`given`, the state from the files) and result of `StoredZones.extend`. */
-  last: { readonly given: DesiredState; readonly state: DesiredState } | null;
+  /** The last argument and result of `StoredZones.extend`. */
+  last: { readonly files: DesiredState; readonly state: DesiredState } | null;
   /** By the text of the settings: zones with equal settings share the result. */
   readonly decoded: Map<string, DecodedSettings>;
   /** The versions of the files, of which the first is the one that `rows` belong to. */
-  known: StoredFiles | undefined;
+  knownFiles: StoredFiles | undefined;
   /** From that version to the files that zones are resolved with. */
   step: ZonesStep;
   /** By apex: the zones that this step changes in the store. */
@@ -54,22 +54,16 @@ export interface ZoneCache {
 /** The row of a zone about which the store has nothing. */
 export const NO_ROW: StoredZone = { settings: null, attributes: {} };
 
-/**
- * The substitute for the row of a served zone while the store cannot be read. It allows no
- * transfers and updates.
- */
+/** Stands in for the row of a served zone while the store cannot be read. It allows no transfers and updates. */
 const CLOSED_ROW: StoredZone = {
   settings: { allowTransfer: [], allowUpdate: [], notify: [] },
   attributes: {},
 };
 
-/** All substitute rows, so that they can be told from rows of the store. */
+/** All stand-ins, so that they can be told from rows of the store. */
 const standIns = new WeakSet([CLOSED_ROW]);
 
-/**
- * Creates such a substitute row. `allowQuery` is the list that the table has. Without it a private
- * zone would become public.
- */
+/** `allowQuery` is the list that the table has. Without it a private zone would become public. */
 export function createStandIn(allowQuery: ZoneSettings["allowQuery"]): StoredZone {
   if (allowQuery === undefined) return CLOSED_ROW;
 
@@ -93,9 +87,7 @@ export function resolveZone(cache: ZoneCache, files: DesiredState, apex: string)
   const inFiles = zoneOfFiles(files, apex, row);
   if (row === undefined) return inFiles;
 
-  // A substitute other than CLOSED_ROW means that the store is unreadable, and that the table has
-  // an `allowQuery` for the zone. The API may have set it, so the zone keeps it if the files have
-  // none.
+  // The API may have set the `allowQuery` of a stand-in, so the zone keeps it if the files have none.
   const wasPrivate = standIns.has(row) && row !== CLOSED_ROW;
   if (wasPrivate && inFiles !== undefined && inFiles.transfer.allowQuery === undefined)
     return withFields(inFiles, decodeOnce(cache, row.settings!, files), ["allowQuery"]);
@@ -132,7 +124,9 @@ export function resolveZones(cache: ZoneCache, files: DesiredState, apexes: Iter
 function mergeRow(cache: ZoneCache, files: DesiredState, apex: string): StoredZone | undefined {
   const stored = cache.rows.get(apex);
   cache.unsettled.delete(apex);
-  if (stored ? standIns.has(stored) : !cache.step.atExport.has(apex)) return stored;
+  if (stored !== undefined && standIns.has(stored)) return stored;
+  // A zone without a row needs a merge only if the API has changed it since a new export.
+  if (stored === undefined && !cache.step.atExport.has(apex)) return undefined;
 
   const old = stored ?? NO_ROW;
   const merged = mergeZone(cache.step, files, apex, old);
@@ -147,10 +141,13 @@ function mergeRow(cache: ZoneCache, files: DesiredState, apex: string): StoredZo
 
 /** Reads the step to these files. Returns the zones that it may concern even if their entry in the files is the same. */
 export function prepareStep(cache: ZoneCache, files: DesiredState): Iterable<string> {
-  cache.step = readZonesStep(files, cache.known ? cache.reader() : null, ZONES_SCOPE, cache.known);
+  const { knownFiles } = cache;
+  cache.step = readZonesStep(files, knownFiles ? cache.reader() : null, ZONES_SCOPE, knownFiles);
+
   const { past, atExport } = cache.step;
   if (past.step.isEdit) return [];
-  if (past.step.exportedAt !== undefined) return [...cache.rows.keys(), ...atExport.keys()];
+  const isNewExport = past.step.exportedAt !== undefined;
+  if (isNewExport) return [...cache.rows.keys(), ...atExport.keys()];
   return cache.rows.keys().filter((apex) => cache.rows.get(apex)!.wasInFiles);
 }
 
@@ -167,10 +164,7 @@ export function findOwnSettings(
   return changedFields(row.exported).length > 0 ? row.exported!.settings : null;
 }
 
-/**
- * The path of the saved version of a secondary. `copy` is a random part of its name, which is new when the
- * zone is created again.
- */
+/** The path of the file in which a secondary saves its zone. */
 export function locateCopy(
   { stateFolder }: ZoneCache,
   apex: string,

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Predicts what other configuration files would do to the zones of the API, for reviews and during a rollout. */
+/**
+ * Predicts what other configuration files would do to the zones of the API, for reviews and during a
+ * rollout. It merges the rows with those files in a copy of the cache, so the zones in force stay as they are.
+ */
 
 import { sameValue } from "../../base/common/same-value.ts";
 import { withChanges } from "../../base/common/sorted-list.ts";
@@ -51,15 +54,16 @@ export function previewZones(cache: ZoneCache, next: DesiredState): ZonesPreview
 
 /** Leaves out the zones that only the API has, and that stay so. */
 function listAffectedZones({ rows, step, last }: ZoneCache, next: DesiredState): string[] {
-  const isNew = step.past.step.exportedAt !== undefined;
+  const isNewExport = step.past.step.exportedAt !== undefined;
+  const wasCreatedAfterExport = (apex: string) => step.atExport.get(apex)?.texts === null;
   const isNamed = (files: DesiredState | undefined, apex: string) =>
     files && findZoneByApex(files, apex);
   return [...new Set([...rows.keys(), ...step.atExport.keys()])].filter(
     (apex) =>
       rows.get(apex)?.wasInFiles ||
       isNamed(next, apex) ||
-      isNamed(last?.given, apex) ||
-      (isNew && step.atExport.get(apex)?.texts !== null),
+      isNamed(last?.files, apex) ||
+      (isNewExport && !wasCreatedAfterExport(apex)),
   );
 }
 
@@ -80,30 +84,36 @@ export function listRolloutLosses(
 ): string[] {
   const { apex } = after;
   const row = findWrittenZone(writes, apex) ?? cache.rows.get(apex);
-  const stagedCache = { ...copyForFiles(cache, staged), rows: new Map(row && [[apex, row]]) };
+  const rows = new Map(row === undefined ? [] : [[apex, row]]);
+  const stagedCache = { ...copyForFiles(cache, staged), rows };
 
   // The history will have this request as the first change after a new export.
   const { step } = stagedCache;
   if (row !== undefined && !step.atExport.has(apex)) {
-    const settings = before ? (row.settings ?? row.exported?.settings ?? {}) : null;
-    const atExport = {
-      texts: before ? readFieldTexts(staged, before) : null,
-      settings,
-      wasDeleted: false,
-    };
+    const atExport = describeAtExport(staged, before, row);
     stagedCache.step = { ...step, atExport: new Map([[apex, atExport]]) };
   }
 
-  const promoted = resolveZone(stagedCache, staged, apex);
-  if (promoted === undefined) return [lostToRolloutText(`removes the zone ${apex}`)];
-  if (promoted.isFromApi)
-    return !before && findZoneByApex(staged, apex) ? [ignoredZoneText(apex)] : [];
+  const afterRollout = resolveZone(stagedCache, staged, apex);
+  if (afterRollout === undefined) return [lostToRolloutText(`removes the zone ${apex}`)];
+  if (afterRollout.isFromApi) {
+    const hidesZoneOfFiles = !before && findZoneByApex(staged, apex);
+    return hidesZoneOfFiles ? [ignoredZoneText(apex)] : [];
+  }
 
+  // A field is lost if the request changes it, and the rollout ends with another value.
   const isLost = (field: (typeof FIELDS)[number]): boolean =>
-    [before, promoted].every((zone) => !zone || !isAlike(staged, zone, after, field));
+    (!before || !isAlike(staged, before, after, field)) &&
+    !isAlike(staged, afterRollout, after, field);
   return FIELDS.filter(isLost).map((field) =>
     lostToRolloutText(`replaces ${field} of the zone ${apex}`),
   );
+}
+
+function describeAtExport(staged: DesiredState, before: Zone | undefined, row: StoredZone) {
+  if (before === undefined) return { texts: null, settings: null, wasDeleted: false };
+  const settings = row.settings ?? row.exported?.settings ?? {};
+  return { texts: readFieldTexts(staged, before), settings, wasDeleted: false };
 }
 
 function findWrittenZone(writes: readonly Write[], apex: string): StoredZone | undefined {
@@ -120,22 +130,25 @@ export function listBrokenZones(cache: ZoneCache, next: DesiredState): readonly 
   const listIds = (state?: DesiredState) =>
     sections.map((section) => state?.[section]?.map(({ id }) => id));
   // Nothing can break if both have the same ids.
-  if (sameValue(listIds(cache.last?.given), listIds(next))) return [];
+  if (sameValue(listIds(cache.last?.files), listIds(next))) return [];
+
+  // This fills `nextCache.unsettled` with the rows as they would be.
+  const nextCache = copyForFiles(cache, next);
+  resolveZones(nextCache, next, listAffectedZones(nextCache, next));
 
   // By the text of the settings, which many zones share.
   const errors = new Map<string, string | undefined>();
-  const nextCache = copyForFiles(cache, next);
-  resolveZones(nextCache, next, listAffectedZones(nextCache, next));
-  return [...cache.rows].flatMap(([apex, row]) => {
+  const lines: string[] = [];
+  for (const [apex, row] of cache.rows) {
     const settings = findOwnSettings(next, apex, nextCache.unsettled.get(apex)?.row ?? row);
-    if (settings === null || cache.broken.has(apex)) return [];
+    if (settings === null || cache.broken.has(apex)) continue;
 
     const text = settingsText(settings);
     if (!errors.has(text))
       errors.set(text, decodeApiZoneSettings(settings, next).errors[0]?.detail);
     const error = errors.get(text);
-    return error === undefined
-      ? []
-      : `the zone ${apex}, whose settings were made by API, would not work: ${error}`;
-  });
+    if (error !== undefined)
+      lines.push(`the zone ${apex}, whose settings were made by API, would not work: ${error}`);
+  }
+  return lines;
 }

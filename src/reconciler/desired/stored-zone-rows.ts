@@ -42,7 +42,8 @@ export const decodeStoredZone = (value: Uint8Array): StoredZone =>
 /** Reads all rows, in the order of their apexes. Most rows are equal, and share one object. */
 export function listStoredZones(reader: StoreReader): { apexes: string[]; rows: StoredZone[] } {
   const rowsByText = new Map<string, StoredZone>();
-  const [apexes, rows]: [string[], StoredZone[]] = [[], []];
+  const apexes: string[] = [];
+  const rows: StoredZone[] = [];
   for (;;) {
     const page = reader.texts(ZONES_SCOPE, { after: apexes.at(-1) ?? "", limit: PAGE_ROWS });
     for (const [apex, text] of page) {

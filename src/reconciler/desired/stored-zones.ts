@@ -2,8 +2,10 @@
 /**
  * Adds the zones that were created by API to those of the configuration. Each has a row in the
  * store with its settings. Its records are other rows (src/state/store/zone-rows.ts). This file
- * tracks the changes of the store and the files, and stored-zone-cache.ts resolves each zone. A "copy" is the file in which
- * a secondary saves its zone.
+ * tracks the changes of the store and the files, and stored-zone-cache.ts resolves each zone.
+ *
+ * Example: the API creates a zone, and an export writes it into the files. When these are loaded, the merge changes
+ * the zone's row. The zone is served from the new row at once, and is "unsettled" until the store has that row.
  *
  * Invariants
  *   files-own-settings  While the files name a zone, its settings are theirs. The API cannot create a zone that they
@@ -11,7 +13,7 @@
  *   work-per-row  The work for a changed row does not depend on the number of zones.
  *   unreadable-keeps-zones  A store that cannot be read removes no zone. At a start the zones of the saved table stay,
  *       closed to transfers and updates.
- *   fresh-copy  A secondary that is deleted and made again has another file, so no server takes the old copy.
+ *   fresh-copy  A secondary that is deleted and made again has another file, so no server takes its old saved copy.
  */
 
 import { join } from "node:path";
@@ -68,8 +70,8 @@ export interface StoredZones {
   /** By apex: the zones whose rows the files in force change, until that is stored. */
   readonly unsettled: ReadonlyMap<string, UnsettledZone>;
   /**
-   * The writes that store it, which must come before any other change of these rows. A zone that files take over without
-   * having seen it is left out unless `mayAdopt` agrees.
+   * The writes that store the unsettled rows. They must come before any other change of these rows.
+   * A zone that files take over without having seen it is left out unless `mayAdopt` agrees.
    */
   listMergeWrites(mayAdopt: (apex: string) => boolean): Put[];
   /** The zones that the files in force name in vain, because the API has deleted them. */
@@ -86,10 +88,7 @@ export interface StoredZones {
   lostToRollout(request: ZoneRequest): readonly string[];
   /** To be called when the result of `extend` is in force. Returns the files of secondaries that are gone. */
   handedOn(): readonly string[];
-  /**
-   * For the status: one line if any zone refers to a key, remote or signing policy that the files
-   * lack.
-   */
+  /** For the status: one line if any zone refers to a key, remote or signing policy that the files lack. */
   warnings(): readonly string[];
   /** One line for each zone whose settings fit the configuration in force, but not this one. */
   brokenBy(next: DesiredState): readonly string[];
@@ -116,11 +115,9 @@ interface LiveCache extends ZoneCache, StoredZonesOptions {
   readonly unusedCopies: string[];
 }
 
-/**
- * The parts of the files that the settings of any zone may depend on.
- */
+/** The parts of the files that the settings of any zone may depend on. */
 const SHARED_PARTS = ["keys", "remotes", "signing", "zoneDefaults"] as const;
-
+/** The parts of the files that `ZoneCache.step` depends on. */
 const STEP_PARTS = [...SHARED_PARTS, "fileDigest", "revision"] as const;
 
 const NO_FILES = { zones: [] } as unknown as DesiredState;
@@ -134,7 +131,7 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
     last: null,
     decoded: new Map(),
     unsettled: new Map(),
-    known: undefined,
+    knownFiles: undefined,
     step: readZonesStep(NO_FILES, null, ZONES_SCOPE),
     isStepOutdated: true,
     broken: new Map(),
@@ -158,7 +155,8 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
     isUsed: () => cache.rows.size > 0 || !cache.step.past.isEmpty,
     preview: (next) => previewZones(cache, next),
     stage(files) {
-      [staged, stagedCache] = [files, null];
+      staged = files;
+      stagedCache = null;
     },
     stagedZone(apex) {
       if (staged === null) return undefined;
@@ -182,28 +180,32 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
 /** Applies the zones that the API has created, changed or deleted to the state from the files. */
 function applyStoredZones(cache: LiveCache, files: DesiredState): DesiredState {
   if (cache.reading === "none") readAllRows(cache);
+  renewStep(cache, files);
 
-  // `last` has the previous input (`given`) and result (`state`), and is null before the first.
   const { last, outdated } = cache;
-  const hasOtherFiles =
-    last === null || STEP_PARTS.some((part) => !sameValue(last.given[part], files[part]));
-  if (cache.isStepOutdated || hasOtherFiles) {
-    for (const apex of [...cache.unsettled.keys(), ...prepareStep(cache, files)])
-      outdated.add(apex);
-    cache.isStepOutdated = false;
-  }
-
-  // Nothing is to do if the API has no zones, or if neither files nor rows have changed.
-  if (last === null && outdated.size === 0 && cache.step.past.isEmpty) return files;
-  if (last?.given === files && outdated.size === 0) return last.state;
+  const isApiUnused = last === null && outdated.size === 0 && cache.step.past.isEmpty;
+  if (isApiUnused) return files;
+  if (last?.files === files && outdated.size === 0) return last.state;
 
   // work-per-row: only the outdated zones are replaced in the last result.
-  if (last !== null) markOutdated(cache, last.given, files);
+  if (last !== null) markOutdated(cache, last.files, files);
   const changes = resolveZones(cache, files, outdated);
   const zones = withChanges((last?.state ?? files).zones, changes, apexOf);
   outdated.clear();
-  cache.last = { given: files, state: { ...files, zones } };
+  cache.last = { files, state: { ...files, zones } };
   return cache.last.state;
+}
+
+/** Reads the step from the stored files to these again if either has changed, and marks the zones that it concerns. */
+function renewStep(cache: LiveCache, files: DesiredState): void {
+  const { last } = cache;
+  const hasOtherFiles =
+    last === null || STEP_PARTS.some((part) => !sameValue(last.files[part], files[part]));
+  if (!cache.isStepOutdated && !hasOtherFiles) return;
+
+  for (const apex of [...cache.unsettled.keys(), ...prepareStep(cache, files)])
+    cache.outdated.add(apex);
+  cache.isStepOutdated = false;
 }
 
 function listMergeWrites(
@@ -214,7 +216,8 @@ function listMergeWrites(
 
   const writes = [...past.fileWrites];
   for (const [apex, { row, pastText, isAdopted, hidesRecords }] of unsettled) {
-    if (isAdopted && past.step.isEdit && (hidesRecords || !mayAdopt(apex))) continue;
+    const isAdoptedByEdit = isAdopted && past.step.isEdit;
+    if (isAdoptedByEdit && (hidesRecords || !mayAdopt(apex))) continue;
     writes.push(putStoredZone(apex, row));
     if (pastText !== undefined) writes.push(putPast(ZONES_PAST_SCOPE, apex, pastText));
   }
@@ -240,49 +243,61 @@ function takeChanges(cache: LiveCache, changes: StoreChanges): boolean {
   for (const row of changes) {
     const { scope, key, value } = row;
     if (scope === ZONES_PAST_SCOPE) {
-      if (key === FILES_KEY) [cache.known, cache.isStepOutdated] = [decodeKnownFiles(row), true];
+      if (key === FILES_KEY) setKnownFiles(cache, decodeKnownFiles(row));
       else cache.outdated.add(key);
       hasChanged = true;
+    } else if (scope === ZONES_SCOPE) {
+      if (setRow(cache, key, value && decodeStoredZone(value))) hasChanged = true;
     }
-    if (scope !== ZONES_SCOPE) continue;
-    if (setRow(cache, key, value && decodeStoredZone(value))) hasChanged = true;
   }
   return hasChanged;
 }
 
-/** Replaces the cached rows with those of the store. True if a row has changed. */
+function setKnownFiles(cache: LiveCache, knownFiles: LiveCache["knownFiles"]): void {
+  cache.knownFiles = knownFiles;
+  cache.isStepOutdated = true;
+}
+
+/** True if a row has changed. If the store cannot be read, the cached rows stay (unreadable-keeps-zones). */
 function readAllRows(cache: LiveCache): boolean {
   const isFirst = cache.reading === "none";
   try {
-    const reader = cache.reader();
-    const [{ apexes, rows }, known] = reader.consistently(
-      () => [listStoredZones(reader), readKnownFiles(reader, ZONES_PAST_SCOPE)] as const,
-    );
-    let hasChanged = known.mergedAt !== (cache.known?.mergedAt ?? 0);
-    [cache.known, cache.isStepOutdated] = [known, true];
-    // The set only serves to find deleted rows, so an empty cache needs none.
-    const inStore = new Set(cache.rows.size === 0 ? [] : apexes);
-    for (const apex of [...cache.rows.keys()])
-      if (!inStore.has(apex) && setRow(cache, apex, null)) hasChanged = true;
-    for (let i = 0; i < apexes.length; i += 1)
-      if (setRow(cache, apexes[i]!, rows[i]!)) hasChanged = true;
-
+    const hasChanged = replaceRows(cache);
     if (isFirst) collectStrayCopies(cache);
     cache.reading = "done";
     return hasChanged;
   } catch (error) {
-    // The known rows are kept. At a start there are none, so the served zones get substitute rows
-    // that allow no transfers or updates (unreadable-keeps-zones).
     if (cache.reading !== "failed") {
       cache.log.error({ reason: reasonOf(error) }, "the zones of the store cannot be read");
     }
     cache.reading = "failed";
-    [cache.known, cache.isStepOutdated] = [undefined, true];
-    if (isFirst)
-      for (const apex of cache.served())
-        setRow(cache, apex, createStandIn(cache.readServedClients?.(apex)));
-    return isFirst;
+    setKnownFiles(cache, undefined);
+    if (!isFirst) return false;
+
+    // At a start no rows are cached, so the served zones get stand-ins.
+    for (const apex of cache.served())
+      setRow(cache, apex, createStandIn(cache.readServedClients?.(apex)));
+    return true;
   }
+}
+
+/** Replaces the cached rows with those of the store, or throws. True if a row has changed. */
+function replaceRows(cache: LiveCache): boolean {
+  const reader = cache.reader();
+  const { apexes, rows, knownFiles } = reader.consistently(() => ({
+    ...listStoredZones(reader),
+    knownFiles: readKnownFiles(reader, ZONES_PAST_SCOPE),
+  }));
+  let hasChanged = knownFiles.mergedAt !== (cache.knownFiles?.mergedAt ?? 0);
+  setKnownFiles(cache, knownFiles);
+
+  // The set only serves to find deleted rows, so an empty cache needs none.
+  const inStore = new Set(cache.rows.size === 0 ? [] : apexes);
+  for (const apex of [...cache.rows.keys()])
+    if (!inStore.has(apex) && setRow(cache, apex, null)) hasChanged = true;
+  for (let i = 0; i < apexes.length; i += 1)
+    if (setRow(cache, apexes[i]!, rows[i]!)) hasChanged = true;
+  return hasChanged;
 }
 
 /** Sets a row, or deletes it if `row` is null. Returns false if nothing has changed. */

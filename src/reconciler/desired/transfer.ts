@@ -49,15 +49,9 @@ export interface ControlTransfer {
   ask(apex: string, action: TransferAction): void;
   /** Has the primaries of these zones queried, as after a NOTIFY. */
   wake(zones: NotifiedZones): void;
-  /**
-   * Has the transfer thread change the records of a zone. Resolves when the change is served, or
-   * refused.
-   */
+  /** Has the transfer thread change the records of a zone. Resolves when the change is served, or refused. */
   change(apex: string, change: ZoneChange): Promise<ChangeResult>;
-  /**
-   * Calls a method of the store in the transfer thread. Rejects with a reason that can be shown to
-   * an operator.
-   */
+  /** Calls a method of the store in the transfer thread. Rejects with a reason that an operator can be shown. */
   store<C extends StoreCall>(call: C): Promise<StoreReturns[C["method"]]>;
   /** Reports how much of the store this server serves. */
   progressed(progress: Progress): void;
@@ -75,10 +69,7 @@ export interface TransferHandlers {
   onReport(report: TransferNotice): void;
   /** Checks a received version of a zone. Null if there is no such zone. */
   check(apex: string, version: ZoneVersion): Promise<readonly Fault[]> | null;
-  /**
-   * Returns the basis of the zone (the file and the version of the store that it is served from),
-   * against which a change can be prepared. A string is the reason why there is none.
-   */
+  /** Returns the basis against which a change can be prepared. A string is the reason why there is none. */
   basisOf(apex: string): Promise<ZoneBasis | string>;
   /** Whether the table has the zone's current data, once the work in progress is published. */
   isServed(apex: string): Promise<boolean>;
@@ -128,29 +119,25 @@ export function createControlTransfer(
     }
   };
 
-  /**
-   * The state that the transfer thread already has. A reload usually leaves most of it unchanged.
-   */
+  /** The state that the transfer thread already has. A reload usually leaves most of it unchanged. */
   let sent: TransferWanted | null = null;
   const filterTransferZones = createFilter<TransferZone>(apexOf, (zone) => needsTransfer([zone]));
-  const stateSenders = {
-    configured: () => {
-      // Without a thread nothing is sent. One is requested if any zone needs it.
-      if (link === null) {
-        if (filterTransferZones(zones()).size > 0) handlers.onNeeded();
-        return;
-      }
+  const sendWanted = (): void => {
+    // Without a thread nothing is sent. One is requested if any zone needs it.
+    if (link === null) {
+      if (filterTransferZones(zones()).size > 0) handlers.onNeeded();
+      return;
+    }
 
-      const current = wanted();
-      if (current === null || current === sent) return;
-      post(createUpdateOrder(sent, current));
-      sent = current;
-    },
-    published: () => post({ kind: "published" }),
+    const current = wanted();
+    if (current === null || current === sent) return;
+    post(createUpdateOrder(sent, current));
+    sent = current;
   };
 
   return {
-    ...stateSenders,
+    configured: sendWanted,
+    published: () => post({ kind: "published" }),
     connect(port) {
       // A new channel means that the old thread is gone, and will not reply.
       if (link !== null) pending.settleAll(LOST);
@@ -159,8 +146,8 @@ export function createControlTransfer(
       sent = null;
 
       port.on("message", (report: TransferReport) => void receive(port, report));
-      stateSenders.configured();
-      stateSenders.published();
+      sendWanted();
+      post({ kind: "published" });
       if (progress !== null) post(progress);
       for (const order of queuedOrders.splice(0)) post(order);
     },
@@ -184,10 +171,7 @@ export function createControlTransfer(
   };
 }
 
-/**
- * Replies to the questions "basis", "served" and "check" on the port. Any other report needs no
- * reply.
- */
+/** Replies to the questions "basis", "served" and "check" on the port. Any other report needs no reply. */
 async function handleTransferReport(
   port: MessagePort,
   report: Exclude<TransferReport, { kind: "changed" | "store-returned" }>,
@@ -208,10 +192,7 @@ async function handleTransferReport(
   port.postMessage({ kind: "checked", id, faults } satisfies TransferOrder);
 }
 
-/**
- * Up to this many changed zones are always sent as a difference, and more if they are at most half
- * of all zones.
- */
+/** Up to this many changed zones are always sent as a difference, and more if they are at most half of all. */
 const CHANGED_ZONES_MAX = 256;
 
 /**
@@ -224,15 +205,14 @@ function createUpdateOrder(sent: TransferWanted | null, wanted: TransferWanted):
     wanted: { ...wanted, zones: [...wanted.zones] },
   });
 
-  // The short message can carry only zones and the addresses of ALIAS records. A new thread (`sent`
-  // is null) gets everything.
-  if (sent?.keys !== wanted.keys || sent.remotes !== wanted.remotes) return createFullOrder();
-  if (sent.resolvers !== wanted.resolvers) return createFullOrder();
+  // The short message can carry only zones and the addresses of ALIAS records.
+  if (sent === null || sent.keys !== wanted.keys) return createFullOrder();
+  if (sent.remotes !== wanted.remotes || sent.resolvers !== wanted.resolvers)
+    return createFullOrder();
 
   const changes = diffSortedLists(sent.zones, wanted.zones, apexOf);
   const count = changes.removed.length + changes.put.length;
   const isFew = count <= Math.max(CHANGED_ZONES_MAX, wanted.zones.length / 2);
-  const aliases = sent.aliases === wanted.aliases ? {} : { aliases: wanted.aliases ?? new Map() };
   if (!isFew) return createFullOrder();
 
   // A long list of steered names is packed into pages. Only the changed pages are sent, in `names`,
@@ -246,5 +226,6 @@ function createUpdateOrder(sent: TransferWanted | null, wanted: TransferWanted):
     names.set(zone.apex, omitKnownPages(sentNames, steeredNames));
     return rest;
   });
+  const aliases = sent.aliases === wanted.aliases ? {} : { aliases: wanted.aliases ?? new Map() };
   return { kind: "wanted-zones", changes: { ...changes, put }, names, ...aliases };
 }

@@ -30,9 +30,7 @@ export function explainMissingKeys(
   apex?: string,
 ): string[] {
   const unsaved = keys.whyUnsaved(apex);
-  const [first, ...more] = keys
-    .missed()
-    .filter((missedApex) => missedApex === (apex ?? missedApex));
+  const [first, ...more] = keys.missed().filter((missed) => apex === undefined || missed === apex);
   if (unsaved !== null) return [faultLine(unsaved)];
   if (first === undefined) return [];
 

@@ -4,7 +4,7 @@
  * servers (remotes), the access rules of each zone, and flattened records. Those are the plain
  * records that replace steered names in a transfer to a secondary that cannot steer. `orders` has
  * the states that operators have forced on endpoints, pools and POPs, such as drains. Flattened
- * records follow them. Each ALIAS record is answered by generated ("hidden") policies.
+ * records follow them.
  */
 
 import { aliasOf, isHidden } from "../../base/common/alias-id.ts";
@@ -32,10 +32,7 @@ import {
 } from "../../steering/rules/flatten.ts";
 import { listOrders, type Orders } from "../../steering/rules/orders.ts";
 
-/**
- * Builds the whole description for the transfer thread. `keys` are the state's keys with their
- * secrets, from the keyring. `resolvers` is passed on as it is.
- */
+/** Builds the whole description. `keys` are the state's keys with their secrets, from the keyring. */
 export function buildTransferWanted(
   state: DesiredState,
   keys: readonly WantedKey[],
@@ -110,16 +107,15 @@ export function createTransferWantedCache(): typeof buildTransferWanted {
   const filterFlattened = createFilter(apexOf, isFlattened);
   return (state, keys, resolvers = [], orders = listOrders(state.pops)) => {
     const flattenedZones = filterFlattened(state.zones);
-    // The last result can be updated only if keys and resolvers are the same.
     const hasSameKeysAndResolvers =
       sameValue(before?.wanted.keys, keys) &&
       sameValue(before?.wanted.absentKeys ?? [], listAbsentKeys(state, keys)) &&
       sameValue(before?.wanted.resolvers ?? [], resolvers);
-    const reusable = hasSameKeysAndResolvers ? before : null;
-
-    let wanted =
-      (reusable && updateWanted(reusable, state, orders, flattenedZones)) ??
-      buildTransferWanted(state, keys, resolvers, orders);
+    const updated =
+      before !== null && hasSameKeysAndResolvers
+        ? updateWanted(before, state, orders, flattenedZones)
+        : null;
+    let wanted = updated ?? buildTransferWanted(state, keys, resolvers, orders);
 
     const aliases = listTransferredAliases(state, orders);
     if (aliases !== (wanted.aliases ?? NO_ALIASES)) wanted = { ...wanted, aliases };
@@ -147,25 +143,22 @@ export function listTransferredAliases(state: DesiredState, orders: Orders): Ali
   if (cached?.pools === pools && cached.orders === orders) return cached.records;
 
   const byId = new Map(policies.map((policy) => [policy.id, policy]));
-  const entries = policies.flatMap(({ id }) => {
+  const records = new Map<string, { ttl: number; addresses: string[] }>();
+  for (const { id } of policies) {
     const type = aliasOf(id)?.type;
-    if (type === undefined) return [];
-    // `listSent` gives the endpoints that a transfer sends for a type.
-    const { listSent, ttlSecs: ttl } = createFlattenedChoice({ pools, orders }, byId, id);
-    const addresses = new Set(
-      listSent(type).flatMap(({ v4, v6 }) => (type === "A" ? v4 : v6) ?? []),
-    );
-    return addresses.size === 0 ? [] : [[id, { ttl, addresses: [...addresses].sort() }] as const];
-  });
+    if (type === undefined) continue;
 
-  aliasRecordsCache.set(policies, { pools, orders, records: new Map(entries) });
-  return aliasRecordsCache.get(policies)!.records;
+    const { listSent, ttlSecs: ttl } = createFlattenedChoice({ pools, orders }, byId, id);
+    const endpoints = listSent(type);
+    const addresses = new Set(endpoints.flatMap(({ v4, v6 }) => (type === "A" ? v4 : v6) ?? []));
+    if (addresses.size > 0) records.set(id, { ttl, addresses: [...addresses].sort() });
+  }
+
+  aliasRecordsCache.set(policies, { pools, orders, records });
+  return records;
 }
 
-/**
- * Updates the last result, and keeps the zones that the change does not concern. Returns null if
- * the remotes have changed.
- */
+/** Updates the last result, and keeps the zones that the change does not concern. Null if the remotes have changed. */
 function updateWanted(
   { state: before, orders: earlierOrders, wanted }: LastWanted,
   state: DesiredState,
@@ -188,19 +181,21 @@ const flattenedOf = createFilter(apexOf, isFlattened);
 
 /** The zones whose flattened records differ between the two states. */
 export function listReflattenedZones(before: DesiredState, after: DesiredState): readonly string[] {
-  const [old, current] = [before, after].map((state) => {
-    const zones = describeZones(state, listOrders(state.pops), flattenedOf(state.zones).values());
-    return new Map(zones.map(({ apex, flattened }) => [apex, flattened]));
-  });
+  const old = flattenByApex(before);
+  const current = flattenByApex(after);
 
-  const apexes = new Set([...old!.keys(), ...current!.keys()]);
-  // A difference is [name, records before, records after]. It counts only if the name has records
-  // on one side.
+  const apexes = new Set([...old.keys(), ...current.keys()]);
+  // A differing name counts only if it has records on one side.
   return [...apexes].filter((apex) =>
-    differences(old!.get(apex) ?? [], current!.get(apex) ?? []).some(
-      ([, oldRecords, newRecords]) => oldRecords?.length || newRecords?.length,
+    differences(old.get(apex) ?? [], current.get(apex) ?? []).some(
+      ([_name, oldRecords, newRecords]) => oldRecords?.length || newRecords?.length,
     ),
   );
+}
+
+function flattenByApex(state: DesiredState) {
+  const zones = describeZones(state, listOrders(state.pops), flattenedOf(state.zones).values());
+  return new Map(zones.map(({ apex, flattened }) => [apex, flattened]));
 }
 
 /** The secondary zones whose own secondaries need new flattened records. Only their primary sets the serial. */

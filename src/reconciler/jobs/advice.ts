@@ -51,10 +51,7 @@ export function listAdvice(state: DesiredState, maps: Maps, placeOf: PlaceOf): r
   return faults;
 }
 
-/**
- * Computes the advice without the cache. It leaves out the "hidden" POPs, pools and policies, which
- * are generated for ALIAS records and which an operator cannot edit.
- */
+/** Leaves out the hidden POPs, pools and policies of ALIAS records, which an operator cannot edit. */
 function findAdvice(fullState: DesiredState, maps: Maps, placeOf: PlaceOf): readonly Fault[] {
   const isShown = ({ id }: { readonly id: string }): boolean => !isHidden(id);
   const pops = fullState.pops.filter(isShown);
@@ -77,7 +74,9 @@ function findAdvice(fullState: DesiredState, maps: Maps, placeOf: PlaceOf): read
  */
 type UnresolvedPlace = Place & { readonly at: Parameters<PlaceOf> };
 
-/** The input and the warnings of the last call of `adviseOnFailover`. */
+const pathOf = ({ place }: Fault) => (place as UnresolvedPlace).at;
+
+/** The input and the warnings of the last call of `examinePolicies`. */
 interface Examined extends Pick<DesiredState, "pools" | "policies"> {
   /** The inputs that the warnings of all policies depend on. */
   readonly common: readonly unknown[];
@@ -87,19 +86,34 @@ interface Examined extends Pick<DesiredState, "pools" | "policies"> {
 
 let lastExamined: Examined | null = null;
 
+function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly Fault[] {
+  const byPolicy = examinePolicies({ state, regions });
+
+  // A warning about IPv6 applies only to a policy that steers AAAA somewhere. Steered names change
+  // without their policies, so this filter is not cached.
+  let ipv6Policies: ReadonlySet<string> | undefined;
+  const applies = ({ key }: Fault, id: string): boolean => {
+    if (key !== "STEER_IPV6_DENIAL") return true;
+    ipv6Policies ??= listPoliciesSteeringAaaa(state);
+    return ipv6Policies.has(id);
+  };
+
+  return state.policies
+    .flatMap(({ id }) => byPolicy.get(id)?.filter((warning) => applies(warning, id)) ?? [])
+    .map((warning) => ({ ...warning, place: placeOf(...pathOf(warning)) }));
+}
+
 /**
  * Following a policy through all regions is slow, so only the policies that have changed since the last call are
  * examined. Example: a new endpoint at a POP in use renews the warnings of the policies of its pool. A new POP
  * changes `common`, and renews all.
  */
-function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly Fault[] {
+function examinePolicies({ state, regions }: Omit<FailoverInput, "placeOf">): Examined["byPolicy"] {
   const { pops, pools, policies } = state;
   // The ids of the policies that only other policies use, and no steered name.
   const inner = findInnerPolicies(state);
   const usedPops = new Set(pools.flatMap(({ endpoints }) => endpoints.map(({ pop }) => pop)));
   const common = [pops, usedPops.size, [...regions], [...inner]];
-  // The last warnings can be reused only if the common inputs are the same. Otherwise all policies
-  // count as changed.
   const last = sameValue(lastExamined?.common, common) ? lastExamined : null;
   const changed = findChangedPolicies(last ?? { pools: [], policies: [] }, state);
 
@@ -115,36 +129,24 @@ function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly 
     placeOf: (...at): UnresolvedPlace => ({ file: "", line: 0, column: 0, at }),
   });
 
-  // Returns the arguments for `placeOf` that were recorded above. The first is the path, which
-  // begins with "policies" and the id of the policy.
-  const getPathArguments = ({ place }: Fault) => (place as UnresolvedPlace).at;
   const byPolicy = last?.byPolicy ?? new Map<string, Fault[]>();
   for (const id of changed) byPolicy.delete(id);
   for (const warning of warnings) {
-    const [path] = getPathArguments(warning);
+    // The path begins with "policies" and the id of the policy.
+    const [path] = pathOf(warning);
     const id = String(path[1]);
     // An unchanged policy that was only reached from a changed one keeps its cached warnings.
     if (changed.has(id)) getOrCompute(byPolicy, id, () => []).push(warning);
   }
   lastExamined = { pools, policies, common, byPolicy };
-
-  // A warning about IPv6 applies only to a policy that steers AAAA somewhere. Steered names change
-  // without their policies, so this filter is not cached.
-  let ipv6Policies: ReadonlySet<string> | undefined;
-  const applies = ({ key }: Fault, id: string): boolean => {
-    if (key !== "STEER_IPV6_DENIAL") return true;
-    ipv6Policies ??= listPoliciesSteeringAaaa(state);
-    return ipv6Policies.has(id);
-  };
-
-  return policies
-    .flatMap(({ id }) => byPolicy.get(id)?.filter((warning) => applies(warning, id)) ?? [])
-    .map((warning) => ({ ...warning, place: placeOf(...getPathArguments(warning)) }));
+  return byPolicy;
 }
 
 function listPoliciesSteeringAaaa({ zones }: Pick<DesiredState, "zones">): ReadonlySet<string> {
   const steering = [...zones].flatMap(({ steered }) => listSteeringRows(steered));
-  return new Set(steering.flatMap(({ policy, types }) => (types.includes("AAAA") ? policy : [])));
+  const ids = new Set<string>();
+  for (const { policy, types } of steering) if (types.includes("AAAA")) ids.add(policy);
+  return ids;
 }
 
 export interface Adviser {

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Records which zones use which ALIAS records, for aliases.ts. Equal records share one entry and
- * one "hidden" policy, which is generated to answer them. The "chain" of an ALIAS is the path from
- * its target through local zones to the addresses. `expand` is the method of `Aliases` that adds
- * the hidden policies to the desired state.
+ * Records which zones use which ALIAS records. aliases.ts resolves these entries in its method
+ * `expand`, and its head defines the terms.
  */
 
 import { type Alias, aliasOf, isHidden } from "../../base/common/alias-id.ts";
@@ -67,19 +65,11 @@ export interface AliasTracker {
   readonly touched: Set<string>;
   /** By apex: the entries whose chains pass through that zone. */
   readonly passing: Map<string, Set<AliasEntry>>;
-  /**
-   * By map id: the function that chooses client subnets for regions, and the digest of the map that
-   * it was made from.
-   */
+  /** By map id: the function that chooses client subnets for regions, and the digest of its map. */
   readonly subnets: Map<string, { readonly digest: Uint8Array; readonly of: SubnetsOf }>;
-  /**
-   * By apex: the zones that the running call of `expand` has opened. Null for a zone without data.
-   */
+  /** By apex: the zones that the running call of `expand` has opened. Null for a zone without data. */
   readonly opened: Map<string, LocalZone | null>;
-  /**
-   * The last result of `expand`, with the desired state (`from`) and the maps that it was made
-   * from.
-   */
+  /** The last result of `expand`, with its inputs. */
   last: (WithAliases & ExpandInputs) | null;
   /** Entries were added or removed, or their chains must be followed again. */
   isChanged: boolean;
@@ -87,7 +77,7 @@ export interface AliasTracker {
   dueAtMs: number;
 }
 
-export interface ExpandInputs {
+interface ExpandInputs {
   readonly from: DesiredState;
   readonly maps: TableImage["maps"];
 }
@@ -122,7 +112,7 @@ export function updateTouchedZones(tracker: AliasTracker): void {
     const mayWait = record !== undefined && (record.inForce || record.zone.isFromApi === true);
     setZonePolicyIds(tracker, apex, [...new Set(ids.filter(isHidden))], { mayWait });
     for (const entry of tracker.passing.get(apex) ?? []) entry.end = null;
-    tracker.isChanged = tracker.passing.delete(apex) || tracker.isChanged;
+    if (tracker.passing.delete(apex)) tracker.isChanged = true;
   }
   tracker.touched.clear();
 }
@@ -138,49 +128,46 @@ function setZonePolicyIds(
   { mayWait }: { mayWait: boolean },
 ): void {
   tracker.room.set(apex, ids);
-  // Step 1: each id gets an entry, with this zone as a user.
-  for (const id of ids) {
-    if (!tracker.entries.has(id)) {
-      const waitUntilMs = mayWait ? null : NO_WAIT;
-      const users = new Set<string>();
-      tracker.entries.set(id, {
-        alias: aliasOf(id)!,
-        users,
-        end: null,
-        resolved: null,
-        waitUntilMs,
-      });
-      tracker.isChanged = true;
-    }
-    const entry = tracker.entries.get(id)!;
-    if (!entry.users.has(apex)) {
-      entry.users.add(apex);
-      recheckAccess(tracker, entry);
-    }
-  }
+  for (const id of ids) addUser(tracker, id, apex, mayWait);
 
-  // Step 2: the zone is taken out of `byTarget`, and out of the entries that it no longer names. An
-  // entry without users goes.
+  // Several ids may share a target, so the zone is taken out of `byTarget` and put back.
   const kept = new Set(ids);
   for (const id of tracker.zones.get(apex) ?? []) {
-    const entry = tracker.entries.get(id)!;
-    const { target } = entry.alias;
+    const { target } = tracker.entries.get(id)!.alias;
     tracker.byTarget.get(target)?.delete(apex);
     if (tracker.byTarget.get(target)?.size === 0) tracker.byTarget.delete(target);
-    if (!kept.has(id) && entry.users.delete(apex)) recheckAccess(tracker, entry);
-    if (entry.users.size > 0) continue;
-    tracker.entries.delete(id);
-    tracker.isChanged = true;
+    if (!kept.has(id)) removeUser(tracker, id, apex);
   }
-
-  // Step 3: the zone is put back for its present targets. Several ids may share a target, so step 2
-  // could not tell which to keep.
   for (const id of ids) {
     const { target } = tracker.entries.get(id)!.alias;
     tracker.byTarget.set(target, (tracker.byTarget.get(target) ?? new Set<string>()).add(apex));
   }
+
   if (ids.length > 0) tracker.zones.set(apex, ids);
   else tracker.zones.delete(apex);
+}
+
+function addUser(tracker: AliasTracker, id: string, apex: string, mayWait: boolean): void {
+  let entry = tracker.entries.get(id);
+  if (entry === undefined) {
+    const waitUntilMs = mayWait ? null : NO_WAIT;
+    entry = { alias: aliasOf(id)!, users: new Set(), end: null, resolved: null, waitUntilMs };
+    tracker.entries.set(id, entry);
+    tracker.isChanged = true;
+  }
+  if (entry.users.has(apex)) return;
+
+  entry.users.add(apex);
+  recheckAccess(tracker, entry);
+}
+
+function removeUser(tracker: AliasTracker, id: string, apex: string): void {
+  const entry = tracker.entries.get(id)!;
+  if (entry.users.delete(apex)) recheckAccess(tracker, entry);
+  if (entry.users.size > 0) return;
+
+  tracker.entries.delete(id);
+  tracker.isChanged = true;
 }
 
 /**

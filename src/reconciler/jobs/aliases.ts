@@ -27,7 +27,6 @@ import {
   type AliasEntry,
   type AliasTracker,
   addSavedZones,
-  type ExpandInputs,
   NO_WAIT,
   updateTouchedZones,
 } from "./alias-entries.ts";
@@ -64,10 +63,7 @@ export interface Aliases {
  */
 export type AliasWorld = Omit<Outside, "subnetsOf">;
 
-/**
- * How long a served zone keeps its old version while a new target is looked up. A failed lookup
- * ends the wait sooner.
- */
+/** How long a served zone keeps its old version while a new target is looked up. A failed lookup ends the wait. */
 const HOLD_MS = 10_000;
 
 const NOTHING: ReadonlyMap<string, Resolved> = new Map();
@@ -109,36 +105,33 @@ export function createAliases(
       return fault("ZONE_ALIAS_LIMIT", { file, line: 0, column: 0 }, refusal);
     },
     touch(apex, policies) {
-      // The zone matters if it has ALIAS records, a chain passes through it, or its new version has
-      // some.
-      if (tracker.room.has(apex) || tracker.passing.has(apex) || policies.some(isHidden))
-        tracker.touched.add(apex);
+      const concernsAliases =
+        tracker.room.has(apex) || tracker.passing.has(apex) || policies.some(isHidden);
+      if (concernsAliases) tracker.touched.add(apex);
       return tracker.touched.size > 0 || tracker.isChanged;
     },
     isPassed: (apex) => tracker.passing.has(apex),
     isOutdated(nowMs) {
       updateTouchedZones(tracker);
-      const hasOtherMaps = tracker.last !== null && !sameMaps(tracker.last.maps, image().maps);
+      const hasOtherMaps = tracker.last !== null && !sameElements(tracker.last.maps, image().maps);
       return tracker.isChanged || hasOtherMaps || nowMs >= tracker.dueAtMs;
     },
     expand: (state, world) => addAliasPolicies(tracker, state, world),
   };
 }
 
-const sameMaps = (a: ExpandInputs["maps"], b: ExpandInputs["maps"]): boolean =>
-  a.length === b.length && a.every((map, i) => map === b[i]);
+const sameElements = <T>(a: readonly T[], b: readonly T[]): boolean =>
+  a.length === b.length && a.every((element, i) => element === b[i]);
 
-/**
- * Does the work of `expand`. It returns the previous result if neither `state` nor any resolved
- * ALIAS has changed.
- */
+/** Returns the previous result if neither `state` nor any resolved ALIAS has changed. */
 function addAliasPolicies(
   tracker: AliasTracker,
   state: DesiredState,
   world: AliasWorld,
 ): DesiredState {
   updateTouchedZones(tracker);
-  Object.assign(tracker, { isChanged: false, dueAtMs: Infinity });
+  tracker.isChanged = false;
+  tracker.dueAtMs = Infinity;
   const { last } = tracker;
 
   if (tracker.entries.size === 0) {
@@ -154,18 +147,7 @@ function addAliasPolicies(
   }
 
   const { maps } = tracker.image();
-  const outside: Outside = {
-    ...world,
-    subnetsOf: ({ map, regions }) => getMapSubnets(tracker, map)?.(regions) ?? null,
-  };
-
-  const resolved = new Map<string, Resolved>();
-  for (const [id, entry] of tracker.entries) {
-    const result = resolveEntry(tracker, entry, state, outside);
-    if (result !== null) resolved.set(id, result);
-  }
-  tracker.opened.clear();
-
+  const resolved = resolveAllEntries(tracker, state, world);
   const hasSameResults =
     last?.resolved.size === resolved.size &&
     resolved.entries().every(([id, result]) => last.resolved.get(id) === result);
@@ -185,20 +167,28 @@ function addAliasPolicies(
   return tracker.last.state;
 }
 
-/**
- * Reuses the lists of the previous state if their elements are the same, so that later steps can
- * skip them by identity.
- */
+/** Reuses the previous lists if their elements are the same, so that later steps can skip them by identity. */
 function reuseUnchangedLists(before: DesiredState | undefined, next: DesiredState): DesiredState {
   const reuse = <T>(old: readonly T[] | undefined, current: readonly T[]): readonly T[] =>
-    old?.length === current.length && current.every((element, i) => element === old[i])
-      ? old
-      : current;
-  const [pools, policies] = [
-    reuse(before?.pools, next.pools),
-    reuse(before?.policies, next.policies),
-  ];
+    old !== undefined && sameElements(old, current) ? old : current;
+  const pools = reuse(before?.pools, next.pools);
+  const policies = reuse(before?.policies, next.policies);
   return { ...next, pools, policies };
+}
+
+function resolveAllEntries(tracker: AliasTracker, state: DesiredState, world: AliasWorld) {
+  const outside: Outside = {
+    ...world,
+    subnetsOf: ({ map, regions }) => getMapSubnets(tracker, map)?.(regions) ?? null,
+  };
+
+  const resolved = new Map<string, Resolved>();
+  for (const [id, entry] of tracker.entries) {
+    const result = resolveEntry(tracker, entry, state, outside);
+    if (result !== null) resolved.set(id, result);
+  }
+  tracker.opened.clear();
+  return resolved;
 }
 
 /** Resolves one ALIAS. Returns null while its zone must wait for the first lookup result. */
@@ -214,21 +204,20 @@ function resolveEntry(
   // The target is steered by a policy that the new state lacks, so its zone is about to be compiled
   // again. The earlier result is kept until then.
   const lacksTargetPolicy = end.kind === "steered" && !hasPolicy(state, end.policy);
+  const keepsEarlierResult = lacksTargetPolicy && entry.resolved !== null;
   const result = resolveAlias(entry.alias.type, end, outside);
   // An equal result keeps the earlier object, because `addAliasPolicies` compares by identity.
-  if (!sameValue(entry.resolved, result) && !(lacksTargetPolicy && entry.resolved))
-    entry.resolved = result;
+  if (!keepsEarlierResult && !sameValue(entry.resolved, result)) entry.resolved = result;
 
-  // The wait begins at the first call, and ends with a lookup result or after `holdMs`. `expand` is
-  // due again when it ends, or else when the result goes stale.
   entry.waitUntilMs ??= outside.nowMs + tracker.holdMs;
-  const mustWait = result.state === "waiting" && outside.nowMs < entry.waitUntilMs;
-  if (!mustWait) entry.waitUntilMs = NO_WAIT;
-  tracker.dueAtMs = Math.min(
-    tracker.dueAtMs,
-    mustWait ? entry.waitUntilMs : (result.staleUntilMs ?? Infinity),
-  );
-  return mustWait ? null : entry.resolved;
+  if (result.state === "waiting" && outside.nowMs < entry.waitUntilMs) {
+    tracker.dueAtMs = Math.min(tracker.dueAtMs, entry.waitUntilMs);
+    return null;
+  }
+
+  entry.waitUntilMs = NO_WAIT;
+  tracker.dueAtMs = Math.min(tracker.dueAtMs, result.staleUntilMs ?? Infinity);
+  return entry.resolved;
 }
 
 function getMapSubnets(tracker: AliasTracker, id: string): SubnetsOf | null {

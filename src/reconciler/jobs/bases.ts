@@ -17,30 +17,17 @@ export interface Bases {
   waiting(apex: string): ZoneBasis | undefined;
   /** The zones that have a served or a waiting basis. */
   apexes(): string[];
-  /**
-   * The zones that are served from another file than their rows were written for. The store still
-   * needs their "rebase", which rewrites the rows for the new file.
-   */
+  /** The zones that are served from another file than their rows were written for, and so need a rebase. */
   readonly unsettled: ReadonlySet<string>;
   /**
    * By apex: the number of names below each name in the latest version of the zone. Only zones
    * whose edits have needed these counts have an entry.
    */
   readonly children: Map<string, Children>;
-  /**
-   * The serials that were served before the store had them, so that other records never get the
-   * same serial.
-   */
   readonly floors: SerialFloors;
-  /**
-   * Records the basis of a version that is about to wait for publication. Undefined means that the
-   * zone has no rows.
-   */
+  /** Records the basis of a version that is about to wait for publication. Undefined if the zone has no rows. */
   expect(apex: string, basis: ZoneBasis | undefined): void;
-  /**
-   * Forgets the basis of the waiting version, which is dropped in favour of the served one, and
-   * returns it.
-   */
+  /** Forgets and returns the basis of the waiting version, which is dropped in favour of the served one. */
   withdraw(apex: string): ZoneBasis | undefined;
   /** Records that the table has the zone with this basis. */
   serve(apex: string, basis: ZoneBasis): void;
@@ -51,7 +38,8 @@ export interface Bases {
 }
 
 export function createBases({ zones }: CoreView, stateFolder: string): Bases {
-  const [served, waiting] = [new Map<string, ZoneBasis>(), new Map<string, ZoneBasis>()];
+  const served = new Map<string, ZoneBasis>();
+  const waiting = new Map<string, ZoneBasis>();
   const unsettled = new Set<string>();
   const children = new Map<string, Children>();
   const floors = openSerialFloors(stateFolder);
@@ -93,10 +81,10 @@ export function createBases({ zones }: CoreView, stateFolder: string): Bases {
     },
     published(apexes) {
       if (served.size + waiting.size === 0) return;
-      for (const apex of apexes.filter(
-        (candidate) => waiting.has(candidate) || served.has(candidate),
-      )) {
-        const [record, basis] = [zones.get(apex), waiting.get(apex)];
+      const withBasis = apexes.filter((apex) => waiting.has(apex) || served.has(apex));
+      for (const apex of withBasis) {
+        const record = zones.get(apex);
+        const basis = waiting.get(apex);
         // A zone that is gone, or is no primary any more, loses its bases. The expected basis of
         // any other becomes the served one, unless its version still waits.
         if (record === undefined || !isPrimary(record.zone)) forget(apex);

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Takes the result of a build or an edit of zone files (builds.ts). A good result becomes a draft,
- * which is signed if needed. The core gets every result as the event `zone-compiled`. `Work` is the
- * outstanding work of one zone (queue.ts).
+ * which is signed if needed. The core gets every result as the event `zone-compiled`.
  */
 
 import { type Fault, fault, hasError } from "../../base/common/faults.ts";
@@ -21,20 +20,18 @@ import { findZoneLack } from "../core/zone-lack.ts";
 import { type Blocked, NEVER } from "../core/zone-work.ts";
 import { uncompiledText } from "../desired/unserved-text.ts";
 import { logFaults, logOverridden } from "./log-faults.ts";
-import { putDraft, type Work } from "./queue.ts";
+import { isInCluster } from "./parts.ts";
+import { type Draft, putDraft, type Work } from "./queue.ts";
 import { adoptSavedBasis } from "./saved-basis.ts";
 import { findPreviousVersion } from "./table-zones.ts";
 import { type RowParts } from "./wanted-rows.ts";
 
-/**
- * The wait before a build that lacked memory is tried again. Until then the budget refuses a
- * repetition at once.
- */
+/** The wait before a build that lacked memory is tried again. Until then the budget would refuse it at once. */
 export const MEMORY_RETRY_MS = 60_000;
 
 /**
- * At most this many results in a row count as "superseded": made with settings that have changed
- * since. A zone whose settings change all the time must not hold back new steering for ever.
+ * A result is superseded if its settings have changed during the job, and the core then waits for the
+ * next one. Only so many in a row count, or a zone that keeps changing would hold back new steering for ever.
  */
 const SUPERSEDED_MAX = 3;
 
@@ -52,16 +49,9 @@ export function takeBuildResult(
   const { apex, built } = result;
   work.blocked = built === null ? findBlockage(parts, work, result) : null;
 
-  // Called after signing with the version to publish, or with null after a failure. `lateFaults`
-  // are those that were found after the compilation.
-  const deliver = (signed: ReadyZone | null, lateFaults: readonly Fault[]): void => {
+  const deliver: Draft["deliver"] = (signed, lateFaults) => {
     const faults = noteResult(parts, work, result, signed, lateFaults);
-
-    // If the settings of the zone have changed during the job, the result is superseded, and the
-    // core waits for the next one. That happens at most SUPERSEDED_MAX times in a row.
-    const latestSettings = work.isOutdated ? parts.core.zones.get(apex)?.zone : undefined;
-    const isSuperseded =
-      !!latestSettings && !sameSettings(latestSettings, zone) && work.superseded < SUPERSEDED_MAX;
+    const isSuperseded = hasNewerSettings(parts, work, zone) && work.superseded < SUPERSEDED_MAX;
     work.superseded = isSuperseded ? work.superseded + 1 : 0;
 
     const outcome = {
@@ -74,10 +64,11 @@ export function takeBuildResult(
     parts.feed({ kind: "zone-compiled", now: parts.now(), ...outcome });
   };
 
-  if (built === null || refusal !== null)
-    return void deliver(null, refusal === null ? [] : [refusal]);
+  if (refusal !== null) return void deliver(null, [refusal]);
+  if (built === null) return void deliver(null, []);
 
   const usedSerial = findSerialToExceed(parts, zone, result, built);
+  // The file's own signatures cover its serial, so the server cannot raise it.
   if (usedSerial !== null && unpackZone(built).signed) {
     const detail = `the records have changed, but serial ${built.serial} is not newer than ${usedSerial}`;
     const place = { file: zone.file, line: 0, column: 0 };
@@ -93,6 +84,11 @@ export function takeBuildResult(
   putDraft(work, { built, deliver, hasRows: typeof result.basis?.counter === "number" });
 }
 
+function hasNewerSettings({ core }: RowParts, work: Work, compiled: ZoneToCompile): boolean {
+  const latest = work.isOutdated ? core.zones.get(work.apex)?.zone : undefined;
+  return latest !== undefined && !sameSettings(latest, compiled);
+}
+
 /**
  * Returns the serial that secondaries have for other records, if the files of a zone have changed
  * without a newer one. The zone is then built again with the next serial, which the store keeps. A
@@ -106,7 +102,7 @@ function findSerialToExceed(
 ): number | null {
   const { allowTransfer, isProduced } = zone.transfer;
   if (allowTransfer.length === 0 || !hasOwnFile(zone) || isProduced) return null;
-  if (parts.revision?.() !== undefined) return null;
+  if (isInCluster(parts)) return null;
 
   // With the same files only steering has changed, which src/features/alias/serials.ts follows.
   // After a failed build, such as one during which a writer had a file open, they may be new.
@@ -143,10 +139,9 @@ function reportEdit(
 ): void {
   const readBefore = parts.filesRead.zones.get(apex);
   const record = parts.core.zones.get(apex);
-  // The review is for edits, so a build of the same files as last time is skipped.
-  if (record === undefined || (readBefore !== undefined && sameFiles(readBefore, files))) return;
-
   const isFirstBuild = readBefore === undefined;
+  if (record === undefined || (!isFirstBuild && sameFiles(readBefore, files))) return;
+
   if (isFirstBuild) {
     // The first build of this run is reviewed only if the saved table has the zone, and the zone
     // has a file. A start builds many zones in packs, and reviewing those with an unchanged serial
@@ -162,26 +157,23 @@ function reportEdit(
   parts.onEdited?.({ before: { ...served, header: sourceOf(served.header) }, built, faults });
 }
 
-/**
- * For a failed build: what blocks the zone, and when to retry. A lack of memory or another passing
- * failure ("system") is retried after a pause. A zone whose rows belong to a revision that has not
- * arrived, or whose store cannot be read, is retried when that ends. Null if only a change of the
- * zone can help.
- */
+/** What blocks a zone whose build has failed, and when to retry. Null if only a change of the zone can help. */
 function findBlockage({ now }: RowParts, { blocked }: Work, result: CompiledZone): Blocked | null {
-  const lack = findZoneLack(result);
-  // A file that could not be read for a lack of descriptors does not change, so the watcher reports nothing.
-  const isTemporary = result.faults.some(({ detail }) => isTransient(detail));
   if (result.faults.some(lacksMemory)) return { by: "system", retryAt: now() + MEMORY_RETRY_MS };
 
+  // A file that could not be read for a lack of descriptors does not change, so the watcher reports nothing.
+  const isTemporary = result.faults.some(({ detail }) => isTransient(detail));
   const retryAt = isTemporary ? now() + TRANSIENT_RETRY_MS : NEVER;
-  if (lack === "revision") return { by: lack, retryAt };
-  if (lack !== "store") return isTemporary ? { by: "system", retryAt } : null;
-
-  // The store may have come back during the job. Only zones that were already blocked are woken by that, so
-  // a zone that is blocked for the first time tries again after a tick.
-  const nextAttemptAt = blocked?.by === lack ? blocked.retryAt : now() + TICK_MS;
-  return { by: lack, retryAt: Math.min(nextAttemptAt, retryAt) };
+  const lack = findZoneLack(result);
+  // The zone is also woken when the revision of its rows arrives, or the store can be read again.
+  if (lack === "revision") return { by: "revision", retryAt };
+  if (lack === "store") {
+    // The store may have come back during the job, which wakes only the zones that were blocked
+    // already. So a zone that is blocked for the first time tries again after a tick.
+    const nextAttemptAt = blocked?.by === "store" ? blocked.retryAt : now() + TICK_MS;
+    return { by: "store", retryAt: Math.min(nextAttemptAt, retryAt) };
+  }
+  return isTemporary ? { by: "system", retryAt } : null;
 }
 
 /**
@@ -195,8 +187,8 @@ function noteResult(
   built: ReadyZone | null,
   lateFaults: readonly Fault[],
 ): readonly Fault[] {
-  const { core, log, bases } = parts;
-  const { apex, files, basis } = result;
+  const { core, log } = parts;
+  const { apex, files } = result;
   parts.last.compilations += 1;
 
   const readBefore = parts.filesRead.zones.get(apex);
@@ -206,29 +198,32 @@ function noteResult(
 
   if (faults.length > 0 && !isAwaitingFirstTransfer(core, { apex, faults }))
     logFaults(log, `zone ${apex}`, faults);
-  parts
-    .tracer?.()
-    ?.compiled(`zone ${apex}`, built === null ? (faults[0]?.detail ?? "refused") : "");
+  const tracer = parts.tracer?.();
+  tracer?.compiled(`zone ${apex}`, built === null ? (faults[0]?.detail ?? "refused") : "");
 
-  // A new file can override changes that were made at run time. The same file may be compiled again
-  // before the store has followed it, so only a file other than the served one has its overrides
-  // reported.
-  if (basis?.file !== bases.served.get(apex)?.file) {
-    logOverridden(log, result);
-    if (built && result.overridden?.length) parts.overridden.set(apex, result.overridden);
-    else parts.overridden.delete(apex);
-  }
-
-  // The basis is the file and the version of the store that a version was made from. An expected
-  // basis becomes the served one with the publication.
+  noteOverrides(parts, result, built !== null);
   if (built === null) adoptSavedBasis(parts, apex);
-  else bases.expect(apex, basis);
-  // With a `rebase`, the new serial is served before the store has it. Outside a cluster (no
-  // revision) it is noted as a "floor", so that other records never get it.
-  if (built && basis?.rebase && parts.revision?.() === undefined) bases.floors.note(apex, basis);
+  else expectBasis(parts, result);
 
   // Rows that only wait for their revision have not failed.
   const hasFailed = built === null && work.blocked?.by !== "revision";
   if (work.rows !== null) work.rows.failure = hasFailed ? uncompiledText(faults) : null;
   return faults;
+}
+
+/** Reports the changes by API or UPDATE that a new file overrides. */
+function noteOverrides(parts: RowParts, result: CompiledZone, isGood: boolean): void {
+  const { apex, basis, overridden } = result;
+  // The served file may be compiled again before the store has followed it.
+  if (basis?.file === parts.bases.served.get(apex)?.file) return;
+
+  logOverridden(parts.log, result);
+  if (isGood && overridden?.length) parts.overridden.set(apex, overridden);
+  else parts.overridden.delete(apex);
+}
+
+function expectBasis(parts: RowParts, { apex, basis }: CompiledZone): void {
+  parts.bases.expect(apex, basis);
+  // With a rebase, the new serial is served before the store has it (serial-floors.ts).
+  if (basis?.rebase && !isInCluster(parts)) parts.bases.floors.note(apex, basis);
 }

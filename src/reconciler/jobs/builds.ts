@@ -2,8 +2,7 @@
 /**
  * The jobs that read the files of a zone: builds, edits from a changed text, and checks of versions
  * received by transfer. Builds are gathered during a turn of the queue, and go to the compilers
- * together. build-results.ts takes their results. `Work` is the outstanding work of one zone
- * (queue.ts). A "shard" is one of the pieces in which the table keeps a zone's names.
+ * together. build-results.ts takes their results.
  *
  * Invariants
  *   known-shards    A job leaves out the shards of the served version only if no other version waits. They are then
@@ -62,10 +61,7 @@ export interface Builds {
   build(work: Work): boolean;
   /** Checks the next version that was received by transfer for the zone. */
   check(work: Work): void;
-  /**
-   * Hands the builds and checks since the last call to the compilers. `backlog` is the size of the
-   * queue's backlog if they came from it, and otherwise 0.
-   */
+  /** Hands the builds and checks since the last call to the compilers. The arguments are those of `Runner.flush`. */
   flush(isUrgent: boolean, backlog: number): void;
   /** Ends the running build of the zone once it has taken too long (repair-passes). */
   interrupt(work: Work): void;
@@ -83,6 +79,7 @@ export interface Builds {
 
 /** How long a first build may run before a change ends it. Milliseconds. */
 const INTERRUPT_AFTER_MS = 3000;
+/** The longest wait before a file whose signatures are not valid yet is read again. */
 const EARLY_RETRY_MS = 60_000;
 
 export function createBuilds(parts: RowParts, edits: Edits): Builds {
@@ -95,23 +92,7 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
     return unsaved === undefined ? zone : { ...zone, unsaved };
   };
   const guardsNames = (): boolean => parts.guardsNames?.() ?? false;
-  const acceptResult = (
-    work: Work,
-    zone: ZoneToCompile,
-    compiled: CompiledZone,
-    isGuarded: boolean,
-  ): void => {
-    const result = refuseHeldRows(parts, zone, compiled);
-    edits.keep(result, zone);
-    const loss = isGuarded ? refuseLostNames(parts, zone, result) : null;
-    // An edit of steered names would take the refused file for the served one.
-    if (loss !== null) edits.retain((apex) => apex !== work.apex);
-    const bogus = findBogusRefusal(parts, zone, result);
-    const refusal =
-      bogus?.fault ?? loss ?? (result.built && builds.admit(work.apex, result.built.policies));
-    takeBuildResult(parts, work, zone, result, refusal);
-    if (bogus !== null) work.blocked = { by: "validity", retryAt: parts.now() + bogus.retryMs };
-  };
+  const context: ResultContext = { parts, edits, admit: (apex, ids) => builds.admit(apex, ids) };
 
   const builds: Builds = {
     packed: null,
@@ -122,31 +103,31 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
       const zone = findWantedZone(work);
       // A received version that was just checked needs no edit, because that result is kept.
       const checkedResult = checkResults.take(zone, () => sourceInForce(parts, work.apex));
-      // Only a build checks all signatures.
-      const result = checkedResult ?? (findValid(parts, zone) ? null : edits.ofFiles(zone));
+      const result = checkedResult ?? tryEdit(parts, edits, zone);
       // Without a result the zone stays outdated, and its next job is a build.
-      work.isEditRefused = work.isOutdated = result === null;
-      if (result !== null) acceptResult(work, zone, result, guardsNames());
+      work.isOutdated = result === null;
+      work.isEditRefused = result === null;
+      if (result !== null) acceptResult(context, work, zone, result, guardsNames());
     },
     build(work) {
       if (!parts.queue.begin(work, "build")) return false;
-      work.isEditRefused = work.isOutdated = false;
+      work.isOutdated = false;
+      work.isEditRefused = false;
       // This build is the retry of a blocked zone, so no further one is due.
       if (work.blocked !== null) work.blocked.retryAt = NEVER;
       const zone = findWantedZone(work);
       // A large build may outlast the reload that has confirmed it.
       const wasGuarded = guardsNames();
-      // A null result means that a later change has interrupted the build. `queue.end` is false if
-      // the job was cancelled.
+      // A null result means that a later change has interrupted the build.
       const done: Build["done"] = (result) => {
         work.restarts = result === null ? work.restarts + 1 : 0;
         if (parts.queue.end(work) && result !== null)
-          acceptResult(work, zone, result, wasGuarded && guardsNames());
+          acceptResult(context, work, zone, result, wasGuarded && guardsNames());
       };
 
-      const result = builds.packed?.get(work.apex) ?? compileUnreceived(zone);
-      if (result === null) gatheredBuilds.push({ zone, done });
-      else done(result);
+      const readyResult = builds.packed?.get(work.apex) ?? compileUnreceived(zone);
+      if (readyResult === null) gatheredBuilds.push({ zone, done });
+      else done(readyResult);
       return true;
     },
     check(work) {
@@ -161,14 +142,49 @@ export function createBuilds(parts: RowParts, edits: Edits): Builds {
       gatheredBuilds.push({ zone, done });
     },
     flush(isUrgent, backlog) {
-      if (gatheredBuilds.length > 0)
-        parts.compilers.build(gatheredBuilds.splice(0), makeBuildOptions(parts, isUrgent, backlog));
+      if (gatheredBuilds.length === 0) return;
+      parts.compilers.build(
+        gatheredBuilds.splice(0),
+        makeBuildOptions(parts, { isUrgent, backlog }),
+      );
     },
     interrupt: ({ apex, restarts }) =>
       parts.compilers.interrupt(apex, INTERRUPT_AFTER_MS * 2 ** restarts),
     close: checkResults.close,
   };
   return builds;
+}
+
+/** Only a build checks all signatures, so a zone that validators accept is not edited. */
+function tryEdit(parts: RowParts, edits: Edits, zone: ZoneToCompile): CompiledZone | null {
+  return findValidServedVersion(parts, zone) === null ? edits.ofFiles(zone) : null;
+}
+
+interface ResultContext extends Pick<Builds, "admit"> {
+  readonly parts: RowParts;
+  readonly edits: Edits;
+}
+
+/** Passes a result on, with the first reason why it must not be served although it has compiled. */
+function acceptResult(
+  { parts, edits, admit }: ResultContext,
+  work: Work,
+  zone: ZoneToCompile,
+  compiled: CompiledZone,
+  guardsNames: boolean,
+): void {
+  const result = refuseHeldRows(parts, zone, compiled);
+  edits.keep(result, zone);
+
+  const lostNames = guardsNames ? refuseLostNames(parts, zone, result) : null;
+  // An edit of steered names would take the refused file for the served one.
+  if (lostNames !== null) edits.retain((apex) => apex !== work.apex);
+  const bogus = findBogusRefusal(parts, zone, result);
+  let refusal = bogus === null ? lostNames : bogus.fault;
+  if (refusal === null && result.built) refusal = admit(work.apex, result.built.policies);
+
+  takeBuildResult(parts, work, zone, result, refusal);
+  if (bogus !== null) work.blocked = { by: "validity", retryAt: parts.now() + bogus.retryMs };
 }
 
 /**
@@ -187,13 +203,17 @@ function refuseHeldRows({ store, core }: RowParts, zone: Zone, result: CompiledZ
 
 const readNowSecs = (): number => Math.floor(Date.now() / 1000);
 
-const findValid = ({ core, publisher }: RowParts, zone: Zone): ValidVersion | null =>
+const findValidServedVersion = ({ core, publisher }: RowParts, zone: Zone): ValidVersion | null =>
   findValidVersion(core, publisher.image, zone, readNowSecs());
 
-/** The file is tried again when the served version expires, or soon if its signatures have yet to begin. */
+/**
+ * Refuses a file that validators would reject, while they accept the served version. The file is
+ * tried again when that version expires, or soon if its own signatures have yet to begin.
+ */
 function findBogusRefusal(parts: RowParts, zone: Zone, { built, faults }: CompiledZone) {
-  const valid = built && findValid(parts, zone);
-  if (!built || !valid) return null;
+  if (built === null) return null;
+  const valid = findValidServedVersion(parts, zone);
+  if (valid === null) return null;
 
   const next = unpackZone(built);
   const fault = refuseBogusFile(zone, valid, next.signed, faults);
@@ -213,8 +233,7 @@ function isServedVersion(served: ZoneInTable, next: BuiltZone): boolean {
 
 export function makeBuildOptions(
   parts: RowParts,
-  isUrgent: boolean,
-  backlog: number,
+  { isUrgent, backlog }: Pick<BuildOptions, "isUrgent" | "backlog">,
 ): BuildOptions {
   const { shared, control } = parts.publisher.memory;
   return {
@@ -225,21 +244,17 @@ export function makeBuildOptions(
     ownSizeMax: currentRoot(control) === 0 ? HELPER_SIZE_MIN - 1 : QUICK_SIZE_MAX,
     jobOf: (zone) => makeZoneJob(parts, zone),
     common: () => ({ ...commonStoreJob(parts), tableOctets: shared.table.byteLength }),
-    // Whether the zone can be built in a pack, with the settings in `common`. It cannot if it needs
-    // its own store settings or has a ZONEMD or signatures to check. A
-    // pack does not check file bounds either, and leaves zones with includes to their own jobs.
+    // A pack has only the settings in `common`. It checks no ZONEMD, signatures or file bounds, and
+    // leaves zones with includes to their own jobs.
     isCommon: (zone) =>
       hasCommonJob(parts, zone) &&
       !verifiesZonemd(zone) &&
-      findValid(parts, zone) === null &&
+      findValidServedVersion(parts, zone) === null &&
       !isOutside(findBounds(parts, zone), zone.file),
   };
 }
 
-/**
- * Returns the "bounds": the limits on which files a zone may read. Only zone files of the operator
- * have them. The server itself writes all others, into its state folder.
- */
+/** Only the operator's zone files are limited in what they may read. The server writes all others itself. */
 function findBounds(parts: RowParts, zone: Zone): FileBounds | undefined {
   return hasOwnFile(zone) ? parts.bounds?.() : undefined;
 }
@@ -257,7 +272,7 @@ function makeZoneJob(parts: RowParts, zone: ZoneToCompile): ZoneJob {
     verifiesZonemd: verifiesZonemd(zone),
     ...makeStoreJob(parts, zone),
     ...(zone.isFromStore ? { isFromStore: true } : {}),
-    ...(findValid(parts, zone) && { nowSecs: readNowSecs() }),
+    ...(findValidServedVersion(parts, zone) && { nowSecs: readNowSecs() }),
     received: findReceived(zone),
     tableOctets: parts.publisher.memory.shared.table.byteLength,
     // The shards with these digests are left out of the result (known-shards).

@@ -37,8 +37,9 @@ export function createEditsAhead(parts: RowParts): EditsAhead {
     prepare(rows) {
       prepared.clear();
       for (const [apex, ofZone] of Map.groupBy(rows, apexOfRow)) {
-        const result = apex === null ? null : editIdleZone(parts, apex, ofZone);
-        if (result !== null) prepared.set(apex!, { ...result, epoch: readEpoch() });
+        if (apex === null) continue;
+        const result = editIdleZone(parts, apex, ofZone);
+        if (result !== null) prepared.set(apex, { ...result, epoch: readEpoch() });
       }
     },
     take(apex, rows) {

@@ -18,7 +18,7 @@ import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import { isSecondary, verifiesZonemd } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { CompiledZone, ZoneToCompile } from "../compile/batches.ts";
-import { editRows, isQuickEdit, type RowEdit } from "../compile/row-edit.ts";
+import { editRows, isQuickEdit, type RowEdit, type RowsJob } from "../compile/row-edit.ts";
 import { createSteeringEditor, type SteeringEditor } from "../compile/steering-edit.ts";
 import type { ZoneResult } from "../compile/zone.ts";
 import { digestOfFiles } from "../compile/zone-digest.ts";
@@ -27,7 +27,7 @@ import { mayBeOfRows, uncompiledText } from "../desired/unserved-text.ts";
 import { createEditsAhead, type EditsAhead, takeChildren } from "./edits-ahead.ts";
 import { reloadZone, sourceInForce, withHold } from "./parts.ts";
 import { putDraft, type Work } from "./queue.ts";
-import { makeStoreJob, mayHaveRows, type RowParts, settledBasis } from "./wanted-rows.ts";
+import { findSettledBasis, makeStoreJob, mayHaveRows, type RowParts } from "./wanted-rows.ts";
 
 export interface Edits {
   /** Must be called with each result of a zone. Keeps what later edits need. */
@@ -76,7 +76,7 @@ export function createEdits(parts: RowParts): Edits {
       }
     },
     ofRows(work) {
-      // The kept text does not describe the zone after this edit, so it is dropped (null).
+      // The kept text does not describe the zone after this edit, so it is dropped.
       sources.keep(work.apex, null);
       editByRows(parts, work, ahead);
     },
@@ -103,7 +103,9 @@ function editByFiles(
   // With rows, only changes of steered names can be applied as an edit (rows-need-the-file).
   // A secondary has no text.
   if (isSecondary(zone) || mayHaveRows(parts, zone))
-    return steering.edit(zone, inForce, settledBasis(parts));
+    return steering.edit(zone, inForce, (edited, owners) =>
+      findSettledBasis(parts, edited, owners),
+    );
 
   const files = [{ file, stamp: readFileStamp(file) }];
   const edit = sources.edit(zone, inForce);
@@ -118,17 +120,14 @@ function editByFiles(
   return { ...result, basis: { file: digest, version: 0, resets: 0, counter: null, serial } };
 }
 
-/**
- * Applies the changed rows to the served zone: at once if the edit is small, and otherwise in the
- * pool.
- */
+/** Applies the changed rows to the served zone: at once if the edit is small, and otherwise in the pool. */
 function editByRows(parts: RowParts, work: Work, ahead: EditsAhead): void {
   const { apex } = work;
   const rows = work.rows!;
   const basis = parts.bases.served.get(apex)!;
   const inForce = sourceInForce(parts, apex);
-  // `takeEdit(null)` marks the edit as refused, so that the zone is built.
-  const takeEdit = takeRowEdit.bind(null, parts, work, rows.version);
+  const attempted = rows.version;
+  const takeEdit = (edit: RowEdit | null) => takeRowEdit(parts, work, attempted, edit);
   if (inForce === null) return void takeEdit(null);
 
   // The rows that the served version has already are dropped.
@@ -139,33 +138,34 @@ function editByRows(parts: RowParts, work: Work, ahead: EditsAhead): void {
   if (prepared !== null) return void takeEdit(prepared);
 
   const job = { inForce, basis, rows: rows.changed, children: takeChildren(parts, apex) };
-
-  // A quick edit is made in this thread. Undefined: it is too large for that. Null: it is refused.
-  let edit: RowEdit | null | undefined = null;
-  try {
-    edit = isQuickEdit(job) ? editRows(job) : undefined;
-  } catch {
-    // The build reports the damaged row.
-  }
-  if (edit !== undefined) return void takeEdit(edit);
+  const quickEdit = tryQuickEdit(job);
+  if (quickEdit !== "too-large") return void takeEdit(quickEdit);
 
   rows.failure = null;
   parts.queue.begin(work, "edit-rows");
   const poolJob = { ...job, rows: new Map(job.rows) };
-  // `withHold` keeps the table's memory from being reused while the job reads it.
   void withHold(parts, () => parts.compilers.editRows(poolJob, work.isUrgent))
     .catch(() => null)
     .then((poolEdit) => {
-      // `end` is false if the job was cancelled.
       if (!parts.queue.end(work)) return;
       // A build that was requested meanwhile reads all rows by itself.
       if (work.rows === rows && !work.isOutdated) takeEdit(poolEdit);
     });
 }
 
+/** Makes the edit in this thread. Null if it is refused. */
+function tryQuickEdit(job: RowsJob): RowEdit | null | "too-large" {
+  try {
+    return isQuickEdit(job) ? editRows(job) : "too-large";
+  } catch {
+    // The build reports the damaged row.
+    return null;
+  }
+}
+
 /**
  * Turns the result of a row edit into a draft. `attempted` is the version of the store that the
- * edit was made for. `edit` is null if it was refused.
+ * edit was made for. `edit` is null if it was refused, and the zone is then built.
  */
 function takeRowEdit(parts: RowParts, work: Work, attempted: number, edit: RowEdit | null): void {
   const { apex } = work;
@@ -176,19 +176,22 @@ function takeRowEdit(parts: RowParts, work: Work, attempted: number, edit: RowEd
   if (edit === null || work.isEditRefused) return;
 
   const basis = { ...edit.basis, resets: parts.store.head().resets };
-  // `recordBasis` is `serve` for a basis that is in force now, or `expect` for one that awaits its
-  // publication.
-  const keepBasis = (recordBasis: typeof bases.serve): void => {
-    recordBasis(apex, basis);
-    bases.children.set(apex, edit.children);
-  };
   work.rows!.failure = null;
+  if (edit.built === null) {
+    // The rows change nothing in the table, so they are served already.
+    bases.serve(apex, basis);
+    bases.children.set(apex, edit.children);
+    return;
+  }
 
-  // The rows change nothing in the table, so they are served already.
-  if (edit.built === null) return void keepBasis(bases.serve);
   putEdited(parts, work, edit.built, (failure) => {
-    if (failure === null) keepBasis(bases.expect);
-    else if (work.rows !== null) Object.assign(work.rows, { attempted, failure });
+    if (failure === null) {
+      bases.expect(apex, basis);
+      bases.children.set(apex, edit.children);
+    } else if (work.rows !== null) {
+      work.rows.attempted = attempted;
+      work.rows.failure = failure;
+    }
   });
 
   // The change may have removed the record that made the file or a steered name fail, so a zone
@@ -196,9 +199,7 @@ function takeRowEdit(parts: RowParts, work: Work, attempted: number, edit: RowEd
   if (parts.core.zones.get(apex)?.faults.some(mayBeOfRows)) reloadZone(parts, apex);
 }
 
-/**
- * Makes the edited zone a draft. After signing, `onSigned` gets null, or the reason for a failure.
- */
+/** Makes the edited zone a draft. After signing, `onSigned` gets null, or the reason for a failure. */
 function putEdited(
   parts: RowParts,
   work: Work,
@@ -210,8 +211,7 @@ function putEdited(
     built: edited,
     hasRows: work.rows !== null,
     deliver(built, faults) {
-      // `updated` tells the core that the file was not read, so the file's earlier faults still
-      // apply.
+      // `updated` tells the core that the file was not read, so the file's earlier faults still apply.
       const updated = built !== null;
       onSigned(updated ? null : uncompiledText(faults));
       parts.feed({

@@ -7,6 +7,7 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { isHidden } from "../../base/common/alias-id.ts";
+import type { Fault } from "../../base/common/faults.ts";
 import { isTransient, TRANSIENT_RETRY_MS } from "../../base/common/reason.ts";
 import { lacksMemory } from "../../base/system/budget/room.ts";
 import { lacksSpareRows, reclaimAll, renewSharedRows } from "../../runtime/dataplane/publisher.ts";
@@ -22,7 +23,7 @@ import type { ControlEvent } from "../core/event.ts";
 import { MEMORY_RETRY_MS } from "./build-results.ts";
 import { logFaults } from "./log-faults.ts";
 import type { LoopState } from "./loop-state.ts";
-import { freeRemovedMaps, publishTable } from "./publish.ts";
+import { freeRemovedMaps, type PublicationReport, publishTable } from "./publish.ts";
 import { readZones } from "./read-zones.ts";
 import { retryZonesAwaitingRevision } from "./served-rows.ts";
 
@@ -43,8 +44,7 @@ export function feed(loop: LoopState, event: ControlEvent): void {
     loop.compilers.retainMaps(loop.core.maps);
     loop.signing.configured();
   }
-  // No publication is scheduled any more, so the signing reviews that have waited for one can go
-  // on.
+  // No publication is scheduled any more, so the signing reviews that have waited for one can go on.
   if (event.kind === "turn-ended" && !loop.core.isPublishScheduled) loop.queue.afterPublication();
 
   if (event.kind === "tick" || event.kind === "publication-tick") runPeriodicWork(loop);
@@ -84,7 +84,8 @@ function renewPlanRows(loop: LoopState): void {
  */
 function expireOldCopies(loop: LoopState, zones: readonly Zone[]): void {
   for (const { apex, file } of zones.filter(isSecondary)) {
-    const savedCopy = loop.core.zones.get(apex)?.inForce === false ? peekSavedZone(file) : null;
+    if (loop.core.zones.get(apex)?.inForce !== false) continue;
+    const savedCopy = peekSavedZone(file);
     if (savedCopy === null || savedCopy.timers.expiresAt > Date.now()) continue;
     feed(loop, { kind: "zone-expired", now: loop.now(), apex, expired: true });
   }
@@ -103,8 +104,7 @@ function carryOut(loop: LoopState, effect: ControlEffect): void {
       publishAndReport(loop, effect);
       break;
     case "call-again":
-      // `setImmediate` is used instead of a zero timer, so that a single edit does not wait a
-      // millisecond.
+      // A zero timer would make a single edit wait a millisecond.
       if (effect.afterMs > 0) setTimeout(endTurn, effect.afterMs);
       else setImmediate(endTurn);
       break;
@@ -132,13 +132,14 @@ async function compileMap(loop: LoopState, job: MapJob): Promise<void> {
   logFaults(loop.log, `map ${id}`, faults);
   loop.tracer?.()?.compiled(`map ${id}`, built === null ? (faults[0]?.detail ?? "refused") : "");
   feed(loop, { kind: "map-compiled", now: loop.now(), id, built, regions, latencies, faults });
+  await retryMapIfTransient(loop, id, faults);
+}
 
-  // A passing failure, such as a lack of descriptors, needs a retry. The file does not change, so
-  // the watcher reports nothing.
+/** After a passing failure, such as a lack of descriptors, the file is the same, so the watcher reports nothing. */
+async function retryMapIfTransient(loop: LoopState, id: string, faults: readonly Fault[]) {
   const isShortOfMemory = faults.some(lacksMemory);
-  if (loop.retriedMaps.has(id)) return;
   const mayPass = isShortOfMemory || faults.some(({ detail }) => isTransient(detail));
-  if (!mayPass) return;
+  if (!mayPass || loop.retriedMaps.has(id)) return;
 
   loop.retriedMaps.add(id);
   await pause(isShortOfMemory ? MEMORY_RETRY_MS : TRANSIENT_RETRY_MS, null, { ref: false });
@@ -146,10 +147,7 @@ async function compileMap(loop: LoopState, job: MapJob): Promise<void> {
   feed(loop, { kind: "files-changed", now: loop.now(), zones: [], maps: [id] });
 }
 
-/**
- * Publishes the effect, and reports the result to the core. After a success it also informs the
- * adviser, the bases, the ALIAS listener and signing.
- */
+/** Publishes the effect, reports the result to the core, and after a success informs the other parts. */
 function publishAndReport(loop: LoopState, effect: PublishEffect): void {
   const { core } = loop;
   const { remove, hold: placeholders, steering } = effect;
@@ -158,17 +156,7 @@ function publishAndReport(loop: LoopState, effect: PublishEffect): void {
   if (remove.length > 0 || dropsUnlistedZones) forgetZones(loop, remove);
   loop.bases.floors.save();
 
-  const noteEffects: NoteEffect[] = [];
-  // The callback has the plans of new steering written, before the new table comes into force.
-  const publish = () =>
-    publishTable(loop, effect, (layout) => {
-      noteEffects.push(...loop.failover.steer({ kind: "commit", now: loop.now() }, layout));
-    });
-  // A tracer, if there is one, runs the publication and records its first fault.
-  const report =
-    loop.tracer?.()?.publish(publish, ({ faults }) => faults[0]?.detail ?? "") ?? publish();
-  for (const notes of noteEffects) recordTransitions(loop, notes);
-
+  const report = publishWithPlans(loop, effect);
   feed(loop, { kind: "publication-done", now: loop.now(), ...report });
   loop.queue.wake(removedOrPut);
   if (report.faults.length > 0) return;
@@ -181,6 +169,22 @@ function publishAndReport(loop: LoopState, effect: PublishEffect): void {
   loop.signing.published(
     steering === null ? removedOrPut : [...removedOrPut, ...core.signedVersions.keys()],
   );
+}
+
+/** The plans of new steering are written before the new table comes into force. */
+function publishWithPlans(loop: LoopState, effect: PublishEffect): PublicationReport {
+  const noteEffects: NoteEffect[] = [];
+  const publish = () =>
+    publishTable(loop, effect, (layout) => {
+      noteEffects.push(...loop.failover.steer({ kind: "commit", now: loop.now() }, layout));
+    });
+
+  const tracer = loop.tracer?.();
+  const report = tracer
+    ? tracer.publish(publish, ({ faults }) => faults[0]?.detail ?? "")
+    : publish();
+  for (const notes of noteEffects) recordTransitions(loop, notes);
+  return report;
 }
 
 function forgetZones(loop: LoopState, removed: readonly string[]): void {

@@ -4,7 +4,8 @@
  * that use the file are visited, not all of them.
  *
  * Most files are named after their zone. That zone (the "namesake") is found from the file name, so
- * only other readers of a file are indexed.
+ * only other readers of a file are indexed. To save memory, the stamps of the zones of a start are
+ * kept in columns (`StampRows`). A zone moves from there to a map when it is read again.
  */
 
 import { zoneOfFile } from "../../state/config/folders.ts";
@@ -17,9 +18,9 @@ export interface FilesRead {
   /** Files of the last job for `id`; undefined before the first. */
   get(id: string): readonly FileStamp[] | undefined;
   set(id: string, files: readonly FileStamp[]): void;
-  /** Gives a row to each zone of the start. They are sorted by apex. */
+  /** Makes room in the columns for the zones of the start, which are sorted by apex. */
   reserve(zones: readonly Zone[]): void;
-  /** Like `set`, for zones that have a row, and have not been read yet. */
+  /** Like `set`, for zones that were reserved, and have not been read yet. */
   setColumns(columns: ZoneColumns): void;
   /** Forgets these zones or maps, and returns the files that were read for them. */
   forget(ids: readonly string[]): readonly FileStamp[];
@@ -42,10 +43,7 @@ export function createFilesRead(): FilesRead {
     return stored && toStampList(stored);
   };
 
-  /**
-   * The readers of each file, except its namesake. A single reader is stored as a string instead of
-   * a set.
-   */
+  /** The readers of each file, except its namesake. A single one is stored without a set. */
   const readers = new Map<string, string | Set<string>>();
   const addReader = (file: string, id: string): void => {
     if (namesakeOf(file) === id) return;

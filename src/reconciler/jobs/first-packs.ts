@@ -2,7 +2,8 @@
 /**
  * Compiles the ordinary zones of a start without a table, and takes each pack as a whole. Such a
  * zone has no earlier version to compare with and nothing to sign, so it needs no work in the queue,
- * no draft and no event of its own, and stays a row. Only a zone with a finding, rows or signatures to make gets those.
+ * no draft and no event of its own. A zone with a finding, rows or signatures to make is declined,
+ * and left to the queue.
  *
  * Invariant
  *   changes-win   A zone that the queue has taken up since its pack began ignores the result of that pack.
@@ -20,7 +21,7 @@ import type { ZoneColumns } from "../compile/stamp-rows.ts";
 import { makeBuildOptions } from "./builds.ts";
 import type { LoopState } from "./loop-state.ts";
 
-/** The queue compiles a declined zone again. If a pack has a larger share of them, it gets all the rest. */
+/** The queue compiles a declined zone again. If a pack declines a larger share, the queue gets all remaining zones. */
 const DECLINED_SHARE_MAX = 1 / 16;
 
 /** Passes each zone to one of the two callbacks, which may be called several times. */
@@ -33,14 +34,14 @@ export function packFirstZones(
   if (loop.publisher.image.zoneCount > 0 || zones.length < PACK_ZONES_MIN)
     return void onOthers(zones);
 
-  const options = makeBuildOptions(loop, false, zones.length);
-  const { plain = [], other = [] } = Object.groupBy(zones, (zone) =>
-    isOrdinary(loop, zone, options) ? "plain" : "other",
+  const options = makeBuildOptions(loop, { isUrgent: false, backlog: zones.length });
+  const { ordinary = [], other = [] } = Object.groupBy(zones, (zone) =>
+    isOrdinary(loop, zone, options) ? "ordinary" : "other",
   );
-  if (plain.length < PACK_ZONES_MIN) return void onOthers(zones);
+  if (ordinary.length < PACK_ZONES_MIN) return void onOthers(zones);
   onOthers(other);
 
-  loop.compilers.pack(plain, options, (pack, packed) => {
+  loop.compilers.pack(ordinary, options, (pack, packed) => {
     const { columns, built, declined } = splitPack(loop, pack, packed, options);
     loop.last.compilations += built.length;
     onPacked(columns, built);
@@ -61,23 +62,25 @@ function splitPack(
   packed: PackedZones,
   options: BuildOptions,
 ) {
-  const { at, more } = packed;
+  const { at: offsets, more: extras } = packed;
   const views = viewsOf(packed.octets);
-  const rows: number[] = [];
+  const acceptedIndexes: number[] = [];
   const declined: Zone[] = [];
   zones.forEach((zone, i) => {
-    const isPlain =
-      at[i] !== at[i + 1] && !more.has(i) && ENDS_LINE[packed.endsLine[i]!] !== undefined;
-    if (isPlain && isUntouched(loop, zone) && isOrdinary(loop, zone, options)) rows.push(i);
+    const isInBuffer = offsets[i] !== offsets[i + 1];
+    const fitsColumns =
+      isInBuffer && !extras.has(i) && ENDS_LINE[packed.endsLine[i]!] !== undefined;
+    const isAccepted = fitsColumns && isUntouched(loop, zone) && isOrdinary(loop, zone, options);
+    if (isAccepted) acceptedIndexes.push(i);
     else declined.push(zone);
   });
 
-  const built = rows.map((i) => new PackedZone(views, at[i]!, at[i + 1]!));
+  const built = acceptedIndexes.map((i) => new PackedZone(views, offsets[i]!, offsets[i + 1]!));
   const columns: ZoneColumns = {
-    zones: rows.map((i) => zones[i]!),
-    stamps: rows.map((i) => packed.stamps[i]!),
-    endsLine: rows.map((i) => ENDS_LINE[packed.endsLine[i]!]!),
-    digests: rows.map((i) => readShortDigest(views, at[i]!)),
+    zones: acceptedIndexes.map((i) => zones[i]!),
+    stamps: acceptedIndexes.map((i) => packed.stamps[i]!),
+    endsLine: acceptedIndexes.map((i) => ENDS_LINE[packed.endsLine[i]!]!),
+    digests: acceptedIndexes.map((i) => readShortDigest(views, offsets[i]!)),
     owners: built.map(({ ownerCount }) => ownerCount),
   };
   return { columns, built, declined };

@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Lets a start skip the compilation of unchanged zones. Whenever the table is saved, this file
- * records what each zone was compiled from, in a file of its own (src/state/files/known-zones.ts).
- * An entry of that file is called a "row" here, and is not a row of the store. At the next start, a
- * zone whose files, settings and changes in the store still match its row is served from the saved
- * table.
+ * Lets a start skip the compilation of unchanged zones. Whenever the table is saved, an entry for each
+ * zone records what it was compiled from (src/state/files/known-zones.ts). At the next start, a
+ * zone whose files, settings and rows still match its entry is served from the saved table.
  *
  * Large zone files are compiled anyway, because their text must be in memory for quick edits.
  */
@@ -49,18 +47,13 @@ import type { Loop } from "./loop.ts";
 import type { UnchangedZone, UnchangedZones } from "./loop-state.ts";
 
 export interface KnownZones extends UnchangedZones {
-  /**
-   * Writes what the table was compiled from. Must be called after the table was saved. Never
-   * rejects.
-   */
+  /** Writes what the table was compiled from. Must be called after the table was saved. Never rejects. */
   save(loop: Pick<Loop, "core" | "filesRead" | "last" | "rows">): Promise<void>;
 }
 
-/**
- * After this many appended rows the file is rewritten. With many zones, the limit is half their
- * number.
- */
+/** After this many appended entries the file is rewritten. With many zones, the limit is half their number. */
 const APPENDED_MAX = 1000;
+const MUST_REWRITE = -1;
 /** The search yields after this time, because the API needs this thread too. */
 const SLICE_MS = 50;
 /** Reading this many names from the store takes some tens of milliseconds. */
@@ -76,12 +69,23 @@ export function createKnownZones(
   let wasTakeCalled = false;
   let isSearching = false;
   let publicationsAtLastSave = 0;
-  /** How many more rows may be appended to the file. If negative, the next save rewrites it. */
-  let appendableRows = -1;
-  /** The zones of the start that are only rows. A later row of a changed zone makes up for its old one (K1). */
+  /** How many more entries may be appended to the file. If negative, the next save rewrites it. */
+  let appendableCount = MUST_REWRITE;
+  /** The zones that `keep` has got. If one changes, its entry here no longer matches, and it gets another. */
   const columns: ZoneColumns[] = [];
   let programId: string | null = null;
   const getProgramId = (): string => (programId ??= identifyProgram(compilerEntry));
+
+  const rewriteFile = async (entries: Iterable<KnownZone>, zoneCount: number): Promise<void> => {
+    try {
+      appendableCount = Math.max(APPENDED_MAX, zoneCount / 2);
+      const knownColumns = columns.values().map(describeColumns);
+      await writeKnownZones(stateFolder, getProgramId(), entries, knownColumns);
+    } catch (error) {
+      appendableCount = MUST_REWRITE;
+      log.warn({ reason: reasonOf(error) }, "the next start will compile all zones");
+    }
+  };
 
   return {
     take(zones, onKnown, onOthers) {
@@ -90,147 +94,127 @@ export function createKnownZones(
       if (!shouldSearch) return onOthers(zones);
 
       const portions = readKnownZones(stateFolder, getProgramId());
-      const search = {
-        zones,
-        found: new Uint32Array(zones.length),
-        next: 0,
-        store,
-        image,
-      };
-
-      // Compares the saved rows portion by portion, and pauses after SLICE_MS. At the end, the
-      // zones without a matching row go to `onOthers`.
-      const searchSlice = (): void => {
-        const until = performance.now() + SLICE_MS;
-        for (let rows = portions.next(); !rows.done; rows = portions.next()) {
-          onKnown(findUnchanged(search, rows.value));
-          if (performance.now() > until) return void setImmediate(searchSlice);
-        }
-        isSearching = false;
-        onOthers(zones.filter((_, i) => search.found[i] === 0));
-      };
-
+      const search = { zones, isFound: new Uint8Array(zones.length), next: 0, store, image };
       isSearching = true;
-      searchSlice();
+      searchInSlices(search, portions, onKnown, () => {
+        isSearching = false;
+        onOthers(zones.filter((_, i) => !search.isFound[i]));
+      });
     },
     keep(added) {
       columns.push(added);
-      appendableRows = -1;
+      appendableCount = MUST_REWRITE;
     },
     async save(loop) {
       const { core, last } = loop;
-      // The file would lose the rows that are not read yet.
+      // The file would lose the entries that are not read yet.
       if (isSearching) return;
-      if (
-        last.publications === publicationsAtLastSave ||
-        !isWorthwhile(core.desired.zones, image())
-      )
-        return;
-
+      if (last.publications === publicationsAtLastSave) return;
+      if (!isWorthwhile(core.desired.zones, image())) return;
       publicationsAtLastSave = last.publications;
-      const listRows = (records: Iterable<ZoneRecord>) => listKnownZoneRows(records, loop, image);
-      // Only the zones whose record has changed (`touched`) are appended. If they are too many, or
-      // that fails, the file is rewritten.
-      appendableRows -= core.zones.touched.size;
+
+      // The zones whose record has changed are appended, unless they are too many.
+      appendableCount -= core.zones.touched.size;
       const touched = takeTouched(core.zones);
-      if (appendableRows >= 0 && (await appendKnownZones(stateFolder, [...listRows(touched)])))
-        return;
+      if (appendableCount >= 0) {
+        const entries = [...listEntries(touched, loop, image)];
+        if (await appendKnownZones(stateFolder, entries)) return;
+      }
 
       // Draining the generator empties the list of touched zones.
       touched.forEach(() => {});
-      try {
-        appendableRows = Math.max(APPENDED_MAX, core.zones.size / 2);
-        const rows = listRows(core.zones.individual.values());
-        await writeKnownZones(
-          stateFolder,
-          getProgramId(),
-          rows,
-          columns.values().map(describeColumns),
-        );
-      } catch (error) {
-        appendableRows = -1;
-        log.warn({ reason: reasonOf(error) }, "the next start will compile all zones");
-      }
+      await rewriteFile(listEntries(core.zones.individual.values(), loop, image), core.zones.size);
     },
   };
 }
 
-/** The state of comparing the saved rows with the zones of a start. */
+/** The state of comparing the saved entries with the zones of a start. */
 interface Search {
   /** Sorted by apex. */
   readonly zones: readonly Zone[];
-  /** By index of `zones`: the number of valid rows that were found for it so far. */
-  readonly found: Uint32Array;
-  /** The index to try first, since most rows are in the order of the zones. */
+  /** By index of `zones`: 1 once a valid entry was found. */
+  readonly isFound: Uint8Array;
+  /** The index to try first, since most entries are in the order of the zones. */
   next: number;
   readonly store: StoreReader;
   readonly image: () => TableImage;
 }
 
-/**
- * Returns the zones of these rows that need no compiling: the zone in the table, its settings, its
- * state in the store and the stamps of its files all match the row.
- */
-function findUnchanged(search: Search, rows: readonly KnownZone[]): readonly UnchangedZone[] {
-  const { zones, store, image } = search;
+/** A zone that is unchanged, if the stamps of its files are. */
+type Match = UnchangedZone & { readonly zoneIndex: number };
 
-  // Returns a list of one candidate, or an empty list if the row does not match its zone. `head` is
-  // the zone's state in the store, and `resets` counts how often the store was replaced by a copy.
-  // The stamps are checked afterwards, all at once.
-  const matchRow = (row: KnownZone, resets: number, head?: ZoneHead) => {
-    const zoneIndex =
-      zones[search.next]?.apex === row.apex ? search.next : findLowerBound(zones, row.apex, apexOf);
-    const zone = zones[zoneIndex];
-    search.next = zoneIndex + 1;
-    if (zone?.apex !== row.apex || row.digest !== readZoneDigest(image(), zone.apex)) return [];
+function searchInSlices(
+  search: Search,
+  portions: Iterator<readonly KnownZone[]>,
+  onKnown: (known: readonly UnchangedZone[]) => void,
+  onEnd: () => void,
+): void {
+  const until = performance.now() + SLICE_MS;
+  for (let portion = portions.next(); !portion.done; portion = portions.next()) {
+    onKnown(findUnchanged(search, portion.value));
+    if (performance.now() > until)
+      return void setImmediate(() => searchInSlices(search, portions, onKnown, onEnd));
+  }
+  onEnd();
+}
 
-    const basis = head && isPrimary(zone) ? storedBasis(head, resets) : undefined;
-    if (row.settings !== formatKey(zone, basis, row)) return [];
-
-    const files = row.files.map((stamp) => replacePath(stamp, "", zone.file));
-    return [
-      {
-        at: zoneIndex,
-        zone,
-        files,
-        basis,
-        digest: row.digest,
-        owners: row.owners,
-        faults: row.faults,
-      },
-    ];
-  };
-
+/** Returns the zones of these entries that need no compiling. */
+function findUnchanged(search: Search, entries: readonly KnownZone[]): readonly UnchangedZone[] {
   try {
-    const candidates = store.consistently(() => {
-      const { version, resets } = store.head();
-      const isStoreEmpty = version === 0;
-      const scopes = isStoreEmpty ? [] : rows.map(({ apex }) => zoneScope(apex));
-      const heads = readZoneHeads(store, scopes);
-      return rows.flatMap((row, i) => matchRow(row, resets, heads[i]));
+    const matches = search.store.consistently(() => matchEntries(search, entries));
+    // A zone that was compiled twice from the same files has two entries. The first counts.
+    return filterSameStamps(matches).filter(({ zoneIndex }) => {
+      const isFirst = !search.isFound[zoneIndex];
+      search.isFound[zoneIndex] = 1;
+      return isFirst;
     });
-
-    const stamps = readFileStamps(candidates.flatMap(({ files }) => files.map(({ file }) => file)));
-    let stampIndex = 0;
-    // `stamps` is one flat list. The inner `filter` visits every file, so that `stampIndex` stays
-    // in step.
-    const unchanged = candidates.filter(
-      ({ files }) => files.filter(({ stamp }) => stamp !== stamps[stampIndex++]).length === 0,
-    );
-
-    // Counts each row in `found`, and keeps only the first of a zone. A zone that was compiled
-    // twice from the same files has two rows.
-    return unchanged.filter(({ at }) => search.found[at]!++ === 0);
   } catch {
     // The compilations report that the store cannot be read.
     return [];
   }
 }
 
-/**
- * Whether there are many zones, or a large one in the store. Otherwise compiling is quicker than
- * checking.
- */
+/** Compares each entry with the zone in the table, its settings, and its state in the store. */
+function matchEntries(search: Search, entries: readonly KnownZone[]): Match[] {
+  const { zones, store, image } = search;
+  const { version, resets } = store.head();
+  const isStoreEmpty = version === 0;
+  const heads = readZoneHeads(
+    store,
+    isStoreEmpty ? [] : entries.map(({ apex }) => zoneScope(apex)),
+  );
+
+  const matches: Match[] = [];
+  entries.forEach((entry, i) => {
+    const { apex, digest, owners, faults } = entry;
+    const isNext = zones[search.next]?.apex === apex;
+    const zoneIndex = isNext ? search.next : findLowerBound(zones, apex, apexOf);
+    const zone = zones[zoneIndex];
+    search.next = zoneIndex + 1;
+    if (zone?.apex !== apex || digest !== readZoneDigest(image(), zone.apex)) return;
+
+    const head = heads[i];
+    const basis = head && isPrimary(zone) ? storedBasis(head, resets) : undefined;
+    if (entry.settings !== formatKey(zone, basis, entry)) return;
+
+    const files = entry.files.map((stamp) => replacePath(stamp, "", zone.file));
+    matches.push({ zoneIndex, zone, files, basis, digest, owners, faults });
+  });
+  return matches;
+}
+
+/** The present stamps of all zones are read at once, into one flat list. */
+function filterSameStamps(matches: readonly Match[]): Match[] {
+  const present = readFileStamps(matches.flatMap(({ files }) => files.map(({ file }) => file)));
+  let end = 0;
+  return matches.filter(({ files }) => {
+    const start = end;
+    end += files.length;
+    return files.every(({ stamp }, i) => stamp === present[start + i]);
+  });
+}
+
+/** Whether there are many zones, or a large one in the store. Otherwise compiling is quicker than checking. */
 function isWorthwhile(zones: SortedList<Zone>, image: TableImage): boolean {
   const isLarge = ({ apex, isFromStore }: Zone): boolean => {
     const entry = isFromStore ? findZone(image, nameFromText(apex)!) : null;
@@ -240,11 +224,8 @@ function isWorthwhile(zones: SortedList<Zone>, image: TableImage): boolean {
   return zones.length >= MANY_ZONES || [...zones].some(isLarge);
 }
 
-/**
- * Yields a row for each zone that is served in its latest version. Other zones may change while the
- * rows are written.
- */
-function* listKnownZoneRows(
+/** Yields an entry for each zone that is served in its latest version. Others may change during the write. */
+function* listEntries(
   records: Iterable<ZoneRecord>,
   { filesRead, rows }: Pick<Loop, "filesRead" | "rows">,
   image: () => TableImage,
@@ -260,7 +241,7 @@ function* listKnownZoneRows(
     const basis = rows.served(apex) ?? undefined;
     // With a `rebase`, the zone's rows are still to be rewritten for a new file.
     if (digest === null || basis?.rebase !== undefined) continue;
-    // Large files get no row, since a start must read their text anyway.
+    // Large files get no entry, since a start must read their text anyway.
     if (!zone.isFromStore && !areSmall(files)) continue;
 
     const storedFiles = files.map((stamp) => replacePath(stamp, zone.file, ""));
@@ -276,7 +257,7 @@ function describeColumns({ zones, ...columns }: ZoneColumns): KnownColumns {
   return { apexes: zones.map(apexOf), settings, ...columns };
 }
 
-/** Replaces the path `from` in a stamp. The saved rows have "" for the zone's own file. */
+/** Replaces the path `from` in a stamp. The entries have "" for the zone's own file. */
 const replacePath = (stamp: FileStamp, from: string, file: string): FileStamp =>
   stamp.file === from ? { file, stamp: stamp.stamp, endsLine: stamp.endsLine } : stamp;
 
@@ -306,10 +287,7 @@ function storedBasis({ file, serial, version }: ZoneHead, resets: number): ZoneB
   return { file: file.digest, version, resets, counter: serial, serial };
 }
 
-/**
- * Returns 53 bits of the digest of the zone's header in the table, or null if the table lacks the
- * zone.
- */
+/** Returns 53 bits of the digest of the zone's header, or null if the table lacks the zone. */
 function readZoneDigest(image: TableImage, apex: string): number | null {
   const name = nameFromText(apex);
   const headerRef = name === null ? 0 : findHeaderRef(image, name);

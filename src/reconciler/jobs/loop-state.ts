@@ -31,10 +31,7 @@ export interface LoopOptions extends Surroundings {
   readonly places?: () => PlaceOf;
   /** The history of changes of state, to which the loop adds the core's notes. */
   readonly transitions: TransitionRing;
-  /**
-   * Finds the zones of the first configuration that need no compiling. Without it, all are
-   * compiled.
-   */
+  /** Finds the zones of the first configuration that need no compiling. Without it, all are compiled. */
   readonly known?: UnchangedZones;
   /** Without it, the server is in no cluster, and the messages for the prober are dropped. */
   readonly health?: Pick<FailoverOptions, "node" | "post" | "onProbes">;
@@ -71,7 +68,7 @@ export interface UnchangedZones {
     onKnown: (known: readonly UnchangedZone[]) => void,
     onOthers: (others: readonly Zone[]) => void,
   ): void;
-  /** Keeps these rows for the next start. */
+  /** Keeps these zones, to record them for the next start. */
   keep(columns: ZoneColumns): void;
 }
 

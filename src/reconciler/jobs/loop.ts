@@ -53,20 +53,14 @@ export interface Loop extends Pick<LoopParts, "publisher" | "feed" | "filesRead"
   readonly signing: Signing;
   /** The zones that another server signs for this one. */
   readonly received: ReceivedZones;
-  /**
-   * The forced states of endpoints, pools and POPs (such as drains) that also apply to the steered
-   * addresses in zone transfers.
-   */
+  /** The forced states, such as drains, that also apply to the steered addresses in zone transfers. */
   followedStates(): readonly ForcedState[];
   /** Checks a received version of a zone. It is acceptable if none of the faults is an error. */
   check(zone: Zone, version: ZoneVersion): Promise<readonly Fault[]>;
   readonly expectLarge: Compilers["expectLarge"];
   readonly tryMap: Compilers["tryMap"];
   readonly editAhead: Edits["ahead"];
-  /**
-   * The served zone. Null if it is not in the table, another version waits, or another server signs
-   * it.
-   */
+  /** The served zone. Null if it is not in the table, another version waits, or another server signs it. */
   inForce(apex: string): ZoneInForce | null;
   /** Replaces the served zone with an edited version of it. */
   readonly put: Edits["put"];
@@ -74,10 +68,7 @@ export interface Loop extends Pick<LoopParts, "publisher" | "feed" | "filesRead"
   loadSaved(apexes: readonly string[], pack?: ReceivedPack): void;
   /** Sets the version of a secondary that could not be saved. Null means that it is saved. */
   setUnsaved(apex: string, version: ZoneVersion | null): void;
-  /**
-   * The link to the failover thread, which judges health and writes the plans: the endpoints that
-   * each region gets.
-   */
+  /** The link to the failover thread, which judges health and writes the plans. */
   readonly failover: Omit<Failover, "steer">;
   /** Tells whether a change is served, pending or failed. */
   readonly serving: ServingView;
@@ -124,8 +115,10 @@ export function createLoop(options: LoopOptions): Loop {
     inForce: (apex) => (received.has(apex) ? null : sourceInForce(loop, apex)),
     put: loop.edits.put,
     loadSaved: (apexes, pack) => loadSaved(loop, apexes, pack),
-    setUnsaved: (apex, version) =>
-      void (version ? builds.unsaved.set(apex, version) : builds.unsaved.delete(apex)),
+    setUnsaved(apex, version) {
+      if (version) builds.unsaved.set(apex, version);
+      else builds.unsaved.delete(apex);
+    },
     close() {
       for (const part of [loop.failover, loop.adviser, builds]) part.close();
       loop.isClosed = true;
@@ -143,7 +136,7 @@ async function checkReceived({ queue }: LoopState, zone: Zone, version: ZoneVers
   });
 
   const { faults } = await promise;
-  // Releases the records of the transfer, which the job might keep alive (P3 of checked.ts).
+  // Releases the records of the transfer, which the job might keep alive (src/reconciler/compile/checked.ts).
   check.version = undefined;
   return faults;
 }
@@ -190,7 +183,6 @@ function createState(options: LoopOptions): LoopState {
     compilers: options.compilers ?? createCompilers(options.compilerEntry),
     table: createSignedTable(() => publisher.image),
     filesRead: { zones: createFilesRead(), maps: createFilesRead() },
-    /** Counters for the metrics and the status. */
     last: { publications: 0, placedOctets: 0, refused: 0, wordsWritten: 0, compilations: 0 },
   };
 
@@ -198,8 +190,7 @@ function createState(options: LoopOptions): LoopState {
     ...parts,
     store,
     received: createReceivedZones(parts),
-    /** By apex: the checks of the changes that wait for a basis (served-rows.ts). */
-    questions: new Map(),
+    basisWaiters: new Map(),
     overridden: new Map(),
   };
 
@@ -215,11 +206,12 @@ function createState(options: LoopOptions): LoopState {
       core,
       writer: publisher,
       now,
-      onNotes: (notes) => notes.forEach((note) => void recordTransitions(loop, note)),
+      onNotes(notes) {
+        for (const note of notes) recordTransitions(loop, note);
+      },
       onWritten(words) {
         loop.last.wordsWritten += words;
-        // A restart answers from the saved plans until its own probes have results, so they must be
-        // saved.
+        // A restart answers from the saved plans until its own probes have results, so they must be saved.
         loop.onTableChanged();
       },
     }),

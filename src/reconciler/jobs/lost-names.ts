@@ -44,12 +44,13 @@ function findChange(before: readonly FileStamp[], after: readonly FileStamp[]) {
   if (before[0]?.file !== after[0]?.file) return "replaced";
 
   const stamps = new Map(before.map(({ file, stamp }) => [file, stamp]));
-  const changed = after.filter(({ file, stamp }) => (stamps.get(file) ?? stamp) !== stamp);
+  const changed = after.filter(({ file, stamp }) => stamps.has(file) && stamps.get(file) !== stamp);
   if (changed.length === 0) return "none";
 
-  // A script may also remove the file first.
-  const isInPlace = changed.some(({ file, stamp }) =>
-    ["", inodeOf(stamp)].includes(inodeOf(stamps.get(file)!)),
-  );
+  const isInPlace = changed.some(({ file, stamp }) => {
+    const inodeBefore = inodeOf(stamps.get(file)!);
+    // A script may also remove the file first, which leaves no inode.
+    return inodeBefore === "" || inodeBefore === inodeOf(stamp);
+  });
   return isInPlace ? "in-place" : "replaced";
 }

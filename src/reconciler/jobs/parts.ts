@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The shared context of the loop (loop.ts) and its jobs: the core, the queue, the publisher and
- * callbacks to the thread. It also has three small helpers that all jobs use.
+ * callbacks to the thread. It also has the small helpers that all jobs use.
  */
 
 import type { Fault } from "../../base/common/faults.ts";
@@ -43,7 +43,7 @@ export interface Surroundings {
    * or map has read.
    */
   readonly onFiles: (files: readonly FileStamp[], before: readonly FileStamp[]) => void;
-  /** The same for the zones of a start that are only rows. */
+  /** The same for the zones of a start that are kept in columns (read-zones.ts). */
   readonly onColumns?: (columns: ZoneColumns) => void;
   /** Called when the changed files of a served zone were compiled. */
   readonly onEdited?: (zone: EditedZone) => void;
@@ -82,24 +82,20 @@ export interface LastPublication {
   compilations: number;
 }
 
+export const isInCluster = (parts: Surroundings): boolean => parts.revision?.() !== undefined;
+
 /** Has the zone read again, as if its file had changed. */
 export function reloadZone({ feed, now }: LoopParts, apex: string): void {
   feed({ kind: "files-changed", now: now(), zones: [apex], maps: [] });
 }
 
-/**
- * The served, unsigned zone that a job may build upon. Null if another version will replace it
- * first.
- */
+/** The served, unsigned zone that a job may build upon. Null if another version will replace it first. */
 export function sourceInForce(parts: LoopParts, apex: string): ZoneInForce | null {
   if (parts.queue.works.get(apex)?.draft) return null;
   return sourceInTable(parts.publisher.image, parts.core, apex);
 }
 
-/**
- * Runs a job in the pool that reads the table, and keeps the table's memory from being reused
- * meanwhile.
- */
+/** Runs a job in the pool that reads the table, and keeps the table's memory from being reused meanwhile. */
 export function withHold<T>({ publisher }: LoopParts, job: () => Promise<T>): Promise<T> {
   const hold = takeHold(publisher);
   return job().finally(() => releaseHold(publisher, hold));

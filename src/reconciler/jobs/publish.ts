@@ -36,10 +36,7 @@ import { listZonesNotKept } from "./table-zones.ts";
 
 export type PublicationReport = Pick<PublicationDone, "faults" | "unchanged" | "unfitMaps">;
 
-/**
- * Publishes the effect and logs the result. `fill` writes the plans of new steering, before the new
- * root is in force.
- */
+/** `fill` writes the plans of new steering, before the new root is in force. */
 export function publishTable(
   parts: LoopParts,
   effect: PublishEffect,
@@ -107,10 +104,10 @@ export function freeRemovedMaps({ maps }: CoreView, wanted: DesiredState): void 
 function addShortageCause(
   fault: Fault,
   put: readonly ZoneRecord[],
-  /** Only the first of the maps that do not fit is named. */
-  [map]: readonly UnfitMap[],
+  unfitMaps: readonly UnfitMap[],
 ): Fault {
   if (fault.key !== "TABLE_FULL") return fault;
+  const map = unfitMaps[0];
   if (map !== undefined) return { ...fault, detail: `map ${map.id}: ${map.reason}` };
 
   const largest = sortWaitingBySize(put).at(-1);
@@ -127,7 +124,7 @@ export function publishEffect(
 ): ReturnType<typeof publish> {
   const { steering, revision, put } = effect;
   // `hold` lists the zones that get a placeholder.
-  const hold = effect.hold.flatMap((apex) => nameFromText(apex) ?? []);
+  const hold = toWireNames(effect.hold);
   const zones = { ...extras, revision, put, hold, access: encodeAccessLists(effect.access) };
   if (steering === null) return publish(publisher, zones);
 
@@ -135,6 +132,10 @@ export function publishEffect(
   const { value, faults } = buildSteering(state, maps, sha256, publisher.steering);
   if (value === null) return faults;
   return publish(publisher, { ...zones, maps, steering: value, plans });
+}
+
+function toWireNames(apexes: readonly string[]): Uint8Array[] {
+  return apexes.flatMap((apex) => nameFromText(apex) ?? []);
 }
 
 /** Encodes the `allowQuery` of each zone for the table, by the key of its apex. */
@@ -158,27 +159,26 @@ export function findOtherAccess(image: TableImage, state: DesiredState): string[
   const candidates = new Set<Zone>();
   for (const zone of state.zones) if (findQueryRules(zone.transfer)) candidates.add(zone);
   for (const header of allHeaders(image)) {
-    const zone =
-      isPrivateZone(views, header) && findZoneByApex(state, nameToText(apexAt(views, header)));
+    if (!isPrivateZone(views, header)) continue;
+    const zone = findZoneByApex(state, nameToText(apexAt(views, header)));
     if (zone) candidates.add(zone);
   }
 
-  return [...encodeAccessLists([...candidates]).values()].flatMap(({ apex, list }) => {
+  const differing: string[] = [];
+  for (const { apex, list } of encodeAccessLists([...candidates]).values()) {
     const header = findHeaderRef(image, apex);
-    // A header offset of 0 means that the table lacks the zone.
-    return header === 0 || hasAccess(views, header, list) ? [] : nameToText(apex);
-  });
+    const isInTable = header !== 0;
+    if (isInTable && !hasAccess(views, header, list)) differing.push(nameToText(apex));
+  }
+  return differing;
 }
 
-/**
- * The apexes of the zones to remove, in wire form: those in `remove`, or with a `keep` list all
- * that are not in it.
- */
+/** The zones in `remove`, or with a `keep` list all that are not in it. */
 function listZonesToRemove(
   { core, publisher: { image } }: LoopParts,
   { keep, remove }: PublishEffect,
 ): readonly Uint8Array[] {
-  if (keep === null) return remove.flatMap((apex) => nameFromText(apex) ?? []);
+  if (keep === null) return toWireNames(remove);
   // `absent` has the configured zones that the table lacks. If the table has exactly as many zones
   // as the rest, it has no others, and a million need not be compared.
   const hasOthers = image.zoneCount !== core.zones.size - core.zones.absent.size;

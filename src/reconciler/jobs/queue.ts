@@ -65,10 +65,7 @@ export interface Draft {
 export interface Runner {
   /** Runs or begins the next job. False if the zone has to wait. */
   step(work: Work): boolean;
-  /**
-   * Ends a group of steps. `backlog` is the size of the backlog if they came from it, and otherwise
-   * 0.
-   */
+  /** Ends a group of steps. `backlog` is the size of the backlog if they came from it, and otherwise 0. */
   flush(isUrgent: boolean, backlog: number): void;
 }
 
@@ -79,20 +76,14 @@ export interface Queue {
   want(apexes: readonly string[], update: (work: Work) => void): void;
   /** The files or settings of these zones have changed. */
   outdate(apexes: readonly string[]): void;
-  /**
-   * Queues those of the zones that have work, because the thing that they wait for may have
-   * happened.
-   */
+  /** Queues those of the zones that have work, because the thing that they wait for may have happened. */
   wake(apexes: readonly string[]): void;
   /**
    * Gives these zones a turn of their own at once, however long it takes. Their jobs must be quick,
    * and no event may be running (never-inside-an-event).
    */
   runNow(apexes: readonly string[]): void;
-  /**
-   * Drops the outstanding builds and drafts of these zones. The results of their running jobs are
-   * dropped too.
-   */
+  /** Drops the outstanding builds and drafts of these zones, and the results of their running jobs. */
   cancel(apexes: readonly string[]): void;
   /**
    * Registers a job that takes time. False if too many of its kind run. The zone then gets another step when
@@ -148,7 +139,7 @@ interface State {
   /** Outdated zones that wait for room. They need no `Work` until then. */
   readonly backlog: Lane;
   /** Zones that wait for room to be signed. */
-  readonly unsigned: Lane;
+  readonly toSign: Lane;
   /** Zones whose signatures are reviewed again after the next publication. */
   readonly deferred: Set<string>;
   /** The number of running jobs of each kind. */
@@ -168,7 +159,7 @@ export function createQueue(): Queue {
     urgent: new Lane(),
     ordinary: new Lane(),
     backlog: new Lane(),
-    unsigned: new Lane(),
+    toSign: new Lane(),
     deferred: new Set(),
     running: { build: 0, check: 0, "edit-rows": 0, sign: 0 },
     runner: null,
@@ -177,20 +168,12 @@ export function createQueue(): Queue {
     hasGarbage: false,
   };
   const { works } = state;
-  const withWork = (apexes: Iterable<string>) =>
-    works.size === 0 ? [] : [...apexes].filter((apex) => works.has(apex));
 
   return {
     works,
     want: (apexes, update) => addWork(state, apexes, update),
-    outdate(apexes) {
-      const isMany = apexes.length >= PACK_ZONES_MIN;
-      // Of very many zones, those without work only go into the backlog (bounded-backlog).
-      if (isMany) for (const apex of apexes) if (!works.has(apex)) state.backlog.add(apex);
-      state.hasGarbage ||= apexes.length >= COLLECT_ZONES_MIN;
-      addWork(state, isMany ? withWork(apexes) : apexes, (work) => void (work.isOutdated = true));
-    },
-    wake: (apexes) => addWork(state, withWork(apexes), () => {}),
+    outdate: (apexes) => outdateZones(state, apexes),
+    wake: (apexes) => updateExistingWork(state, apexes, () => {}),
     runNow(apexes) {
       const { runner, backlog } = state;
       if (runner === null) return;
@@ -201,7 +184,7 @@ export function createQueue(): Queue {
     },
     cancel(apexes) {
       for (const apex of apexes) state.backlog.delete(apex);
-      addWork(state, withWork(apexes), cancelZoneWork);
+      updateExistingWork(state, apexes, cancelZoneWork);
     },
     begin: (work, kind, isLarge = false) => beginJob(state, work, kind, isLarge),
     end(work) {
@@ -218,7 +201,9 @@ export function createQueue(): Queue {
     isReplaced: (apex) => state.backlog.has(apex) || isReplaced(works.get(apex)),
     afterPublication() {
       if (state.deferred.size > 0)
-        addWork(state, withWork(state.deferred), (work) => void (work.needsReview = true));
+        updateExistingWork(state, state.deferred, (work) => {
+          work.needsReview = true;
+        });
       state.deferred.clear();
     },
     tick(now) {
@@ -228,7 +213,9 @@ export function createQueue(): Queue {
       }
       scheduleTurn(state);
     },
-    use: (runner) => void (state.runner = runner),
+    use(runner) {
+      state.runner = runner;
+    },
   };
 }
 
@@ -239,10 +226,24 @@ export function putDraft(work: Work, draft: Draft): void {
   requestSigningReview(work);
 }
 
-/**
- * Returns the work of a zone, and takes the zone out of the backlog. New work of a zone that was in
- * the backlog begins as outdated.
- */
+function outdateZones(state: State, apexes: readonly string[]): void {
+  const markOutdated = (work: Work): void => {
+    work.isOutdated = true;
+  };
+  if (apexes.length >= COLLECT_ZONES_MIN) state.hasGarbage = true;
+  if (apexes.length < PACK_ZONES_MIN) return void addWork(state, apexes, markOutdated);
+
+  // Of very many zones, those without work only go into the backlog (bounded-backlog).
+  for (const apex of apexes) if (!state.works.has(apex)) state.backlog.add(apex);
+  updateExistingWork(state, apexes, markOutdated);
+}
+
+function updateExistingWork(state: State, apexes: Iterable<string>, update: (work: Work) => void) {
+  const { works } = state;
+  addWork(state, works.size === 0 ? [] : [...apexes].filter((apex) => works.has(apex)), update);
+}
+
+/** Also takes the zone out of the backlog. New work of a zone that was there begins as outdated. */
 function getOrCreateWork({ works, backlog }: State, apex: string): Work {
   const existing = works.get(apex);
   if (existing !== undefined) {
@@ -306,7 +307,7 @@ function beginJob(state: State, work: Work, kind: Running["kind"], isLarge: bool
   // Small urgent signings have twice the limit, so they need not wait for the others.
   const signingsMax = work.isUrgent && !isLarge ? 2 * SIGNINGS_MAX : SIGNINGS_MAX;
   if (kind === "sign" && state.running.sign >= signingsMax) {
-    state.unsigned.add(work.apex);
+    state.toSign.add(work.apex);
     return false;
   }
 
@@ -315,20 +316,17 @@ function beginJob(state: State, work: Work, kind: Running["kind"], isLarge: bool
   return true;
 }
 
-const mayServeUnsigned = (state: State): boolean =>
-  state.unsigned.size > 0 && state.running.sign < SIGNINGS_MAX;
+const mayResumeSignings = (state: State): boolean =>
+  state.toSign.size > 0 && state.running.sign < SIGNINGS_MAX;
 /** The backlog feeds more zones only while the pool and the ordinary lane have room. */
 const mayServeBacklog = (state: State): boolean =>
   state.backlog.size > 0 &&
   state.running.build <= BUILDS_MAX &&
   state.ordinary.size <= 2 * BUILDS_MAX;
 
-/**
- * Serves the lanes in the order urgent, unsigned, backlog, ordinary. Another turn follows if any
- * can go on.
- */
+/** Serves each lane for a limited time. Another turn follows if any can go on. */
 function runTurn(state: State): void {
-  const { runner, urgent, ordinary, backlog, unsigned } = state;
+  const { runner, urgent, ordinary, backlog, toSign } = state;
   if (runner === null) return;
 
   try {
@@ -336,20 +334,19 @@ function runTurn(state: State): void {
     // The flush at the end of `drainLane` builds small zones at once, which queues them again.
     // Their next step is urgent too.
     if (urgent.size > 0) drainLane(state, runner, urgent);
-    if (mayServeUnsigned(state)) drainLane(state, runner, unsigned, () => mayServeUnsigned(state));
+    if (mayResumeSignings(state)) drainLane(state, runner, toSign, () => mayResumeSignings(state));
     if (mayServeBacklog(state))
       drainLane(state, runner, backlog, (count) => count < PACK_ZONES_MAX);
     if (ordinary.size > 0) drainLane(state, runner, ordinary);
   } finally {
     state.isScheduled =
-      urgent.size + ordinary.size > 0 || mayServeUnsigned(state) || mayServeBacklog(state);
+      urgent.size > 0 || ordinary.size > 0 || mayResumeSignings(state) || mayServeBacklog(state);
     if (state.isScheduled) setImmediate(runTurn, state);
   }
 
   const isIdle = !state.isScheduled && state.running.build === 0;
   if (state.hasGarbage && isIdle) {
     state.hasGarbage = false;
-    // The garbage is collected in a quiet moment, and then the freed memory is returned.
     collectWhenCalm(trimSoon);
   }
 }
@@ -365,15 +362,16 @@ function drainLane(
   mayGoOn = (_count: number): boolean => true,
 ): void {
   const deadline = performance.now() + TURN_MS;
-  const backlogSize = lane === state.backlog ? lane.size : 0;
+  const isBacklog = lane === state.backlog;
+  const backlogSize = isBacklog ? lane.size : 0;
 
   for (let count = 0; lane.size > 0 && mayGoOn(count) && performance.now() < deadline; count += 1) {
     const apex = lane.shift();
     // Outside the backlog, a zone without `Work` has finished since it was queued.
-    if (lane !== state.backlog && !state.works.has(apex)) continue;
+    if (!isBacklog && !state.works.has(apex)) continue;
 
     const work = getOrCreateWork(state, apex);
-    if (lane === state.backlog) work.isOutdated = true;
+    if (isBacklog) work.isOutdated = true;
     advance(state, runner, work);
   }
   runner.flush(lane === state.urgent, backlogSize);

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Carries out the effect `compile-zones`. At a start, zones that are unchanged in the saved table
- * (known-zones.ts) are reported to the core without a job. So are the ordinary zones of a start
- * without a table (first-packs.ts).
+ * Carries out the effect `compile-zones`, which normally means queueing the zones. A start may have a million, so
+ * two kinds bypass the queue: those that are unchanged in the saved table (known-zones.ts), and the
+ * ordinary zones of a start without a table (first-packs.ts). Most of these get no objects of their
+ * own, and are passed on as `ZoneColumns`: one array for each field.
  */
 
 import type { ReadyZone } from "../../serving/table/packed-zone.ts";
@@ -11,22 +12,22 @@ import { hasOwnFile } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { ZoneColumns } from "../compile/stamp-rows.ts";
 import { packFirstZones } from "./first-packs.ts";
-import type { LoopState, UnchangedZone } from "./loop-state.ts";
-import { queueRowsOfNewZones } from "./wanted-rows.ts";
+import type { LoopState, UnchangedZone, UnchangedZones } from "./loop-state.ts";
+import { queueLatestRows, queueRowsOfNewZones } from "./wanted-rows.ts";
 
-/**
- * Routes each zone that is to be compiled: it is received from its signer, kept as the saved table
- * has it, or queued.
- */
 export function readZones(loop: LoopState, wanted: readonly Zone[]): void {
-  queueRowsOfNewZones(loop, wanted, !loop.hasReadZones);
+  if (loop.hasReadZones) queueRowsOfNewZones(loop, wanted);
+  else queueLatestRows(loop);
+  // The zones that another server signs are received, and not compiled.
   const zones = loop.received.take(wanted, (zone) => loop.signing.orderOf(zone).kind === "receive");
 
-  const isFirst = !loop.hasReadZones;
+  const isStart = !loop.hasReadZones;
   loop.hasReadZones = true;
-  // Only the zones of the start are compared with the saved table.
-  if (!isFirst || loop.known === undefined) return void queueOutdatedZones(loop, zones);
+  if (isStart && loop.known !== undefined) readZonesOfStart(loop, loop.known, zones);
+  else queueOutdatedZones(loop, zones);
+}
 
+function readZonesOfStart(loop: LoopState, known: UnchangedZones, zones: readonly Zone[]): void {
   loop.filesRead.zones.reserve(zones);
   let unchangedCount = 0;
   // The search for unchanged zones takes several turns. A zone that was changed, removed or handed
@@ -35,13 +36,11 @@ export function readZones(loop: LoopState, wanted: readonly Zone[]): void {
     loop.core.zones.compiling.has(apex) && !loop.queue.isReplaced(apex) && !loop.received.has(apex);
   const onKnown = (unchanged: readonly UnchangedZone[]): void => {
     unchangedCount += unchanged.length;
-    acceptUnchangedZones(
-      loop,
-      unchanged.filter(({ zone }) => isStillUnhandled(zone)),
-    );
+    const unhandled = unchanged.filter(({ zone }) => isStillUnhandled(zone));
+    acceptUnchangedZones(loop, unhandled);
   };
 
-  loop.known.take(zones, onKnown, (others) => {
+  known.take(zones, onKnown, (others) => {
     const text = "zone files are as they were when the saved table was built";
     if (unchangedCount > 0) loop.log.info({ zones: unchangedCount }, text);
     packFirstZones(
@@ -55,15 +54,15 @@ export function readZones(loop: LoopState, wanted: readonly Zone[]): void {
 
 function acceptUnchangedZones(loop: LoopState, known: readonly UnchangedZone[]): void {
   if (loop.isClosed) return;
-  const { rows = [], others = [] } = Object.groupBy(known, (zone) =>
-    fitsRow(zone) ? "rows" : "others",
+  const { simple = [], others = [] } = Object.groupBy(known, (zone) =>
+    fitsColumns(zone) ? "simple" : "others",
   );
   acceptColumns(loop, {
-    zones: rows.map(({ zone }) => zone),
-    stamps: rows.map(({ files }) => files[0]!.stamp),
-    endsLine: rows.map(({ files }) => files[0]!.endsLine!),
-    digests: rows.map(({ digest }) => digest),
-    owners: rows.map(({ owners }) => owners),
+    zones: simple.map(({ zone }) => zone),
+    stamps: simple.map(({ files }) => files[0]!.stamp),
+    endsLine: simple.map(({ files }) => files[0]!.endsLine!),
+    digests: simple.map(({ digest }) => digest),
+    owners: simple.map(({ owners }) => owners),
   });
   if (others.length === 0) return;
 
@@ -77,10 +76,10 @@ function acceptUnchangedZones(loop: LoopState, known: readonly UnchangedZone[]):
   loop.queue.wake(zones.map(({ apex }) => apex));
 }
 
-/** The digest of a steered zone depends on the steering, so it is looked up for each save. */
-function fitsRow({ zone, files, basis, faults }: UnchangedZone): boolean {
+/** A steered zone does not fit: its digest depends on the steering, and is looked up for each save. */
+function fitsColumns({ zone, files, basis, faults }: UnchangedZone): boolean {
   const hasOneFile = hasOwnFile(zone) && files.length === 1 && files[0]!.endsLine !== undefined;
-  return hasOneFile && basis === undefined && faults.length + zone.steered.length === 0;
+  return hasOneFile && basis === undefined && faults.length === 0 && zone.steered.length === 0;
 }
 
 /** `built` has the versions to publish, unless the table has them. */

@@ -52,11 +52,8 @@ export interface ReceivedZones extends Omit<Supplier, "want"> {
   markUnsigned(apex: string): void;
   /** Sets the one listener for zones that are marked as unsigned. */
   onUnsigned(listener: (apexes: readonly string[]) => void): void;
-  /**
-   * Takes a version from the signer. `built` is null if the signer has none. `of` describes the
-   * zone on the signer.
-   */
-  put(apex: string, built: BuiltZone | null, of: Origin): void;
+  /** Takes a version from the signer. `built` is null if the signer has none. */
+  put(apex: string, built: BuiltZone | null, origin: Origin): void;
   /**
    * Ends the compilation of the zone with these faults. Returns false if there is neither a signed
    * version nor an error.
@@ -74,37 +71,33 @@ interface Origin {
 
 /** The further methods that only the loop calls. */
 export interface ReceivedStage extends ReceivedZones {
-  /**
-   * Takes over the zones that are to be received, and returns the others, which are to be compiled.
-   */
+  /** Takes over the zones that are to be received, and returns the others, which are to be compiled. */
   take(zones: readonly Zone[], isToReceive: (zone: Zone) => boolean): readonly Zone[];
   forget(apexes: readonly string[]): void;
 }
 
 export function createReceivedZones(context: LoopParts): ReceivedStage {
   const { core, bases, queue, filesRead, feed, now, onFiles } = context;
-  // The zones that are received.
   const receivedApexes = new Set<string>();
   const unsigned = new Set<string>();
   let onUnsigned: ((apexes: readonly string[]) => void) | null = null;
-  // The supplier is opened on first use: `open` is set by `use`, `opened` is its promise, and
-  // `supplier` its result.
-  let open: (() => Promise<Supplier>) | null = null;
-  let opened: Promise<Supplier> | null = null;
+  let openSupplier: (() => Promise<Supplier>) | null = null;
+  let supplierPromise: Promise<Supplier> | null = null;
   let supplier: Supplier | null = null;
 
   const requestFromSupplier = async (
     taken: readonly string[],
     signedInSavedTable: ReadonlyMap<string, unknown>,
   ) => {
-    supplier = await (opened ??= open!());
+    supplierPromise ??= openSupplier!();
+    supplier = await supplierPromise;
     // A zone that the saved table has signed is served meanwhile, so it is not awaited.
     for (const apex of taken) supplier.want(apex, !signedInSavedTable.has(apex));
   };
 
   return {
-    use(openSupplier) {
-      open = openSupplier;
+    use(open) {
+      openSupplier = open;
     },
     has: (apex) => receivedApexes.has(apex),
     any: () => receivedApexes.size > 0,
@@ -134,9 +127,9 @@ export function createReceivedZones(context: LoopParts): ReceivedStage {
     settle: (apex, faults) => settleCompilation(context, apex, faults),
     take(zones, isToReceive) {
       // Without a supplier, all zones are compiled here.
-      if (open === null) return zones;
+      if (openSupplier === null) return zones;
       const toReceive = new Set(zones.filter(isToReceive).map(({ apex }) => apex));
-      if (toReceive.size + receivedApexes.size === 0) return zones;
+      if (toReceive.size === 0 && receivedApexes.size === 0) return zones;
 
       // A zone that was received so far, and is now compiled here, loses its signer's fault.
       const toCompile = zones.filter(({ apex }) => !toReceive.has(apex));
@@ -159,23 +152,21 @@ export function createReceivedZones(context: LoopParts): ReceivedStage {
       return toCompile;
     },
     forget(removed) {
-      for (const set of [receivedApexes, unsigned])
-        if (set.size > 0) for (const apex of removed) set.delete(apex);
+      if (receivedApexes.size > 0) for (const apex of removed) receivedApexes.delete(apex);
+      if (unsigned.size > 0) for (const apex of removed) unsigned.delete(apex);
     },
   };
 }
 
-/**
- * Finds the zones that are already signed in the saved table. A start serves them without waiting
- * for the cluster.
- */
+/** Finds the zones that are signed in the saved table. A start serves them without waiting for the cluster. */
 function findSavedSigned({ core, table }: LoopParts, apexes: readonly string[]) {
-  const saved = apexes.flatMap((apex) => {
-    // Only a zone that has not been loaded in this run is looked up.
-    const header = core.zones.get(apex)?.loadedAt === null ? table.zoneOf(apex)?.header : undefined;
-    return header?.signing ? [{ apex, owners: header.ownerCount, faults: [] }] : [];
-  });
-  return new Map(saved.map((zone) => [zone.apex, zone]));
+  const saved = new Map<string, { apex: string; owners: number; faults: Fault[] }>();
+  for (const apex of apexes) {
+    const awaitsFirstLoad = core.zones.get(apex)?.loadedAt === null;
+    const header = awaitsFirstLoad ? table.zoneOf(apex)?.header : undefined;
+    if (header?.signing) saved.set(apex, { apex, owners: header.ownerCount, faults: [] });
+  }
+  return saved;
 }
 
 /** The signed version that waits, else the one in force. */
@@ -190,10 +181,7 @@ function findLatestSigned({ core, table }: LoopParts, apex: string): BuiltZone |
   return { ...builtZoneFromTable(zone), signing: { source, facts: signing.facts } };
 }
 
-/**
- * Does the work of `settle`: reports the latest signed version, or the errors, as the result of a
- * compilation.
- */
+/** Reports the latest signed version, or the errors, as the result of a compilation. */
 function settleCompilation(context: LoopParts, apex: string, faults: readonly Fault[]): boolean {
   const { core, last, log, feed, now } = context;
   const hasFailed = faults.some((fault) => severityOf(fault) === "error");

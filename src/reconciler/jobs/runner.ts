@@ -11,10 +11,7 @@ import { type Runner } from "./queue.ts";
 import { recheckBasisWaiters } from "./served-rows.ts";
 import { createRowFacts } from "./wanted-rows.ts";
 
-/**
- * Creates the runner that carries out the next job of a zone. Every version of a zone that this
- * server makes begins here.
- */
+/** Every version of a zone that this server makes begins here. */
 export function createRunner(loop: LoopState): Runner {
   const { builds, edits, signing } = loop;
   const facts: ZoneFacts = {
@@ -38,7 +35,6 @@ export function createRunner(loop: LoopState): Runner {
       if (kind === "build" && (work.isOutdated || isCancelled)) builds.interrupt(work);
       if (kind === "sign" && isCancelled) work.abort?.abort();
 
-      // The result is true if the zone can take another step at once, and false if it has to wait.
       const job = chooseNextJob(loop.core, work, facts);
       if (job === null) return false;
       switch (job.kind) {

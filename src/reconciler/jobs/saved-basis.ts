@@ -1,23 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Lets a zone that is served from the saved table take record changes, although its file has
- * errors. The "basis" of a zone is the file and the version of the store that it was made from
- * (bases.ts). Its "head" is what the store has about it: the file that its rows were written for,
- * its serial and its latest version.
+ * Lets a zone take record changes although its file has errors at the start. Such a zone is served
+ * from the saved table, and no build gives it the basis that a change needs. So the basis is
+ * inferred from the serials, each of which identifies one content.
  */
 
 import { serialNewer } from "../../dns/zone/serial.ts";
 import type { Row } from "../../state/store/transaction.ts";
 import { type ZoneHead, zoneScope } from "../../state/store/zone-rows.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
-import { sourceInForce } from "./parts.ts";
+import { isInCluster, sourceInForce } from "./parts.ts";
 import { isStoreEmpty, queueChangedRows, type RowParts, tryReadZoneHead } from "./wanted-rows.ts";
 
 /**
- * Finds a basis for a zone that is served from the saved table, because its file has errors at the
- * start. A serial identifies one content, so there are three cases. If the saved zone has the
- * store's serial, it is up to date. If its serial is older, as after a crash, all rows are applied
- * to it again, which is safe because each is a whole RRset. Otherwise it gets no basis.
+ * Example: the rows belong to a file with serial 10, and the store has serial 14. A saved zone with 14 is up to date.
+ * One with 10 to 13, as after a crash, gets all rows again, which is safe because each is a whole
+ * RRset. One with any other serial gets no basis.
  */
 export function adoptSavedBasis(parts: RowParts, apex: string): void {
   const record = parts.core.zones.get(apex);
@@ -25,7 +23,8 @@ export function adoptSavedBasis(parts: RowParts, apex: string): void {
   const isServedPrimary = record?.inForce === true && isPrimary(record.zone);
   if (!isServedPrimary || isStoreEmpty(parts)) return;
 
-  const [head, serial] = [tryReadZoneHead(parts, apex), sourceInForce(parts, apex)?.header.serial];
+  const head = tryReadZoneHead(parts, apex);
+  const serial = sourceInForce(parts, apex)?.header.serial;
   if (!head?.file || serial === undefined) return;
   const basis = {
     file: head.file.digest,
@@ -36,18 +35,19 @@ export function adoptSavedBasis(parts: RowParts, apex: string): void {
   if (serial === head.serial)
     return void parts.bases.serve(apex, { ...basis, version: head.version });
 
-  // The saved zone must come from the file that the rows belong to, so its serial must lie between
-  // that file's and the store's. A server of a cluster may have missed whole files, so this is not
-  // tried there.
-  const isNotOlderThanFile =
-    parts.revision?.() === undefined && !serialNewer(head.file.serial, serial);
-  if (!isNotOlderThanFile || !serialNewer(head.serial, serial)) return;
+  // A server of a cluster may have missed whole files, so its saved zone may come from another one.
+  if (isInCluster(parts)) return;
+  const isBetweenFileAndStore =
+    !serialNewer(head.file.serial, serial) && serialNewer(head.serial, serial);
+  if (!isBetweenFileAndStore) return;
 
   const rows = readRowsOnFile(parts, apex, head);
   if (rows.length === 0) return;
   // Version 0 means that no row is served yet, so all are applied again.
   parts.bases.serve(apex, { ...basis, version: 0 });
-  parts.queue.want([apex], (work) => void (work.rows = null));
+  parts.queue.want([apex], (work) => {
+    work.rows = null;
+  });
   queueChangedRows(parts, rows);
 }
 

@@ -105,24 +105,22 @@ export function createSaver(
   // Until this time, saves use `hurriedPauseMs`.
   let hurriesUntil = 0;
   // The table has changes that no save has begun to write.
-  let dirty = false;
-  /**
-   * The UNIX time of the last change, since which clients have got the table that is saved next.
-   */
+  let isDirty = false;
+  /** The UNIX time of the last change, since which clients have got the table that is saved next. */
   let changedAtSecs = 0;
-  let closed = false;
+  let isClosed = false;
   let problem: string | null = null;
 
   const save = async (): Promise<void> => {
-    dirty = false;
+    isDirty = false;
     const startedAt = performance.now();
     try {
       const saveRelatedData = onSaving?.();
       // A save appends an increment to the file if it can. If nothing was appended (0 octets), or
       // at the end, it replaces the file.
-      const appended = closed ? 0 : await table.append(changedAtSecs, !maySkipSync?.());
+      const appendedOctets = isClosed ? 0 : await table.append(changedAtSecs, !maySkipSync?.());
       const inForceSecs = changedAtSecs;
-      const octets = appended || (await table.replace(nowSecs()));
+      const octets = appendedOctets || (await table.replace(nowSecs()));
       if (octets > 0) addToHistory(folder, inForceSecs, historyMiB, log);
       await Promise.all([saveRelatedData?.(), onSaved()]);
 
@@ -135,13 +133,13 @@ export function createSaver(
     } catch (error) {
       // A full disk must not stop steering.
       problem = reasonOf(error);
-      dirty = true;
+      isDirty = true;
       log.error({ file, reason: problem }, "the table could not be saved");
     }
   };
 
   const scheduleSave = (): void => {
-    if (closed || !dirty || timer !== null || running !== null) return;
+    if (isClosed || !isDirty || timer !== null || running !== null) return;
     const waitMs = performance.now() < hurriesUntil ? hurriedPauseMs : pauseMs;
     timer = setTimeout(beginSave, problem === null ? waitMs : retryMs);
   };
@@ -158,12 +156,12 @@ export function createSaver(
   // The running save may have begun before the last change. If it ends after `deadline`, nobody waits
   // any more, and the pause applies: a large table must not be saved constantly.
   const saveChanges = async (deadline: number): Promise<boolean> => {
-    const needsSave = dirty;
+    const needsSave = isDirty;
     if (running !== null) await running;
-    if (!needsSave || closed || problem !== null) return problem === null;
+    if (!needsSave || isClosed || problem !== null) return problem === null;
     if (performance.now() > deadline) return false;
 
-    if (dirty && running === null) beginSave();
+    if (isDirty && running === null) beginSave();
     await running;
     return problem === null;
   };
@@ -171,7 +169,7 @@ export function createSaver(
   return {
     soon() {
       changedAtSecs = nowSecs();
-      dirty = true;
+      isDirty = true;
       scheduleSave();
     },
     hurry() {
@@ -187,20 +185,20 @@ export function createSaver(
       scheduleSave();
     },
     async flush() {
-      if (!dirty && running === null) return true;
+      if (!isDirty && running === null) return true;
       return (await withTimeout(saveChanges(performance.now() + flushMs), flushMs)) === true;
     },
     problem: () => problem,
     async close() {
-      closed = true;
+      isClosed = true;
       if (timer !== null) clearTimeout(timer);
       await running;
-      // With `closed` set, a save replaces the file, which leaves no increments (S2).
-      if (dirty) await save();
+      // With `isClosed` set, a save replaces the file, which leaves no increments (S2).
+      if (isDirty) await save();
       // After a failure the increments stay, and nothing is lost.
       else if (table.hasIncrements()) await table.replace(nowSecs()).catch(() => 0);
       // The table may have changed again during that save.
-      while (dirty && problem === null) await save();
+      while (isDirty && problem === null) await save();
     },
   };
 }
@@ -215,10 +213,7 @@ function computePause(tookMs: number, octets: number): number {
   return Math.max(PAUSE_MS, Math.min(tookMs / SHARE_MAX, longest));
 }
 
-/**
- * Adds the saved table to the history. A failure is only logged, since it is no reason to save
- * again.
- */
+/** A failure is only logged, since it is no reason to save again. */
 function addToHistory(folder: string, inForceSecs: number, historyMiB: number, log: Log): void {
   try {
     const file = join(folder, SAVED_TABLE_NAME);

@@ -50,9 +50,8 @@ export interface ServedRows {
   /** Zones that are served from another file than their rows belong to. */
   readonly unsettled: ReadonlySet<string>;
   /**
-   * Zones whose rows are still being rewritten for a new file (a "rebase"). The last step of that
-   * reads a changed file, even after the zone has left `unsettled`. This file only provides the
-   * set.
+   * Zones whose rebase is under way. Its last step reads a changed file, even after the zone has
+   * left `unsettled`. This file only provides the set.
    */
   readonly rebasing: Set<string>;
   /** Zones that were not built, because their rows belong to a later revision. */
@@ -64,13 +63,12 @@ export interface ServedRows {
 /** How long a change waits for its basis. A build of the whole zone may take seconds. Milliseconds. */
 const BASIS_MS_MAX = 25_000;
 /** How long a change waits for a revision, which comes within some ticks or much later. */
-const AWAITED_MS_MAX = 3000;
+const REVISION_MS_MAX = 3000;
 /** Up to this size, building a zone is quicker than waiting for the comparison with the saved table. */
 const QUICK_OWNERS_MAX = 5000;
 
 export function createServedRows(parts: RowParts): ServedRows {
   const listLagging = () => parts.queue.works.values().filter(({ rows }) => rows !== null);
-  // The zones of the revision that is being rolled out.
   let staged: Pick<DesiredState, "zones"> | null = null;
   return {
     changed: (changes) => queueStoreChanges(parts, changes),
@@ -84,7 +82,9 @@ export function createServedRows(parts: RowParts): ServedRows {
       const digest = digestOfStaged(next);
       return digest === basis.file ? basis : { ...basis, staged: digest };
     },
-    stage: (zones) => void (staged = zones),
+    stage(zones) {
+      staged = zones;
+    },
     served: (apex) => parts.bases.served.get(apex) ?? null,
     unsettled: parts.bases.unsettled,
     rebasing: new Set(),
@@ -99,56 +99,54 @@ export const digestOfStaged = remembered(({ file }: Zone) => digestOfZoneFile(fi
 
 const awaitsLaterRevision = (work: Work | undefined): boolean => work?.blocked?.by === "revision";
 
-/** Requests a new build of the zones whose revision has arrived. */
+/** Makes the build due for each zone whose rows belong to a revision that has arrived, or is past. */
 export function retryZonesAwaitingRevision(parts: RowParts): void {
-  // The rows name the revision of their file. Once that revision or a later one is loaded here,
-  // `retryAt` 0 makes the build due.
-  for (const { apex, blocked } of parts.queue.works.values().filter(awaitsLaterRevision))
-    if ((tryReadZoneHead(parts, apex)?.file?.revision ?? 0) <= (parts.revision?.() ?? 0))
-      blocked!.retryAt = 0;
+  for (const { apex, blocked } of parts.queue.works.values().filter(awaitsLaterRevision)) {
+    const revisionOfRows = tryReadZoneHead(parts, apex)?.file?.revision ?? 0;
+    if (revisionOfRows <= (parts.revision?.() ?? 0)) blocked!.retryAt = 0;
+  }
 }
 
 /** Repeats the check of every change that waits for a basis. */
-export function recheckBasisWaiters({ questions }: RowParts): void {
-  for (const ofZone of questions.values()) for (const check of ofZone) check();
+export function recheckBasisWaiters({ basisWaiters }: RowParts): void {
+  for (const ofZone of basisWaiters.values()) for (const check of ofZone) check();
 }
 
-/**
- * Describes the unserved rows of a zone. The lag gets a `reason` only if they have failed, and has
- * none while they may still be served.
- */
+/** Describes the unserved rows of a zone. The lag has no `reason` while they may still be served. */
 function describeLag(parts: RowParts, work: Work): Lag {
   const { apex, rows, blocked } = work;
-  const served = parts.bases.served.get(apex);
-  // `since` is the first version of the store that is not served. It is 1 if the zone has no basis,
-  // or one from before a reset of the store. With 0 as the wanted version, `isBasisCurrent` checks
-  // only for such a reset.
-  const since = served !== undefined && isBasisCurrent(parts, served, 0) ? served.version + 1 : 1;
-  const lag = { scope: zoneScope(apex), since };
+  const lag = { scope: zoneScope(apex), since: findFirstUnservedVersion(parts, apex) };
 
-  // Why the table refuses the zone, if it does. Otherwise, the signer of a received zone knows the
-  // reason.
-  const refusal = listZoneRefusalFaults(parts.core, apex)[0]?.detail ?? null;
+  const refusal = findTableRefusal(parts, apex);
+  // Unless the table refuses a received zone, its signer knows the reason.
   if (refusal === null && parts.received.has(apex))
     return { ...lag, ...parts.received.lagOf(apex, rows!.version) };
 
-  // While a job is left (`isExhausted` is false), a recorded failure belongs to an earlier change,
-  // and the reply to this one must wait.
-  if (!rows!.isExhausted || parts.core.zones.compiling.has(apex)) return lag;
+  // While a job is left, a recorded failure belongs to an earlier change, and this one must wait.
+  const hasJobLeft = !rows!.isExhausted || parts.core.zones.compiling.has(apex);
+  if (hasJobLeft) return lag;
+
   const reason = findFailure(parts, work) ?? refusal;
   if (reason === null || awaitsPlaceholder(parts, apex)) return lag;
   // `isOfDisk` blames this server's disk, and not the change.
   return { ...lag, reason, ...(blocked?.by === "store" && { isOfDisk: true }) };
 }
 
+/** The version of the store is 1 if the zone has no basis, or one from before the store was replaced by a copy. */
+function findFirstUnservedVersion(parts: RowParts, apex: string): number {
+  const served = parts.bases.served.get(apex);
+  const isOfPresentStore = served !== undefined && isBasisCurrent(parts, served, 0);
+  return isOfPresentStore ? served.version + 1 : 1;
+}
+
+const findTableRefusal = ({ core }: RowParts, apex: string): string | null =>
+  listZoneRefusalFaults(core, apex)[0]?.detail ?? null;
+
 /** Until a failed zone has its placeholder, clients get REFUSED or the answers of its parent. */
 const awaitsPlaceholder = ({ core }: RowParts, apex: string): boolean =>
   core.zones.absent.has(apex) && core.needsPlaceholders && core.refusal.length === 0;
 
-/**
- * Why the rows are not served: the recorded failure, or that they belong to another file than this
- * server has. Null if no reason is known.
- */
+/** Why the rows are not served. Null if no reason is known. */
 function findFailure(parts: RowParts, { apex, rows }: Work): string | null {
   const { failure, isExhausted } = rows!;
   // Other causes are sought only if no job is left and no version waits for publication.
@@ -158,13 +156,10 @@ function findFailure(parts: RowParts, { apex, rows }: Work): string | null {
   return differs ? "its zone file differs from that of the other servers" : null;
 }
 
-/**
- * Registers a check in `parts.questions`, which `recheckBasisWaiters` repeats until there is a
- * basis or a reason, for at most BASIS_MS_MAX.
- */
+/** Registers a check, which `recheckBasisWaiters` repeats until there is a basis or a reason. */
 function waitForBasis(parts: RowParts, apex: string): Promise<ZoneBasis | string> {
-  const waiters = parts.questions.get(apex) ?? new Set();
-  parts.questions.set(apex, waiters);
+  const waiters = parts.basisWaiters.get(apex) ?? new Set();
+  parts.basisWaiters.set(apex, waiters);
   if (parts.core.zones.compiling.has(apex) && !parts.received.has(apex)) expedite(parts, apex);
 
   return new Promise((resolve) => {
@@ -176,7 +171,7 @@ function waitForBasis(parts: RowParts, apex: string): Promise<ZoneBasis | string
       if (basis === null) return;
 
       waiters.delete(check);
-      if (waiters.size === 0) parts.questions.delete(apex);
+      if (waiters.size === 0) parts.basisWaiters.delete(apex);
       resolve(basis);
     };
     waiters.add(check);
@@ -184,10 +179,7 @@ function waitForBasis(parts: RowParts, apex: string): Promise<ZoneBasis | string
   });
 }
 
-/**
- * Moves the zone ahead. It may wait behind a million others, in the backlog or for the comparison with the
- * saved table.
- */
+/** Moves the zone ahead of a million others, in the backlog or in the comparison with the saved table. */
 function expedite(parts: RowParts, apex: string): void {
   // If a new version is on its way, an empty update makes the zone urgent. Otherwise it waits for
   // the comparison with the saved table, and a small zone is compiled at once instead.
@@ -207,25 +199,21 @@ function findBasis(parts: RowParts, apex: string, waitedMs: number): ZoneBasis |
     return "this server is not a primary for the zone";
 
   const work = parts.queue.works.get(apex);
-  const awaitsRevision = awaitsLaterRevision(work) && waitedMs <= AWAITED_MS_MAX;
+  const awaitsRevision = awaitsLaterRevision(work) && waitedMs <= REVISION_MS_MAX;
   if (record.compiling || isReplaced(work) || awaitsRevision) return null;
 
   const served = parts.bases.served.get(apex);
   const waiting = parts.bases.waiting(apex);
-  const isGood = record.phase === "loaded";
-  const isReceived = parts.received.has(apex);
   // Most files are read without a digest, so a good zone may have no basis yet, and is read again
   // below to get one. That would not help a zone with errors, so it counts as having one.
-  const hasBasis = !isGood || (served ?? waiting) !== undefined;
+  const hasBasis = served !== undefined || waiting !== undefined || record.phase !== "loaded";
 
-  // Whether this server's file is the one that the served version was made from. A large file is
-  // not read for this.
-  const isSameFile = (): boolean =>
-    record.owners < QUICK_OWNERS_MAX &&
-    served?.file === (hasOwnFile(record.zone) ? digestOfZoneFile(record.zone.file) : NO_FILE);
-  // "" means no obstacle. Null means to wait, and any other string is a reason.
-  const obstacle = isReceived ? parts.received.obstacleOf(apex, hasBasis, isSameFile) : "";
-  if (obstacle !== "") return obstacle;
+  if (parts.received.has(apex)) {
+    const isSameFile = () => isMadeFromOwnFile(record, served);
+    const obstacle = parts.received.obstacleOf(apex, hasBasis, isSameFile);
+    // "" means no obstacle. Null and a reason mean the same as here.
+    if (obstacle !== "") return obstacle;
+  }
 
   // An edit of the file that the watcher has not reported yet is the earlier change, and must be read first.
   if (!areFilesUnchanged(parts, apex) || !hasBasis) {
@@ -233,39 +221,39 @@ function findBasis(parts: RowParts, apex: string, waitedMs: number): ZoneBasis |
     return null;
   }
   // A version from another file must be published first, unless the table refuses it.
-  if (waiting && waiting.file !== served?.file)
-    return listZoneRefusalFaults(parts.core, apex)[0]?.detail ?? null;
+  if (waiting && waiting.file !== served?.file) return findTableRefusal(parts, apex);
 
-  return completeBasis(parts, { record, work, served, isReceived });
+  if (served === undefined) return uncompiledText(record.faults);
+  return completeBasis(parts, record, served, work);
 }
 
-interface ZoneStatus {
-  readonly record: ZoneRecord;
-  readonly work: Work | undefined;
-  readonly served: ZoneBasis | undefined;
-  readonly isReceived: boolean;
+/** False for a large file, which is not read for this. */
+function isMadeFromOwnFile({ zone, owners }: ZoneRecord, served: ZoneBasis | undefined): boolean {
+  if (owners >= QUICK_OWNERS_MAX) return false;
+  return served?.file === (hasOwnFile(zone) ? digestOfZoneFile(zone.file) : NO_FILE);
 }
 
-/**
- * The last step of `findBasis`, with the same kinds of result, once no build or publication has to
- * come first. It adds the server's present state to the served basis.
- */
+/** Adds the server's present state to the served basis, or returns the reason why it cannot be used. */
 function completeBasis(
   parts: RowParts,
-  { record, work, served, isReceived }: ZoneStatus,
+  record: ZoneRecord,
+  served: ZoneBasis,
+  work: Work | undefined,
 ): ZoneBasis | string {
-  const isGood = record.phase === "loaded";
-  // In a cluster the other servers may have loaded the file that fails here.
+  const isStale = record.phase !== "loaded";
   const revision = parts.revision?.();
-  if (served && !isGood && revision !== undefined)
+  // In a cluster the other servers may have loaded the file that fails here.
+  if (isStale && revision !== undefined)
     return `${uncompiledText(record.faults)}; apply corrected files, or roll back`;
-  if (!served) return uncompiledText(record.faults);
 
-  const whyRowsLag =
-    work?.rows && (isReceived ? describeLag(parts, work).reason : findFailure(parts, work));
-  // `resets` counts how often the store was replaced by a copy. A basis received from a signer has
-  // infinity there, and gets the count of this server's store.
+  const trouble = work?.rows ? explainUnservedRows(parts, work) : undefined;
+  // A basis from a signer has infinite `resets`, and gets the count of this server's store.
   const { resets } = Number.isFinite(served.resets) ? served : parts.store.head();
   const room = measureRoom(parts.publisher.image);
-  return { ...served, resets, revision, isStale: !isGood, trouble: whyRowsLag ?? undefined, room };
+  return { ...served, resets, revision, isStale, trouble, room };
+}
+
+function explainUnservedRows(parts: RowParts, work: Work): string | undefined {
+  const isReceived = parts.received.has(work.apex);
+  return (isReceived ? describeLag(parts, work).reason : findFailure(parts, work)) ?? undefined;
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Records why a zone is not signed as wanted, and reports that to the core, the log and the
- * listeners of signing.ts. A "draft" is a new version of a zone that is not signed yet.
+ * listeners of signing.ts.
  */
 
 import type { Fault } from "../../base/common/faults.ts";
@@ -18,10 +18,6 @@ export interface FaultParts extends LoopParts {
 /** The pause after a failure whose end no event will report. Milliseconds. */
 export const RETRY_MS = 30_000;
 
-/**
- * Returns the record of the zone's signing problems (`work.signing`), and creates it if there is
- * none.
- */
 export function getOrCreateTrouble(work: Work): SigningTrouble {
   work.signing ??= {
     fault: null,
@@ -83,9 +79,11 @@ export function setFault(
   if (newFault?.key === "DNSSEC_FAILED") trouble.retryAt = parts.now() + RETRY_MS;
 
   const isFaultChanged = trouble.fault?.detail !== newFault?.detail;
-  if (!isFaultChanged && trouble.steeringFault?.detail === steeringFault?.detail) return;
+  const isSteeringFaultChanged = trouble.steeringFault?.detail !== steeringFault?.detail;
+  if (!isFaultChanged && !isSteeringFaultChanged) return;
 
-  Object.assign(trouble, { fault: newFault, steeringFault });
+  trouble.fault = newFault;
+  trouble.steeringFault = steeringFault;
   if (isFaultChanged && newFault !== null) logFaults(parts.log, `zone ${work.apex}`, [newFault]);
   reportSigned(parts, work, null);
   if (isFaultChanged) for (const listener of parts.faultListeners) listener(work.apex);

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Carries out the step that a review of signatures has chosen
- * (src/reconciler/core/next-signing.ts), and takes the result. A zone can have a "draft" (new and
- * not signed yet), a "waiting" version (not published yet), and a "served" one. Labels such as
- * same-table refer to the invariants of signing.ts.
+ * Carries out the step that a review of signatures has chosen, and takes the result.
+ * src/reconciler/core/next-signing.ts defines the steps, and signing.ts the invariants.
  */
 
 import { type Fault, fault, mainFault } from "../../base/common/faults.ts";
@@ -40,13 +38,7 @@ export interface SigningState extends FaultParts {
 /** The pause between renewals of a zone while the table refuses them. Milliseconds. */
 const STUCK_MS = 1000;
 
-/**
- * Carries out the result of a review, and returns false if a signing has to wait for room. "pass"
- * (no signatures needed) and "receive" (another server signs) deliver the draft unsigned. "blocked"
- * (signing is impossible) drops it. "confirm" means that the zone is signed as wanted. "offer" asks
- * the core again to publish a renewal that the table has refused. "wait" and "defer" do nothing
- * now.
- */
+/** Returns false if a signing has to wait for room. */
 export function runSigningStep(state: SigningState, work: Work, job: SigningJob): boolean {
   const { apex } = work;
   if (job.renewAfterSecs !== undefined) state.alarms.set(apex, job.renewAfterSecs);
@@ -55,6 +47,7 @@ export function runSigningStep(state: SigningState, work: Work, job: SigningJob)
   work.needsReview = false;
   work.deferredTo = job.kind === "defer" ? job.to : null;
   switch (job.kind) {
+    // The zone needs no signatures, or another server makes them. The draft is delivered unsigned.
     case "pass":
     case "receive":
       state.alarms.clear(apex);
@@ -69,9 +62,11 @@ export function runSigningStep(state: SigningState, work: Work, job: SigningJob)
       if (work.blocked?.by === "signing") work.blocked.retryAt = NEVER;
       finishDraft(work, null, [job.fault]);
       break;
+    // The zone is signed as wanted.
     case "confirm":
       if (clearFault(state, work)) work.signing = null;
       break;
+    // The table has refused a renewal, and the core is asked to publish it again.
     case "offer":
       work.deferredTo = "tick";
       getOrCreateTrouble(work).notBefore = state.now() + STUCK_MS;
@@ -105,14 +100,13 @@ function startSigning(state: SigningState, work: Work, wanted: Sign): boolean {
   const isLarge = isLargeSigning(job);
   if (!state.queue.begin(work, "sign", isLarge)) return false;
   work.abort = isLarge ? new AbortController() : undefined;
-  // The fingerprint changes when the table gets another version of the zone.
-  const fingerprint = state.table.markOf(apex);
+  const fingerprint = state.table.fingerprintOf(apex);
   const onProgress = (percent: number) => state.log.info({ zone: apex, percent }, "signing a zone");
 
   // The first job only loads the signer. It has no result, so the next review requests it again.
   const pendingResult =
     signer === null
-      ? import("../compile/sign-job.ts").then((loaded) => void (signer = loaded))
+      ? loadSigner()
       : withHold(state, () => state.compilers.sign(job, work.isUrgent, onProgress, work.abort));
   void pendingResult
     .catch((error) => describeFailure(apex, error))
@@ -120,9 +114,14 @@ function startSigning(state: SigningState, work: Work, wanted: Sign): boolean {
       // A result for another version of the table is dropped (same-table). The review is still
       // wanted, so it is made again.
       if (!state.queue.end(work) || !result) return;
-      if (state.table.markOf(apex) === fingerprint) takeResult(state, work, wanted, result);
+      if (state.table.fingerprintOf(apex) === fingerprint) takeResult(state, work, wanted, result);
     });
   return true;
+}
+
+async function loadSigner(): Promise<null> {
+  signer = await import("../compile/sign-job.ts");
+  return null;
 }
 
 function signInThisThread(apex: string, job: SignJob): Result<BuiltZone> {
@@ -139,10 +138,7 @@ function describeFailure(apex: string, error: unknown): Result<BuiltZone> {
   return { value: null, faults: [fault("DNSSEC_FAILED", place, detail)] };
 }
 
-/**
- * Takes the result of a signing. A signed draft is delivered, and a renewal goes to the core. In
- * any case another review follows.
- */
+/** A signed draft is delivered, and a renewal goes to the core. In any case another review follows. */
 function takeResult(
   state: SigningState,
   work: Work,
@@ -157,8 +153,7 @@ function takeResult(
   if (faults.length > 0) state.warnings.set(apex, faults);
   else state.warnings.delete(apex);
   state.signaturesMade += value.signing?.made ?? 0;
-  // `published` recognises signed zones by their alarms, so a zone without one gets one that is due
-  // now.
+  // `published` recognises signed zones by their alarms, so a zone without one gets one that is due now.
   if (state.alarms.among([apex]).length === 0) state.alarms.set(apex, 0);
 
   if (job.of === "draft") return void finishDraft(work, value, faults);
@@ -191,31 +186,21 @@ function withdrawWaiting(state: SigningState, work: Work): void {
   };
 }
 
-/**
- * Decides what follows a failed signing. `of` is the version that was signed, and `states` are the
- * steerings that it was signed for, the one in force first. If they were several, the next attempt
- * leaves out the last. If it was one, a served or waiting version is tried again after a pause, and
- * a draft is dropped.
- */
-function takeFailure(
-  state: SigningState,
-  work: Work,
-  { of, states }: Sign,
-  faults: readonly Fault[],
-): void {
+/** Decides what follows a failed signing. */
+function takeFailure(state: SigningState, work: Work, job: Sign, faults: readonly Fault[]): void {
   const trouble = getOrCreateTrouble(work);
   const cause = mainFault(faults) ?? null;
-  // If the draft alone is to blame, the fault does not refuse new steering.
-  const isOfDraft = of === "draft" && states.length < 2;
-  setFault(state, work, cause, isOfDraft ? null : cause);
 
-  if (states.length > 1) {
-    // The next attempt leaves the wanted steering out.
-    trouble.refused = states.at(-1)!;
-  } else if (!isOfDraft) {
+  if (job.states.length > 1) {
+    // The job was for the steering in force and for the wanted one. The next leaves the latter out.
+    setFault(state, work, cause);
+    trouble.refused = job.states.at(-1)!;
+  } else if (job.of !== "draft") {
+    setFault(state, work, cause);
     trouble.notBefore = state.now() + RETRY_MS;
   } else {
-    // The wanted steering was not the cause, so the served version may be signed for it.
+    // The draft alone is to blame. So new steering is not refused, and the served version may be signed for it.
+    setFault(state, work, cause, null);
     trouble.refused = null;
     finishDraft(work, null, faults);
   }

@@ -2,10 +2,9 @@
 /**
  * The signing stage of the loop. When keys, policies or the time have changed, it queues a
  * "review" of a zone's signatures. src/reconciler/core/next-signing.ts decides what the review
- * leads to, and signing-steps.ts does that. Up to three versions of a zone exist at once: the
- * "draft" (new and not signed yet), the "waiting" one (not published yet), and the "served" one. A
- * signature covers every answer that steering can give, so a zone is signed for the steering in
- * force and for the wanted one.
+ * leads to, and signing-steps.ts does that. A zone has up to three versions at once: the draft,
+ * the one that waits for publication, and the served one. It is signed for every answer of the
+ * steering in force, and of the wanted one.
  *
  * Example: an edit gives a draft, and the review returns `sign`. The result goes to the core. The next review
  * finds nothing left to sign, and sets the alarm for the renewal.
@@ -48,10 +47,7 @@ export interface Signing {
   changed(apexes: Iterable<string>): void;
   /** How the served version is signed; null if it is not. */
   factsOf(apex: string): SignedFacts | null;
-  /**
-   * The served serial without the offset that signing adds. Changes count from this one. Null if
-   * there is no such zone.
-   */
+  /** The served serial without the offset that signing adds, from which changes count. Null without such a zone. */
   sourceSerial(apex: string): number | null;
   /** Why the zone is not signed as it is wanted. */
   faultOf(apex: string): Fault | null;
@@ -68,6 +64,7 @@ export interface Signing {
 
 /** The methods that only the loop calls. */
 export interface SigningStage extends Signing {
+  keys: FirstKeys;
   orderOf(zone: Zone): SigningOrder;
   /** False if the job has to wait. */
   run(work: Work, job: SigningJob): boolean;
@@ -96,13 +93,18 @@ export function createSigning(parts: LoopParts, isReceived: (apex: string) => bo
     signedAtStart.add(apex);
   }
   const unreviewedSinceStart = [...signedAtStart];
+  // Only the zones that this server signs have an alarm.
+  const filterSignedHere = state.alarms.among;
 
   const stage: SigningStage = {
     signedAtStart,
     /** These two defaults leave all zones unsigned, until `use` replaces them. */
     orderOf: () => ({ kind: "plain" }),
     keys: { areAwaited: () => false, whyUnsaved: () => null, missed: () => [], forgetMissed() {} },
-    use: (orderOf, keys = stage.keys) => void Object.assign(stage, { orderOf, keys }),
+    use(orderOf, keys) {
+      stage.orderOf = orderOf;
+      if (keys !== undefined) stage.keys = keys;
+    },
     signaturesMade: () => state.signaturesMade,
     listWarnings: (apex) => state.warnings.get(apex) ?? [],
     onFault: (listener) => void state.faultListeners.push(listener),
@@ -124,18 +126,15 @@ export function createSigning(parts: LoopParts, isReceived: (apex: string) => bo
         signing?.fault && core.zones.get(apex)?.zone.steered.length !== 0;
       stage.changed(Array.from(queue.works.values().filter(mayRecover), ({ apex }) => apex));
 
-      // Only the zones that this server signs have an alarm.
-      const waitingSigned = state.alarms.among(core.zones.waiting.keys());
+      const waitingSigned = filterSignedHere(core.zones.waiting.keys());
       queue.want(
         [...core.signedVersions.keys(), ...waitingSigned, ...unreviewedSinceStart.splice(0)],
         requestSigningReview,
       );
     },
     published(apexes) {
-      // Only the zones that this server signs have an alarm.
-      const signed = state.alarms.among(apexes);
-      // A zone that only has a ZONEMD digest goes through the signer too, but does not concern the
-      // listeners.
+      const signed = filterSignedHere(apexes);
+      // A zone that only has a ZONEMD digest goes through the signer too, but does not concern the listeners.
       const concernsDnssec = (apex: string): boolean =>
         !isDigestOnly(table.zoneOf(apex)?.header.signing?.facts ?? null);
       for (const apex of [...signed.filter(concernsDnssec), ...apexes.filter(isReceived)])

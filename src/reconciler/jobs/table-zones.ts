@@ -29,20 +29,17 @@ export interface SignedTable {
   zoneOf(apex: string): ZoneInForce | null;
   /** How the zone is signed. Null for a zone that was never signed, even if it has got a ZONEMD. */
   factsOf(apex: string): SignedFacts | null;
-  /**
-   * A fingerprint of the zone's records and signatures in the table. It is "" for a missing zone or
-   * a placeholder.
-   */
-  markOf(apex: string): string;
+  /** A fingerprint of the zone's records and signatures. It is "" for a missing zone or a placeholder. */
+  fingerprintOf(apex: string): string;
   /** The zones that Azimuth has signed, by apex. */
   allSigned(): Map<string, SignedFacts>;
 }
 
 export function createSignedTable(getImage: () => TableImage): SignedTable {
-  // Calls `extract` with the offset of the zone's header. Returns null if the table lacks the zone
-  // (offset 0).
+  // Calls `extract` with the offset of the zone's header. Returns null if the table lacks the zone.
   const read = <T>(apex: string, extract: (image: TableImage, zone: number) => T): T | null => {
-    const [image, name] = [getImage(), nameFromText(apex)];
+    const image = getImage();
+    const name = nameFromText(apex);
     const zone = name === null ? 0 : findHeaderRef(image, name);
     return zone === 0 ? null : extract(image, zone);
   };
@@ -55,15 +52,7 @@ export function createSignedTable(getImage: () => TableImage): SignedTable {
         policies: policiesAt(image, zone),
       })),
     factsOf: (apex) => read(apex, ({ views }, zone) => readSignedFacts(views, zone)),
-    // A placeholder, whose `negativeSoa` is empty, has no fingerprint, since no job builds upon it.
-    // The numbers by which the zone refers to policies are left out, as they change only the
-    // header.
-    markOf: (apex) =>
-      read(apex, ({ views }, zone) => {
-        const { negativeSoa, shardDigests, denialDigests, signing } = readZoneHeader(views, zone);
-        const parts = [shardDigests, denialDigests, signing?.source.shardDigests ?? NO_OCTETS];
-        return negativeSoa.length === 0 ? "" : hash("sha256", Buffer.concat(parts));
-      }) ?? "",
+    fingerprintOf: (apex) => read(apex, computeFingerprint) ?? "",
     allSigned() {
       const { views, index } = getImage();
       const signed = new Map<string, SignedFacts>();
@@ -83,6 +72,17 @@ function readSignedFacts(views: TableImage["views"], zone: number): SignedFacts 
 }
 
 const NO_OCTETS = new Uint8Array(0);
+
+/** The numbers by which the zone refers to policies are left out, as they change only the header. */
+function computeFingerprint({ views }: TableImage, zone: number): string {
+  const { negativeSoa, shardDigests, denialDigests, signing } = readZoneHeader(views, zone);
+  // No job builds upon a placeholder.
+  const isPlaceholder = negativeSoa.length === 0;
+  if (isPlaceholder) return "";
+
+  const digests = [shardDigests, denialDigests, signing?.source.shardDigests ?? NO_OCTETS];
+  return hash("sha256", Buffer.concat(digests));
+}
 
 /** The unsigned form of the served zone. Null if the table lacks it, or another version waits. */
 export function sourceInTable(

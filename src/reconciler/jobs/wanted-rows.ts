@@ -2,10 +2,11 @@
 /**
  * Connects the jobs with the rows of the store, which are the record changes made by API or UPDATE.
  * It queues work for each zone whose rows have changed, and gives jobs the facts about the store
- * that they need. The "basis" of a zone is the file and the version of the store that it was made
- * from (bases.ts). Its "head" is what the store has about it: the file that its rows were written
- * for, its serial and its latest version. A "rebase" rewrites the rows for a new file. A "reset"
- * replaces the whole store by a copy.
+ * that they need.
+ *
+ * Example: a zone is served with version 7 of the store, and version 9 changes one RRset. That row is kept in the
+ * zone's work, so an edit can apply it. If the changed rows are not known, as after the store was
+ * replaced by a copy, they count as "missed". The zone then needs a build, which reads all rows.
  */
 
 import type { ZoneBasis } from "../../runtime/dataplane/zone-change.ts";
@@ -25,24 +26,20 @@ import { isRollback } from "../../steering/resource/changes.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import { restampFiles } from "../compile/stamps.ts";
-import type { SettledBasis } from "../compile/steering-edit.ts";
 import type { StoreJob } from "../compile/stored-rows.ts";
 import type { ZoneJob } from "../compile/zone-job.ts";
 import type { RowFacts } from "../core/next-job.ts";
 import { includesRows, sameFiles } from "../core/zone-key.ts";
 import type { ControlStore, StoreChanges } from "../desired/store.ts";
-import { type LoopParts } from "./parts.ts";
+import { isInCluster, type LoopParts } from "./parts.ts";
 import type { ChangedRows, Work } from "./queue.ts";
 import type { ReceivedZones } from "./received-zones.ts";
 
 export interface RowParts extends LoopParts {
   readonly store: Pick<ControlStore, "reader" | "head" | "isHeldBack" | "report">;
   readonly received: Pick<ReceivedZones, "has" | "lagOf" | "obstacleOf">;
-  /**
-   * By apex: a callback for each change that waits for the basis of its zone. It tries again to
-   * find that basis.
-   */
-  readonly questions: Map<string, Set<() => void>>;
+  /** By apex: for each change that waits for the basis of its zone, a callback that looks for it again. */
+  readonly basisWaiters: Map<string, Set<() => void>>;
   /** By apex: the changes that the zone's last file has overridden, until a reload reports them. */
   readonly overridden: Map<string, readonly string[]>;
 }
@@ -61,22 +58,15 @@ export function queueStoreChanges(parts: RowParts, changes: StoreChanges): void 
   else queueChangedRows(parts, changes);
 }
 
-/**
- * Called before these zones are built, so that requests for them wait until they are served. At a
- * start (`isFirst`), the latest rows count as not served. Later, each new zone of the store does.
- */
-export function queueRowsOfNewZones(
-  parts: RowParts,
-  zones: readonly Zone[],
-  isFirst: boolean,
-): void {
-  if (!isFirst) {
-    const added = zones.filter(({ apex, isFromStore }) => isFromStore && !isTracked(parts, apex));
-    const apexes = added.map(({ apex }) => apex);
-    // The rows count as missed, so only a full build can include them.
-    return void parts.queue.want(apexes, (work) => markRowsWanted(work, ANY_ROWS, ANY_ROWS));
-  }
+/** Called before these zones are built, so that the request that has created one waits until it is served. */
+export function queueRowsOfNewZones(parts: RowParts, zones: readonly Zone[]): void {
+  const added = zones.filter(({ apex, isFromStore }) => isFromStore && !isTracked(parts, apex));
+  const apexes = added.map(({ apex }) => apex);
+  parts.queue.want(apexes, (work) => markRowsWanted(work, ANY_ROWS, ANY_ROWS));
+}
 
+/** Called at a start. The latest rows count as not served, so that their requests wait for the builds. */
+export function queueLatestRows(parts: RowParts): void {
   try {
     if (!isStoreEmpty(parts)) queueChangedRows(parts, parts.store.reader.latest(LATEST_ROWS));
   } catch {
@@ -84,23 +74,19 @@ export function queueRowsOfNewZones(
   }
 }
 
-/**
- * Records that the zone must be served with the rows up to `version`. Those up to `missed` are not
- * held in memory.
- */
+/** Records that the zone must be served with the rows up to `version`, and that those up to `missed` are missed. */
 function markRowsWanted(work: Work, version: number, missed: number): ChangedRows {
   const initial = { version, missed, attempted: NOT_ATTEMPTED, isExhausted: false, failure: null };
-  const rows = (work.rows ??= { ...initial, changed: new Map() });
+  work.rows ??= { ...initial, changed: new Map() };
+
+  const { rows } = work;
   rows.version = Math.max(rows.version, version);
   rows.missed = Math.max(rows.missed, missed);
   rows.isExhausted = false;
   return rows;
 }
 
-/**
- * Adds the rows to the work of their zones. A row that comes without its value counts as missed, so
- * its zone needs a full build.
- */
+/** Adds the rows to the work of their zones. A row that comes without its value counts as missed. */
 export function queueChangedRows(
   parts: RowParts,
   rows: readonly (Row | Omit<Row, "value">)[],
@@ -109,8 +95,7 @@ export function queueChangedRows(
   const apexes = [...byZone.keys()].filter((apex) => apex !== null);
   parts.queue.want(apexes, (work) => {
     for (const row of byZone.get(work.apex)!) {
-      // The rows of a zone that another server signs are applied on that server, so they are not
-      // kept here.
+      // The rows of a zone that another server signs are applied there, and not kept here.
       const isKept = "value" in row && !parts.received.has(work.apex);
       const { changed } = markRowsWanted(work, row.version, isKept ? NONE_MISSED : row.version);
       if (isKept) changed.set(row.key, row);
@@ -118,13 +103,9 @@ export function queueChangedRows(
   });
 }
 
-/**
- * Compares all zones with the store, because any row may have changed, and queues those that are
- * behind.
- */
+/** Compares all zones with the store, and queues those that are behind. */
 function queueZonesBehindStore(parts: RowParts): void {
-  // The rows held in memory are dropped, and a zone that was blocked by an unreadable store is
-  // retried now.
+  // The kept rows are dropped, and a zone that an unreadable store has blocked is retried now.
   parts.queue.want([...parts.queue.works.keys()], (work) => {
     work.rows = null;
     if (work.blocked?.by === "store") work.blocked.retryAt = 0;
@@ -141,8 +122,8 @@ function queueZonesBehindStore(parts: RowParts): void {
 
   parts.queue.want(behind, (work) => {
     const version = versions.get(work.apex)!;
-    // All its rows count as missed, so the zone gets a full build.
-    markRowsWanted(work, version, Math.max(ANY_ROWS, version));
+    const missed = Math.max(ANY_ROWS, version);
+    markRowsWanted(work, version, missed);
   });
 }
 
@@ -172,10 +153,11 @@ export function isBasisCurrent(
 }
 
 /** Whether the zone has a basis, or needs one because of changed rows or a waiting change. */
-const isTracked = ({ bases, queue, questions }: RowParts, apex: string): boolean =>
+const isTracked = ({ bases, queue, basisWaiters }: RowParts, apex: string): boolean =>
   bases.served.has(apex) ||
-  questions.has(apex) ||
-  Boolean(queue.works.get(apex)?.rows ?? bases.waiting(apex));
+  basisWaiters.has(apex) ||
+  Boolean(queue.works.get(apex)?.rows) ||
+  bases.waiting(apex) !== undefined;
 
 /** A store that cannot be read has -1 resets, and so does not count as empty. */
 export function isStoreEmpty({ store }: RowParts): boolean {
@@ -202,16 +184,13 @@ export function areFilesUnchanged({ filesRead }: LoopParts, apex: string): boole
 export function createRowFacts(parts: RowParts): RowFacts {
   const { bases, core } = parts;
   return {
-    /** Whether the waiting or the served version (`which`) includes the rows up to `version`. */
     hasRows(apex, which, version) {
       if (which === "waiting") return isBasisCurrent(parts, bases.waiting(apex), version);
       // A basis is forgotten as soon as a version without rows waits. So a missing basis proves
       // nothing about the served version while another waits.
       const served = bases.served.get(apex);
-      return (
-        isBasisCurrent(parts, served, version) &&
-        (served !== undefined || !core.zones.waiting.has(apex))
-      );
+      if (served === undefined && core.zones.waiting.has(apex)) return false;
+      return isBasisCurrent(parts, served, version);
     },
     canEditRows: (apex) => bases.served.get(apex) !== undefined,
     awaitsFile: (apex) => classifyFileOfRows(parts, apex) !== "own",
@@ -219,13 +198,15 @@ export function createRowFacts(parts: RowParts): RowFacts {
 }
 
 /**
- * In a cluster, compares the file that the zone's rows belong to with the served one. `own`:
- * nothing prevents building, which is always so outside a cluster. `later`: the rows belong to a
- * later revision. `other`: they belong to another file of the same revision. Servers whose files
- * differ in that way would replace each other's rows for ever.
+ * In a cluster, compares the file that the zone's rows belong to with the served one.
+ *   own    Nothing prevents building, which is always so outside a cluster.
+ *   later  The rows belong to a later revision.
+ *   other  They belong to another file of the same revision. Servers whose files differ in that
+ *          way would replace each other's rows for ever.
  */
 export function classifyFileOfRows(parts: RowParts, apex: string): "own" | "later" | "other" {
-  const [revision, served] = [parts.revision?.(), parts.bases.served.get(apex)];
+  const revision = parts.revision?.();
+  const served = parts.bases.served.get(apex);
   if (revision === undefined || served === undefined) return "own";
 
   const fileOfRows = tryReadZoneHead(parts, apex)?.file;
@@ -233,32 +214,23 @@ export function classifyFileOfRows(parts: RowParts, apex: string): "own" | "late
   const hasUnreadEdit = !areFilesUnchanged(parts, apex);
   if (hasUnreadEdit) return "own";
 
-  // Another file of the same revision is a conflict, unless this server is about to move the rows
-  // to its own file (`rebase`).
+  // With a rebase, this server is about to move the rows to its own file.
   if (fileOfRows.revision === revision && served.rebase === undefined) return "other";
   return fileOfRows.revision > revision ? "later" : "own";
 }
 
-/**
- * The fields that the job of a zone needs to find its rows. `updatable` makes the job compute a
- * basis.
- */
+/** The fields that the job of a zone needs to find its rows. `updatable` makes the job compute a basis. */
 export function makeStoreJob(parts: RowParts, zone: Zone): Pick<ZoneJob, "store" | "updatable"> {
   if (!isPrimary(zone)) return {};
   const updatable = zone.transfer.allowUpdate.length > 0 || isTracked(parts, zone.apex);
-  const revision = parts.revision?.();
-  // The floor is a serial that was served before the store had it, and that other records must not
-  // get. A cluster has none, because its serials must not depend on what one server has seen.
-  const floor = revision === undefined ? parts.bases.floors.get(zone.apex) : undefined;
+  // A cluster has no floors, because its serials must not depend on what one server has seen.
+  const floor = isInCluster(parts) ? undefined : parts.bases.floors.get(zone.apex);
   if (isStoreEmpty(parts) && zone.isFromStore !== true && floor === undefined) return { updatable };
 
   return { updatable, store: { ...describeStore(parts), floor } };
 }
 
-/**
- * Like `makeStoreJob`, but shared by all zones of a pack (see `hasCommonJob`). Such a zone gets a
- * basis only if it has rows.
- */
+/** Like `makeStoreJob`, but shared by all zones of a pack. */
 export function commonStoreJob(parts: RowParts): Pick<ZoneJob, "store"> {
   return isStoreEmpty(parts) ? {} : { store: describeStore(parts) };
 }
@@ -283,27 +255,28 @@ export function mayHaveRows(parts: RowParts, zone: Zone): boolean {
 }
 
 /**
- * Creates the function that tells an edit of steered names
- * (src/reconciler/compile/steering-edit.ts) whether it may ignore the store. `owners` are the names
- * that the edit touches. The function returns the served basis if the zone has no unserved rows,
- * failure or rebase, and none of `owners` has a row. Otherwise it returns null, and
- * the zone is built.
+ * Returns the served basis if an edit of the steered names `owners` may ignore the store: the zone
+ * has no unserved rows, failure or rebase, and none of `owners` has a row. Otherwise it returns null,
+ * and the zone is built.
  */
-export const settledBasis =
-  (parts: RowParts): SettledBasis =>
-  (apex, owners) => {
-    const [served, work] = [parts.bases.served.get(apex), parts.queue.works.get(apex)];
-    if (work?.rows || work?.blocked || !served || served.rebase) return null;
+export function findSettledBasis(
+  parts: RowParts,
+  apex: string,
+  owners: readonly Uint8Array[],
+): ZoneBasis | null {
+  const served = parts.bases.served.get(apex);
+  const work = parts.queue.works.get(apex);
+  if (work?.rows || work?.blocked || !served || served.rebase) return null;
 
-    const head = tryReadZoneHead(parts, apex);
-    if (head === null || !isBasisCurrent(parts, served, head.version)) return null;
-    try {
-      // Rows that a steered name hides are not in the table, so the store must be checked.
-      const hasRows = (owner: Uint8Array): boolean =>
-        parts.store.reader.list(zoneScope(apex), ownerKeys(owner)).length > 0;
-      return owners.some(hasRows) ? null : served;
-    } catch {
-      // The build reports that the store cannot be read.
-      return null;
-    }
-  };
+  const head = tryReadZoneHead(parts, apex);
+  if (head === null || !isBasisCurrent(parts, served, head.version)) return null;
+  try {
+    // Rows that a steered name hides are not in the table, so the store must be checked.
+    const hasRows = (owner: Uint8Array): boolean =>
+      parts.store.reader.list(zoneScope(apex), ownerKeys(owner)).length > 0;
+    return owners.some(hasRows) ? null : served;
+  } catch {
+    // The build reports that the store cannot be read.
+    return null;
+  }
+}
